@@ -280,6 +280,22 @@ describe("the end of a command", () => {
     expect(await trial.output(0, "stderr")).toBe("");
   });
 
+  test("a process in another session finishes what it prints", async () => {
+    const late = "while kill -0 $0 2> /dev/null; do sleep 0.01; done; sleep 0.05; echo late";
+    const script = `setsid sh -c ': > up; ${late}' $$ & until [ -e up ]; do sleep 0.01; done`;
+    await using trial = new Trial({ command: shell(script) });
+    expect((await trial.one()).value.stdout).toBe("late\n");
+  });
+
+  test("a server does not fail it, even with piped input and a log among the outputs", async () => {
+    const server = `require("net").createServer().listen(0, "127.0.0.1", () => console.log("up"))`;
+    const script = `echo '${server}' | "${process.execPath}" > "$SKEIN_OUT/log" &
+      until [ -s "$SKEIN_OUT/log" ]; do sleep 0.02; done`;
+    await using trial = new Trial({ command: shell(script) });
+    expect((await trial.one()).value).toMatchObject({ outputs: { log: { size: 3 } } });
+    expect(await trial.output(0, "stderr")).toContain("Killed the processes");
+  });
+
   test("a cancel is SIGTERM to all of its processes, so that it can tidy up", async () => {
     await using trial = new Trial({
       command: shell(`trap 'echo tidied; exit 0' TERM; ${sayReady}; while :; do sleep 0.02; done`),

@@ -15,3 +15,8 @@ test("a call is its own last attempt, and retryAfter gives an error that names t
   expect(context.isLastAttempt).toBe(true);
   expect(context.retryAfter("30s")).toMatchObject({ name: "RetryAfter", afterMs: 30_000 });
 });
+
+test("a program may set its own id on the context of a call", () => {
+  const own = new CallContext({} as never, {} as never, { name: "t", setup: null }, undefined);
+  expect(Object.assign(own, { id: "mine" }).id).toBe("mine");
+});

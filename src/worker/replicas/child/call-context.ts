@@ -10,6 +10,7 @@ import { taskLog } from "../../slots/child/process-scope.ts";
 import type { SlotTaskLog } from "../../slots/child/slot-scope.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
 import type { SlotSkein } from "../../slots/child/slot-skein.ts";
+import { makeAssignable } from "../../slots/common/assignable.ts";
 import { SlotGang } from "../../slots/gang/gang.ts";
 import type { ReplicaOrder } from "../wire.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -172,6 +173,8 @@ export class CallContext {
     return (name) => this.#files.kept(name);
   }
 }
+
+makeAssignable(CallContext.prototype);
 
 async function cannotWait(): Promise<never> {
   throw new SkeinError("cannot_wait", "A service call cannot be suspended, so it cannot wait.", {

@@ -16,13 +16,22 @@ import type { Wrap } from "./slot-wrap.ts";
 type Abort = (cause?: keyof typeof endReasons | "exit of the app") => void;
 type Run = (ctx: SlotTaskContext, abort: Abort) => unknown;
 
+/** The latest attempt's way to the leader. */
+let port: StepPort;
+
 /** Runs one of a task's two attempts. The function aborts itself, so the test decides when that happens. */
 async function attempt(run: Run, records: StepRecord[] = [], wrap?: Wrap) {
   const exchange: StepPort["exchange"] = async ({ add = [], after }) => {
     for (const ask of add) records.push({ value: "0", ...ask });
     return { records: records.slice(after), holdsUp: false };
   };
-  using _ = vi.spyOn(SlotSkein.prototype, "stepPort").mockReturnValue({ exchange } as StepPort);
+  const realPort = Reflect.get(SlotSkein.prototype, "stepPort");
+  using _ = vi.spyOn(SlotSkein.prototype, "stepPort").mockImplementation(function (
+    this: SlotSkein,
+  ) {
+    port = { ...realPort.call(this), exchange };
+    return port;
+  });
   let onSettled: (end: FunctionEnd) => void = () => {};
   const settled = new Promise<FunctionEnd>((resolve) => (onSettled = resolve));
   const warnings: string[] = [];
@@ -120,6 +129,34 @@ test("code that cannot see the abort counts, however late it finishes", async ()
   const { records } = await attempt((ctx, abort) => ctx.step("pay", () => pay(ctx, abort)));
   expect(records).toMatchObject([{ type: "value", value: '"paid"' }]);
 });
+
+test("an invoke that an abort ends does not interrupt the step beside it", async () => {
+  const { records } = await attempt((ctx, abort) =>
+    ctx.step("pay", async () => {
+      abort();
+      await port.results("child").catch(() => {});
+      return "paid";
+    }),
+  );
+  expect(records).toMatchObject([{ type: "value", value: '"paid"' }]);
+});
+
+test.each(["drained", "exit of the app"] as const)(
+  "a step that throws on its last try runs again if it was told to stop: %s",
+  async (cause) => {
+    const lose = () => Promise.reject(new Error("its browser is gone"));
+    const { records } = await attempt((ctx) => ctx.step("a", lose));
+    const stopped: Run = (ctx, abort) =>
+      ctx.step("a", () => {
+        abort(cause);
+        return lose();
+      });
+    await attempt(stopped, records);
+    expect((await attempt((ctx) => ctx.step("a", () => "all"), records)).outcome).toEqual({
+      value: "all",
+    });
+  },
+);
 
 test("a function that has returned before the abort succeeds, although its wrap ends later", async () => {
   let abortLater = () => {};

@@ -1,5 +1,7 @@
-import { expect, test } from "vitest";
-import { MemoryHeadroom } from "./memory-headroom.ts";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { expect, onTestFinished, test } from "vitest";
+import { collectGarbage, MemoryHeadroom } from "./memory-headroom.ts";
 
 /** A fake process with live memory, garbage, and a count of collections. */
 function trial(limit: number) {
@@ -69,4 +71,11 @@ test("tasks that leave garbage alone do not pay for a collection each", () => {
     expect(room.isUsedUp()).toBe(false);
   }
   expect(process.collections).toBeLessThan(10);
+});
+
+test("a collection keeps a flag that the application has set while running", () => {
+  setFlagsFromString("--expose-gc");
+  onTestFinished(() => setFlagsFromString(globalThis.gc ? "--expose-gc" : "--no-expose-gc"));
+  collectGarbage();
+  expect(runInNewContext("typeof gc")).toBe("function");
 });

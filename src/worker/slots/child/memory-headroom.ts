@@ -68,14 +68,27 @@ const processMemory: Memory = {
 
 let collect: (() => unknown) | undefined;
 
+/** Does nothing in a runtime that cannot expose its collector. A hosted worker may run in Bun or Deno. */
 export function collectGarbage(): void {
   // An application that has set the flag itself must keep it.
-  collect ??= globalThis.gc;
-  if (!collect) {
-    // Expose `gc` only briefly, so that tasks do not see a global that they lack elsewhere.
+  collect ??= exposedCollector() ?? hiddenCollector();
+  collect?.();
+}
+
+/** Only a new context shows whether the flag is set now, and has no `gc` that the application has defined. */
+function exposedCollector(): typeof collect {
+  return runInNewContext("globalThis.gc") as typeof collect;
+}
+
+/** Exposes `gc` only briefly, so that tasks do not see a global that they lack elsewhere. */
+function hiddenCollector(): typeof collect {
+  try {
     setFlagsFromString("--expose-gc");
-    collect = runInNewContext("gc") as () => void;
+    const found = exposedCollector();
     setFlagsFromString("--no-expose-gc");
+    return found;
+  } catch {
+    // This runtime has no V8 flags.
+    return undefined;
   }
-  collect();
 }

@@ -15,6 +15,7 @@ import {
 } from "../../../protocol/data/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Labels } from "../../../protocol/model.ts";
+import { makeAssignable } from "../common/assignable.ts";
 import { SlotGang } from "../gang/gang.ts";
 import {
   abortError,
@@ -91,12 +92,13 @@ export class SlotTaskContext {
   /** The cache's key does not cover this member, so a result that may depend on it must not be reused. */
   #noticeRead(name: "task" | "labels"): void {
     const value = this[name];
+    const set = (own: unknown) => Object.defineProperty(this, name, { value: own, writable: true });
     const get = () => {
       this.#runner.outbox.uncacheable(this.#attempt.seq, name);
-      Object.defineProperty(this, name, { value });
+      set(value);
       return value;
     };
-    Object.defineProperty(this, name, { get });
+    Object.defineProperty(this, name, { get, set });
   }
 
   get name(): string {
@@ -261,23 +263,7 @@ export class SlotTaskContext {
   }
 }
 
-// A program may add its own members to `ctx`, and a later release may use the same names. So an assignment replaces a
-// getter for that context, as it would replace a field.
-for (const [name, member] of Object.entries(
-  Object.getOwnPropertyDescriptors(SlotTaskContext.prototype),
-)) {
-  if (!("get" in member)) continue;
-  Object.defineProperty(SlotTaskContext.prototype, name, {
-    set(this: SlotTaskContext, value: unknown) {
-      Object.defineProperty(this, name, {
-        value,
-        writable: true,
-        enumerable: true,
-        configurable: true,
-      });
-    },
-  });
-}
+makeAssignable(SlotTaskContext.prototype);
 
 /** @throws SkeinError `not_yet` */
 function known<T>(member: string, value: T | undefined): T {

@@ -249,12 +249,12 @@ export class SlotSkein {
         return this.#stalled(json, "it is waiting for a step's stored value");
       },
       submit: (invocation) =>
-        this.#use(async (skein) => {
+        this.#useForInvoke(async (skein) => {
           const { submitInvoked } = await import("../../../sdk/flows/invoke.ts");
           return submitInvoked(skein, invocation);
         }),
       results: (child) => {
-        const results = this.#use(async (skein) => {
+        const results = this.#useForInvoke(async (skein) => {
           if (!this.#o.mayBeRetry) return skein.job(child).results();
           return (await import("../../../sdk/flows/invoke.ts")).mergedResults(skein, child);
         });
@@ -337,18 +337,27 @@ export class SlotSkein {
   }
 
   #use<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
-    return handledIfOver(this.#call(act));
+    return handledIfOver(this.#call(act, "task"));
   }
 
-  async #call<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
+  /** Skein makes these calls itself, so their failure does not interrupt a step that runs beside the invoke. */
+  #useForInvoke<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
+    return handledIfOver(this.#call(act, "invoke"));
+  }
+
+  async #call<Result>(
+    act: (skein: Skein) => Result,
+    caller: "task" | "invoke",
+  ): Promise<Awaited<Result>> {
     const current = this.#current();
-    if (current && current !== this) return await current.#call(act);
+    if (current && current !== this) return await current.#call(act, caller);
     try {
       const result = await act(await this.track(this.#opened()));
       this.#canSeeEnd ||= isGeneratorObject(result);
       return result;
     } catch (error) {
-      this.#canSeeEnd ||= this.#over.signal.aborted || this.#givenUp !== undefined;
+      if (caller === "task")
+        this.#canSeeEnd ||= this.#over.signal.aborted || this.#givenUp !== undefined;
       if (!this.#current()) return never();
       // Throw `attempt_over` instead, which tells the slot not to blame the next attempt for an unawaited call.
       this.#over.signal.throwIfAborted();

@@ -3,19 +3,20 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { awaitLeftovers, type Leftovers } from "./command-leftovers.ts";
 
-const none = { writers: [], isAnyLeft: false };
+const daemon = { writers: [], isAnyLeft: false };
 const server = { writers: [], isAnyLeft: true };
 const writer = { writers: ["gzip"], isAnyLeft: true };
 
-function waitFor(find: () => Leftovers, isOver = () => false) {
+function waitFor(find: () => Leftovers | undefined, isOver = () => false) {
   const clock = new HandClock();
-  const ends: Leftovers[] = [];
+  const ends: (Leftovers | undefined)[] = [];
   awaitLeftovers({ clock, find, isOver }, (left) => ends.push(left));
   return { clock, ends };
 }
 
-test("a command that leaves nothing behind, or that is aborted, ends immediately", () => {
-  expect(waitFor(() => none).ends).toEqual([none]);
+test("a command that leaves at most a daemon, or that is aborted, ends immediately", () => {
+  expect(waitFor(() => undefined).ends).toEqual([undefined]);
+  expect(waitFor(() => daemon).ends).toEqual([daemon]);
   const isOver = () => true;
   expect(waitFor(() => writer, isOver).ends).toEqual([writer]);
 });

@@ -8,33 +8,36 @@ import { constants, readdirSync, readlinkSync, realpathSync } from "node:fs";
 import type { Clock } from "../../../lib/clock.ts";
 import { statFields } from "../../../lib/proc.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { cookieName, listPids, processesOf, readProc, tryKill } from "../common/process-tree.ts";
+import { cookieName, isOf, listPids, readProc, tryKill } from "../common/process-tree.ts";
+import { isRealPipe } from "../common/real-pipes.ts";
 
 export interface Leftovers {
   /** The names of the processes that are still writing the command's output. */
   readonly writers: readonly string[];
-  /** Whether any process remains in the command's session. A daemon leaves that session, and is not waited for. */
+  /** Whether any process remains in the command's session or has its stdout or stderr. A daemon gives up both. */
   readonly isAnyLeft: boolean;
 }
 
 export interface LeftoverWait {
   readonly clock: Clock;
-  readonly find: () => Leftovers;
+  /** Returns undefined if no process is left, not even a daemon. */
+  readonly find: () => Leftovers | undefined;
   /** Whether the attempt has been aborted. */
   readonly isOver: () => boolean;
 }
 
 const lookMsMax = 100;
+const tcpListen = "0A";
 
 /** Calls `done` with what is left when the wait is over. That is immediately for most commands. */
 export function awaitLeftovers(
   { clock, find, isOver }: LeftoverWait,
-  done: (left: Leftovers) => void,
+  done: (left: Leftovers | undefined) => void,
 ): void {
   const exitedAt = clock.now();
   const look = (pauseMs: number) => {
     const left = find();
-    if (isOver() || clock.now() - exitedAt >= patienceMs(left)) done(left);
+    if (!left || isOver() || clock.now() - exitedAt >= patienceMs(left)) done(left);
     else clock.after(pauseMs, () => look(Math.min(lookMsMax, 2 * pauseMs)));
   };
   look(2);
@@ -50,27 +53,65 @@ export function findLeftovers(
   leader: number,
   before: ReadonlySet<string>,
   folder: string,
-): Leftovers {
-  if (before.size === 0) return { writers: [], isAnyLeft: tryKill(-leader, 0) };
-  const members = listPids()
-    .filter((pid) => !before.has(pid) && livesIn(leader, pid))
-    .map(Number);
-  const marked = processesOf(process.env[cookieName] ?? "0", before);
-  const files = [...new Set([...members, ...marked])].flatMap(openFilesOf);
-  const written = new Set(files.filter(({ isWritten }) => isWritten).map(({ path }) => path));
-  const out = files.length > 0 ? `${resolved(folder)}/out/` : "";
-  const isOfWriter = ({ pid, fd, path, isWritten }: OpenFile) => {
-    if (isWritten) return path.startsWith(out);
-    // A filter whose input has ended is working through the rest of what the command gave it.
-    return fd === "0" && path.startsWith("pipe:") && !written.has(path) && members.includes(pid);
-  };
-  const writers = files.filter(isOfWriter).map(({ pid }) => readProc(`${pid}/comm`).trim());
-  return { writers: [...new Set(writers)], isAnyLeft: members.length > 0 };
+): Leftovers | undefined {
+  if (before.size === 0) return tryKill(-leader, 0) ? { writers: [], isAnyLeft: true } : undefined;
+  let processes = processesOfCommand(leader, before);
+  // A scan misses the child of a process that forks and exits meanwhile.
+  if (processes.length === 0 && tryKill(-leader, 0)) processes = processesOfCommand(leader, before);
+  if (processes.length === 0) return undefined;
+  const files = processes.flatMap(({ pid }) => openFilesOf(pid));
+  const printing = files.filter(({ path }) => isRealPipe(path));
+  const members = processes.filter(({ isInSession }) => isInSession);
+  const attached = new Set([...members, ...printing].map(({ pid }) => pid));
+  return { writers: writersAmong(files, attached, folder), isAnyLeft: attached.size > 0 };
 }
 
-function livesIn(session: number, pid: string): boolean {
-  const [state, , , own] = statFields(pid) ?? [];
-  return state !== "Z" && Number(own) === session;
+function processesOfCommand(leader: number, before: ReadonlySet<string>) {
+  const cookie = process.env[cookieName] ?? "0";
+  return listPids()
+    .filter((pid) => !before.has(pid))
+    .flatMap((pid) => {
+      const [state = "Z", , , session] = statFields(pid) ?? [];
+      const isInSession = Number(session) === leader;
+      const isOwn = state !== "Z" && (isInSession || isOf(pid, cookie));
+      return isOwn ? [{ pid: Number(pid), isInSession }] : [];
+    });
+}
+
+function writersAmong(
+  files: readonly OpenFile[],
+  attached: ReadonlySet<number>,
+  folder: string,
+): string[] {
+  const written = new Set(files.filter(({ isWritten }) => isWritten).map(({ path }) => path));
+  const out = `${resolved(folder)}/out/`;
+  const unfinished = files.filter(({ pid, fd, path, isWritten }) => {
+    if (isWritten) return path.startsWith(out);
+    // A filter whose input has ended is working through the rest of what the command gave it.
+    return fd === "0" && path.startsWith("pipe:") && !written.has(path) && attached.has(pid);
+  });
+  if (unfinished.length === 0) return [];
+  const endless = streamsOfServers(files);
+  const writers = unfinished.filter(({ path }) => !endless.has(path));
+  return [...new Set(writers.map(({ pid }) => readProc(`${pid}/comm`).trim()))];
+}
+
+/** A server never closes its standard streams, and neither does a launcher such as npm, which shares them. */
+function streamsOfServers(files: readonly OpenFile[]): Set<string> {
+  const sockets = files.filter(({ path }) => path.startsWith("socket:"));
+  const listening = sockets.length > 0 ? listeningSockets() : [];
+  const servers = sockets.filter(({ path }) => listening.includes(path)).map(({ pid }) => pid);
+  const streams = files.filter(({ pid, fd }) => Number(fd) <= 2 && servers.includes(pid));
+  return new Set(streams.map(({ path }) => path));
+}
+
+/** Named as in /proc/<pid>/fd. See proc_net(5). */
+function listeningSockets(): string[] {
+  return (readProc("net/tcp") + readProc("net/tcp6"))
+    .split("\n")
+    .map((line) => line.trim().split(/\s+/))
+    .filter((fields) => fields[3] === tcpListen)
+    .map((fields) => `socket:[${fields[9]}]`);
 }
 
 interface OpenFile {

@@ -218,7 +218,7 @@ class CommandRun {
     const find = () => {
       const left = findLeftovers(pid, this.#before, this.#folder);
       // A failure has no outputs, so it waits only briefly, for the last lines of its log.
-      return exitCode === 0 ? left : { ...left, writers: [] };
+      return exitCode === 0 ? left : left && { ...left, writers: [] };
     };
     const isOver = () => this.#attempt.abort !== undefined;
     awaitLeftovers({ clock: systemClock, find, isOver }, (left) => {
@@ -254,7 +254,7 @@ class CommandRun {
   #killRest(pid: number): void {
     killGroup(pid);
     const cookie = process.env[cookieName];
-    if (cookie !== undefined) killStrays(cookie, this.#before);
+    if (this.#left && cookie !== undefined) killStrays(cookie, this.#before);
   }
 
   #closed(exitCode: number | null, signal: NodeJS.Signals | null): void {

@@ -97,7 +97,8 @@ function killIfMarked(pid: string, cookie: string): boolean {
   return tryKill(Number(pid), "SIGKILL");
 }
 
-function isOf(pid: string, cookie: string): boolean {
+/** Whether the process was started by the slot that has this cookie. */
+export function isOf(pid: string, cookie: string): boolean {
   const found = cookieIn(pid);
   return found === undefined ? limitIn(pid) === markOf(cookie) : found === cookie;
 }

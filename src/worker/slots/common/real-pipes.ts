@@ -100,6 +100,11 @@ export class RealPipes {
   }
 }
 
+/** Whether a link in /proc/<pid>/fd with this target is one of these pipes. */
+export function isRealPipe(target: string): boolean {
+  return /\/pipe-\d+ \(deleted\)$/.test(target);
+}
+
 /** Opens the nonblocking read end first, because opening the write end blocks until there is a reader. */
 function openBoth(name: string): Pipe {
   const read = openSync(name, constants.O_RDONLY | constants.O_NONBLOCK);

@@ -252,7 +252,9 @@ export class StepWork {
     const isCutOff = this.#cutOff !== undefined && error === this.#cutOff;
     // A nested step that is retried fails the step around it, which has not used a try of its own.
     const isEcho = doomed && (error === doomed.error || call.hasNested === true);
-    const isCounted = !isCutOff && !isEcho && !isAborted() && !isRetryAfter(error);
+    // A process may be told to stop before its attempt is aborted (K14).
+    const isStopped = isAborted() || host.interruption?.() !== undefined;
+    const isCounted = !isCutOff && !isEcho && !isStopped && !isRetryAfter(error);
     const isFinal = () => errors.isOutcome(error) || isFinalError(error, host.finalErrors);
     const isLast = isCounted && (this.#isLastTry(name) || isFinal());
     if (!isLast && !isCutOff) doom.condemn(error);
