@@ -45,7 +45,7 @@ export async function huntMutant(
   numbers: readonly number[],
   { harness = "simulator", limitMs = Infinity, hangMs = 60_000 }: HuntOptions,
 ): Promise<Verdict> {
-  const code = await bundleMutant(mutant, harnesses[harness] + entry);
+  const code = await bundleHarness(harnesses[harness] + entry, [patching(mutant)]);
   // The code is evaluated, because a data: URL would appear as the file name in every stack frame.
   const worker = new Worker(code, { eval: true, workerData: { numbers, limitMs } });
   return new Promise((resolve, reject) => {
@@ -88,7 +88,7 @@ let seeds = 0;
 `;
 
 /** Returns CommonJS. The imports of `contents` are relative to the repository's root. */
-async function bundleMutant(mutant: Mutant, contents: string): Promise<string> {
+export async function bundleHarness(contents: string, plugins: Plugin[]): Promise<string> {
   const result = await bundleWith({
     stdin: { contents, resolveDir: root, loader: "ts" },
     bundle: true,
@@ -98,9 +98,11 @@ async function bundleMutant(mutant: Mutant, contents: string): Promise<string> {
     target: "node20",
     absWorkingDir: root,
     logLevel: "silent",
+    // These have native parts.
+    external: ["@photostructure/sqlite", "esbuild"],
     // The calendar loads its package from here.
     define: { "import.meta.url": JSON.stringify(import.meta.url) },
-    plugins: [patching(mutant)],
+    plugins,
   });
   const [file] = result.outputFiles;
   if (!file) throw new Error("esbuild gave nothing");

@@ -22,10 +22,10 @@ export class Timeline {
   #order = 0;
   #traced = 0;
   readonly #heap: Event[] = [];
-  readonly #random: Random;
+  readonly #random: Pick<Random, "next">;
   readonly #tail: string[] = [];
 
-  constructor(random: Random) {
+  constructor(random: Pick<Random, "next">) {
     this.#random = random;
   }
 

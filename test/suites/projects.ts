@@ -11,7 +11,11 @@ const patterns = {
   smoke: ["test/processes/smoke.test.ts"],
 
   /** The gate: fixed seeds and mutants, in virtual time. */
-  seeds: ["test/simulator/gate-{seeds,mutants}.test.ts", "test/steps/differential.test.ts"],
+  seeds: [
+    "test/simulator/gate-{seeds,mutants}.test.ts",
+    "test/steps/differential.test.ts",
+    "test/combinations/gate-seeds.test.ts",
+  ],
 
   /** The gate: the programs, types and data of each release. */
   releases: [
@@ -77,7 +81,7 @@ const patterns = {
 
   /** The sweep: seeds, mutants and long random histories, in virtual time. */
   "sweep-seeds": [
-    "test/{simulator,scaling,steps}/**/*.test.ts",
+    "test/{simulator,scaling,steps,combinations}/**/*.test.ts",
     "examples/film/film.test.ts",
     "src/core/*/histories.test.ts",
     "src/worker/agent/agent-property.test.ts",

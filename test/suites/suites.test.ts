@@ -61,7 +61,11 @@ describe("docs/reliability.md names a test in the gate for", () => {
 });
 
 describe("the sweep's shards", () => {
-  const fresh = ["test/simulator/fresh-seeds.test.ts", "test/steps/fresh-seeds.test.ts"];
+  const fresh = [
+    "test/combinations/fresh-seeds.test.ts",
+    "test/simulator/fresh-seeds.test.ts",
+    "test/steps/fresh-seeds.test.ts",
+  ];
   const withoutFresh = (files: string[]) => files.filter((file) => !fresh.includes(file));
 
   test.each([1, 8, 30])("all have fresh seeds, and %i have every other file once", (count) => {

@@ -1,0 +1,140 @@
+// The oracle. It checks the providers' ledger against what the API said about the customer's jobs.
+//
+// The manual exempts an order from some checks, depending on what was done to it:
+// - "erased": a deletion does not run `undo`, and takes the job's children with it.
+// - "repeated": `--from-start` and `--again` rerun all steps with new keys.
+// - "revived": a retry by id runs the job that it names, even if that is stale.
+// - "retried": a retry is a new job, so it waits for a held key behind later orders.
+// - "rewound": a restore forgets what happened after the backup. Only the keys of steps stay the same.
+
+import { has, supersedes, taskOf, type Order } from "./customers.ts";
+import type { Desk } from "./desk.ts";
+import { wholeTicket, type Entry } from "./providers.ts";
+import type { FaultKind } from "./report.ts";
+
+type Findings = Iterable<readonly [kind: FaultKind, order: Order, text: string]>;
+
+export function* audit(desk: Desk, ledger: readonly Entry[]): Findings {
+  const { customer } = desk;
+  for (const [i, entry] of ledger.entries()) yield* checkEntry(desk, entry, ledger.slice(0, i));
+  yield* checkSuccesses(desk, ledger);
+  if (has(customer, "undo")) yield* checkRefunds(desk, ledger);
+  // Otherwise the customer's orders are independent, and each has its own seat.
+  if (supersedes(customer) || has(customer, "heldKey")) yield* checkSeat(desk, ledger);
+  if (supersedes(customer)) yield* checkLastUpdateWins(desk, ledger);
+  if (has(customer, "heldKey")) yield* checkHeldKey(desk, ledger);
+}
+
+function* checkEntry(desk: Desk, entry: Entry, before: readonly Entry[]): Findings {
+  const { order } = entry;
+  const isRewound = desk.was(order, "rewound");
+  if (entry.kind === "refund") {
+    const first = reversalOf(entry.of, before);
+    // After a restore, a child that had been undone may succeed, so that its parent's undo refunds instead.
+    if (first && !(isRewound && first.task !== entry.task))
+      yield ["refunded twice", order, `payment ${entry.of}`];
+  } else if (entry.kind === "charge") {
+    const [first] = standing("charge", order, before);
+    // A restore may lose a schedule's run, the need for an undo, or the version that chose the step's name.
+    const isDeployed = [...before, entry].some(({ caller }) => caller?.version === 2);
+    const isNewWork =
+      isRewound && (has(order.customer, "schedule") || desk.was(order, "retried") || isDeployed);
+    if (first && !isNewWork && !desk.was(order, "repeated"))
+      yield ["billed twice", order, `payments ${first.key} and ${entry.key}`];
+  } else if (entry.kind === "ship") {
+    const { ticket = wholeTicket, payments } = entry;
+    if (ticket !== wholeTicket) yield ["partial answer", order, `shipped "${ticket}"`];
+    const unpaid = payments.find((payment) => !isStanding(payment, before));
+    if (unpaid && !isRewound) yield ["shipped unpaid", order, `payment ${unpaid}`];
+  }
+}
+
+function* checkSuccesses(desk: Desk, ledger: readonly Entry[]): Findings {
+  for (const job of desk.seen.values()) {
+    if (job.task !== taskOf(desk.customer) || job.state !== "succeeded") continue;
+    const order = desk.orderOf(job);
+    const result = job.values?.result;
+    if (result !== wholeTicket)
+      yield ["partial answer", order, `returned ${JSON.stringify(result)}`];
+    if (desk.was(order, "rewound")) continue;
+    const lacks = (kind: Entry["kind"]) => standing(kind, order, ledger).length === 0;
+    if (lacks("charge")) yield ["shipped unpaid", order, "succeeded without a charge"];
+    if (lacks("hold")) yield ["seat lost", order, "succeeded without a seat"];
+    if (lacks("ship")) yield ["work missing", order, "succeeded without a shipment"];
+    if (has(desk.customer, "children") && lacks("mail") && !desk.was(order, "erased"))
+      yield ["work missing", order, "succeeded without a receipt"];
+  }
+}
+
+/** The shop may keep a payment only for a shipment of a job that was not reported as failed or cancelled. */
+function* checkRefunds(desk: Desk, ledger: readonly Entry[]): Findings {
+  const hasFailed = ({ job }: Entry) =>
+    ["failed", "cancelled"].includes(desk.seen.get(job)?.state ?? "");
+  for (const { kind, key, order } of ledger) {
+    if (kind !== "charge" && kind !== "deposit") continue;
+    if (reversalOf(key, ledger) || desk.was(order, "erased", "rewound")) continue;
+    const isEarned = standing("ship", order, ledger).some(
+      (shipment) =>
+        shipment.kind === "ship" && shipment.payments.includes(key) && !hasFailed(shipment),
+    );
+    if (!isEarned) yield ["refund missing", order, `${kind} ${key}`];
+  }
+}
+
+/** The customer has one seat. A release frees it, whichever order holds it by then. */
+function* checkSeat(desk: Desk, ledger: readonly Entry[]): Findings {
+  let hold: Entry | undefined;
+  for (const entry of ledger) {
+    if (entry.kind === "hold") hold = entry;
+    if (entry.kind !== "release" || !hold || reversalOf(hold.key, ledger)) continue;
+    if ([entry, hold].some(({ order }) => desk.was(order, "revived", "rewound", "erased")))
+      continue;
+    yield ["seat lost", hold.order, `released by ${entry.order.id}`];
+  }
+}
+
+function* checkLastUpdateWins(desk: Desk, ledger: readonly Entry[]): Findings {
+  // Without an undo or a key, a cancelled attempt may still be running beside its successor.
+  const mayOverlap = !has(desk.customer, "undo", "key", "heldKey");
+  const updates = ledger.filter(
+    ({ kind, order }) =>
+      (kind === "hold" || kind === "ship") && !desk.was(order, "revived", "rewound", "erased"),
+  );
+  for (const [late, newer] of inversions(updates)) {
+    if (mayOverlap && desk.seen.get(late.job)?.state !== "succeeded") continue;
+    yield ["stale update", late.order, `${late.kind} after ${newer.order.id}`];
+  }
+}
+
+/** All effects of an order, including those of its children and its undo, precede those of the next. */
+function* checkHeldKey(desk: Desk, ledger: readonly Entry[]): Findings {
+  const effects = ledger.filter(
+    ({ kind, order }) => kind !== "deposit" && !desk.was(order, "retried", "rewound"),
+  );
+  for (const [late, newer] of inversions(effects))
+    yield ["key violated", late.order, `${late.kind} after ${newer.order.id}`];
+}
+
+/** Yields each entry that follows an entry of a newer order. */
+function* inversions(entries: readonly Entry[]): Iterable<[late: Entry, newer: Entry]> {
+  let newest: Entry | undefined;
+  for (const entry of entries) {
+    if (newest && entry.order.placedAt < newest.order.placedAt) yield [entry, newest];
+    else newest = entry;
+  }
+}
+
+/** The order's entries of one kind that have not been reversed. */
+function standing(kind: Entry["kind"], { id }: Order, ledger: readonly Entry[]): Entry[] {
+  return ledger.filter(
+    (entry) => entry.kind === kind && entry.order.id === id && !reversalOf(entry.key, ledger),
+  );
+}
+
+function isStanding(key: string, ledger: readonly Entry[]): boolean {
+  return ledger.some((entry) => entry.key === key) && !reversalOf(key, ledger);
+}
+
+function reversalOf(key: string, ledger: readonly Entry[]): Entry | undefined {
+  return ledger.find((entry) => "of" in entry && entry.of === key);
+}

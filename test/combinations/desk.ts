@@ -1,0 +1,159 @@
+// What the shop's web server does for one customer, and what its staff know about that customer's orders. It uses
+// only the public API.
+
+import { SkeinError } from "../../src/protocol/errors.ts";
+import type { JobView } from "../../src/protocol/views.ts";
+import type { Random } from "../simulator/random.ts";
+import type { Cluster } from "./cluster.ts";
+import { has, optionsOf, orderOf, taskOf, type Customer, type Order } from "./customers.ts";
+import type { Providers } from "./providers.ts";
+import type { Report } from "./report.ts";
+import { pause } from "./virtual-time.ts";
+
+export interface World {
+  readonly random: Random;
+  readonly report: Report;
+  readonly providers: Providers;
+  readonly cluster: Cluster;
+}
+
+/** What people did to an order. audit.ts says which promises each of these voids. */
+export type Intervention =
+  /** One of its jobs was retried, in any way. */
+  | "retried"
+  /** Its steps were rerun with new keys, although no undo had reversed them. */
+  | "repeated"
+  /** It or its undo was retried by id, although a later order existed. */
+  | "revived"
+  /** It was deleted by id, or while it was unfinished. */
+  | "erased"
+  /** It was active after the backup that was later restored. */
+  | "rewound";
+
+export class Desk {
+  readonly customer: Customer;
+  /** The last view of each job that was ever listed. */
+  readonly seen = new Map<string, JobView>();
+  #depositsInFlight = 0;
+  readonly #world: World;
+  readonly #runSeconds = new Set<number>();
+  readonly #interventions = new Set<`${string} ${Intervention}`>();
+
+  constructor(world: World, customer: Customer) {
+    this.#world = world;
+    this.customer = customer;
+  }
+
+  async open(): Promise<void> {
+    const { customer } = this;
+    if (!has(customer, "schedule")) return this.placeOrder();
+    const start = new Date(Math.ceil(Date.now() / 1_000) * 1_000);
+    for (const run of [0, 1, 2]) this.#runSeconds.add(start.getTime() / 1_000 + 3 * run);
+    const timing = { every: "3s", start, runs: 3, overlap: customer.overlap } as const;
+    await this.#world.cluster.jobs.schedule(
+      customer.name,
+      timing,
+      taskOf(customer),
+      customer,
+      optionsOf(customer),
+    );
+  }
+
+  async placeOrder(): Promise<void> {
+    const { customer } = this;
+    const { cluster, report, random } = this.#world;
+    if (has(customer, "schedule")) return this.#runSchedule();
+    const labels = { placed: new Date(Date.now()).toISOString() };
+    const order = orderOf(customer, labels);
+    const options = { ...optionsOf(customer), labels, delay: random.pick([0, 0, 0, 800]) };
+    const { jobId, created } = await cluster.jobs.enqueue(taskOf(customer), customer, options);
+    report.say(`${order.id} is ${created ? "job" : "dropped in favor of"} ${jobId.slice(0, 6)}`);
+    if (created && random.chance(0.4)) this.payDeposit(order, jobId, 0);
+  }
+
+  /** An order is identified by its scheduled time, so each run needs a second of its own. */
+  async #runSchedule(): Promise<void> {
+    const second = () => Math.floor(Date.now() / 1_000);
+    while (this.#runSeconds.has(second()) || Date.now() % 1_000 > 900) await pause(50);
+    this.#runSeconds.add(second());
+    await this.#world.cluster.client.runSchedule(this.customer.name);
+  }
+
+  /** The payment handler keeps the money only if the job accepts the event. */
+  payDeposit(order: Order, job: string, afterMs: number): void {
+    if (!has(this.customer, "events")) return;
+    const { cluster, providers, random, report } = this.#world;
+    const { ledger } = providers;
+    const send = async () => {
+      await pause(afterMs);
+      const key = random.hex(12);
+      const entry = { kind: "deposit", order, job, task: "web", key } as const;
+      ledger.push(entry);
+      const { outcome } = await cluster.client
+        .sendEvent(job, "deposit", { value: key })
+        .catch(lateIfGone);
+      report.say(`    ${order.id} deposit ${key.slice(0, 6)} to ${job.slice(0, 6)}: ${outcome}`);
+      if (outcome !== "accepted") ledger.splice(ledger.indexOf(entry), 1);
+    };
+    this.#depositsInFlight++;
+    void send().finally(() => this.#depositsInFlight--);
+  }
+
+  /** Await this before the master dies. After a lost response, "duplicate" would not say whose event was kept. */
+  async depositsSent(): Promise<void> {
+    while (this.#depositsInFlight > 0) await pause(10);
+  }
+
+  /** Returns the jobs of the customer's queue, newest first. They include undos and invoked children. */
+  async list(): Promise<readonly JobView[]> {
+    const { items } = await this.#world.cluster.client.jobs({
+      filter: `queue:${this.customer.name}`,
+      values: "true",
+    });
+    // The retry of a parent continues a child that had succeeded as a job without tasks.
+    const jobs = items.filter(({ tasks }) => tasks > 0);
+    for (const job of jobs) {
+      if (this.seen.get(job.id)?.state !== job.state)
+        this.#world.report.say(`  ${this.describe(job)}`);
+      this.seen.set(job.id, job);
+    }
+    return jobs;
+  }
+
+  async listOrders(): Promise<JobView[]> {
+    return (await this.list()).filter(({ task }) => task === taskOf(this.customer));
+  }
+
+  orderOf({ task, labels, values }: JobView): Order {
+    if (task.startsWith(taskOf(this.customer))) return orderOf(this.customer, labels);
+    // The input of a child is its order.
+    return values?.input as Order;
+  }
+
+  describe(job: JobView): string {
+    const origin = job.retryOf ? `, a retry of ${job.retryOf.slice(0, 6)},` : "";
+    const error = job.values?.error ? `: ${Object(job.values.error).message}` : "";
+    return `${this.orderOf(job).id} ${job.task} ${job.id.slice(0, 6)}${origin} is ${job.phase ?? job.state}${error}`;
+  }
+
+  note({ id }: Order, intervention: Intervention): void {
+    this.#interventions.add(`${id} ${intervention}`);
+  }
+
+  was({ id }: Order, ...any: Intervention[]): boolean {
+    return any.some((intervention) => this.#interventions.has(`${id} ${intervention}`));
+  }
+}
+
+export function isUnfinished({ state }: JobView): boolean {
+  return state !== "succeeded" && state !== "failed" && state !== "cancelled";
+}
+
+export function isRetriable({ state, retriedBy }: JobView): boolean {
+  return (state === "failed" || state === "cancelled") && retriedBy === undefined;
+}
+
+function lateIfGone(error: unknown) {
+  if (error instanceof SkeinError && error.code === "not_found") return { outcome: "late" };
+  throw error;
+}

@@ -1,0 +1,103 @@
+// A real master with its API on the virtual network. Its journal and archive are in memory, and it has no disk.
+
+import { randomBytes } from "node:crypto";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { featureLevels } from "../../src/core/masters/feature-level.ts";
+import { decodeState, encodeState } from "../../src/core/snapshot.ts";
+import { MemoryJournal, type MemoryStore } from "../../src/journal/memory.ts";
+import { systemClock } from "../../src/lib/clock.ts";
+import { createLog } from "../../src/lib/log.ts";
+import { Dialer } from "../../src/lib/tls/dialer.ts";
+import { serveUpgrades } from "../../src/master/access/sockets/upgrades.ts";
+import { createApi } from "../../src/master/api/api.ts";
+import { socketsOf } from "../../src/master/api/serve.ts";
+import { loadState } from "../../src/master/deciding/recovery/load-state.ts";
+import { MemoryArchive } from "../../src/master/storage/archive/memory-archive.fixture.ts";
+import type { Master, Stores } from "../../src/master/wiring/parts.ts";
+import { startParts, wire } from "../../src/master/wiring/wiring.ts";
+import { limits } from "../../src/protocol/limits.ts";
+import { VirtualServer } from "./virtual-network.ts";
+import { pause } from "./virtual-time.ts";
+
+export const token = "secret-token-of-this-test";
+
+export interface RunningMaster {
+  readonly parts: Master;
+  readonly port: number;
+  readonly url: string;
+  kill(): void;
+}
+
+/** Resolves when it leads. `onError` gets each error that it logs. */
+export async function startMaster(
+  store: MemoryStore,
+  wantedPort: number,
+  onError: (line: string) => void,
+): Promise<RunningMaster> {
+  const parts = await wireMaster(store, onError);
+  // These measure the real machine, and no job depends on them.
+  for (const part of [parts.troubles, parts.metrics, parts.series, parts.relay]) void part.stop();
+  const api = createApi(parts);
+  serveUpgrades({ ...api, paths: socketsOf(parts, api) });
+  const server = new VirtualServer((socket) => api.server.emit("connection", socket));
+  const { port } = server.listen(wantedPort).address();
+  const url = `http://127.0.0.1:${port}`;
+  parts.identity.addresses.push(url);
+  startParts(parts);
+  while (!parts.loop.leads) await pause(20);
+  const kill = () => {
+    const { loop, leadership, tail, sessions, planner, copies, absences } = parts;
+    server.close();
+    for (const part of [loop, leadership, tail, sessions, planner, copies, absences]) part.stop();
+    void api.close();
+  };
+  return { parts, port, url, kill };
+}
+
+function wireMaster(store: MemoryStore, onError: (line: string) => void): Promise<Master> {
+  const stores = storesOn(store);
+  const incarnation = randomBytes(8).toString("hex");
+  const log = createLog({ level: "error", write: onError });
+  return wire({
+    clock: systemClock,
+    identity: { id: "m1", incarnation, addresses: [], levels: featureLevels },
+    token,
+    dialer: new Dialer(),
+    journalUrl: "memory:",
+    version: "0.0.0",
+    settings: { strictQueues: false, allowedHosts: ["127.0.0.1"] },
+    dir: join(tmpdir(), `skein-unused-${incarnation}`),
+    stores,
+    usage: { usage: { journalBytes: 0, share: 0 }, dispatchMax: () => 20_000 },
+    log,
+    others: () => [],
+    async loadState() {
+      const loaded = await loadState({
+        ...stores,
+        log,
+        incarnation,
+        snapshot: async () => undefined,
+      });
+      // A restart then loses whatever either a replay or a snapshot would lose.
+      return { ...loaded, state: decodeState(encodeState(loaded.state)) };
+    },
+    halt: (error) => log.error("halted", { error }),
+  });
+}
+
+function storesOn(store: MemoryStore): Stores {
+  const stores = {
+    journal: new MemoryJournal(store, { latencyMs: 2 }),
+    archive: new MemoryArchive(),
+    archiveBytesMax: limits.archiveBytesMax,
+    retentionClock: { wall: Date.now, latest: Date.now },
+    payloads: { has: () => false, hashes: () => [], async delete() {} },
+    logStore: { waitingBytes: 0, add: async () => ({ pieces: 0 }) },
+    history: { add() {}, begins() {} },
+    snapshots: { serve() {}, appended() {} },
+    objects: {},
+  };
+  // All values are small, and nothing reads logs or the past, so no other member is used.
+  return stores as never;
+}

@@ -1,0 +1,120 @@
+// The outside world: a bank, a box office, a carrier and a language model. They honor idempotency keys, can be slow
+// or down, and write what they do in a ledger. They know nothing of Skein.
+
+import { never } from "../../src/worker/slots/steps/step-port.ts";
+import type { Random } from "../simulator/random.ts";
+import type { Order } from "./customers.ts";
+import type { Report } from "./report.ts";
+import { pause } from "./virtual-time.ts";
+
+export const wholeTicket = "admit one to row seven";
+
+export interface Caller {
+  readonly id: string;
+  readonly version: number;
+  readonly isDead: boolean;
+}
+
+/** Where a call comes from. */
+export interface Source {
+  readonly caller: Caller;
+  readonly order: Order;
+  readonly job: string;
+  readonly task: string;
+}
+
+/** A payment, a hold and a shipment are identified by the keys that created them. */
+type Action =
+  | { readonly kind: "hold" | "charge" | "deposit" | "mail" }
+  | { readonly kind: "refund" | "release" | "recall"; readonly of: string }
+  | {
+      readonly kind: "ship";
+      readonly payments: readonly string[];
+      readonly ticket: string | undefined;
+    };
+
+export type Entry = Action &
+  Omit<Source, "caller"> & { readonly key: string; readonly caller?: Caller };
+export type ProviderClient = ReturnType<Providers["clientFor"]>;
+/** The first three reject calls, and the last makes the model slower than the timeout of a job. */
+export type Outage = "charge" | "ship" | "refund" | "write";
+
+export class Providers {
+  readonly ledger: Entry[] = [];
+  /** The calls that have not returned. */
+  readonly inFlight = new Set<Source>();
+  outages: readonly Outage[] = [];
+  /** The share of responses that are lost after the call has taken effect. */
+  lossRate = 0.03;
+  onCall: (source: Source, kind: Action["kind"] | "write") => void = () => {};
+  readonly #random: Random;
+  readonly #report: Report;
+
+  constructor(random: Random, report: Report) {
+    this.#random = random;
+    this.#report = report;
+  }
+
+  clientFor(source: Source) {
+    const call = (key: string, action: Action) =>
+      this.#serve(source, action.kind, () => this.#perform(source, key, action));
+    return {
+      hold: (key: string) => call(key, { kind: "hold" }),
+      charge: (key: string) => call(key, { kind: "charge" }),
+      mail: (key: string) => call(key, { kind: "mail" }),
+      ship: (key: string, payments: readonly string[], ticket?: string) =>
+        call(key, { kind: "ship", payments, ticket }),
+      refund: (key: string, of: string) => call(key, { kind: "refund", of }),
+      release: (key: string, of: string) => call(key, { kind: "release", of }),
+      recall: (key: string, of: string) => call(key, { kind: "recall", of }),
+      write: (signal: AbortSignal) =>
+        this.#serve(source, "write", () => this.#write(source, signal)),
+    };
+  }
+
+  async #serve(
+    source: Source,
+    kind: Action["kind"] | "write",
+    respond: () => Promise<string>,
+  ): Promise<string> {
+    if (source.caller.isDead) return never();
+    this.onCall(source, kind);
+    this.inFlight.add(source);
+    return respond().finally(() => this.inFlight.delete(source));
+  }
+
+  async #perform(source: Source, key: string, action: Action): Promise<string> {
+    const text = `${action.kind} ${key.slice(0, 6)}${"of" in action ? ` of ${action.of.slice(0, 6)}` : ""}`;
+    if (this.outages.some((outage) => outage === action.kind)) {
+      this.#say(source, `${text}: the provider is down`);
+      throw new Error("the provider is down");
+    }
+    const isKnown = (wanted: string) => this.ledger.some((entry) => entry.key === wanted);
+    const hasEffect = !isKnown(key) && (!("of" in action) || isKnown(action.of));
+    if (hasEffect) this.ledger.push({ ...source, ...action, key });
+    this.#say(source, hasEffect ? text : `${text}: no effect`);
+    await pause(this.#random.pick([5, 5, 30, 150, 500]));
+    if (!this.#random.chance(this.lossRate)) return key;
+    this.#say(source, `${text}: the response is lost`);
+    throw new Error("the response was lost");
+  }
+
+  /** Like the streams of model clients, it ends without an error when its signal aborts. */
+  async #write(source: Source, signal: AbortSignal): Promise<string> {
+    const wordMs = this.outages.includes("write") ? 900 : 100;
+    const words: string[] = [];
+    for (const word of wholeTicket.split(" ")) {
+      if (signal.aborted) break;
+      words.push(word);
+      await pause(wordMs);
+    }
+    const reason = signal.aborted ? ` (${String(signal.reason)})` : "";
+    if (/time/.test(reason)) this.#report.hit("timeout", source.order.customer.features);
+    this.#say(source, `the model wrote "${words.join(" ")}"${reason}`);
+    return words.join(" ");
+  }
+
+  #say({ order, task, job, caller }: Source, text: string): void {
+    this.#report.say(`    ${order.id} ${task} ${job.slice(0, 6)} on ${caller.id}: ${text}`);
+  }
+}

@@ -1,0 +1,47 @@
+// Collects what one seed did, and what went wrong.
+
+import type { Feature, Operation, Pair } from "./pairs.ts";
+
+export type FaultKind =
+  | "refunded twice"
+  | "billed twice"
+  | "shipped unpaid"
+  | "refund missing"
+  | "seat lost"
+  | "stale update"
+  | "partial answer"
+  | "work missing"
+  | "key violated"
+  | "retried out of order"
+  | "never ends"
+  | "internal error";
+
+export interface SeedResult {
+  readonly seed: number;
+  readonly faults: readonly { readonly kind: FaultKind; readonly text: string }[];
+  readonly pairs: readonly Pair[];
+  readonly trace: readonly string[];
+}
+
+export class Report {
+  readonly #faults: SeedResult["faults"][number][] = [];
+  readonly #pairs = new Set<Pair>();
+  readonly #trace: string[] = [];
+
+  say(text: string): void {
+    this.#trace.push(`${(performance.now() / 1_000).toFixed(3).padStart(8)}  ${text}`);
+  }
+
+  fault(kind: FaultKind, text: string): void {
+    this.#faults.push({ kind, text });
+  }
+
+  /** Call this only once the operation has affected a job with these features. */
+  hit(operation: Operation, features: readonly Feature[]): void {
+    for (const feature of features) this.#pairs.add(`${feature} × ${operation}`);
+  }
+
+  resultOf(seed: number): SeedResult {
+    return { seed, faults: this.#faults, pairs: [...this.#pairs], trace: this.#trace };
+  }
+}

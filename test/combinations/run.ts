@@ -1,0 +1,82 @@
+// Runs seeds in a thread, because they replace its timers and its network. The thread runs a bundle, in which a
+// dynamic import takes no real time.
+
+import type { Plugin } from "esbuild";
+import { once } from "node:events";
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { Worker } from "node:worker_threads";
+import { bundleHarness } from "../simulator/mutate.ts";
+import type { SeedResult } from "./report.ts";
+
+/** A thread never reuses a virtual port, so it cannot run any number of seeds. */
+const seedsPerThread = 2_000;
+
+const seedFile = fileURLToPath(new URL("./seed.ts", import.meta.url));
+const entry = `
+import { checkSeed } from ${JSON.stringify(seedFile)};
+import { parentPort, workerData } from "node:worker_threads";
+parentPort.on("message", async (seed) => parentPort.postMessage(await checkSeed(seed, workerData)));
+`;
+
+export interface RunOptions {
+  /** The folder of another build of Skein, to test in place of this source. */
+  readonly build?: string | undefined;
+  /** The features that no job gets, because that build lacks them. */
+  readonly without?: readonly string[] | undefined;
+  readonly onResult?: (result: SeedResult) => void;
+}
+
+export async function runSeeds(
+  seeds: readonly number[],
+  { build, without, onResult }: RunOptions = {},
+): Promise<SeedResult[]> {
+  const code = await bundleHarness(entry, build === undefined ? [] : [importingFrom(build)]);
+  const results: SeedResult[] = [];
+  while (results.length < seeds.length) {
+    const thread = new Worker(code, {
+      eval: true,
+      workerData: without,
+      execArgv: [],
+      env: {},
+      resourceLimits: { maxYoungGenerationSizeMb: 192 },
+    });
+    try {
+      for (const seed of seeds.slice(results.length, results.length + seedsPerThread)) {
+        thread.postMessage(seed);
+        const [result] = await once(thread, "message");
+        results.push(result);
+        onResult?.(result);
+      }
+    } finally {
+      await thread.terminate();
+    }
+  }
+  return results;
+}
+
+/** A build has no fixtures, so those still come from this source. */
+function importingFrom(build: string): Plugin {
+  return {
+    name: "other build",
+    setup(bundler) {
+      bundler.onResolve({ filter: /^\.\.\/\.\.\/src\/.*\.ts$/ }, ({ path }) => {
+        if (path.endsWith(".fixture.ts")) return undefined;
+        return { path: resolve(build, path.replace("../../src", "dist").replace(/ts$/, "js")) };
+      });
+    },
+  };
+}
+
+export function seedsFrom(first: number, count: number): number[] {
+  return Array.from({ length: count }, (_, i) => first + i);
+}
+
+/** Describes each seed that has failed, with the command that repeats it. */
+export function failuresIn(results: readonly SeedResult[]): string[] {
+  return results.flatMap(({ seed, faults: [first] }) =>
+    first
+      ? `npm run sim:combinations -- --seeds ${seed} --trace  # ${first.kind}: ${first.text}`
+      : [],
+  );
+}

@@ -1,0 +1,122 @@
+// Plays one seed: a customer places orders while random operations and outages hit them. Then the providers recover,
+// the staff retry the undos that have failed, and the ledger is audited.
+
+import type { Random } from "../simulator/random.ts";
+import { audit } from "./audit.ts";
+import { deploy, drain, restart, restore } from "./cluster-operations.ts";
+import { Cluster } from "./cluster.ts";
+import { drawCustomer, has } from "./customers.ts";
+import { Desk, isRetriable, isUnfinished, type World } from "./desk.ts";
+import { choicesFor, operate, retryUndo } from "./job-operations.ts";
+import { Providers, type Outage } from "./providers.ts";
+import type { Report } from "./report.ts";
+import { pause } from "./virtual-time.ts";
+
+const moves = 12;
+/** This is far longer than a backlog of orders, the loss of a worker and the wait for a version together. */
+const settleMsMax = 300_000;
+const outages: readonly (readonly Outage[])[] = [
+  [],
+  [],
+  [],
+  ["charge"],
+  ["ship"],
+  ["refund"],
+  ["ship", "refund"],
+  ["write"],
+];
+
+export async function play(
+  random: Random,
+  report: Report,
+  without: readonly string[],
+): Promise<void> {
+  const providers = new Providers(random.fork("providers"), report);
+  const cluster = await Cluster.start(providers, report);
+  const world = { random, report, providers, cluster };
+  const desk = new Desk(world, drawCustomer("ann", random, without));
+  watchCalls(world, desk);
+  try {
+    if (random.chance(0.2)) await deploy(world);
+    report.say(JSON.stringify(desk.customer));
+    changeOutages(world);
+    await desk.open();
+    for (let i = 0; i < moves; i++) {
+      await pause(random.between(1, random.pick([50, 600, 1_500, 3_000])));
+      await move(world, desk);
+    }
+    await settle(world, desk);
+    for (const [kind, order, text] of audit(desk, providers.ledger))
+      report.fault(kind, `${order.id}: ${text}`);
+  } finally {
+    await cluster.stop();
+  }
+}
+
+function watchCalls({ providers, cluster, random, report }: World, desk: Desk): void {
+  providers.onCall = ({ order, job }, kind) => {
+    const { features } = order.customer;
+    if (new Set(cluster.hosts.map(({ version }) => version)).size > 1)
+      report.hit("mixedVersions", features);
+    if (kind === "hold" && random.chance(0.9))
+      desk.payDeposit(order, job, random.between(0, 1_000));
+  };
+}
+
+async function move(world: World, desk: Desk): Promise<void> {
+  const { random } = world;
+  const percent = random.between(1, 100);
+  if (percent <= 1) return restart(world, desk);
+  if (percent <= 3) return restore(world, desk);
+  if (percent <= 6) return deploy(world);
+  if (percent <= 13) return drain(world);
+  if (percent <= 28) return changeOutages(world);
+  if (percent <= 45) return desk.placeOrder();
+  const jobs = (await desk.list()).filter((job) => choicesFor(desk, job).length > 0);
+  if (jobs.length === 0) return desk.placeOrder();
+  const job = random.pick(jobs);
+  await operate(world, desk, job, random.pick(choicesFor(desk, job)));
+}
+
+function changeOutages({ providers, random, report }: World): void {
+  providers.outages = random.pick(outages);
+  report.say(`outages: ${providers.outages.join(", ") || "none"}`);
+}
+
+async function settle(world: World, desk: Desk): Promise<void> {
+  const { cluster, providers, report } = world;
+  report.say("all providers recover");
+  providers.outages = [];
+  providers.lossRate = 0;
+  if (has(desk.customer, "schedule")) await cluster.jobs.unschedule(desk.customer.name);
+  const deadline = Date.now() + settleMsMax;
+  for (let pollMs = 1_000; Date.now() < deadline; pollMs += 1_000) {
+    await pause(pollMs);
+    await desk.depositsSent();
+    if (providers.inFlight.size > 0) continue;
+    const { total } = await cluster.client.jobs({ filter: "state:unfinished", limit: 1 });
+    if (total === 0 && !(await finishUndos(world, desk))) return;
+  }
+  const { items } = await cluster.client.jobs({ filter: "state:unfinished" });
+  for (const { id } of items) report.say(JSON.stringify(await cluster.client.why(id, 0)));
+  report.fault("never ends", items.map(({ id, task }) => `${task} ${id}`).join(", ") || "an undo");
+}
+
+/** Retries the undos that have failed, and returns whether any undo is left to wait for. */
+async function finishUndos(world: World, desk: Desk): Promise<boolean> {
+  let isAnyLeft = false;
+  for (const job of await desk.list()) {
+    isAnyLeft ||= isUnfinished(job);
+    if (!isRetriable(job) || !has(desk.customer, "undo")) continue;
+    // A deleted job is listed until its attempts have stopped.
+    if (!job.undoOf && desk.was(desk.orderOf(job), "erased")) continue;
+    if (job.undoOf) await operate(world, desk, job, retryUndo);
+    else isAnyLeft ||= await owesUndo(world, job.id);
+  }
+  return isAnyLeft;
+}
+
+async function owesUndo({ cluster }: World, job: string): Promise<boolean> {
+  const { undos } = await cluster.client.job(job);
+  return undos?.items.some(({ state }) => state !== "succeeded") ?? false;
+}

@@ -1,0 +1,119 @@
+// The application, written as docs/steps.md recommends. An order holds a seat, takes its payments, has a model write
+// a ticket, and ships that.
+
+import { defineTask } from "../../src/sdk/define-task.ts";
+import type { TaskContext } from "../../src/sdk/task-context.ts";
+import type { UndoneTask } from "../../src/sdk/undone-task.ts";
+import { has, orderOf, type Customer, type Order } from "./customers.ts";
+import type { Caller, ProviderClient, Providers } from "./providers.ts";
+
+type Context = TaskContext<undefined>;
+type Connect = (order: Order, ctx: Context) => ProviderClient;
+
+interface Shop extends ReturnType<typeof childTasks> {
+  readonly version: number;
+  readonly connect: Connect;
+}
+
+export function shopTasks(caller: Caller, providers: Providers): object[] {
+  const connect: Connect = (order, { job, name }) =>
+    providers.clientFor({ caller, order, job, task: name });
+  const children = childTasks(connect);
+  const shop = { ...children, connect, version: caller.version };
+  const order = {
+    timeouts: { run: "3s" },
+    run: (customer: Customer, ctx: Context) => book(shop, customer, ctx),
+  } as const;
+  return [
+    ...Object.values(children),
+    defineTask({ ...order, name: "finalOrder" }),
+    defineTask({
+      ...order,
+      name: "order",
+      undo: (customer, ctx, undone) => unbook(shop, customer, ctx, undone),
+    }),
+  ];
+}
+
+function childTasks(connect: Connect) {
+  const run = (order: Order, ctx: Context) =>
+    ctx.step("charge", () => connect(order, ctx).charge(ctx.stepKey("charge")));
+  return {
+    finalCharge: defineTask({ name: "finalCharge", run }),
+    charge: defineTask({
+      name: "charge",
+      run,
+      undo: (order, ctx, { keyOf }) =>
+        ctx.step("refund", () =>
+          connect(order, ctx).refund(ctx.stepKey("refund"), keyOf("charge")),
+        ),
+    }),
+    receipt: defineTask({
+      name: "receipt",
+      run: (order: Order, ctx) => connect(order, ctx).mail(ctx.stepKey("mail")),
+    }),
+  };
+}
+
+/**
+ * Version 1 charges after the sleep, and version 2 before it. The step "terms" lets version 2 continue an order of
+ * version 1. As usual, the older code cannot continue the work of the newer.
+ */
+async function book(shop: Shop, customer: Customer, ctx: Context): Promise<string> {
+  const order = orderOf(customer, ctx.labels);
+  const providers = shop.connect(order, ctx);
+  const step = stepsFor(customer, ctx);
+  const hasSteps = has(customer, "steps");
+  const pay = (name: string) =>
+    has(customer, "children")
+      ? ctx.invoke(name, has(customer, "undo") ? shop.charge : shop.finalCharge, order)
+      : step(name, (key) => providers.charge(key));
+
+  const terms = hasSteps ? await ctx.step("terms", () => shop.version) : 1;
+  const isPrepaid = shop.version > 1 && terms > 1;
+  const payments: string[] = [];
+  await step("hold", (key) => providers.hold(key));
+  if (isPrepaid) payments.push(await pay("prepay"));
+  if (has(customer, "events")) {
+    const deposit = await ctx.waitFor<string>("deposit", { timeout: "7s" });
+    if (!deposit) throw Object.assign(new Error("no deposit was paid"), { final: true });
+    payments.push(deposit);
+  }
+  if (hasSteps && customer.sleepMs > 0) await ctx.sleep("review", `${customer.sleepMs}ms`);
+  if (!isPrepaid) payments.push(await pay("pay"));
+  if (!hasSteps) {
+    // Without steps, nothing stops a function after an abort. So only its result depends on the model.
+    await step("ship", (key) => providers.ship(key, payments));
+    return providers.write(ctx.signal);
+  }
+  const ticket = await ctx.step("write", () => providers.write(ctx.signal));
+  await step("ship", (key) => providers.ship(key, payments, ticket));
+  if (has(customer, "children"))
+    await ctx.skein.submit(shop.receipt, order, { queue: "mail", delay: "2s" });
+  return ticket;
+}
+
+async function unbook(
+  shop: Shop,
+  customer: Customer,
+  ctx: Context,
+  { keyOf, values }: UndoneTask,
+): Promise<void> {
+  const providers = shop.connect(orderOf(customer, ctx.labels), ctx);
+  const step = stepsFor(customer, ctx);
+  await step("recall", (key) => providers.recall(key, keyOf("ship")));
+  for (const name of shop.version > 1 ? ["deposit", "pay", "prepay"] : ["deposit", "pay"]) {
+    const payment = name === "deposit" || has(customer, "children") ? values[name] : keyOf(name);
+    if (typeof payment === "string")
+      await step(`refund:${name}`, (key) => providers.refund(key, payment));
+  }
+  await step("release", (key) => providers.release(key, keyOf("hold")));
+}
+
+/** A job without steps repeats all calls in each attempt, and relies on their idempotency keys. */
+function stepsFor(customer: Customer, ctx: Context) {
+  return (name: string, call: (key: string) => Promise<string>): Promise<string> => {
+    const run = () => call(ctx.stepKey(name));
+    return has(customer, "steps") ? ctx.step(name, run) : run();
+  };
+}
