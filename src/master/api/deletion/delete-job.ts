@@ -10,6 +10,7 @@ import {
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { DeletedView } from "../../../protocol/apps/deleted-view.ts";
 import { mayRemain } from "../../../protocol/apps/may-remain.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { kinOf, type Relative } from "../../storage/archive/job-kin.ts";
@@ -72,6 +73,7 @@ export async function deleteWithKin(
     }
     return changed;
   };
+  if (cleanup) await checkNotNeeded(master, asked);
   let kin = await findKin(context, asked);
   // Until a job was cancelled, it may have submitted children that the last search did not see.
   for (let more = kin.some(({ hasEnded }) => !hasEnded); more;) {
@@ -86,6 +88,14 @@ export async function deleteWithKin(
     ({ deleting }) => kin.filter(({ number }) => deleting.has(number)).length,
   );
   return { id: kin[0]?.id ?? "", jobs, pending };
+}
+
+/** Without such a child, its parent could be retried only from the start, with new keys (Q14). */
+async function checkNotNeeded({ archive }: Master, job: number): Promise<void> {
+  if ((await archive.neededChildren([job])).length === 0) return;
+  const message =
+    "The job was not deleted, because its parent or a retry of that may need it. Delete the parent instead.";
+  throw new SkeinError("conflict", message);
 }
 
 async function findKin(context: ApiContext, number: number): Promise<Relative[]> {

@@ -279,6 +279,16 @@ describe("the child of a retried parent", () => {
     expect(await viewOf(world, await invoke(next, []))).toMatchObject({ retryOf: manual });
   });
 
+  test("is spared by a cleanup, unless that also deletes its parent", async () => {
+    const { child } = await failedFamily();
+    const cleanUp = async (filter: string) =>
+      (await world.post("/v1/jobs:delete", { filter })).json;
+    expect(await cleanUp("state:failed child:true")).toMatchObject({
+      items: [{ id: child, code: "conflict" }],
+    });
+    expect(await cleanUp("state:failed")).toMatchObject({ matched: 2, done: 2 });
+  });
+
   test("keeps its stored values beyond their time", async () => {
     const { child } = await failedFamily();
     const { number } = await viewOf(world, child);
