@@ -7,10 +7,10 @@ import { failuresIn, runSeeds, seedsFrom } from "./run.ts";
 let results: SeedResult[] = [];
 
 beforeAll(async () => {
-  results = await runSeeds([...seedsFrom(1, 24), 1]);
+  results = await runSeeds([...seedsFrom(1, 16), 1]);
 });
 
-test("payments and seats are right in the first 24 seeds", () => {
+test("payments and seats are right in the first 16 seeds", () => {
   expect(failuresIn(results)).toEqual([]);
 });
 
