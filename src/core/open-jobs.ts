@@ -3,6 +3,7 @@
 // A job that halts until it gets more memory is left out too.
 
 import { byTicket, frontOf, insertJob, removeJob } from "./job-line.ts";
+import { roomUnderKey } from "./settling/key-sharing.ts";
 import type { Job, KeyLine, State, TaskClass } from "./state.ts";
 
 /** Called when the job gets its first ready task. */
@@ -10,7 +11,7 @@ export function openJob(state: State, own: TaskClass, job: Job): void {
   if (job.outgrown?.halts) return;
   if (job.spec.concurrency === null) return insertJob(own.open, job, byTicket);
   const { key } = job.spec.concurrency;
-  const line = lineOf(state, own, key);
+  const line = lineOf(state, own, key, lineName(own, job));
   insertJob(line, job, byTicket);
   show(state, key, line);
 }
@@ -20,33 +21,40 @@ export function closeJob(state: State, own: TaskClass, job: Job): void {
   if (job.outgrown?.halts) return;
   if (job.spec.concurrency === null) return removeJob(own.open, job, byTicket);
   const { key } = job.spec.concurrency;
-  const line = lineOf(state, own, key);
+  const line = lineOf(state, own, key, lineName(own, job));
   removeJob(line, job, byTicket);
   show(state, key, line);
   if (line.size > 0) return;
   const lines = state.keyLines.get(key);
-  lines?.delete(own.key);
+  lines?.delete(lineName(own, job));
   if (lines?.size === 0) state.keyLines.delete(key);
 }
 
-/** Called when the key's limit, its number of active attempts, its pause, or its wait for a rate has changed. */
+/** Called when the key's limit, its number of active attempts, its holder, its pause, or its wait for a rate has changed. */
 export function keyChanged(state: State, key: string): void {
   const lines = state.keyLines.get(key);
   if (lines) for (const line of lines.values()) show(state, key, line);
 }
 
-function lineOf(state: State, own: TaskClass, key: string): KeyLine {
+/** The holder of a key must not queue behind the plain jobs that wait for it (F14). */
+function lineName(own: TaskClass, { spec }: Job): string {
+  return spec.concurrency?.hold ? `held ${own.key}` : own.key;
+}
+
+function lineOf(state: State, own: TaskClass, key: string, name: string): KeyLine {
   let lines = state.keyLines.get(key);
   if (!lines) state.keyLines.set(key, (lines = new Map()));
-  let line = lines.get(own.key);
-  if (!line) lines.set(own.key, (line = { blocks: [], size: 0, own, shown: undefined }));
+  let line = lines.get(name);
+  if (!line) lines.set(name, (line = { blocks: [], size: 0, own, shown: undefined }));
   return line;
 }
 
 function show(state: State, key: string, line: KeyLine): void {
   const use = state.concurrency.get(key);
-  const hasRoom = (!use || use.active < use.limit) && !state.keyPauses.has(key);
-  const shown = hasRoom && state.keyPaces.get(key)?.waits !== true ? frontOf(line) : undefined;
+  const front = frontOf(line);
+  const hasRoom =
+    front && (!use || roomUnderKey(state, front, use) > 0) && !state.keyPauses.has(key);
+  const shown = hasRoom && state.keyPaces.get(key)?.waits !== true ? front : undefined;
   if (shown === line.shown) return;
   if (line.shown) removeJob(line.own.open, line.shown, byTicket);
   if (shown) insertJob(line.own.open, shown, byTicket);

@@ -118,7 +118,7 @@ export interface State {
   readonly retirable: Set<JobNumber>;
   /** Derived: the classes of each queue that has any. */
   readonly classesOf: Map<Queue, Set<TaskClass>>;
-  /** Derived: concurrency key → class key → the jobs of that class with that concurrency key. */
+  /** Derived: concurrency key → class key → the jobs of that class with that key. Those with `hold` are apart. */
   readonly keyLines: Map<string, Map<string, KeyLine>>;
   /** Derived: worker → the class that has reserved it. */
   readonly reserved: Map<WorkerNumber, TaskClass>;
@@ -575,6 +575,8 @@ export interface KeyUse {
   limit: number;
   active: number;
   jobs: number;
+  /** The key's holder has started, so all active attempts run in its turn (F14). */
+  isExclusive?: true;
 }
 
 export interface Worker {

@@ -80,6 +80,7 @@ export function sumVersionRank(job: Job, sign: Sign): void {
 export function sumKey({ sums }: State, key: string, use: KeyUse, sign: Sign): void {
   let a = Math.imul(use.limit, 0x9e3779b1) ^ Math.imul(use.active + 1, 0x85ebca6b);
   a = Math.imul(a ^ (a >>> 15), 0x2c1b3c6d) ^ Math.imul(use.jobs + 1, 0xc2b2ae35);
+  if (use.isExclusive) a = ~a;
   for (let i = 0; i < key.length; i++) a = Math.imul(a ^ key.charCodeAt(i), 0x01000193);
   a = Math.imul(a ^ (a >>> 16), 0x7feb352d);
   sums.keysA = (sums.keysA + sign * (a ^ (a >>> 15))) | 0;

@@ -405,10 +405,11 @@ function count(job: Job, taskStateByte: number, change: number): void {
 
 function useKey(state: State, job: Job, change: number): void {
   if (job.spec.concurrency === null) return;
-  const { key } = job.spec.concurrency;
+  const { key, hold } = job.spec.concurrency;
   const use = present(state.concurrency.get(key), "concurrency key");
   sumKey(state, key, use, -1);
   use.active += change;
+  if (hold && change > 0) use.isExclusive = true;
   sumKey(state, key, use, 1);
   keyChanged(state, key);
 }

@@ -59,6 +59,9 @@ function checkHeldKeys(
     sameJobs(jobsIn(line), own, `the line of key ${key}`);
     const holders = own.filter(({ holdsKey }) => holdsKey);
     sameJobs(line.holder ? [line.holder] : [], holders, `the holder of key ${key}`);
+    const running = unsettled.filter((job) => keyOf(job) === key && hasAttempts(job));
+    const modes = new Set(running.map(({ spec }) => spec.concurrency?.hold === true));
+    holds(modes.size <= 1, `F14: a plain job runs beside the holder of key ${key}`);
     turns.add(holders[0] ?? own[0]);
   }
   const blocked = new Set<number>();
@@ -68,9 +71,14 @@ function checkHeldKeys(
     const { counts, held } = job.tasks;
     const isActive = held > 0 || counts.slice(taskState.ready, taskState.succeeded).some(Boolean);
     holds(!isActive, `F13: job ${job.number} runs without holding the key ${keyOf(owner)}`);
-    if (!turns.has(owner)) blocked.add(job.number);
+    const awaitsPaired = unsettled.some((one) => !one.ended && job.pairedWith.includes(one.number));
+    if (!turns.has(owner) || awaitsPaired) blocked.add(job.number);
   }
   return blocked;
+}
+
+function hasAttempts({ tasks }: Job): boolean {
+  return tasks.held > 0 || (tasks.counts[taskState.assigned] ?? 0) > 0;
 }
 
 function isBusy(job: Job): boolean {

@@ -286,13 +286,15 @@ function openOf(state: State, jobs: readonly number[]): number[] {
   const ticketOf = (number: number) => state.jobs.get(number)?.ticket ?? 0;
   const byTicket = jobs.toSorted((a, b) => ticketOf(a) - ticketOf(b) || a - b);
   return byTicket.filter((number) => {
-    const key = state.jobs.get(number)?.spec.concurrency?.key;
+    const { key, hold = false } = state.jobs.get(number)?.spec.concurrency ?? {};
     if (key === undefined) return true;
-    if (seen.has(key)) return false;
-    seen.add(key);
-    if (state.keyPauses.has(key)) return false;
+    if (seen.has(`${key} ${hold}`)) return false;
+    seen.add(`${key} ${hold}`);
     const use = state.concurrency.get(key);
-    return use !== undefined && use.active < use.limit && !state.keyPaces.get(key)?.waits;
+    if (!use || state.keyPauses.has(key) || state.keyPaces.get(key)?.waits) return false;
+    if (use.isExclusive) return hold;
+    if (hold) return use.active === 0;
+    return use.active < use.limit && number < (state.heldKeys.get(key)?.holder?.number ?? Infinity);
   });
 }
 

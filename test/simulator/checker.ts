@@ -297,7 +297,8 @@ export class Checker {
       const running = queue ? runningOf(queue) : 0;
       this.#check(most === 0 || running <= most, "limits: a queue runs too many");
       const use = shadow.concurrency.get(job?.spec.concurrency?.key ?? "");
-      this.#check(!use || use.active <= use.limit, "limits: a key runs too many");
+      const isHeld = job?.spec.concurrency?.hold === true;
+      this.#check(!use || isHeld || use.active <= use.limit, "limits: a key runs too many");
     } else if (entry.kind === "workerLost") {
       this.#world.timeline.trace(`worker ${entry.worker} is lost: ${entry.reason}`);
     } else if (entry.kind === "elected") {

@@ -150,7 +150,7 @@ export const mutants: readonly Mutant[] = [
   one(
     "a concurrency key's limit is each placement's own",
     "src/core/placement/filters.ts",
-    "Math.max(0, use.limit - use.active)",
+    "roomUnderKey(state, job, use)",
     "use.limit",
     27,
   ),

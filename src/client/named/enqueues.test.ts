@@ -1,7 +1,7 @@
 // How enqueues are pipelined on a transport that keeps requests in order.
 
 import { expect, test } from "vitest";
-import { SkeinError } from "../../protocol/errors.ts";
+import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import { NamedJobs } from "./named-jobs.ts";
 
 interface Sent {
@@ -56,4 +56,17 @@ test("a job that only met a full disk is known not to exist, even if it followed
   stop.abort(new Error("enough"));
   await expect(second).rejects.toThrow(/^enough$/);
   await first;
+});
+
+test("jobs that were refused together are resent together, in their order", async () => {
+  const problem = toProblem(new SkeinError("queue_full", "The queue is full.", { retryAfter: 0 }));
+  const sent: number[][] = [];
+  const jobs = new NamedJobs(async ({ body = "" }) => {
+    const items: { input: number }[] = JSON.parse(body).jobs;
+    const isFull = sent.push(items.map(({ input }) => input)) === 1;
+    return { items: items.map((item) => (isFull ? { problem } : item)) };
+  });
+  const inputs = [1, 2, 3, 4, 5];
+  await jobs.enqueueMany(inputs.map((input) => ({ task: "mail", input })));
+  expect(sent).toEqual([inputs, inputs]);
 });

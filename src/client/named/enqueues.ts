@@ -34,11 +34,11 @@ interface Member {
   /** The tries that may have created the job. */
   doubts: number;
   tries: number;
-  last: SkeinError | undefined;
+  last?: SkeinError;
   /** The most jobs of a request that begins with this one. */
   most: number;
   /** The timer that queues it again after a rejection. */
-  timer: ReturnType<typeof setTimeout> | undefined;
+  timer?: ReturnType<typeof setTimeout>;
 }
 
 interface Flight {
@@ -100,16 +100,7 @@ export class EnqueueSender {
           forget();
           resolve(answers);
         };
-        return {
-          job,
-          limit,
-          done,
-          doubts: 0,
-          tries: 0,
-          last: undefined,
-          most: requestJobsMax,
-          timer: undefined,
-        };
+        return { job, limit, done, doubts: 0, tries: 0, most: requestJobsMax };
       });
       const forget = atLimit(limit, () => {
         for (const one of members) {
@@ -133,24 +124,23 @@ export class EnqueueSender {
     const { signal } = flight.stop;
     this.#flights.push(flight);
     for (const one of members) one.doubts++;
-    const body = `{"jobs":[${members.map(({ job }) => job.json).join()}]}`;
     try {
       const request = {
         method: "POST",
         path: producerPaths.enqueue,
-        body,
+        body: `{"jobs":[${members.map(({ job }) => job.json).join()}]}`,
         order: { after, onSent },
       };
       const items = itemsOf(await this.#send(request, signal), members.length);
       this.#last = undefined;
-      for (const [index, one] of members.entries()) this.#answered(one, items[index]);
+      for (const [index, one] of members.entries()) this.#answered(one, items[index], members);
     } catch (error) {
       if (!signal.aborted)
         flight.failure = error instanceof Error ? error : new Error(String(error));
     }
     if (!flight.failure) this.#land(flight);
     const rest = this.#flights;
-    if (rest.length === 0 || rest.some(({ failure }) => !failure)) return;
+    if (rest.some(({ failure }) => !failure)) return;
     // Each goes back to the front of the queue, so the last goes first.
     await Promise.all(rest.toReversed().map((one) => this.#failed(one)));
     for (const one of rest) this.#land(one);
@@ -161,7 +151,7 @@ export class EnqueueSender {
     flight.release();
   }
 
-  #answered(member: Member, item: Item | undefined): void {
+  #answered(member: Member, item: Item | undefined, batch: readonly Member[]): void {
     if (!item || !member.done) return;
     if (!("problem" in item)) {
       const isResent = member.job.isOwn && !item.created && !item.skipped;
@@ -169,7 +159,14 @@ export class EnqueueSender {
     }
     const error = fromProblem(item.problem);
     if (!isRetried(error, member.limit)) return settle(member, error);
-    member.timer = setTimeout(() => this.#batcher.add(member), noteFailure(member, error));
+    // The first timer resends all refused jobs of the batch, because their random backoffs would shuffle them.
+    const resend = () => {
+      for (const one of batch) {
+        clearTimeout(one.timer);
+        if (one.done) this.#batcher.add(one);
+      }
+    };
+    member.timer = setTimeout(resend, noteFailure(member, error));
   }
 
   async #failed({ members, after, stop, failure: error }: Flight): Promise<void> {

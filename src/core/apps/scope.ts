@@ -8,7 +8,6 @@ import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { mayHaveValue } from "../packing/scanned.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
-import { attemptsMaxOf } from "../settling/held-keys.ts";
 
 /** The app of a named job. Any other job has none, even if its task has the same name. */
 export function appOfJob({ code }: Pick<JobSpec, "code">): string | undefined {
@@ -88,8 +87,7 @@ export function checkKeyChange(state: State, { by, concurrency }: JobSpec): Refu
   const app = appOfOwner(by);
   const use = concurrency && state.concurrency.get(concurrency.key);
   if (app === undefined || !concurrency || !use) return undefined;
-  const { key, rate } = concurrency;
-  const limit = attemptsMaxOf(concurrency);
+  const { key, limit, rate } = concurrency;
   const before = state.keyPaces.get(key)?.rate;
   const keepsRate = !rate || (rate.count === before?.count && rate.perMs === before.perMs);
   if ((limit === use.limit && keepsRate) || !appsWithToken(state).has(app)) return undefined;

@@ -34,7 +34,7 @@ import { isSuspended } from "../steps/steps.ts";
 import { waitTexts, type WaitWords } from "./steps.ts";
 import { isSuspect, waitsAsSuspect } from "../hosted/suspects.ts";
 import { suspectText } from "./hosted.ts";
-import { heldKeyText, predecessorTexts } from "./settling.ts";
+import { heldKeyText, predecessorTexts, sharedKeyText } from "./settling.ts";
 import { retryOf } from "../retries/groups.ts";
 
 export interface Explanation {
@@ -312,7 +312,7 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
     // The newest job of a key sets its limit.
     const { limit } = state.concurrency.get(concurrency.key) ?? concurrency;
     const text = `Key "${concurrency.key}" has reached its concurrency limit of ${plural(limit, "task")}.`;
-    reasons.push(reason("concurrency", text));
+    reasons.push(reason("concurrency", sharedKeyText(state, job) ?? text));
   }
   for (const text of rateSentences(state, job, time)) reasons.push(reason("rate", text));
   const lacking = job.gang && roomText(state, job, time, said.ailing);

@@ -4,6 +4,7 @@ import { shortId } from "../../protocol/text.ts";
 import { jobNumbered } from "../invariants.ts";
 import { phaseOf } from "../jobs/phases.ts";
 import { heldKeyOf, keyBlockerOf } from "../settling/held-keys.ts";
+import { holderAheadOf } from "../settling/key-sharing.ts";
 import { isSettled, outstandingBelow } from "../settling/settled.ts";
 import { awaitedUndoIn } from "../settling/successors.ts";
 import type { Job, State } from "../state.ts";
@@ -19,7 +20,7 @@ export function predecessorTexts(state: State, job: Job): string[] {
 }
 
 export function heldKeyText(state: State, job: Job): string | undefined {
-  const blocker = keyBlockerOf(state, job);
+  const blocker = keyBlockerOf(state, job) ?? holderAheadOf(state, job);
   if (!blocker) return undefined;
   const has = blocker.holdsKey ? "is held by" : "goes first to";
   const text = `It is waiting for the key "${heldKeyOf(blocker.spec)}", which ${has} ${nameOf(blocker)}.`;
@@ -27,6 +28,13 @@ export function heldKeyText(state: State, job: Job): string | undefined {
   const doing = phaseOf(cause) ?? "still stopping";
   if (cause === blocker) return `${text} That job is ${doing}: ${whyOf(cause)}`;
   return `${text} That job has ended, but ${nameOf(cause)} runs under its key and is ${doing}: ${whyOf(cause)}`;
+}
+
+/** Says why a ready job has no room under its key, if the cause is that only some of the key's jobs hold it. */
+export function sharedKeyText(state: State, job: Job): string | undefined {
+  const key = heldKeyOf(job.spec);
+  if (key === undefined) return heldKeyText(state, job);
+  return `It is waiting for the running tasks that use the key "${key}" without \`hold\`.`;
 }
 
 /** The job that keeps this one from being settled. */

@@ -13,6 +13,7 @@ import { labelsOf } from "../jobs/kinds.ts";
 import type { Job, JobSettings, State } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 import type { AttemptName, Family, Parent } from "./flow.ts";
+import { childConcurrency } from "../settling/held-keys.ts";
 import { checkChildKey } from "../settling/key-checks.ts";
 import { jobAbove } from "../settling/settled.ts";
 
@@ -35,6 +36,7 @@ export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent)
   return Object.assign({}, spec, tenant !== undefined && { tenant }, {
     queue: inherits.queue ? job.spec.queue : spec.queue,
     priority: inherits.priority ? job.spec.priority : spec.priority,
+    concurrency: childConcurrency(state, spec, job),
     labels: { flow: labelsOf(job)["flow"] ?? job.id, ...spec.labels },
     childOf: { job: job.id, task, depth, keeps: keeperFor(state, spec, job, task) !== undefined },
   });

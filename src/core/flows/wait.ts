@@ -3,6 +3,7 @@
 import type { JobNumber } from "../../protocol/ids.ts";
 import { isAsleep } from "./families.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import { checkKeyWait } from "../settling/key-checks.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { AttemptName } from "./flow.ts";
@@ -22,7 +23,7 @@ export function wait(turn: Turn, request: WaitRequest): Answer<{ asleep: boolean
   return { ok: true, asleep: isAsleep(job, request.task) };
 }
 
-/** Replicas and commands may wait for any job, and lend nothing unless it is their child. */
+/** Replicas and commands may wait for any job that they do not block, and lend nothing unless it is their child. */
 export function checkWait(
   state: State,
   job: Job,
@@ -30,7 +31,8 @@ export function checkWait(
   number: JobNumber,
 ): Refusal | undefined {
   const other = state.jobs.get(number);
-  if (other?.ended !== "" || job.spec.serves || job.spec.code.kind === "command") return undefined;
+  if (other?.ended !== "" || job.spec.serves) return undefined;
+  if (job.spec.code.kind === "command") return checkKeyWait(state, job, other);
   if (job.spec.gang) return gangCannotWait(job);
   const isOwn = job.flow?.families.get(task)?.children.has(number);
   return isOwn ? undefined : strangerWait(`job ${other.id}`);

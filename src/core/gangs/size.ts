@@ -5,7 +5,6 @@ import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { JobSettings } from "../state.ts";
-import { attemptsMaxOf } from "../settling/held-keys.ts";
 
 /** `isOpen` says that more tasks may follow. */
 export function checkGangSize(
@@ -23,7 +22,8 @@ export function checkGangSize(
       hint: "Add tasks, or submit it as an ordinary job.",
     });
   }
-  if (spec.concurrency === null || size <= attemptsMaxOf(spec.concurrency)) return undefined;
+  if (spec.concurrency === null || spec.concurrency.hold || size <= spec.concurrency.limit)
+    return undefined;
   const { key, limit } = spec.concurrency;
   const text = `The ${size} tasks of a gang run concurrently, but key "${key}" allows only ${limit}.`;
   return refuse("invalid", text, { hint: "Raise the limit, or omit the key." });

@@ -39,7 +39,6 @@ import { awaitsInputs } from "../flows/children.ts";
 import { checkRetry } from "../undos/retries.ts";
 import { onlyWaitsForTime } from "../wall-waits.ts";
 import { keyBlockerOf, takeKey } from "../settling/held-keys.ts";
-import { checkKeyMode } from "../settling/key-checks.ts";
 import { blockSuccessors } from "../settling/retried-undos.ts";
 import { idAbove } from "../settling/settled.ts";
 import { undoingPredecessorsOf } from "../settling/successors.ts";
@@ -176,7 +175,6 @@ function checkRoom(turn: Turn, request: SubmitRequest): Refusal | undefined {
   }
   const { spec, parts, due } = request;
   return (
-    checkKeyMode(state, spec) ??
     checkKeyChange(state, spec) ??
     checkKeyRate(state, spec) ??
     memoryForJob(turn, request) ??

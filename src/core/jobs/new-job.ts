@@ -27,7 +27,6 @@ import { dropInput } from "../parts.ts";
 import { setUndo } from "../steps/hold.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { countJob } from "../footprint.ts";
-import { attemptsMaxOf } from "../settling/held-keys.ts";
 import { trackNew } from "../settling/track.ts";
 import { pin } from "../apps/pins.ts";
 
@@ -176,8 +175,7 @@ export function pairUp(state: State, job: Job): void {
 }
 
 function addKeyUse(state: State, concurrency: NonNullable<JobSettings["concurrency"]>) {
-  const { key, rate } = concurrency;
-  const limit = attemptsMaxOf(concurrency);
+  const { key, limit, rate } = concurrency;
   const known = state.concurrency.get(key);
   const use = known ?? { limit, active: 0, jobs: 0 };
   if (known) sumKey(state, key, use, -1);

@@ -21,7 +21,7 @@ import { dropDependent, endJobIfDone } from "./end-job.ts";
 import { noteUnderway } from "./underway.ts";
 import { isBlockedByJob, setWaitsFor } from "./phases.ts";
 import { mayWrite } from "../masters/level-table.ts";
-import { takeKey } from "../settling/held-keys.ts";
+import { awaitsPairedEnd, takeKey } from "../settling/held-keys.ts";
 
 const noValue = new Uint8Array(0);
 
@@ -230,7 +230,7 @@ function waitsForJobs(state: State, job: Job): "free" | "waits" | "failed" {
     if (!upstream || upstream.ended === "") waits = true;
     else if (upstream.ended !== "succeeded" && needsSuccess(job, upstream, "all")) return "failed";
   }
-  return waits || isBlockedByJob(state, job) ? "waits" : "free";
+  return waits || isBlockedByJob(state, job) || awaitsPairedEnd(state, job) ? "waits" : "free";
 }
 
 /** Any end will do for a hook, and for a job that only follows another of its unique name. */

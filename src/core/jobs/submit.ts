@@ -28,6 +28,7 @@ import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
 import { addRecords } from "../steps/record.ts";
 import { enqueue } from "../ids/enqueue.ts";
 import { isAwaited } from "../undos/status.ts";
+import { awaitedKeyOf } from "../settling/key-checks.ts";
 import { checkOwnTask } from "../apps/scope.ts";
 
 export type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
@@ -64,7 +65,8 @@ export function submit(
 function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
   // Scripts submitted jobs before there were children, and they must keep working (F7).
   // No such script used a held key, with which its wait could deadlock.
-  const isCommand = job.spec.code.kind === "command" && !request.spec.concurrency?.hold;
+  const isCommand =
+    job.spec.code.kind === "command" && awaitedKeyOf(turn.state, request.spec) === undefined;
   if (parent.outlive) {
     return parent.waits && !isCommand
       ? strangerWait("a job with `detached`")

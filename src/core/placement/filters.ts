@@ -20,6 +20,7 @@ import type { Devices } from "../../protocol/model/workers.ts";
 import { asleepOn, hasEnoughAsleep } from "../flows/crowds.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import { hasResultAsleep, lacksWhatSleepersKeep } from "../flows/sleep.ts";
+import { roomUnderKey } from "../settling/key-sharing.ts";
 import { areSideBySide, openPlaces } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { offers } from "../apps/versions.ts";
@@ -404,7 +405,7 @@ export function keyLimitRoom(state: State, job: Job): number {
   if (job.spec.concurrency === null) return Number.MAX_SAFE_INTEGER;
   if (state.keyPauses.has(job.spec.concurrency.key)) return 0;
   const use = state.concurrency.get(job.spec.concurrency.key);
-  return use ? Math.max(0, use.limit - use.active) : job.spec.concurrency.limit;
+  return use ? roomUnderKey(state, job, use) : job.spec.concurrency.limit;
 }
 
 /** Whether `job` overtakes `other`, because `other` waits for a full key that `job` does not share. */

@@ -119,7 +119,8 @@ export function allowancesOf(state: State, { spec }: Job): Allowance[] {
   if (limit > 0) found.push({ of: "queue", name: queue.name, limit, running: runningOf(queue) });
   const name = spec.concurrency?.key ?? "";
   const use = state.concurrency.get(name);
-  if (use) found.push({ of: "key", name, limit: use.limit, running: use.active });
+  if (use && !spec.concurrency?.hold)
+    found.push({ of: "key", name, limit: use.limit, running: use.active });
   return found;
 }
 

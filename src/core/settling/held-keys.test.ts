@@ -81,6 +81,53 @@ test("the children of a parent without a key line up like any other job", () => 
   expect(cluster.phases(...children)).toBe("running blocked");
 });
 
+describe("a key that is also used without hold", () => {
+  test("the jobs of a rolling deploy are all accepted, and run one at a time", () => {
+    const jobs = [plain, plain, held(), plain, held()].map((spec) => submit(spec));
+    for (const [i, job] of jobs.entries()) {
+      expect(cluster.phases(...jobs.slice(i))).toMatch(/^running( ready| blocked)*$/);
+      cluster.end(job);
+      cluster.reload();
+    }
+  });
+
+  test("later plain jobs cannot starve the holder, and regain their limit after it", () => {
+    const wide = { concurrency: { key: "k", limit: 5 } };
+    const [first, holder, ...later] = [submit(wide), submit(), submit(wide), submit(wide)];
+    expect(cluster.phases(holder, ...later)).toBe("ready ready ready");
+    expect(cluster.why(holder)).toContain("without `hold`");
+    cluster.end(first);
+    cluster.end(holder);
+    expect(cluster.phases(...later)).toBe("running running");
+  });
+
+  test("not even an older plain job runs while the holder is suspended", () => {
+    const [older, holder] = [submit({ ...plain, delayMs: 100 }), submit()];
+    cluster.record(holder, { type: "wait", name: "paid", ms: 60_000 });
+    cluster.suspend(holder);
+    cluster.wait(100);
+    expect(cluster.why(older)).toContain(`is held by job ${holder.id}`);
+    cluster.reload();
+    cluster.send(holder, "paid");
+    expect(cluster.phases(older, holder)).toBe("ready running");
+    cluster.end(holder);
+    expect(cluster.phases(older)).toBe("running");
+  });
+
+  test("the holder's child runs under the key", () => {
+    expect(cluster.phases(cluster.child(submit(), { spec: plain }))).toBe("running");
+  });
+
+  test("a job does not take the key from a job that it follows task by task", () => {
+    const first = cluster.submit({ spec: plain, tasks: 2 });
+    const second = submit({ after: [{ job: first.id, mode: "each" }] });
+    cluster.end(first);
+    expect(cluster.phases(first, second)).toBe("running blocked");
+    cluster.end(first, 0, 1);
+    expect(cluster.phases(second)).toBe("running");
+  });
+});
+
 describe("refusals", () => {
   const cannotWait = { code: "cannot_wait" };
 
@@ -105,14 +152,16 @@ describe("refusals", () => {
     expect(cluster.tryChild(submit(plain), { spec: held("other") })).toMatchObject(cannotWait);
   });
 
-  test.each([
-    [held(), plain],
-    [plain, held()],
-  ])("a key is not held and plain at the same time: %j first", (one, other) => {
-    const first = submit(one);
-    expect(cluster.trySubmit({ spec: other })).toMatchObject({ code: "conflict" });
-    cluster.end(first);
-    expect(submit(other).spec.concurrency).toEqual(other.concurrency);
+  test("no descendant of a holder may need a plain key that another job holds", () => {
+    const parent = submit(held("other"));
+    submit();
+    expect(cluster.tryChild(parent, { spec: plain })).toMatchObject(cannotWait);
+  });
+
+  test("a command cannot wait for a job that is behind its key", () => {
+    const [holder, next] = [submit(command), submit()];
+    const attempt = { job: holder.number, task: 0, attempt: 1 };
+    expect(cluster.ask({ kind: "wait", ...attempt, child: next.number })).toMatchObject(cannotWait);
   });
 
   test("below level 9, a job or an app with a held key gets not_yet", () => {
@@ -145,7 +194,7 @@ test.each([1, 20])("a backlog behind %i held keys is not visited while other job
   expect([...visited].map(({ number }) => number)).toEqual([keys + 1]);
 });
 
-test.each([1, 2, 3, 4, 5, 6])("whatever is accepted can finish: seed %i", (seed) => {
+test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])("whatever is accepted can finish: seed %i", (seed) => {
   const random = new Random(`held keys ${seed}`);
   const all = () => [...cluster.state.jobs.values()];
   const running = () => all().filter(({ tasks }) => stateOf(tasks, 0) === taskState.assigned);
@@ -155,7 +204,8 @@ test.each([1, 2, 3, 4, 5, 6])("whatever is accepted can finish: seed %i", (seed)
     ...running().filter((job) => !hasChild(job)),
     ...all().filter(({ tasks }) => tasks.held),
   ];
-  const draw = () => ({ undo: random.chance(0.7), ...random.pick([{}, held("a"), held("b")]) });
+  const keys = [{}, held("a"), held("b"), ...(seed > 6 ? [held(), plain, plain] : [])];
+  const draw = () => ({ undo: random.chance(0.7), ...random.pick(keys) });
   const onAny = (jobs: Job[], act: (job: Job) => unknown) =>
     jobs.length > 0 && act(random.pick(jobs));
   const acts = [

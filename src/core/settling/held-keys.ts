@@ -6,21 +6,16 @@
 // The holder is usually the oldest job. It is recorded in `Job.holdsKey` nevertheless, because the retry of a failed
 // undo brings an older job back into the line, which must not interrupt a holder that has started.
 
-import type { Concurrency } from "../../protocol/model.ts";
+import { present } from "../invariants.ts";
 import { byAge, frontOf, hasJob, insertJob, removeJob } from "../job-line.ts";
+import { keyChanged } from "../open-jobs.ts";
 import type { HeldKey, Job, JobSettings, State } from "../state.ts";
+import { endExclusiveUse } from "./key-sharing.ts";
 import { isSettled, jobsAbove } from "./settled.ts";
 
 export function heldKeyOf({ concurrency }: JobSettings): string | undefined {
   return concurrency?.hold ? concurrency.key : undefined;
 }
-
-/** A held key limits jobs instead of attempts, so that a parent and its child can both run under it. */
-export function attemptsMaxOf({ limit, hold }: Concurrency): number {
-  return hold ? unlimited : limit;
-}
-
-const unlimited = 2 ** 30;
 
 /** The job in whose turn this one runs: the topmost one with a held key, among itself and those above it. */
 export function keyOwnerOf(state: State, job: Job): Job | undefined {
@@ -55,6 +50,23 @@ function mayNeedTurn({ spec }: Job): boolean {
   return spec.concurrency?.hold === true || spec.undoOf !== undefined;
 }
 
+/** The job that it follows task by task may still need the key, so this one does not take it before that has ended. */
+export function awaitsPairedEnd(state: State, job: Job): boolean {
+  if (job.pairedWith.length === 0 || ownKeyOf(state, job) === undefined) return false;
+  return job.pairedWith.some((number) => state.jobs.get(number)?.ended === "");
+}
+
+/** A child with the key that a job above it holds runs under that key, even if it lacks `hold`. */
+export function childConcurrency(
+  state: State,
+  { concurrency }: JobSettings,
+  parent: Job,
+): JobSettings["concurrency"] {
+  const owner = concurrency && keyOwnerOf(state, parent);
+  if (!owner || heldKeyOf(owner.spec) !== concurrency.key) return concurrency;
+  return { ...concurrency, limit: 1, hold: true };
+}
+
 /** Called when waiting or new tasks of the job become ready. */
 export function takeKey(state: State, job: Job): void {
   const owner = mayNeedTurn(job) ? keyOwnerOf(state, job) : undefined;
@@ -63,6 +75,7 @@ export function takeKey(state: State, job: Job): void {
   line.holder = owner;
   owner.holdsKey = true;
   state.touched.jobs.add(owner.number);
+  keyChanged(state, present(heldKeyOf(owner.spec), "held key"));
 }
 
 export function releaseKey(state: State, job: Job): void {
@@ -71,6 +84,9 @@ export function releaseKey(state: State, job: Job): void {
   line.holder = undefined;
   job.holdsKey = undefined;
   state.touched.jobs.add(job.number);
+  const key = present(heldKeyOf(job.spec), "held key");
+  endExclusiveUse(state, key);
+  keyChanged(state, key);
 }
 
 /** Keeps the job in its key's line for exactly as long as it is unsettled. */
@@ -82,9 +98,12 @@ export function updateLine(state: State, job: Job): void {
   if (belongs === hasJob(line, job, byAge)) return;
   if (belongs) {
     insertJob(line, job, byAge);
-    // Only a job from a snapshot enters the line as its holder.
-    if (job.holdsKey) line.holder = job;
     state.heldKeys.set(key, line);
+    // Only a job from a snapshot enters the line as its holder.
+    if (job.holdsKey) {
+      line.holder = job;
+      keyChanged(state, key);
+    }
     return;
   }
   releaseKey(state, job);

@@ -1,4 +1,4 @@
-// Refuses the uses of a held key that could deadlock, or that would not keep its order (F14).
+// Refuses the uses of a held key that could deadlock (F14).
 //
 // A new job waits only for older ones: its dependencies, its predecessors, and those ahead of it in its key's line.
 // That alone cannot form a cycle. The exception is a child, which an older job waits for, so children are checked.
@@ -7,24 +7,32 @@ import { jobNumbered } from "../invariants.ts";
 import { lastToFirst } from "../job-line.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { HeldKey, Job, JobSettings, State } from "../state.ts";
-import { heldKeyOf, keyOwnerOf, lineOf } from "./held-keys.ts";
+import { heldKeyOf, keyBlockerOf, keyOwnerOf, lineOf } from "./held-keys.ts";
+import { holderAheadOf } from "./key-sharing.ts";
 import { jobAbove } from "./settled.ts";
 
-/** A job without `hold` would run beside the holder. */
-export function checkKeyMode(state: State, { concurrency }: JobSettings): Refusal | undefined {
+/** The key for whose holder a new job may have to wait. */
+export function awaitedKeyOf(
+  { heldKeys }: State,
+  { concurrency }: JobSettings,
+): string | undefined {
   if (concurrency === null) return undefined;
-  const { key, hold = false } = concurrency;
-  const isHeld = state.heldKeys.has(key);
-  if (hold === isHeld || !(isHeld || state.concurrency.has(key))) return undefined;
-  const [others, own] = isHeld ? ["with", "without"] : ["without", "with"];
-  const message = `Unfinished jobs use the concurrency key "${key}" ${others} \`hold\`, and this job uses it ${own}.`;
-  return refuse("conflict", message, {
-    hint: "Give all jobs with this key the same `hold`. To change it, wait for them to finish, or use another key.",
+  return concurrency.hold || heldKeys.has(concurrency.key) ? concurrency.key : undefined;
+}
+
+/** Refuses a wait for a job that cannot start until the waiter has ended. */
+export function checkKeyWait(state: State, waiter: Job, awaited: Job): Refusal | undefined {
+  if (awaited.ended !== "") return undefined;
+  const holder = keyBlockerOf(state, awaited) ?? holderAheadOf(state, awaited);
+  if (!holder || holder !== keyOwnerOf(state, waiter)) return undefined;
+  const message = `Job ${awaited.id} needs the key "${heldKeyOf(holder.spec)}", which is held until this task has ended, so the wait would never end.`;
+  return refuse("cannot_wait", message, {
+    hint: "Run it as a child with `ctx.invoke`, or do not wait for it.",
   });
 }
 
 export function checkChildKey(state: State, child: JobSettings, parent: Job): Refusal | undefined {
-  const key = heldKeyOf(child);
+  const key = awaitedKeyOf(state, child);
   if (key === undefined) return undefined;
   const owner = keyOwnerOf(state, parent);
   if (owner) {
@@ -35,7 +43,7 @@ export function checkChildKey(state: State, child: JobSettings, parent: Job): Re
       hint: "Use one key for both, or enqueue the job and do not wait for it.",
     });
   }
-  const line = state.heldKeys.get(key);
+  const line = child.concurrency?.hold ? state.heldKeys.get(key) : undefined;
   const waiter = line && waiterIn(state, line, parent);
   if (!waiter) return undefined;
   const message = `This child would wait for the held key "${key}" behind job ${waiter.id}, which is waiting for job ${parent.id}.`;

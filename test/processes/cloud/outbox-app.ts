@@ -18,6 +18,13 @@ export const relay = defineTask({
   name: "relay",
   run: async (id, { skein }) => [(await skein.enqueue("echo", id, { id })).created, skein.sql("echo").values[0]],
 });
+export const awaitEcho = defineTask({
+  name: "awaitEcho",
+  async run(options, { skein }) {
+    const { id } = await skein.enqueue("echo", "awaited", options);
+    return skein.job("echo", id).result({ timeout: "10s" }).catch((error) => error.code);
+  },
+});
 `;
 
 export async function writeOutboxApp(folder: string) {

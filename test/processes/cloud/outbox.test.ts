@@ -130,6 +130,24 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await runsOf("again")).toBe(2);
   });
 
+  test("rows with a held key line up in their order, and one without hold is accepted too", async () => {
+    const concurrency = { key: "7", hold: true };
+    await run(jobs.sql("echo", 0, { id: "front", concurrency, delay: "1h" }));
+    await call(
+      `'echo', '1', id => 'behind', options => '{"concurrency": {"key": 7, "hold": true}}'`,
+    );
+    await resultOf(await run(jobs.sql("echo", 2, { concurrency: { key: "7", limit: 1 } })));
+    expect(await jobOf("behind").view()).toMatchObject({ phase: "blocked" });
+    await jobOf("front").change({ at: "now" });
+    expect(await resultOf("behind")).toBe(1);
+  });
+
+  test("a job with a held key cannot wait for a job that it has enqueued with that key", async () => {
+    const options = { concurrency: { key: "8", hold: true } };
+    const id = await run(jobs.sql("awaitEcho", options, options));
+    expect(await resultOf(id, "awaitEcho")).toBe("cannot_wait");
+  });
+
   test("through PgBouncer, an application's commit makes a job, and its rollback makes none", async () => {
     const client = new pg.Client(postgres.tcpUrl(pooler.port));
     await client.connect();

@@ -3,6 +3,8 @@
 // and POST /v1/jobs:wait streams their results.
 
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
+import type { Refusal } from "../../../core/refusal.ts";
+import { checkKeyWait } from "../../../core/settling/key-checks.ts";
 import { timeoutSignal } from "../../../lib/deadline.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
@@ -13,6 +15,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { isEndState, type StoredPayload } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
 import { sizeText } from "../../../protocol/text.ts";
+import { toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { leadProof } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
@@ -33,6 +36,10 @@ export async function handleNamedResult(
   context: ApiContext,
   call: Call<"namedResult">,
 ): Promise<JsonText> {
+  const endless = call.query.wait
+    ? checkWaitOf(context.master, call.bearer, call.params)
+    : undefined;
+  if (endless) throw toError(endless);
   const job = await handleNamedJob(context, { ...call });
   const read = (stored: StoredPayload) => readStored(context, job.id, stored);
   return new JsonText(await resultJson(context.master, job, call.query, read));
@@ -70,7 +77,9 @@ export async function findNamedWaits(
   return (stream) => {
     for (const [i, job] of waits.entries()) {
       const found = all[i];
-      const number = job.waits === false ? undefined : found?.number;
+      // The route for one job reports a refusal.
+      const mayWait = job.waits !== false && !checkWaitOf(master, bearer, job);
+      const number = mayWait ? found?.number : undefined;
       stream.followResult(job.id, number, async (ended) => {
         const now = found && { ...found, state: ended ?? found.state };
         // A job that was retired or deleted since the lookup has no known end.
@@ -97,6 +106,21 @@ async function confirmForWaits(
   if (mayDefer && ifNoneHasEnded(master, bearer, waits).length > 0) return leadProof(master);
   await reads.ready({ strong: true });
   return () => true;
+}
+
+/** Only a pass tells which job is waiting (F14). */
+function checkWaitOf(
+  { loop }: Master,
+  { pass, scope }: Bearer,
+  { task, id }: CallerRef,
+): Refusal | undefined {
+  if (!pass || loop.rebuilding) return undefined;
+  return loop.peek((state) => {
+    const waiter = state.heldKeys.size > 0 ? state.jobs.get(pass.job) : undefined;
+    const awaited = waiter && jobOfCaller(state, task, id);
+    if (!awaited || checkTaskScope(scope, awaited.spec)) return undefined;
+    return checkKeyWait(state, waiter, awaited);
+  });
 }
 
 async function itemOf(master: Master, job: FoundJob): Promise<NamedResult | undefined> {

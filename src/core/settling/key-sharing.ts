@@ -1,0 +1,32 @@
+// Keeps the holder of a key apart from the jobs that use the same key without `hold`, as during a deploy (F14).
+//
+// Such plain jobs have no place in the key's line, so the holder waits for their attempts but never for their end.
+// That could deadlock: a plain job may be suspended until a child ends that is younger than the holder.
+
+import type { Job, KeyUse, State } from "../state.ts";
+import { sumKey } from "../sums.ts";
+
+/** How many more attempts of this job its key allows. */
+export function roomUnderKey(state: State, job: Job, use: KeyUse): number {
+  // A held key limits jobs instead of attempts, so that a parent and its child can both run under it.
+  if (job.spec.concurrency?.hold)
+    return use.isExclusive || use.active === 0 ? Number.MAX_SAFE_INTEGER : 0;
+  return holderAheadOf(state, job) ? 0 : Math.max(0, use.limit - use.active);
+}
+
+/** Returns the holder that a plain job must wait for: one that is older, or has started. */
+export function holderAheadOf(state: State, { spec, number }: Job): Job | undefined {
+  if (state.heldKeys.size === 0 || !spec.concurrency || spec.concurrency.hold) return undefined;
+  const { key } = spec.concurrency;
+  const holder = state.heldKeys.get(key)?.holder;
+  if (!holder) return undefined;
+  return holder.number < number || state.concurrency.get(key)?.isExclusive ? holder : undefined;
+}
+
+export function endExclusiveUse(state: State, key: string): void {
+  const use = state.concurrency.get(key);
+  if (!use?.isExclusive) return;
+  sumKey(state, key, use, -1);
+  delete use.isExclusive;
+  sumKey(state, key, use, 1);
+}
