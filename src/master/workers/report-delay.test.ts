@@ -129,13 +129,16 @@ test("a failure, a job with a unique name and a submitted job are committed imme
   expect(recordedWaits).toEqual([2, 2, 2]);
 });
 
-test("an outcome is committed immediately if a job waits for its concurrency key", async () => {
-  const concurrency = { key: "account", limit: 1 };
-  const job = await enqueue({ concurrency });
-  await enqueue({ concurrency });
-  await report(job);
-  expect(endOf(job)).toBe("succeeded");
-});
+test.each([false, true])(
+  "an outcome is committed immediately if a job waits for its concurrency key (held: %s)",
+  async (hold) => {
+    const concurrency = { key: "account", limit: 1, hold };
+    const job = await enqueue({ concurrency });
+    await enqueue({ concurrency });
+    await report(job);
+    expect(endOf(job)).toBe("succeeded");
+  },
+);
 
 test("an attempt that reads its steps does not end the delay", async () => {
   const [job, flow] = [await enqueue(), await enqueue()];

@@ -44,6 +44,7 @@ function isPlainSuccess(state: State, { job, bytes, payloads = [] }: ReportedBlo
 /** Whether this is a named job whose end starts or ends nothing else. */
 function standsAlone({ callerId, stopping, dependents, flow, steps, spec }: Job): boolean {
   if (callerId === "" || stopping || dependents.size > 0 || flow || steps) return false;
+  if (spec.concurrency?.hold) return false;
   const { childOf, undoOf, unique, scheduled, hook, gang } = spec;
   return (childOf ?? undoOf ?? unique ?? scheduled ?? hook ?? gang) === undefined;
 }
