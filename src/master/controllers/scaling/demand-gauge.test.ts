@@ -1,9 +1,12 @@
 import { expect, test } from "vitest";
 import { scalingTimes } from "../../../autoscaler/times.ts";
 import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { attempts } from "../../../core/flows/flows.fixture.ts";
 import { hostedInfo } from "../../../core/hosted/hosted.fixture.ts";
+import { ninthLevel } from "../../../core/masters/feature-level.ts";
 import { ServiceCluster } from "../../../core/services/services.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { endReasons } from "../../../protocol/model.ts";
 import { poolRoutes } from "../../../protocol/services/pool-routes.ts";
 import { poolsOf } from "./pools.fixture.ts";
 
@@ -31,6 +34,18 @@ test("a worker of any name shows the size of its pool's workers", () => {
   cluster.submit({ tasks: 120 });
   expect(read("cpus=1")).toMatchObject({ workers: 10, up: 1, like: "skein-worker-7d9f-x2x" });
   expect(read("pool=other")).toMatchObject({ up: 0, like: null });
+});
+
+test("a retry that waits for another worker does not hide the backlog", () => {
+  const { cluster, read } = gauge();
+  cluster.state.featureLevel = ninthLevel;
+  const worker = cluster.host("a", 1, { pool: "web" });
+  const job = cluster.submit({ spec: attempts(2) });
+  cluster.host("b", 1, { pool: "web" });
+  cluster.submit({ tasks: 120, spec: { task: "other" } });
+  const before = read().workers;
+  cluster.report(worker, job, [{ task: 0, code: endReasons.error.code, micros: 10_000_000 }]);
+  expect([cluster.letters(job), read().workers]).toEqual(["r", before]);
 });
 
 test("work counts only if the pool's workers could start it", () => {

@@ -55,7 +55,7 @@ export interface DemandQuery {
   readonly isBuilding?: ((job: Job, worker: Worker) => boolean) | undefined;
 }
 
-/** The work of one class, in slots. A slot is the room for one task during the whole horizon. */
+/** The work of the classes with one `classKey`, in slots. A slot is the room for one task during the whole horizon. */
 interface Slots {
   /** The share of a machine that one slot takes. */
   readonly share: number;
@@ -64,6 +64,9 @@ interface Slots {
   work: number;
   /** What other workers will have free within the horizon. */
   elsewhere: number;
+  /** The work that waits, and how many of its tasks may run at once. */
+  waiting: number;
+  room: number;
 }
 
 /** The waiting jobs that one look visits. So many fill any pool. */
@@ -85,15 +88,20 @@ export function demandOf(state: State, query: DemandQuery): Pick<Demand, "work" 
       slots.work = Math.max(slots.work, Math.min(room, first.gang ? first.tasks.count : 1));
       continue;
     }
-    const wanted = Math.max(0, work - slots.elsewhere);
-    slots.work = Math.min(slots.work + wanted, slots.running + room);
+    slots.waiting += work;
+    slots.room += room;
     // A class that waits for its rate is not starved, however long ago its last start was.
     const isStarved = query.time - own.headSince >= query.times.poolHorizonMs && keeps(state, own);
     if (first.spec.serves || (isStarved && !awaitsBuild(first, query)))
       blocked += Math.min(work, room) * slots.share;
   }
-  const work = [...running.values()].reduce((sum, slots) => sum + slots.work * slots.share, 0);
+  const work = [...running.values()].reduce((sum, slots) => sum + machinesFor(slots), 0);
   return { work, blocked };
+}
+
+function machinesFor({ share, running, work, elsewhere, waiting, room }: Slots): number {
+  const wanted = Math.min(work + waiting - elsewhere, running + room);
+  return Math.max(work, wanted) * share;
 }
 
 /** Whether three of a pool's workers, or all if they are fewer, could not build the job's environment. */
@@ -172,7 +180,14 @@ function runningSlots(state: State, query: DemandQuery): Map<string, Slots> {
 function slotsOf(byClass: Map<string, Slots>, job: Job, shape: Shape): Slots {
   const known = byClass.get(job.classKey);
   if (known) return known;
-  const slots = { share: shareOf(job, shape), running: 0, work: 0, elsewhere: 0 };
+  const slots = {
+    share: shareOf(job, shape),
+    running: 0,
+    work: 0,
+    elsewhere: 0,
+    waiting: 0,
+    room: 0,
+  };
   byClass.set(job.classKey, slots);
   return slots;
 }
