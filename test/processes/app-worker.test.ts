@@ -120,6 +120,14 @@ test("a job waits while the module is broken, and the fix reaches it under a new
   expect(up.text.stderr).toContain("reloaded the app acme-shop v1-");
 });
 
+test("a reload that reverts a change says why jobs with steps may wait", async () => {
+  await terminal.write("price.js", "export const price = 3;");
+  await expect.poll(() => resultOf("quote")).toBe(3);
+  await terminal.write("price.js", "export const price = 2;");
+  await up.prints(/reloaded an older version/);
+  expect(await resultOf("quote")).toBe(2);
+});
+
 test.each([
   ["absent.js", undefined, 1, /File not found: .*absent\.js/],
   ["throws.js", 'throw new Error("no database")', 1, /Error: no database/],

@@ -62,6 +62,8 @@ export class AppSlots implements Executor, AppOffer {
   readonly #ending = new AbortController();
   /** The consecutive load failures for each memory limit. The counts are reset whenever `ailing` changes. */
   readonly #misfits = new Map<number | undefined, { count: number; readonly reason: string }>();
+  /** The versions that reloads have replaced, in the order in which they were first loaded. */
+  readonly #pastVersions = new Set<string>();
   #app: LoadedApp;
   #names: ReadonlySet<string>;
   #ailing: string | undefined;
@@ -243,6 +245,7 @@ export class AppSlots implements Executor, AppOffer {
     const isNew = app !== this.manifest.app || version !== this.manifest.version;
     if (isNew || !this.#app.files.areSame()) await this.#drain();
     if (this.#ending.signal.aborted) return;
+    if (isNew) this.#warnIfOlder(version);
     this.#app = next;
     this.#watch();
     this.#names = offeredNames(next.manifest.tasks);
@@ -250,6 +253,16 @@ export class AppSlots implements Executor, AppOffer {
     if (this.#ailing === undefined) return;
     this.#ail(undefined);
     this.#o.onReload(next.manifest);
+  }
+
+  /** Reverting an edit restores an earlier hash, which the cluster treats as a rollback (U11). */
+  #warnIfOlder(version: string): void {
+    const order = [...this.#pastVersions.add(this.manifest.version)];
+    if (!order.slice(0, order.indexOf(this.manifest.version)).includes(version)) return;
+    this.#o.log.warn(
+      "reloaded an older version, so jobs with steps from a newer one wait for a minute or until your next edit",
+      { version },
+    );
   }
 
   async #drain(): Promise<void> {
