@@ -88,8 +88,8 @@ function makeClass(job: Job): TaskClass {
 function shapeOf(job: Job): string {
   if (job.spec.queue === drillQueue) return job.classKey;
   if (waitsAsSuspect(job)) return keyOfClass(job);
-  const needs = JSON.stringify(needsOf(raisedSpec(job)));
-  return isSplit(job, versionMark) ? `${needs} ${job.versionRank}` : needs;
+  const version = isSplit(job, versionMark) ? [{ versionRank: job.versionRank }] : [];
+  return JSON.stringify([...needsOf(raisedSpec(job)), ...version]);
 }
 
 const splitMark = "\n+";

@@ -69,7 +69,8 @@ export function sumSteps(job: Job, steps: TaskSteps, sign: Sign): void {
 }
 
 export function sumRetry(job: Job, task: number, retry: TaskRetry, sign: Sign): void {
-  sumPayload(job, `${task} failed on ${retry.failedOn.join()}`, retry.readyTime, sign);
+  const { failedOn, repeats, readyTime } = retry;
+  sumPayload(job, `${task} failed on ${failedOn.join()}/${repeats}`, readyTime, sign);
 }
 
 export function sumVersionRank(job: Job, sign: Sign): void {

@@ -272,7 +272,7 @@ export function endTask(
   if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has already ended`);
   const held = before === taskState.assigned && !end.attemptOver;
   const isUndone = end.state !== taskState.succeeded && markUndoDue(state, job, task);
-  if (isUndone && !isUnstartedEnd(end.reason)) pinByAttempt(state, job, task);
+  if (isUndone && !isUnstartedEnd(end.reason)) pinByAttempt(state, job, task, end.reason);
   if (job.steps) endSteps(state, job, task, held);
   if (job.flow !== null) leaveFlow(state, job, task);
   endBackoff(job, task);

@@ -21,6 +21,8 @@ export interface AppVersion extends NewVersion {
   servedTime?: number;
   /** The highest rank of the jobs that have fallen back to it. */
   warnedRank?: number;
+  /** The names of the tasks for which it has recorded steps. */
+  tasksWithSteps?: readonly string[];
   /** Set once a hosted worker has run it. */
   isHosted?: true;
   /** Derived: the tasks by their names. A task's undo is offered as another task (Q17). */

@@ -135,6 +135,54 @@ it.each(["lost", "cordoned"])(
   },
 );
 
+it("a job that has fallen back does not wait again after its next suspension", () => {
+  const { shop, v2 } = rollout();
+  const job = shop.waiting(v2);
+  shop.lose(v2);
+  shop.wait(limits.versionWaitMs);
+  shop.resume(job);
+  shop.record(job, { type: "wait", name: "packed", ms: 86_400_000 });
+  shop.suspend(job);
+  shop.send(job, "packed");
+  expect(shop.versionOf(job)).toBe("v1");
+});
+
+it.each(["workerLost", "crashed", "drained", "runTimeout"] as const)(
+  "a job whose first step may have been cut off stays on its version: %s",
+  (reason) => {
+    const { shop, v1, v2 } = rollout();
+    shop.waiting(v1);
+    shop.restore();
+    const job = shop.begin(v2, { retry: { attempts: 2, backoffMs: 0 } });
+    shop.start("v2");
+    if (reason === "workerLost") shop.lose(v2);
+    else shop.end(job, endReasons[reason].code);
+    shop.restore();
+    expect(shop.versionOf(job)).toBe("v2");
+  },
+);
+
+it("a job goes to any version if its task has never had steps, or if it throws before the first", () => {
+  const { shop, v1, v2 } = rollout();
+  const plain = shop.begin(v2);
+  shop.lose(v2);
+  expect(shop.versionOf(plain)).toBe("v1");
+  shop.end(plain);
+  shop.waiting(v1);
+  const early = shop.begin(shop.start("v2"), { retry: { attempts: 2, backoffMs: 0 } });
+  shop.end(early, endReasons.error.code);
+  expect(shop.versionOf(early)).toBe("v1");
+});
+
+it("the needs of a pinned job's class, which the API shows, are JSON", () => {
+  const { shop, v2 } = rollout();
+  const job = shop.waiting(v2);
+  shop.begin(v2);
+  shop.resume(job);
+  const needs = [...shop.state.classes.values()].map(({ shape }): unknown => JSON.parse(shape));
+  expect(needs).toEqual([expect.arrayContaining([{ task: "order" }])]);
+});
+
 it("a job falls back no further than it must", () => {
   const { shop } = rollout();
   const v3 = shop.start("v3");

@@ -1,5 +1,6 @@
 // Pins a job with steps to the newest version that has run it (U11). Only `apply` may call these functions.
 
+import { endReasons } from "../../protocol/model.ts";
 import type { StepRecord } from "../../protocol/model/steps.ts";
 import { regroup } from "../classes.ts";
 import { workerOf } from "../columns.ts";
@@ -8,7 +9,7 @@ import { ninthLevel } from "../masters/feature-level.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type StepsAdded } from "../steps/steps.ts";
 import { sumVersionRank } from "../sums.ts";
-import { rankOn } from "./ranks.ts";
+import { rankOn, versionOf, versionsWith } from "./ranks.ts";
 
 /**
  * Pins the job by new records, and returns them as the archive stores them. Each carries its version's rank, so a
@@ -23,16 +24,32 @@ export function pinByRecords(state: State, job: Job, entry: StepsAdded): readonl
   }
   const versionRank = rankOfAttempt(state, job, task);
   if (versionRank === 0) return records;
+  noteUseOfSteps(state, job, task);
   pin(state, job, versionRank);
   return records.map((one) => (one.call ? { ...one, call: { ...one.call, versionRank } } : one));
 }
 
 /** Called before an attempt that may have started is taken off its worker. It may have run a step without recording it. */
-export function pinByAttempt(state: State, job: Job, task: number): void {
+export function pinByAttempt(state: State, job: Job, task: number, reason: number): void {
+  if (mayPin(state, job) && mayHaveRunSteps(state, job, task, reason))
+    pin(state, job, rankOfAttempt(state, job, task));
+}
+
+function mayHaveRunSteps(state: State, job: Job, task: number, reason: number): boolean {
   const steps = stepsOf(job, task);
   // Events alone do not depend on any code.
-  if (!steps || (steps.attempt + steps.used === 0 && !steps.undo)) return;
-  if (mayPin(state, job)) pin(state, job, rankOfAttempt(state, job, task));
+  if (steps && (steps.attempt + steps.used > 0 || steps.undo)) return true;
+  if (reason === endReasons.error.code || reason === endReasons.retryLater.code) return false;
+  // A first step that is cut off leaves no record, so only other jobs can show that the task has steps.
+  const name = job.spec.task;
+  return versionsWith(state, name).some(({ version }) => version.tasksWithSteps?.includes(name));
+}
+
+function noteUseOfSteps(state: State, { spec, tasks }: Job, task: number): void {
+  const worker = state.workers.get(workerOf(tasks, task));
+  const version = worker && versionOf(state, worker);
+  if (!version || version.tasksWithSteps?.includes(spec.task)) return;
+  version.tasksWithSteps = [...(version.tasksWithSteps ?? []), spec.task];
 }
 
 function mayPin({ featureLevel }: State, { spec, gang }: Job): boolean {

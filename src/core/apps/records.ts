@@ -132,6 +132,7 @@ export function describeApp({ name, current, versions }: App): unknown[] {
     one.leftWall,
     ...(one.isHosted ? ["hosted"] : []),
     ...(isRanked(one) ? [one.rank, one.servedTime, one.warnedRank] : []),
+    ...(one.tasksWithSteps ? [one.tasksWithSteps.length] : []),
   ]);
   return [name, current, each];
 }
@@ -142,6 +143,6 @@ export function levelOfApp(app: App): number {
   return hasHosted(app) ? levelOf("workerRegistered", 2) : levelOf("appSet");
 }
 
-function isRanked({ rank, servedTime, warnedRank }: AppVersion): boolean {
-  return (rank ?? servedTime ?? warnedRank) !== undefined;
+function isRanked({ rank, servedTime, warnedRank, tasksWithSteps }: AppVersion): boolean {
+  return (rank ?? servedTime ?? warnedRank ?? tasksWithSteps) !== undefined;
 }

@@ -441,7 +441,7 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   const started = assignedWall(job, entry.task);
   if (isUnstartedEnd(entry.reason)) noteUnstarted(state, job, entry.task);
-  else pinByAttempt(state, job, entry.task);
+  else pinByAttempt(state, job, entry.task, entry.reason);
   if (entry.charged) chargeFailure(state, job, entry.task);
   noteAttemptEnd(state, job, entry);
   if (entry.reason === endReasons.slotDied.code) noteSlotDeath(state, job, entry.task);

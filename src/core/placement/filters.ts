@@ -161,9 +161,10 @@ export const workerFilters: readonly WorkerFilter[] = [
     refuses(state, job, _own, worker, time = state.time, task = -1) {
       const bar = barOf(state, job, task, worker, time);
       if (!bar) return undefined;
+      const left = lasting(Math.max(1_000, bar.until - time));
       if (bar.streak)
-        return `has failed ${bar.streak.failures} similar tasks in a row, so retries wait for another worker`;
-      return `has failed this task, so the retry waits up to ${lasting(Math.max(1_000, bar.until - time))} for another worker`;
+        return `has failed ${bar.streak.failures} similar tasks in a row, so retries wait for another worker. Its next probe is in ${left} at the earliest`;
+      return `has failed this task, so the retry waits up to ${left} for another worker`;
     },
   },
   {

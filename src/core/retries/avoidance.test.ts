@@ -13,6 +13,7 @@ import type { Job } from "../state.ts";
 
 const { code: error } = endReasons.error;
 const bound = limits.retryElsewhereMs;
+const hour = 3_600_000;
 
 class RetryCluster extends HostedCluster {
   /** Ends the attempts that are on the worker now, and returns whether there were any. */
@@ -28,6 +29,14 @@ class RetryCluster extends HostedCluster {
   /** These workers fail everything that they get, until they get nothing more. */
   failAll(...workers: number[]): void {
     while (workers.filter((worker) => this.finish(worker, error)).length > 0);
+  }
+
+  failFor(ms: number, worker: number): void {
+    this.failAll(worker);
+    for (let passed = 0; passed < ms; passed += bound) {
+      this.wait(bound);
+      this.failAll(worker);
+    }
   }
 
   where({ number }: Job, task = 0): number {
@@ -67,6 +76,36 @@ describe("a retry", () => {
     }
     cluster.finish(free, error);
     expect([job.ended, job.attempts]).toEqual(["failed", 5]);
+  });
+
+  it.each([2, 3, 9])(
+    "of one of %i bad inputs waits at most a minute for a busy worker",
+    (tasks) => {
+      const cluster = new RetryCluster();
+      cluster.join("busy");
+      cluster.submit();
+      const job = cluster.submit({ spec: attempts(6), tasks });
+      cluster.failFor(5 * 60_000, cluster.join("free"));
+      expect([job.ended, job.attempts]).toEqual(["failed", 6 * tasks]);
+    },
+  );
+
+  it("is not held up by an older job that keeps failing", () => {
+    const { cluster, free } = pair();
+    cluster.submit({ spec: attempts(25) });
+    const job = cluster.submit({ spec: attempts(2) });
+    cluster.failFor(bound, free);
+    expect(job.attempts).toBe(2);
+  });
+
+  it("waits only 30 s after a brief outage, although the other worker stays busy", () => {
+    const { cluster, free } = pair();
+    const job = cluster.submit({ spec: attempts(2), tasks: 50 });
+    cluster.failAll(free);
+    expect(cluster.why(job)).toContain("Its next probe is in 30");
+    cluster.wait(bound);
+    while (cluster.finish(free));
+    expect(job.ended).toBe("succeeded");
   });
 
   it.each([1, 2, 3])("does not wait once all of %i workers have failed it", (count) => {
@@ -187,13 +226,27 @@ describe("a broken worker", () => {
   it("gets the backlog in the end if no other worker ever turns to it", () => {
     const { cluster, free } = pair();
     const job = cluster.submit({ spec: attempts(2), tasks: 20 });
-    cluster.failAll(free);
-    for (let probe = 0; probe < limits.probesMax; probe++) {
-      expect(job.ended).toBe("");
-      cluster.wait(bound * 2 ** probe);
-      cluster.failAll(free);
-    }
+    cluster.failFor(hour - bound, free);
+    expect(cluster.letters(job)).toBe("F".repeat(6) + "r".repeat(14));
+    cluster.failFor(bound, free);
     expect(job.ended).toBe("failed");
+  });
+
+  it("does not get a long backlog while another worker takes hours for one of its tasks", () => {
+    const cluster = new RetryCluster();
+    cluster.join("healthy");
+    const job = cluster.submit({ spec: attempts(3), tasks: 40 });
+    cluster.failFor(3 * hour, cluster.join("broken"));
+    expect(cluster.letters(job)).toMatch(/^aF{0,5}r+$/);
+  });
+
+  it("is back at work within minutes of its repair, however long it was broken", () => {
+    const { cluster, free } = pair();
+    const job = cluster.submit({ spec: attempts(25), tasks: 20 });
+    cluster.failFor(hour / 2 + 4 * bound, free);
+    cluster.wait(8 * bound);
+    while (cluster.finish(free));
+    expect(job.ended).toBe("succeeded");
   });
 
   it("is tried again as soon as another worker recovers from the same outage", () => {

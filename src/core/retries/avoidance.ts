@@ -7,6 +7,9 @@
 // a worker that fails one task after another is treated like an open circuit breaker. It gets one waiting retry at a
 // time as a probe, at intervals that double, until it succeeds. A probe is an ordinary attempt and counts as one, so a
 // task's last attempt is used for it only if no worker has succeeded for a whole interval.
+//
+// The wait ends when the other workers make no progress with these tasks. That takes only a minute if few tasks have
+// failed, because their inputs are as likely to be at fault as the worker.
 
 import type { WorkerNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -50,31 +53,32 @@ export function avoidedBy(
     .filter((worker) => failedOn.includes(worker.number) || isWorse(worker))
     .map(({ number: worker }) => {
       const streak = streaks?.get(worker);
-      if (!streak || !isFailing(streak) || isHopeless(state, job, streak, untried))
-        return { worker, until };
+      if (!streak || !isFailing(streak)) return { worker, until };
       if (streak.isProbeDue)
         return { worker, until: failedOn.includes(worker) ? until : 0, streak };
-      return { worker, until: Math.max(until, nextProbe(state, job, task, streak)), streak };
+      const probe = Math.max(until, nextProbe(state, job, task, streak));
+      const stalledSince = Math.max(retry.readyTime, progressTimeOf(state, job));
+      const end = stalledSince + longestStall(state, job, streak, untried);
+      return { worker, until: Math.min(probe, end), streak };
     });
 }
 
-/** The wait must end even if the other workers never get to these tasks. */
-function isHopeless(
-  state: State,
-  job: Job,
-  { probes }: Streak,
-  others: readonly Worker[],
-): boolean {
-  if (probes < limits.probesMax) return false;
-  if (state.time - progressTimeOf(state, job) < intervalAfter(limits.probesMax - 1)) return false;
-  const isSimilar = (number: number) => state.jobs.get(number)?.parentKey === job.parentKey;
-  return !others.some(({ active }) => [...active.keys()].some(isSimilar));
+/** How long a retry avoids a failing worker while no similar task succeeds. */
+function longestStall(state: State, job: Job, streak: Streak, others: readonly Worker[]): number {
+  if (streak.failures < limits.brokenStreak) return limits.failingWaitMs;
+  return others.some((one) => runsSimilar(state, job, one)) ? Infinity : limits.brokenWaitMs;
+}
+
+function runsSimilar({ jobs }: State, { parentKey }: Job, { active }: Worker): boolean {
+  for (const number of active.keys()) if (jobs.get(number)?.parentKey === parentKey) return true;
+  return false;
 }
 
 function nextProbe(state: State, job: Job, task: number, { probes, probeTime }: Streak): number {
   const failures = job.tasks.run?.failures[task] ?? 0;
   const isLast = failures + 1 >= policyOf(state, job.spec).retry.attempts;
-  return Math.max(probeTime, isLast ? progressTimeOf(state, job) : 0) + intervalAfter(probes);
+  if (isLast) return Math.max(probeTime, progressTimeOf(state, job)) + intervalAfter(probes);
+  return probeTime + Math.min(intervalAfter(probes), limits.probeIntervalMaxMs);
 }
 
 function progressTimeOf({ streaks }: State, { parentKey }: Job): number {

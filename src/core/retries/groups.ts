@@ -9,6 +9,12 @@ import { Heap } from "../placement/heap.ts";
 import type { Job } from "../state.ts";
 import type { JobRetries, TaskRetry } from "./records.ts";
 
+/**
+ * A task that fails again on the same worker moves to the next of this many groups. In its old group, its new wait
+ * would hold up the tasks behind it, whose waits are over.
+ */
+const groupsPerSet = 4;
+
 export function retryOf({ retries }: Job, task: number): TaskRetry | undefined {
   return retries?.byTask.get(task);
 }
@@ -24,8 +30,10 @@ export function enterGroup(job: Job, retries: JobRetries, task: number): void {
 
 /** The group of the tasks that are not retries is "". */
 function groupOf(job: Job, task: number): string {
-  const workers = retryOf(job, task)?.failedOn.toSorted((a, b) => a - b);
-  return workers ? `${workers.join()}${isSuspect(job, task) ? "?" : ""}` : "";
+  const retry = retryOf(job, task);
+  if (!retry) return "";
+  const workers = retry.failedOn.toSorted((a, b) => a - b);
+  return `${workers.join()}/${retry.repeats % groupsPerSet}${isSuspect(job, task) ? "?" : ""}`;
 }
 
 /** The first ready task of each group, in ascending order. Suspects are left out while there are others (H7). */

@@ -28,9 +28,11 @@ export function noteAttemptEnd(state: State, job: Job, entry: AttemptFailed): vo
   if (!mayWrite(state, "workerProbed")) return;
   // Each step has its own attempts, and so its own history.
   const isFirst = job.tasks.run?.failures[task] === 1;
-  const before = isFirst ? [] : (retryOf(job, task)?.failedOn ?? []);
-  const failedOn = [...before.filter((one) => one !== worker), worker].slice(-workersMax);
-  setRetry(state, job, task, { failedOn, readyTime: state.time });
+  const before = isFirst ? undefined : retryOf(job, task);
+  const others = before?.failedOn.filter((one) => one !== worker) ?? [];
+  const failedOn = [...others, worker].slice(-workersMax);
+  const repeats = before ? before.repeats + Number(before.failedOn.includes(worker)) : 0;
+  setRetry(state, job, task, { failedOn, repeats, readyTime: state.time });
   extendStreak(state, job, task, worker);
 }
 
@@ -43,7 +45,8 @@ export function noteRetryReady(state: State, job: Job, task: number, isWoken: bo
   if (!retry) return;
   const isTrimmed = retry.failedOn.length > 1 && hasTooManySets(state, job, retries);
   const failedOn = isTrimmed ? retry.failedOn.slice(-1) : retry.failedOn;
-  setRetry(state, job, task, { failedOn, readyTime: isWoken ? state.time : retry.readyTime });
+  const readyTime = isWoken ? state.time : retry.readyTime;
+  setRetry(state, job, task, { ...retry, failedOn, readyTime });
   if (isTrimmed) enterGroup(job, retries, task);
 }
 

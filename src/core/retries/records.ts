@@ -15,6 +15,8 @@ export interface JobRetries {
 export interface TaskRetry {
   /** The workers that have failed the task, the latest last. */
   readonly failedOn: readonly WorkerNumber[];
+  /** How often it has failed again on one of them. */
+  readonly repeats: number;
   /** The cluster time at which it became ready after its backoff. A recall does not restart its wait. */
   readonly readyTime: number;
 }
@@ -27,9 +29,9 @@ export interface Streaks {
 }
 
 export interface Streak {
-  /** Failures since the worker's last success. A task that fails several times in a row counts once. */
+  /** The tasks that have failed since the worker's last success. Those in `recentTasks` are not counted again. */
   failures: number;
-  lastTask: string;
+  recentTasks: readonly string[];
   /** The retries that it has been given to find out whether it works again, and the time of the last one. */
   probes: number;
   probeTime: number;

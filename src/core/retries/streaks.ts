@@ -33,12 +33,13 @@ export function noteOutcome(state: State, job: Job, task: number, code: number):
 
 export function extendStreak(state: State, job: Job, task: number, worker: WorkerNumber): void {
   const { byWorker } = renewedStreaks(state, job.parentKey);
-  const none = { failures: 0, lastTask: "", probes: 0, probeTime: 0, isProbeDue: false };
+  const none: Streak = { failures: 0, recentTasks: [], probes: 0, probeTime: 0, isProbeDue: false };
   const streak = byWorker.get(worker) ?? none;
   byWorker.set(worker, streak);
   const name = `${job.number}/${task}`;
-  if (streak.lastTask !== name) streak.failures++;
-  streak.lastTask = name;
+  if (streak.recentTasks.includes(name)) return;
+  streak.failures++;
+  streak.recentTasks = [...streak.recentTasks, name].slice(-limits.brokenStreak);
 }
 
 function renewedStreaks({ streaks, time }: State, key: string): Streaks {

@@ -196,7 +196,8 @@ function requeue(
 ): void {
   const job = present(state.jobs.get(range.job), `job ${range.job}`);
   const over = range.first + range.count;
-  if (job.steps) for (let task = range.first; task < over; task++) pinByAttempt(state, job, task);
+  for (let task = range.first; task < over; task++)
+    pinByAttempt(state, job, task, endReasons.workerLost.code);
   for (let task = range.first; task < over; task++) {
     if (isHeld(job.tasks, task)) {
       release(state, job, task, worker);

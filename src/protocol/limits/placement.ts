@@ -115,10 +115,25 @@ export const placementLimits = {
    */
   failingStreak: 3,
   /**
-   * Retries that a failing worker gets as probes, at doubling intervals that add up to about two hours.
-   * @reached It gets all waiting retries, unless another worker is working through them.
+   * How long a retry avoids such a worker while no similar task succeeds.
+   * @reached It may go to that worker.
    */
-  probesMax: 8,
+  failingWaitMs: 60_000,
+  /**
+   * Consecutive failures of similar tasks that bad inputs are unlikely to explain.
+   * @reached `brokenWaitMs` applies instead of `failingWaitMs`.
+   */
+  brokenStreak: 10,
+  /**
+   * How long a retry avoids a broken worker while no similar task succeeds.
+   * @reached It may go to that worker, unless another worker is running a similar task.
+   */
+  brokenWaitMs: 60 * 60_000,
+  /**
+   * The interval between the retries that a failing worker gets as probes.
+   * @reached It stops doubling, except for last attempts.
+   */
+  probeIntervalMaxMs: 4 * 60_000,
 
   // Rates
 
