@@ -47,3 +47,35 @@ test("streams and calls with several requests use their options as they were at 
     await expect.soft(deletion).resolves.toMatchObject({ done: 1 });
   }
 });
+
+test("a fallback for an aborted call of a child's handle is not a success", async () => {
+  const waiting: string[] = [];
+  const parent = defineTask({
+    name: "parent",
+    async run(call: string, { skein }) {
+      const later = { delay: "1h" };
+      const child = await (call === "map"
+        ? skein.map(tick, [null], later)
+        : skein.submit(tick, null, later).then(({ job }) => job));
+      waiting.push(call);
+      try {
+        for (;;) await child.view();
+      } catch {
+        return "fallback";
+      }
+    },
+  });
+  await using cluster = await startHosted([parent, tick]);
+  const { jobs } = cluster.worker;
+  const ends: string[] = [];
+  cluster.worker
+    .on("succeeded", () => ends.push("succeeded"))
+    .on("log", ({ message }) => ends.push(message));
+  for (const call of ["submit", "map"]) {
+    const { id } = await jobs.enqueue("parent", call);
+    await expect.poll(() => waiting).toContain(call);
+    await jobs.job("parent", id).cancel();
+  }
+  await expect.poll(() => ends).toHaveLength(2);
+  expect(ends).toEqual(Array(2).fill(expect.stringContaining("abort")));
+});
