@@ -140,7 +140,7 @@ export class EnqueueSender {
     }
     if (!flight.failure) this.#land(flight);
     const rest = this.#flights;
-    if (rest.some(({ failure }) => !failure)) return;
+    if (rest.length === 0 || rest.some(({ failure }) => !failure)) return;
     // Each goes back to the front of the queue, so the last goes first.
     await Promise.all(rest.toReversed().map((one) => this.#failed(one)));
     for (const one of rest) this.#land(one);
