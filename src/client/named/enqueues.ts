@@ -216,13 +216,9 @@ type Item = Enqueued | { readonly problem: Problem };
 function itemsOf(answer: unknown, count: number): readonly Item[] {
   const items: unknown = Reflect.get(Object(answer), "items");
   if (Array.isArray(items) && items.length === count) return items;
-  throw new SkeinError(
-    "unreachable",
-    "The response to the enqueue did not come from a Skein master.",
-    {
-      hint: "Check SKEIN_URL.",
-    },
-  );
+  throw new SkeinError("unreachable", "The response did not come from a Skein master.", {
+    hint: "Check SKEIN_URL.",
+  });
 }
 
 function settle(member: Member, answer: Enqueued | Error): void {

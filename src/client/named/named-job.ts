@@ -137,7 +137,7 @@ async function resultOf(
         {
           job: jobId,
           cause: error && errorOf(error),
-          hint: error?.hint ?? `For details, run skein why ${jobId} and skein logs ${jobId}.`,
+          hint: error?.hint ?? `See skein why ${jobId} and skein logs ${jobId}.`,
         },
       );
     }
