@@ -75,3 +75,27 @@ test.each([
   await vi.advanceTimersByTimeAsync(6_000);
   expect([world.ends.length, world.stalls]).toEqual([4, 0]);
 });
+
+test("only a wait that lasts is checked, until a master responds", async () => {
+  const patience = { during: <T>(wait: Promise<T>) => wait, failed() {} };
+  const over = new AbortController().signal;
+  onTestFinished(offerAttempts(() => ({ job: "abc", over, track: patience.during, patience })));
+  const paths: string[] = [];
+  const jobs = new NamedJobs(
+    async ({ path }) => {
+      if (paths.push(path) === 1) throw outage;
+      return { state: "waiting" };
+    },
+    {
+      async wait(job) {
+        await new Promise((resolve) => setTimeout(resolve, job.id === "quick" ? 900 : 60_000));
+        return { kind: "result", job, item: { jobId: "1", state: "succeeded", result: job.id } };
+      },
+    },
+  );
+  const results = Promise.all(["quick", "slow"].map((id) => jobs.job("mail", id).result()));
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(await results).toEqual(["quick", "slow"]);
+  const check = "/v1/tasks/mail/jobs/slow/result?waiter=abc&strong=true&wait=1";
+  expect(paths).toEqual([check, check]);
+});

@@ -10,8 +10,11 @@ import { isRetryable, namedRetries } from "../retry.ts";
 import { pause, type OutageTolerance } from "../wait.ts";
 import { attemptLineKey, type AttemptLineHolder, type Line } from "./named-job.ts";
 import type { Limit } from "./tries.ts";
+import { lineOfWaiter } from "./waiter-line.ts";
 
 export interface CallingAttempt extends Pick<Line, "track"> {
+  /** The id of its job. */
+  readonly job?: string | undefined;
   readonly patience: OutageTolerance;
   /** Aborted when the attempt is aborted, is suspended or ends. */
   readonly over: AbortSignal;
@@ -31,10 +34,11 @@ export function offerAttempts(find: FindAttempt): () => void {
   const holder = globalThis as AttemptLineHolder & { [findersKey]?: Set<FindAttempt> };
   const finders = (holder[findersKey] ??= new Set()).add(find);
   holder[attemptLineKey] = (line) => {
-    if (line.isOfAttempt) return line;
     for (const finder of finders) {
       const attempt = finder();
-      if (attempt && !attempt.over.aborted) return lineDuring(attempt, line);
+      if (!attempt || attempt.over.aborted) continue;
+      const named = attempt.job ? lineOfWaiter(line, attempt.job, attempt.over) : line;
+      return line.isOfAttempt ? named : lineDuring(attempt, named);
     }
     return line;
   };

@@ -3,7 +3,7 @@
 import type { JobNumber } from "../../protocol/ids.ts";
 import { isAsleep } from "./families.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
-import { checkKeyWait } from "../settling/key-checks.ts";
+import { checkEndlessWait } from "../settling/endless-waits.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { AttemptName } from "./flow.ts";
@@ -32,7 +32,7 @@ export function checkWait(
 ): Refusal | undefined {
   const other = state.jobs.get(number);
   if (other?.ended !== "" || job.spec.serves) return undefined;
-  if (job.spec.code.kind === "command") return checkKeyWait(state, job, other);
+  if (job.spec.code.kind === "command") return checkEndlessWait(state, job, other);
   if (job.spec.gang) return gangCannotWait(job);
   const isOwn = job.flow?.families.get(task)?.children.has(number);
   return isOwn ? undefined : strangerWait(`job ${other.id}`);

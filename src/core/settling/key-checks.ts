@@ -7,8 +7,7 @@ import { jobNumbered } from "../invariants.ts";
 import { lastToFirst } from "../job-line.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { HeldKey, Job, JobSettings, State } from "../state.ts";
-import { heldKeyOf, keyBlockerOf, keyOwnerOf, lineOf } from "./held-keys.ts";
-import { holderAheadOf } from "./key-sharing.ts";
+import { heldKeyOf, keyOwnerOf, lineOf } from "./held-keys.ts";
 import { jobAbove } from "./settled.ts";
 
 /** The key for whose holder a new job may have to wait. */
@@ -18,17 +17,6 @@ export function awaitedKeyOf(
 ): string | undefined {
   if (concurrency === null) return undefined;
   return concurrency.hold || heldKeys.has(concurrency.key) ? concurrency.key : undefined;
-}
-
-/** Refuses a wait for a job that cannot start until the waiter has ended. */
-export function checkKeyWait(state: State, waiter: Job, awaited: Job): Refusal | undefined {
-  if (awaited.ended !== "") return undefined;
-  const holder = keyBlockerOf(state, awaited) ?? holderAheadOf(state, awaited);
-  if (!holder || holder !== keyOwnerOf(state, waiter)) return undefined;
-  const message = `Job ${awaited.id} needs the key "${heldKeyOf(holder.spec)}", which is held until this task has ended, so the wait would never end.`;
-  return refuse("cannot_wait", message, {
-    hint: "Run it as a child with `ctx.invoke`, or do not wait for it.",
-  });
 }
 
 export function checkChildKey(state: State, child: JobSettings, parent: Job): Refusal | undefined {

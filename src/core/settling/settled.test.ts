@@ -3,6 +3,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { apply } from "../apply.ts";
 import { undoable } from "../undos/undos.fixture.ts";
+import { checkEndlessWait } from "./endless-waits.ts";
 import { held, SettlingCluster } from "./settling.fixture.ts";
 import { assertState } from "../../../test/simulator/check-state.ts";
 
@@ -33,6 +34,16 @@ describe.each(Object.entries(ways))("a successor by %s", (_, next) => {
     expect(cluster.phases(last)).toBe("running");
     cluster.delete("remove", first);
     expect(cluster.has(first)).toBe(false);
+  });
+
+  test("cannot be awaited by the undo or its child, but by any other job", () => {
+    const [first, other] = [next(), submit(undoable)];
+    for (const one of [first, other]) cluster.fail(one);
+    const [undo, second] = [cluster.undoOf(first), next()];
+    const waiters = [undo, cluster.invoked(undo, "child"), cluster.undoOf(other)];
+    const codes = waiters.map((one) => checkEndlessWait(cluster.state, one, second)?.code);
+    expect(codes).toEqual(["cannot_wait", "cannot_wait", undefined]);
+    expect(checkEndlessWait(cluster.state, undo, submit())).toBeUndefined();
   });
 
   test("waits for the undo of a grandchild, although its predecessor has none", () => {

@@ -53,7 +53,7 @@ function firstUndoing(state: State, job: Job): Job | undefined {
 }
 
 /** Any other unfinished child of such a parent is about to be cancelled (F3). */
-function isLeftRunning({ ended, spec: { childOf } }: Job, parent: Job): boolean {
+export function isLeftRunning({ ended, spec: { childOf } }: Job, parent: Job): boolean {
   if (ended !== "" || !childOf) return false;
   return stateOf(parent.tasks, childOf.task) === taskState.succeeded;
 }

@@ -106,6 +106,10 @@ const resultQuery = z.object({
       "Returns a Map or Set as an array, and a bigint or bytes as a string, without type tags.",
   }),
 });
+const waiter = z.string().optional().meta({
+  description:
+    "The full id of the job that is waiting. If it blocks this job, a wait fails with `cannot_wait`. An unknown id is ignored.",
+});
 const resultSchema = z.object({
   jobId: z.string(),
   state: z.enum(jobStates),
@@ -143,7 +147,7 @@ export const enqueueRoutes = {
     may: mayRead,
     summary: "The job's state, with its result or error; ?wait=MS waits for it to finish",
     params: callerPath,
-    query: resultQuery,
+    query: resultQuery.extend({ waiter }),
     answer: resultSchema,
   },
   namedResults: {

@@ -4,7 +4,7 @@
 
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { Refusal } from "../../../core/refusal.ts";
-import { checkKeyWait } from "../../../core/settling/key-checks.ts";
+import { checkEndlessWait } from "../../../core/settling/endless-waits.ts";
 import { timeoutSignal } from "../../../lib/deadline.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
@@ -37,7 +37,7 @@ export async function handleNamedResult(
   call: Call<"namedResult">,
 ): Promise<JsonText> {
   const endless = call.query.wait
-    ? checkWaitOf(context.master, call.bearer, call.params)
+    ? checkWaitOf(context.master, call.bearer, call.params, call.query.waiter)
     : undefined;
   if (endless) throw toError(endless);
   const job = await handleNamedJob(context, { ...call });
@@ -108,18 +108,21 @@ async function confirmForWaits(
   return () => true;
 }
 
-/** Only a pass tells which job is waiting (F14). */
+/** A pass tells which job is waiting, and other tokens may name it (F14). A false name fails only the caller's own wait. */
 function checkWaitOf(
   { loop }: Master,
   { pass, scope }: Bearer,
   { task, id }: CallerRef,
+  waiterId?: string,
 ): Refusal | undefined {
-  if (!pass || loop.rebuilding) return undefined;
+  if ((!pass && !waiterId) || loop.rebuilding) return undefined;
   return loop.peek((state) => {
-    const waiter = state.heldKeys.size > 0 ? state.jobs.get(pass.job) : undefined;
+    if (state.heldKeys.size === 0 && state.outstanding.size === 0) return undefined;
+    const waiter = state.jobs.get(pass?.job ?? state.jobNumbers.get(waiterId ?? "") ?? 0);
     const awaited = waiter && jobOfCaller(state, task, id);
     if (!awaited || checkTaskScope(scope, awaited.spec)) return undefined;
-    return checkKeyWait(state, waiter, awaited);
+    if (!pass && checkTaskScope(scope, waiter.spec)) return undefined;
+    return checkEndlessWait(state, waiter, awaited);
   });
 }
 

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { appPassOf } from "../../../payloads/transfer/passes.ts";
-import { ApiWorld } from "../api-world.fixture.ts";
+import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 import { running, viewOf } from "../jobs/flow-world.fixture.ts";
 import { holder, passOf, replicaOf, submitAs, type Holder } from "../tokens/holders.fixture.ts";
 
@@ -122,3 +122,15 @@ test.each(["cancel", "delete"])(
     await expect.poll(async () => (await ask()).json["note"]).toBeUndefined();
   },
 );
+
+test("a wait ignores a waiter that is unknown or belongs to another app", async () => {
+  const concurrency = { key: "k", limit: 1, hold: true };
+  const front = await submitAs(world, ana, { spec: { ...commandSpec, concurrency } });
+  await enqueue(ana, { id: "8", concurrency });
+  const wait = async (waiter: string, who: Holder) =>
+    (await world.expire(7, world.get(`/v1/tasks/order/jobs/8/result?wait=7&waiter=${waiter}`, who)))
+      .json;
+  expect(await wait(front, ana)).toMatchObject({ code: "cannot_wait" });
+  expect(await wait("0".repeat(16), ana)).toMatchObject({ state: "waiting" });
+  expect(await wait(front, await holder(world, "app", "shop"))).toMatchObject({ state: "waiting" });
+});

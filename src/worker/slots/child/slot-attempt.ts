@@ -144,6 +144,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
   if (attempt.skein) return attempt.skein;
   const traceparent = attempt.trace?.traceparent;
   const skein = new SlotSkein({
+    job: attempt.job.job,
     name: attempt.job.name,
     traceparent,
     scope: host.scope,

@@ -52,6 +52,8 @@ export interface SlotSkeinOptions {
   readonly scope: SkeinScope;
   /** The name of the task or the service, for messages. */
   readonly name: string;
+  /** The id of the attempt's job. Absent for a replica. */
+  readonly job?: string;
   readonly traceparent: string | undefined;
   readonly files: AttemptFiles;
   /** Absent for a replica, which does not wait out an outage because its service's callers would pile up. */
@@ -142,8 +144,8 @@ export class SlotSkein {
       const found = find();
       // A loop or a server that the task has left running would otherwise delay its success forever.
       if (!found || found.#returned.signal.aborted) return undefined;
-      const patience = found.#o.stalls;
-      return patience && { patience, track: found.track, over: found.#over.signal };
+      const { job, stalls: patience } = found.#o;
+      return patience && { job, patience, track: found.track, over: found.#over.signal };
     });
   }
 

@@ -1,0 +1,43 @@
+// A task's wait for a job that the task itself blocks is refused, whichever connection makes it (F14).
+
+import { expect, test } from "vitest";
+import { createProducer } from "../../src/producer/producer.ts";
+import { defineTask, type Skein, type SkeinError } from "../../src/sdk/index.ts";
+import { startHosted } from "./hosted.ts";
+
+const ways = ["pass", "worker", "producer"] as const;
+type Way = (typeof ways)[number];
+
+test("neither the holder of a key nor an undo can wait for a job behind it", async () => {
+  const ends: Record<string, unknown> = {};
+  const awaitNew = async (way: Way, pass: Skein, id: string, options: object): Promise<void> => {
+    const { url, token, worker } = cluster;
+    const jobs = { pass, worker: worker.jobs, producer: createProducer({ url, token }) }[way];
+    await jobs.enqueue("trip", null, { id, ...options });
+    const result = jobs.job("trip", id).result({ timeout: "8s" });
+    ends[id] = await result.catch(({ code }: SkeinError) => code);
+  };
+  const held = (key: string) => ({ concurrency: { key, hold: true } });
+  const hold = defineTask({
+    name: "hold",
+    run: (way: Way, { skein }) => awaitNew(way, skein, `key-${way}`, held(way)),
+  });
+  const trip = defineTask({
+    name: "trip",
+    retry: { attempts: 1 },
+    run(way: Way | null) {
+      if (way) throw new Error("No rooms.");
+      return "booked";
+    },
+    undo: (way, { skein }) => way && awaitNew(way, skein, `undo-${way}`, { reuseId: true }),
+  });
+  await using cluster = await startHosted([hold, trip]);
+  for (const way of ways) {
+    await cluster.skein.enqueue("hold", way, held(way));
+    await cluster.skein.enqueue("trip", way, { id: `undo-${way}` });
+  }
+  const ids = ways.flatMap((way) => [`key-${way}`, `undo-${way}`]);
+  await expect.poll(() => Object.keys(ends), { timeout: 12_000 }).toHaveLength(ids.length);
+  expect(ends).toEqual(Object.fromEntries(ids.map((id) => [id, "cannot_wait"])));
+  for (const id of ids) expect(await cluster.skein.job("trip", id).result()).toBe("booked");
+});
