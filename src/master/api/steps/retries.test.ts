@@ -289,6 +289,14 @@ describe("the child of a retried parent", () => {
     expect(await cleanUp("state:failed")).toMatchObject({ matched: 2, done: 2 });
   });
 
+  test("is skipped by a bulk retry once its parent is no longer retained", async () => {
+    const { parent, child } = await failedFamily();
+    await propose(world.master, { kind: "expireJobs", jobs: [await viewOf(world, parent)] });
+    await expect.poll(() => world.master.archive.job(parent)).toEqual([]);
+    const { json } = await world.post("/v1/jobs:retry", { filter: "state:failed" });
+    expect(json["items"]).toMatchObject([{ id: child, code: "conflict" }]);
+  });
+
   test("keeps its stored values beyond their time", async () => {
     const { child } = await failedFamily();
     const { number } = await viewOf(world, child);

@@ -11,6 +11,7 @@ import type { Master } from "../../../wiring/parts.ts";
 import { undoOfTask } from "../../records/undo-views.ts";
 import type { Ancestor } from "../../../storage/archive/job-ancestors.ts";
 import type { Source } from "./plan.ts";
+import { isInvoked } from "./runs.ts";
 
 type Earlier = Source & Pick<JobJson, "callerId" | "idReusedBy" | "supersededBy">;
 
@@ -42,7 +43,15 @@ export async function refusalIfSuperseded(
       hint: `To run it anyway, retry it by its id: \`skein job retry ${shortId(source.id)}\`.`,
     });
   }
-  return undefined;
+  return isInvoked(ancestors.at(-1)?.job ?? own) ? refuseOrphan(source.id) : undefined;
+}
+
+/** Retention may remove a parent before its child. Nothing would then use or undo what the child does. */
+function refuseOrphan(id: string): Refusal {
+  const message = `Job ${id} is part of a job that is no longer retained, and that may have been undone or superseded.`;
+  return refuse("conflict", message, {
+    hint: `To run it anyway, retry it by its id: \`skein job retry ${shortId(id)}\`.`,
+  });
 }
 
 async function successorOf(master: Master, job: Earlier): Promise<string | undefined> {
