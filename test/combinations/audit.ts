@@ -2,7 +2,7 @@
 //
 // The manual exempts an order from some checks, depending on what was done to it:
 // - "erased": a deletion does not run `undo`, and takes the job's children with it.
-// - "repeated": `--from-start` and `--again` rerun all steps with new keys.
+// - "repeated": `--from-start`, `--again` and `--later repeat` rerun steps with new keys.
 // - "revived": a retry by id runs the job that it names, even if that is stale.
 // - "retried": a retry is a new job, so it waits for a held key behind later orders.
 // - "rewound": a restore forgets what happened after the backup. Only the keys of steps stay the same.

@@ -41,7 +41,9 @@ function retryWith(
     const order = desk.orderOf(job);
     await cluster.client.retryJob(job.id, options);
     desk.note(order, "retried");
-    if (options.again || (options.fromStart && !has(desk.customer, "undo")))
+    const repeatsPayment =
+      options.fromStart || (options.from === "hold" && options.later === "repeat");
+    if (options.again || (repeatsPayment && !has(desk.customer, "undo")))
       desk.note(order, "repeated");
     await desk.list();
     const isStale = [...desk.seen.values()].some(
@@ -53,8 +55,9 @@ function retryWith(
 }
 
 const retryFromStep: Act = (world, desk, job) => {
-  const from = world.random.pick(["write", "ship"]);
-  return retryWith({ from, later: world.random.pick(["keep", "repeat"]) })(world, desk, job);
+  const from = world.random.pick(["hold", "hold", "hold", "write", "ship"]);
+  const later = world.random.pick(["keep", "repeat"] as const);
+  return retryWith({ from, later })(world, desk, job);
 };
 
 /** It uses either the producer's call or the request of `skein job retry --filter`. */
@@ -144,6 +147,9 @@ export function choicesFor({ customer }: Desk, job: JobView): readonly Choice[] 
     ["retryFromStep", retryFromStep],
     inBulk,
   ];
+  // Only such a job can be resumed from a step, so those pairs would otherwise be rare.
+  if (has(customer, "steps") && !has(customer, "undo"))
+    retries.push(["retryFromStep", retryFromStep], ["retryFromStep", retryFromStep]);
   return [...retries, ...retries, ...removals, ["delete", erase]];
 }
 
