@@ -392,6 +392,12 @@ describe("a job", () => {
     expect(error).toMatchObject({ code: "task_failed", cause: { name: "Declined" } });
   });
 
+  test("that was cancelled says so once", async () => {
+    const error = { name: "cancelled", message: "it was cancelled" };
+    const job = producer([older, json({ jobId: "j", state: "cancelled", error })]).job("t", "1");
+    expect(await ended(job.result())).toMatchObject({ message: "Job j ended: it was cancelled" });
+  });
+
   test("that gets no answer is unreachable for a read, and unknown for a change", async () => {
     const job = producer([broken]).job("t", "1");
     expect(await ended(job.view())).toMatchObject({ code: "unreachable" });

@@ -90,6 +90,8 @@ export const jobSchema = z.object({
   undoOf: z.object({ job: z.string(), task: z.int() }).optional(),
   /** The undos of its tasks: up to 10, those that have not succeeded first. Absent if there are none, and in lists. */
   undos: z.object({ total: z.int(), items: z.array(undoSchema) }).optional(),
+  /** For a failed or cancelled job: why a retry would be refused, or could harm a later job. Absent in lists. */
+  retryWarning: z.string().optional(),
   /** The held tasks, and when they will be marked as failed. `counts` includes them under `backoff`. */
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
   /** The tasks that wait for children or for the store. `counts` includes them under `assigned`. Absent if there are none. */
@@ -242,6 +244,8 @@ export const whySchema = z.object({
   attempts: z.array(z.object({ attempt: z.int(), worker: z.string(), text: z.string() })),
   /** For a failed task: the step or wait whose recorded failure a plain retry would replay. `from` runs it again. */
   retryFrom: z.string().optional(),
+  /** For a failed or cancelled task: the retry to suggest for its job, if not a plain one. */
+  retry: z.enum(["fromStart", "none"]).optional(),
   /** With `waited=true`: what the task waited for before it started. Each reason's `ms` is an estimate. */
   waited: z
     .object({

@@ -270,8 +270,9 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     const later = { task: "ship", id: "s2", input: { parcel: 2 }, reuseId: true };
     await dashboard.client.enqueue({ jobs: [later] });
     const page = await pageAt(`/jobs/${job}`);
-    await button(page, "Retry 1 task").click();
+    await page.getByRole("button", { name: "Retry", exact: true }).click();
     await inDialog(page, "was superseded by job");
+    await button(page, "Retry anyway").click();
     await page.getByRole("link", { name: "Open the job" }).click();
     await page.getByText("Retry of").waitFor();
   });

@@ -115,3 +115,16 @@ test("runTask lists what a task enqueues through worker.jobs, and needs no clust
   const signUp = defineTask({ name: "signUp", run: (to: string) => jobs.enqueue("mail", to) });
   expect((await runTask(signUp, "ada")).enqueued).toMatchObject([{ task: "mail", input: "ada" }]);
 });
+
+test("a log line loses the secrets of a serialized error, and keeps the data beside it", () => {
+  const lines: string[] = [];
+  const log = taskLogAt("info", (line) => lines.push(line));
+  const error = { name: "E", message: "no", stack: "E: no", config: {}, sent: [{ token: "t" }] };
+  log("failed", error);
+  log("failed", { error, config: "kept" });
+  const logged = { message: "no", config: "[redacted]", sent: [{ token: "[redacted]" }] };
+  expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([
+    logged,
+    { error: logged, config: "kept" },
+  ]);
+});

@@ -163,6 +163,7 @@ function jobPage(
       ["undo of", undoOf && `${shortId(undoOf.job)}/${undoOf.task}`],
       ["retry of", job.retryOf === null ? undefined : shortId(job.retryOf)],
       ["retried by", job.retriedBy && shortId(job.retriedBy)],
+      ["warning", job.retriedBy ? undefined : job.retryWarning],
       ["id reused by", job.idReusedBy && shortId(job.idReusedBy)],
       ["archived", job.retired ? "yes" : undefined],
     ],

@@ -230,7 +230,7 @@ function defineRetry(retry: Command, cli: Cli): void {
         return old;
       }
       if (options.dryRun) {
-        if (!options.json) cli.say(`Would retry ${tasks} of job ${shortId(old.id)}.`);
+        if (!options.json) sayPlanned(old, tasks, cli);
         return old;
       }
       const job = await client.retryJob(old.id, { signal, fromStart, again, from, later });
@@ -250,6 +250,11 @@ function checkRetryOptions({ filter, again, from, later }: RetryOptions): void {
     `${flag} requires job ids and cannot be combined with --filter.`,
     `Pipe them in: \`skein job retry - ${flag}${value}\`.`,
   );
+}
+
+function sayPlanned({ id, retryWarning }: JobView, tasks: string, cli: Cli): void {
+  cli.say(`Would retry ${tasks} of job ${shortId(id)}.`);
+  if (retryWarning) cli.say(`${cli.err.symbols.warn} ${retryWarning}`);
 }
 
 function sayRetried(

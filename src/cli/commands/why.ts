@@ -13,7 +13,7 @@ import { readOptions, described, jsonOption } from "../invocation/options.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
-import { jobCountsText, retryStep } from "../text/job-text.ts";
+import { fromStartStep, jobCountsText, retryStep } from "../text/job-text.ts";
 import { adviceText, linesOf, type Suggestion } from "../text/wrap.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 
@@ -143,7 +143,7 @@ function whyPage(why: AnyView<"why">, advice: string, cli: Cli): string {
   const alone = why.reasons.every(({ text }) => why.verdict.includes(text));
   const steps: readonly Suggestion[] = [
     ["logs", `skein logs ${shortId(job)}/${task}`],
-    retryStep(job, "retryFrom" in why ? why.retryFrom : undefined),
+    ...retrySteps(job, why),
   ];
   const next = why.state === "failed" ? cli.steps(steps) : "";
   return [
@@ -156,6 +156,13 @@ function whyPage(why: AnyView<"why">, advice: string, cli: Cli): string {
   ]
     .filter((part) => part !== "")
     .join("\n");
+}
+
+function retrySteps(job: string, why: AnyView<"why">): readonly Suggestion[] {
+  const retry = "retry" in why ? why.retry : undefined;
+  if (retry === "none") return [];
+  if (retry === "fromStart") return [fromStartStep(job)];
+  return [retryStep(job, "retryFrom" in why ? why.retryFrom : undefined)];
 }
 
 function waitedPage(why: AnyView<"why">, waited: NonNullable<WhyView["waited"]>, cli: Cli): string {

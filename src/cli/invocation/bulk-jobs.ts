@@ -5,7 +5,7 @@ import type { BulkView } from "../../client/index.ts";
 import type { Cli } from "./cli.ts";
 import { usageError } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { plural, shortId } from "../../protocol/text.ts";
+import { count, plural, shortId } from "../../protocol/text.ts";
 
 export interface BulkOptions {
   readonly filter?: string;
@@ -53,8 +53,11 @@ export async function changeMatching(
   if (dryRun || plan.matched === 0) {
     if (json) return cli.json(plan);
     if (plan.matched === 0) return cli.say(`No matching job can be ${done}.`);
-    for (const { id } of plan.items) cli.print(`${id}\n`);
-    return cli.say(`Would ${verb} ${jobs}.`);
+    const refused = plan.items.filter(({ ok }) => !ok);
+    for (const { id, ok } of plan.items) if (ok) cli.print(`${id}\n`);
+    for (const item of refused) sayRefused(item, cli);
+    const some = refused.length > 0 ? `${count(plan.matched - refused.length)} of ` : "";
+    return cli.say(`Would ${verb} ${some}${jobs}.`);
   }
   const { upTo } = plan;
   const view = await ask({
@@ -63,13 +66,17 @@ export async function changeMatching(
     ...(upTo !== undefined && { upTo }),
     dryRun: false,
   });
-  const { ok, fail } = cli.err.symbols;
+  const { ok } = cli.err.symbols;
   if (view.done < view.matched) cli.exitCode = view.done > 0 ? exitCodes.partly : exitCodes.failed;
   if (json) return cli.json(view);
   for (const item of view.items) {
     if (item.job !== undefined) cli.print(`${item.job}\n`);
-    if (!item.ok) cli.say(`${fail} ${shortId(item.id)}: ${item.message ?? item.code ?? ""}`);
+    if (!item.ok) sayRefused(item, cli);
   }
   if (view.done > 0) cli.say(`${ok} ${plural(view.done, "job")} ${done}.`);
   if (view.note !== undefined && view.note !== plan.note) cli.say(view.note);
+}
+
+function sayRefused({ id, message, code }: BulkView["items"][number], cli: Cli): void {
+  cli.say(`${cli.err.symbols.fail} ${shortId(id)}: ${message ?? code ?? ""}`);
 }

@@ -121,6 +121,21 @@ test("a bulk retry names what it made, and what it could not do", async () => {
   });
 });
 
+test("a dry run lists and counts only the jobs that would change", async () => {
+  const items = [
+    { id: a, ok: true },
+    { id: b, ok: false, code: "conflict", message: "It is needed." },
+  ];
+  await using cluster = await fakeCluster({
+    "POST /v1/jobs:delete": () => ({ matched: 2, done: 0, dryRun: true, items }),
+  });
+  expect(await cluster.run("job delete --filter state:failed --dry-run")).toEqual({
+    code: 0,
+    stdout: `${a}\n`,
+    stderr: "✖ 00000000: It is needed.\nWould delete 1 of 2 jobs.\n",
+  });
+});
+
 test("ids or a filter, not both and not none", async () => {
   expect(await run("job cancel")).toMatchObject({ code: 2 });
   expect((await run(`job retry ${a} --filter state:failed`)).stderr).toContain(

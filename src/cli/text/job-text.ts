@@ -47,6 +47,7 @@ export interface FailedJob {
   readonly tasks: number;
   readonly counts: Pick<JobView["counts"], "failed" | "cancelled">;
   readonly undos?: JobView["undos"];
+  readonly retryWarning?: JobView["retryWarning"];
 }
 
 /** Suggests commands for a job that did not succeed. */
@@ -59,10 +60,17 @@ export function failedSteps(job: FailedJob, from?: string): readonly Suggestion[
       : ["which", `skein task list ${id} --state ${bad}`];
   // An undo that has not succeeded comes first.
   const undo = job.undos?.items[0];
-  if (!undo) return [look, retryStep(id, from)];
-  if (undo.state === "succeeded") return [look, ["retry", `skein job retry ${id} --from-start`]];
-  if (undo.job === null || !isEndState(undo.state)) return [look];
-  return [look, ["retry undo", `skein job retry ${shortId(undo.job)}`]];
+  if (undo && undo.state !== "succeeded") {
+    if (undo.job === null || !isEndState(undo.state)) return [look];
+    // That explanation suggests a retry only if no successor has started.
+    return [look, ["check undo", `skein why ${shortId(undo.job)}`]];
+  }
+  if (job.retryWarning !== undefined) return [look];
+  return [look, undo ? fromStartStep(id) : retryStep(id, from)];
+}
+
+export function fromStartStep(job: string): Suggestion {
+  return ["retry", `skein job retry ${shortId(job)} --from-start`];
 }
 
 /** `from` names the step whose failure a plain retry would replay. */

@@ -130,10 +130,11 @@ async function resultOf(
     const { jobId, state, result = null, error } = known ?? (await poll());
     if (state === "succeeded") return result;
     if (state === "failed" || state === "cancelled") {
-      const what = `Job ${jobId} ${state === "failed" ? "failed" : "was cancelled"}`;
+      // The message of a cancellation already says what happened.
+      const how = state === "failed" ? `failed: ${error?.name}` : "ended";
       throw new SkeinError(
         "task_failed",
-        error ? `${what}: ${error.name}: ${error.message}` : what,
+        `Job ${jobId} ${error ? `${how}: ${error.message}` : state}`,
         {
           job: jobId,
           cause: error && errorOf(error),

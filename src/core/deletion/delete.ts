@@ -35,6 +35,8 @@ export interface Cleanup {
   readonly above: readonly string[];
   /** The job was unfinished when it matched, so the caller means to cancel it and its children. */
   readonly cancels?: boolean;
+  /** In a dry run: the jobs that would have been deleted by now. */
+  readonly gone?: ReadonlySet<JobNumber>;
 }
 
 export interface DeleteJobsRequest {
@@ -119,13 +121,13 @@ export function checkDeletion(
 function checkCleanup(
   state: State,
   jobs: readonly JobName[],
-  { above, cancels }: Cleanup,
+  { above, cancels, gone }: Cleanup,
 ): Refusal | undefined {
   for (const { number } of jobs) {
     const job = state.jobs.get(number);
     if (job && owesUndo(job)) return refuseCleanup(job);
     const unfinished = job && !cancels && unfinishedIn(state, job);
-    if (unfinished) return refuseCleanup(unfinished);
+    if (unfinished && !gone?.has(unfinished.number)) return refuseCleanup(unfinished);
   }
   for (const id of above) {
     const job = state.jobs.get(state.jobNumbers.get(id) ?? 0);

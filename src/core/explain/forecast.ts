@@ -70,7 +70,7 @@ export function forecast(
   const others = share.all > share.own ? `, ${share.own} of ${share.all} shares` : "";
   return {
     ms,
-    text: `It will start in about ${lasting(ms)}: ${first}, ${plural(slots, isHosted ? "place" : "slot")}${others}, based on measured run times.`,
+    text: `It will start in ${ms < 1_000 ? "" : "about "}${lasting(ms)}: ${first}, ${plural(slots, isHosted ? "place" : "slot")}${others}, based on measured run times.`,
   };
 }
 

@@ -54,6 +54,13 @@ describe("the forecast", () => {
     });
   });
 
+  it("does not qualify a wait of less than a second", () => {
+    const cluster = new Cluster();
+    const worker = cluster.worker("w", { cpu: 1_000 });
+    cluster.report(worker, cluster.submit({ tasks: 4 }), [{ task: 0, micros: 200_000 }]);
+    expect(look(cluster, cluster.submit()).forecast?.text).toContain("start in less than a second");
+  });
+
   it("counts only its queue's share of the slots", () => {
     const cluster = new Cluster();
     const worker = cluster.worker("w");

@@ -2,6 +2,7 @@
 
 import type { JobSpec } from "../../protocol/model.ts";
 import { shortId } from "../../protocol/text.ts";
+import { jobNumbered } from "../invariants.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { allSteps, stepsOf } from "../steps/steps.ts";
@@ -38,11 +39,18 @@ export function checkUndone(state: State, id: string): Refusal | undefined {
             "has not finished",
             `Retry it once the undo has succeeded: \`skein why ${shortId(other)}\`.`,
           ]
-        : ["did not succeed", `Retry the undo first: \`skein job retry ${shortId(other)}\`.`];
+        : ["did not succeed", failedUndoHint(state, jobNumbered(state, undo.job))];
     const message = `Job ${id} cannot be retried, because its undo, job ${other}, ${has}.`;
     return refuse("conflict", message, { hint });
   }
   return undefined;
+}
+
+function failedUndoHint(state: State, { id, spec }: Job): string {
+  const successor = overtakerOf(state, spec);
+  return successor === undefined
+    ? `Retry the undo first: \`skein job retry ${shortId(id)}\`.`
+    : `A retry of the undo could reverse the work of job ${successor}, which has started since. See \`skein why ${shortId(id)}\`.`;
 }
 
 /** A second run of an undo could reverse what a retry of the original has done since. */

@@ -12,7 +12,7 @@ const secretName = /passw|secret|token|authorization|cookie|credential|(?:api|pr
 const requestParts = new Set(["request", "config", "headers", "_header", "rawHeaders"]);
 
 /** These rules also match harmless data, so a reader must be able to see what was removed. */
-const redacted = "[redacted]";
+export const redacted = "[redacted]";
 
 /** Whether a field of an error, or of an object inside one, may be stored. */
 export function mayKeep(name: string, value: unknown): boolean {

@@ -4,7 +4,6 @@
 import { useEffect, useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { pathOf } from "../../../../src/client/paths.ts";
-import type { UndoView } from "../../../../src/protocol/apps/step-views.ts";
 import { SkeinError } from "../../../../src/protocol/errors.ts";
 import { plural, shortId } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
@@ -106,7 +105,8 @@ function RetryForm(props: {
       sending={laterStepsIn(sending.error) ? { ...sending, error: undefined } : sending}
       doubt="The retry may exist. It is safe to send the same request again, because it creates only one job."
     >
-      {undo ? <Undone undo={undo} /> : null}
+      {job.retryWarning ? <p className="tone-warn">{job.retryWarning}</p> : null}
+      {undo?.state === "succeeded" ? <Undone /> : null}
       <fieldset hidden={undo !== undefined} disabled={isFixed}>
         <StepChoice
           steps={steps}
@@ -132,20 +132,13 @@ function optionsOf(mode: Mode): string[] {
   return ["--from", mode.from, ...(mode.later ? ["--later", mode.later] : [])];
 }
 
-function Undone({ undo: { state } }: { readonly undo: UndoView }) {
-  if (state === "succeeded") {
-    return (
-      <p>
-        This job was undone, so its finished steps are no longer valid. It can be retried only from
-        the start, which runs all steps again with new keys.
-      </p>
-    );
-  }
-  const why =
-    state === "failed" || state === "cancelled"
-      ? "did not succeed. Retry the undo first"
-      : "has not finished. Wait for it";
-  return <p>This job cannot be retried, because its undo {why}, and then retry from the start.</p>;
+function Undone() {
+  return (
+    <p>
+      This job was undone, so its finished steps are no longer valid. It can be retried only from
+      the start, which runs all steps again with new keys.
+    </p>
+  );
 }
 
 function StepChoice(props: {

@@ -50,7 +50,11 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
           Run now
         </button>
       ) : null}
-      {retried > 0 ? (
+      {retried > 0 && job.retryWarning ? (
+        <Confirmed verb="Retry" what="anyway" act={retry}>
+          {job.retryWarning}
+        </Confirmed>
+      ) : retried > 0 ? (
         <button type="button" className="primary" disabled={isBusy} onClick={() => attempt(retry)}>
           Retry {plural(retried, "task")}
           {undo ? " from the start" : ""}

@@ -82,7 +82,7 @@ export function Job() {
   ];
   const ofJob = [
     { does: "Its results", command: `skein results ${id}` },
-    { does: "Retry the tasks that did not succeed", command: `skein job retry ${id}` },
+    ...retryCommands(id, job.data),
     ...(job.data?.children
       ? [{ does: "Its children", command: `skein job list --filter parent:${id}` }]
       : []),
@@ -314,4 +314,10 @@ function SlotFacts({ job }: { readonly job: JobView }) {
       {job.environment ? <Fact name="Environment">{environmentText(job.environment)}</Fact> : null}
     </>
   );
+}
+
+function retryCommands(id: string, job: Pick<JobView, "retryWarning" | "undos"> | undefined) {
+  if (job?.retryWarning) return [];
+  const command = `skein job retry ${id}${job?.undos ? " --from-start" : ""}`;
+  return [{ does: "Retry the tasks that did not succeed", command }];
 }

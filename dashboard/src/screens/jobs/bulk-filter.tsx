@@ -38,10 +38,11 @@ export function ConfirmFilter(props: {
   const filter = props.filter.trim() === "" ? everything[verb] : props.filter;
   const { mayOperate } = useAccess();
   const bulk = useBulk(verb, filter);
-  const { matched, outcome, trouble, differed } = bulk;
+  const { matched, skipped, outcome, trouble, differed } = bulk;
   const close = () => onClose(bulk.isBusy || outcome !== undefined);
   const someAsk = useStatus().data?.asks !== undefined && filter !== everything.retry;
-  const jobs = plural(matched ?? 0, "job");
+  const accepted = (matched ?? 0) - skipped.length;
+  const jobs = plural(accepted, "job");
   return (
     <Dialog title={verbNames[verb]} open onClose={close}>
       {outcome ? (
@@ -53,7 +54,7 @@ export function ConfirmFilter(props: {
             {matched === undefined
               ? "Counting …"
               : verb === "retry"
-                ? retryQuestion(matched, someAsk)
+                ? retryQuestion(accepted, someAsk)
                 : `Cancel ${jobs}? Running tasks are stopped, and waiting tasks never start.`}
           </p>
           <p className="dim">
@@ -63,6 +64,7 @@ export function ConfirmFilter(props: {
               ? ". Jobs that were already retried are included, and will run again."
               : ""}
           </p>
+          {skipped.length > 0 ? <Refusals failed={skipped} /> : null}
         </>
       )}
       {trouble === undefined ? null : (
@@ -78,7 +80,7 @@ export function ConfirmFilter(props: {
           <button
             type="button"
             className={verb === "cancel" ? "danger" : "primary"}
-            disabled={bulk.isBusy || matched === undefined || matched === 0}
+            disabled={bulk.isBusy || accepted === 0}
             onClick={() => void bulk.run()}
           >
             {bulk.isBusy ? "Working …" : `${verbNames[verb]} ${jobs}`}
@@ -101,15 +103,21 @@ function Outcome({ outcome }: { readonly outcome: BulkView }) {
       <p role="status">
         {count(outcome.done)} done, {count(failed.length)} failed. {outcome.note}
       </p>
-      <ul className="outcomes">
-        {failed.slice(0, fewMax).map(({ id, message }) => (
-          <li key={id}>
-            <code>{shortId(id)}</code> {message}
-          </li>
-        ))}
-        {failed.length > fewMax ? <li>and {count(failed.length - fewMax)} more</li> : null}
-      </ul>
+      <Refusals failed={failed} />
     </>
+  );
+}
+
+function Refusals({ failed }: { readonly failed: BulkView["items"] }) {
+  return (
+    <ul className="outcomes">
+      {failed.slice(0, fewMax).map(({ id, message }) => (
+        <li key={id}>
+          <code>{shortId(id)}</code> {message}
+        </li>
+      ))}
+      {failed.length > fewMax ? <li>and {count(failed.length - fewMax)} more</li> : null}
+    </ul>
   );
 }
 
@@ -148,7 +156,8 @@ function useBulk(verb: Verb, filter: string) {
     }
   };
   const trouble = refused ?? (asked.error ? messageOf(asked.error) : undefined);
-  return { matched, outcome, trouble, differed, isExact, isBusy, run };
+  const skipped = asked.data?.items.filter(({ ok }) => !ok) ?? [];
+  return { matched, skipped, outcome, trouble, differed, isExact, isBusy, run };
 }
 
 export type Verb = "retry" | "cancel";

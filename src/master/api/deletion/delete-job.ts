@@ -5,6 +5,7 @@
 import {
   checkDeletion,
   deletedAtOnce,
+  type Cleanup,
   type DeleteJobsRequest,
 } from "../../../core/deletion/delete.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
@@ -88,6 +89,20 @@ export async function deleteWithKin(
     ({ deleting }) => kin.filter(({ number }) => deleting.has(number)).length,
   );
   return { id: kin[0]?.id ?? "", jobs, pending };
+}
+
+/** For a dry run: makes the checks of `deleteWithKin`, and returns the jobs that it would delete. */
+export async function checkWithKin(
+  context: ApiContext,
+  asked: number,
+  cleanup: Cleanup,
+): Promise<ReadonlySet<number>> {
+  await checkNotNeeded(context.master, asked);
+  const kin = await findKin(context, asked);
+  const own = new Set(kin.map(({ number }) => number));
+  const among = { has: (job: number) => own.has(job) || cleanup.gone?.has(job) === true };
+  await checkAll(context.master, kin, { among, cleanup });
+  return own;
 }
 
 /** Without such a child, its parent could be retried only from the start, with new keys (Q14). */

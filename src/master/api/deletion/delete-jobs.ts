@@ -12,7 +12,7 @@ import type { Match } from "../jobs/list.ts";
 import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
 import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
-import { deleteWithKin } from "./delete-job.ts";
+import { checkWithKin, deleteWithKin } from "./delete-job.ts";
 import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
 
@@ -32,7 +32,7 @@ export async function handleDeleteJobs(
   const { upTo, next } = selected;
   const fitting = selected.fitting.filter(({ retriedBy }) => !(body.onlyUnchanged && retriedBy));
   const note = joined(selected.note, lackingPart(master.archive));
-  if (body.dryRun) return { ...planned(fitting), note, upTo, next };
+  if (body.dryRun) return { ...planned(await predicted(context, fitting)), note, upTo, next };
   const spared = new Set<string>();
   const deleteOne = async (job: Match) => {
     await holdingIdOf(context, job.number, async () => {
@@ -47,6 +47,26 @@ export async function handleDeleteJobs(
     });
     return {};
   };
+  const items = await inRounds(fitting, deleteOne);
+  for (const id of spared) items.delete(id);
+  return { ...changed([...items.values()], body), note, next };
+}
+
+async function predicted(
+  context: ApiContext,
+  fitting: readonly Match[],
+): Promise<BulkView["items"]> {
+  const gone = new Set<number>();
+  const items = await inRounds(fitting, async (job) => {
+    if (gone.has(job.number)) return {};
+    const cleanup = { ...(await cleanupOf(context, job)), gone };
+    for (const number of await checkWithKin(context, job.number, cleanup)) gone.add(number);
+    return {};
+  });
+  return [...items.values()];
+}
+
+async function inRounds(fitting: readonly Match[], deleteOne: (job: Match) => Promise<object>) {
   const items = new Map((await changeAll(fitting, atOnce, deleteOne)).map((one) => [one.id, one]));
   // What needed a job may be gone by now. One at a time and newest first, a whole chain goes in one round.
   for (let before = Infinity; ;) {
@@ -55,8 +75,7 @@ export async function handleDeleteJobs(
     before = refused.length;
     for (const one of await changeAll(refused, 1, deleteOne)) items.set(one.id, one);
   }
-  for (const id of spared) items.delete(id);
-  return { ...changed([...items.values()], body), note, next };
+  return items;
 }
 
 async function cleanupOf(context: ApiContext, { number, stage }: Match): Promise<Cleanup> {

@@ -15,7 +15,7 @@ import { incidentView, reportOf, suspectsOf } from "../../health/incidents/repor
 import type { StoppedAt } from "../../health/incidents/trouble-findings.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { untilClosed } from "../http/open-requests.ts";
-import { arrivalsOf, mastersNow, nowOf } from "./present.ts";
+import { arrivalsOf, jobsToCheck, mastersNow, nowOf } from "./present.ts";
 
 interface Span {
   readonly since: number;
@@ -69,11 +69,12 @@ export async function handleReport(
 }
 
 async function report(
-  { master, clock }: ApiContext,
+  context: ApiContext,
   span: Span,
   findings: readonly Finding[],
   left: AbortSignal,
 ) {
+  const { master, clock } = context;
   const question = { ...span, suspects: suspectsOf(findings) };
   const [rows, facts] = await Promise.all([
     changeRows(master.archive, span.since - pastLimits.incidentBeforeMs, span.until + 1),
@@ -85,7 +86,8 @@ async function report(
   ]);
   const counts = typeof facts === "string" ? undefined : facts;
   const now = master.loop.peek((state) => nowOf(master, state, findings, counts));
-  return reportOf({ ...span, findings, rows, facts, now: { ...now, wall: clock.wall() } });
+  const jobs = new Map([...(await jobsToCheck(context, counts)), ...now.jobs]);
+  return reportOf({ ...span, findings, rows, facts, now: { ...now, jobs, wall: clock.wall() } });
 }
 
 function incidentsAt({ master }: ApiContext): Promise<IncidentList> {

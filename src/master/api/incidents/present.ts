@@ -14,6 +14,11 @@ import type { LeaderEvidence } from "../../health/incidents/leaders.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
 import { mastersIn } from "../cluster/masters.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { findJob, seeJob } from "../jobs/lookup.ts";
+import { retryWarningOf } from "../jobs/retrying/warning.ts";
+import { jobView, viewOfRow } from "../jobs/view.ts";
+import { undosOfJob } from "../records/undo-views.ts";
 import { toStep } from "../tasks/why.ts";
 
 /** A batch never changes, so each master reads it only once. */
@@ -80,6 +85,25 @@ function jobStates(state: State, ids: ReadonlySet<string>): Now["jobs"] {
     if (ids.has(retried)) states.set(retried, "retried");
   }
   return states;
+}
+
+/** The failed jobs whose plain retry would be refused, or could harm a successor. */
+export async function jobsToCheck(
+  context: ApiContext,
+  facts: SpanFacts | undefined,
+): Promise<Now["jobs"]> {
+  const found = new Map<string, "needsCheck">();
+  for (const { id } of facts?.blamed.jobs ?? []) {
+    // A report may outlive its jobs.
+    const job = await findJob(context, id)
+      .then((number) => seeJob(context, number, jobView, viewOfRow))
+      .catch(() => undefined);
+    if (!job) continue;
+    const obstacle =
+      (await retryWarningOf(context, job)) ?? (await undosOfJob(context.master, job)).undos;
+    if (obstacle) found.set(shortId(id), "needsCheck");
+  }
+  return found;
 }
 
 function remediesOf(state: State): Map<string, Advice[]> {

@@ -24,7 +24,7 @@ import {
   type MatchRange,
 } from "./list.ts";
 import { requireOwner } from "./owner.ts";
-import { retry, type KeyOf } from "./retry.ts";
+import { checkBulkRetry, retry, type KeyOf } from "./retry.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { retryInOrder } from "./retrying/in-order.ts";
 import type { PlaceInOrder } from "./retrying/submit-retry.ts";
@@ -66,7 +66,7 @@ export async function handleCancelJobs(
   const { master } = context;
   const cancellable = [{ states: liveStates, terms: [] }];
   const { fitting, note } = await fittingJobs(context, actor, body, cancellable);
-  if (body.dryRun) return { ...planned(fitting), note };
+  if (body.dryRun) return { ...planned(fitting.map(({ id }) => ({ id, ok: true }))), note };
   const items = await changeAll(fitting, atOnce, async ({ number: job }) => {
     const request = { kind: "cancelJob", job, reason: "cancelled", said: body.reason } as const;
     await propose(master, { ...request, actor }).catch((error: unknown) => {
@@ -98,7 +98,11 @@ export async function handleRetryJobs(
   if (body.dryRun) {
     // A client learns from this that it may send `after`, which masters before 0.9.0 reject.
     const start = body.limit !== undefined && body.after === undefined ? 0 : after;
-    return { ...planned(oldestFirst), note, upTo, next, after: start };
+    const items = await changeAll(oldestFirst, atOnce, async ({ number }) => {
+      await checkBulkRetry(context, number, body.fromStart);
+      return {};
+    });
+    return { ...planned(items), note, upTo, next, after: start };
   }
   const { traceparent: trace } = request.headers;
   const retryOne = async ({ id, number }: Match, place: PlaceInOrder) => {
@@ -218,9 +222,8 @@ function checkCount(count: number, expected: number | undefined): void {
   throw new SkeinError("count_differs", message, { hint });
 }
 
-export function planned(jobs: readonly Match[]): BulkView {
-  const items = jobs.map(({ id }) => ({ id, ok: true }));
-  return { matched: jobs.length, done: 0, dryRun: true, items };
+export function planned(items: Item[]): BulkView {
+  return { matched: items.length, done: 0, dryRun: true, items };
 }
 
 type Item = BulkView["items"][number];

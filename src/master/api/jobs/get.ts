@@ -6,6 +6,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { withProgress } from "./previews.ts";
+import { retryWarningOf } from "./retrying/warning.ts";
 import { wholeJobView, wholeViewOfRow } from "./view.ts";
 import { undosOfJob } from "../records/undo-views.ts";
 
@@ -14,6 +15,8 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
   const ms = call.query.wait ?? 0;
   const see = async () => {
     const view = await seeJob(context, number, (job) => liveView(context, job), wholeViewOfRow);
+    const retryWarning = await retryWarningOf(context, view);
+    if (retryWarning !== undefined) Object.assign(view, { retryWarning });
     return Object.assign(view, await undosOfJob(context.master, view));
   };
   if (ms === 0) return see();

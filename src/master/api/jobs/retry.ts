@@ -8,6 +8,7 @@ import { stepsLevel } from "../../../core/masters/feature-level.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { RequestKey } from "../../../core/entry.ts";
 import type { RetryMode } from "../../../core/steps/retry-plan.ts";
+import { checkRetry } from "../../../core/undos/retries.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
@@ -28,7 +29,7 @@ import { jobView, specOfRow, viewOfRow } from "./view.ts";
 import { locksOfLine, onlyRetryOf } from "./retry-named.ts";
 import { failedTasks, planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
 import { checkChildren, checkParents, isIncomplete, isInvoked } from "./retrying/runs.ts";
-import { whenStopped } from "./retrying/stopping.ts";
+import { StillStopping, whenStopped } from "./retrying/stopping.ts";
 import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
 import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
 import { checkNotReversed, refusalIfSuperseded } from "./retrying/superseded.ts";
@@ -70,26 +71,7 @@ export async function retry(
   const { master } = context;
   const mode = modeOf(request);
   checkCapacity(master, request.actor);
-  await checkArchived(context, number);
-  const source = await seeJob<RetrySource>(
-    context,
-    number,
-    (job) => ({
-      number,
-      id: job.id,
-      spec: wholeSpec(job),
-      ended: job.ended !== "",
-      tasks: job.tasks.count,
-      hasChildren: Boolean(job.flow?.children),
-    }),
-    (row) => ({
-      number,
-      id: row.id,
-      spec: specOfRow(row),
-      ended: true,
-      tasks: viewOfRow(row).tasks,
-    }),
-  );
+  const source = await sourceOf(context, number);
   if (source.spec.serves) throw toError(refuseVersion(source));
   if (mode.kind === "from" && !source.ended) {
     const message = `Job ${source.id} has not finished, and --from creates a new job.`;
@@ -118,7 +100,55 @@ export async function retry(
   return whenStopped(context.clock, request.place ? create : locked);
 }
 
-function modeOf({ fromStart, again, from, later }: RetryRequest): RetryMode {
+/** For a dry run: throws what a bulk retry of the job would throw now, and changes nothing. */
+export async function checkBulkRetry(
+  context: ApiContext,
+  number: number,
+  fromStart: boolean | undefined,
+): Promise<void> {
+  const source = await sourceOf(context, number);
+  // Its held tasks are retried in place.
+  if (!source.ended) return;
+  const old = await seeJob(context, number, jobView, viewOfRow);
+  const checks = {
+    mode: modeOf({ fromStart }),
+    unlessSuperseded: true,
+    isRepeat: false,
+    isBulk: true,
+  };
+  await checkedPlan(context, source, old, checks).catch((error: unknown) => {
+    // The retry would wait for that.
+    if (!(error instanceof StillStopping)) throw error;
+  });
+  const spec = { ...source.spec, retryOf: source.id };
+  const refusal = await readState(context.master, (state) => checkRetry(state, spec, true));
+  if (refusal) throw toError(refusal);
+}
+
+async function sourceOf(context: ApiContext, number: number): Promise<RetrySource> {
+  await checkArchived(context, number);
+  return seeJob<RetrySource>(
+    context,
+    number,
+    (job) => ({
+      number,
+      id: job.id,
+      spec: wholeSpec(job),
+      ended: job.ended !== "",
+      tasks: job.tasks.count,
+      hasChildren: Boolean(job.flow?.children),
+    }),
+    (row) => ({
+      number,
+      id: row.id,
+      spec: specOfRow(row),
+      ended: true,
+      tasks: viewOfRow(row).tasks,
+    }),
+  );
+}
+
+function modeOf({ fromStart, again, from, later }: Partial<RetryRequest>): RetryMode {
   const startsOver = fromStart === true || again === true;
   if (from === undefined && later !== undefined) {
     const hint = "Specify the step with --from, or omit --later.";
@@ -131,13 +161,10 @@ function modeOf({ fromStart, again, from, later }: RetryRequest): RetryMode {
 }
 
 /** With new keys, an undo or its child would refund twice. */
-function modeOfUndo({
-  mode,
-  place,
-}: Pick<RetryRequest, "place"> & Pick<Retried, "mode">): RetryMode {
+function modeOfUndo({ mode, isBulk }: RetryChecks): RetryMode {
   if (mode.kind !== "fromStart") return mode;
   // In a bulk retry, the flag is meant for the undone jobs that the same filter matches.
-  return place ? { kind: "resume" } : { ...mode, keepsKeys: true };
+  return isBulk ? { kind: "resume" } : { ...mode, keepsKeys: true };
 }
 
 /** The only task of a named job may run again however it ended. */
@@ -160,17 +187,8 @@ async function retryEnded(
   const old = await see(source.number);
   const earlier = await onlyRetryOf(context, old);
   if (earlier && !isIncomplete(old, earlier) && !(isRepeat && earlier.open)) return earlier;
-  const tasks = await tasksToRetry(context, source, old, request);
-  const ancestors = await ancestorsOf(master.archive, source.spec);
-  if (!isRepeat) await checkNotReversed(master, source, ancestors);
-  const superseded = isRepeat ? undefined : await refusalIfSuperseded(master, source, ancestors);
-  if (superseded && unlessSuperseded) throw toError(superseded);
-  const isOfUndo = ancestors.some(({ isAboveUndo }) => isAboveUndo);
-  const mode = isOfUndo ? modeOfUndo(request) : request.mode;
-  const plan = await planRetry(master, source, tasks, mode);
-  // The job that a repeat resumes may have begun to retry the children.
-  if (!isRepeat) await checkParents(master, source);
-  const restarting = isRepeat ? [] : await checkChildren(master, plan);
+  const checks = { ...request, isRepeat, isBulk: place !== undefined };
+  const { plan, mode, restarting, superseded } = await checkedPlan(context, source, old, checks);
   const hasKeys = master.loop.peek(({ featureLevel }) => featureLevel >= stepsLevel);
   // A second retry with the same keys would reuse them after the undo of the first.
   const mayBeUndone = source.spec.undo === true && plan.origin !== undefined;
@@ -200,11 +218,39 @@ async function retryEnded(
   return warnings.length > 0 ? { ...view, warnings } : view;
 }
 
+interface RetryChecks extends Pick<RetryRequest, "again" | "unlessSuperseded"> {
+  readonly mode: RetryMode;
+  readonly isRepeat: boolean;
+  readonly isBulk: boolean;
+}
+
+async function checkedPlan(
+  context: ApiContext,
+  source: RetrySource,
+  old: JobView,
+  request: RetryChecks,
+) {
+  const { master } = context;
+  const { isRepeat, unlessSuperseded } = request;
+  const tasks = await tasksToRetry(context, source, old, request);
+  const ancestors = await ancestorsOf(master.archive, source.spec);
+  if (!isRepeat) await checkNotReversed(master, source, ancestors);
+  const superseded = isRepeat ? undefined : await refusalIfSuperseded(master, source, ancestors);
+  if (superseded && unlessSuperseded) throw toError(superseded);
+  const isOfUndo = ancestors.some(({ isAboveUndo }) => isAboveUndo);
+  const mode = isOfUndo ? modeOfUndo(request) : request.mode;
+  const plan = await planRetry(master, source, tasks, mode);
+  // The job that a repeat resumes may have begun to retry the children.
+  if (!isRepeat) await checkParents(master, source);
+  const restarting = isRepeat ? [] : await checkChildren(master, plan);
+  return { plan, mode, restarting, superseded };
+}
+
 async function tasksToRetry(
   { master: { archive } }: ApiContext,
   source: RetrySource,
   { id, state }: JobView,
-  { again }: RetryRequest,
+  { again }: RetryChecks,
 ): Promise<Uint32Array> {
   if (isNamed(source)) {
     if (state !== "succeeded" || again) return Uint32Array.of(0);

@@ -310,3 +310,19 @@ describe("the child of a retried parent", () => {
     ]);
   });
 });
+
+test("why does not call a failure the last one if a step's own count gave the task another attempt", async () => {
+  const policy = { attempts: 2, backoffMs: 1, backoffMaxMs: 1 };
+  const id = await world.submit([null], {}, { task: "order", code, retry: policy });
+  await fail(world, id);
+  await world.pass(policy.backoffMs);
+  const add = [{ type: "failed", name: "ask", value: "no", call: { ...call, tries: 1 } }];
+  const body = { after: 0, request: ++requests, add, version: 2 };
+  await world.post("/v1/attempt/steps", body, await running(world, id, 0, 2));
+  await fail(world, id, 0, 2);
+  await world.pass(policy.backoffMs);
+  await fail(world, id, 0, 3);
+  expect((await world.get(`/v1/jobs/${id}/tasks/0/why`)).text).toContain(
+    "Failure 2; it was retried.",
+  );
+});

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
+import { running } from "../jobs/flow-world.fixture.ts";
 
 let world: ApiWorld;
 beforeEach(async () => {
@@ -225,5 +226,33 @@ describe("tasks", () => {
     const said = async (task: number) => (await world.get(`${path}/${task}`)).json["error"];
     expect(await said(0)).toMatchObject({ message: "it was cancelled" });
     expect(await said(1)).toMatchObject({ message: "it was cancelled: the shot is cut" });
+  });
+});
+
+describe("why", () => {
+  const why = async (job: string) => (await world.get(`/v1/jobs/${job}/tasks/0/why`)).json;
+  const timeout = "it exceeded its run timeout of 2 s";
+
+  test.each([
+    [
+      0,
+      'unusable "it is a stream"',
+      "it returned a result that could not be stored: it is a stream",
+    ],
+    [endReasons.runTimeout.code, JSON.stringify({ message: timeout }), timeout],
+  ])("describes the outcome %i with the value %s", async (code, value, text) => {
+    const worker = await world.register();
+    const job = await world.submit([1]);
+    await running(world, job);
+    await world.report(worker, job, [{ task: 0, code, value: Buffer.from(value) }]);
+    expect(await why(job)).toMatchObject({ verdict: `It has finished: ${text}.` });
+  });
+
+  test("gives no run time for an attempt that no worker has reported", async () => {
+    await world.register();
+    const job = await world.submit([1]);
+    await running(world, job);
+    await world.post(`/v1/jobs/${job}/tasks/0/cancel`);
+    expect(await why(job)).toMatchObject({ attempts: [{ text: "It was cancelled." }] });
   });
 });

@@ -1,8 +1,9 @@
-// Adds to the explanation of a failed task that a plain retry would replay its failure.
+// Adds to the explanation of a failed task what speaks against a plain retry.
 
 import type { WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
+import { retryWarningOf } from "../jobs/retrying/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { fromCommand, replayedBy } from "../records/replay-advice.ts";
 
@@ -12,14 +13,21 @@ export async function withRetryAdvice(
   job: number,
   task: number,
 ): Promise<WhyView> {
-  if (view.state !== "failed") return view;
+  if (view.state !== "failed" && view.state !== "cancelled") return view;
+  const own = await seeJob(context, job, jobView, viewOfRow);
+  const warning = await retryWarningOf(context, own);
+  if (warning !== undefined) {
+    const reasons = [...view.reasons, { rule: "retry", text: warning, workers: [] }];
+    return { ...view, reasons, retry: "none" };
+  }
+  if (own.ended === null) return { ...view, retry: "none" };
   // A task that is undone runs again only from its start.
-  if (view.reasons.some(({ rule }) => rule === "undo")) return view;
+  if (view.reasons.some(({ rule }) => rule === "undo")) return { ...view, retry: "fromStart" };
+  const { id, tasks, counts, gang } = own;
+  if (view.state !== "failed" || gang) return view;
   // `why` has already said so if the archive cannot be read.
   const replayed = await replayedBy(context.master.archive, job, task).catch(() => undefined);
   if (!replayed) return view;
-  const { id, tasks, counts, gang, retriedBy } = await seeJob(context, job, jobView, viewOfRow);
-  if (gang || retriedBy !== undefined) return view;
   const isOnly = tasks - counts.succeeded === 1;
   const way = isOnly
     ? `If that is the cause, use \`${fromCommand(id, replayed.name)}\`.`

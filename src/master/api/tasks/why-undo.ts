@@ -4,9 +4,10 @@ import { taskName } from "../../../protocol/ids.ts";
 import { shortId } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { seeJob } from "../jobs/lookup.ts";
+import { findJob, seeJob } from "../jobs/lookup.ts";
 import { undoOfTask } from "../records/undo-views.ts";
-import { specOfRow } from "../jobs/view.ts";
+import { retryWarningOf } from "../jobs/retrying/warning.ts";
+import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import type { UndoView } from "../../../protocol/apps/step-views.ts";
 
 export async function withUndo(
@@ -24,12 +25,13 @@ export async function withUndo(
   const undo = await undoOfTask(context.master, at).catch(() => undefined);
   if (!undo) return view;
   const { job, state } = undo;
-  const needsRetry = job !== null && (state === "failed" || state === "cancelled");
-  const retry = needsRetry && {
-    text: "Retry the undo.",
-    command: `skein job retry ${shortId(job)}`,
-  };
-  return { ...adding(view, "undo", undoText(undo)), change: retry ? [retry] : view.change };
+  const told = adding(view, "undo", undoText(undo));
+  if (job === null || (state !== "failed" && state !== "cancelled")) return told;
+  const own = await seeJob(context, await findJob(context, job), jobView, viewOfRow);
+  const warning = await retryWarningOf(context, own);
+  if (warning !== undefined) return adding(told, "undoRetry", warning);
+  const command = `skein job retry ${shortId(job)}`;
+  return { ...told, change: [{ text: "Retry the undo.", command }] };
 }
 
 function undoText({ job, state, waitsFor }: UndoView): string {

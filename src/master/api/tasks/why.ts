@@ -25,7 +25,7 @@ import type { PoolNews } from "../../controllers/scaling/pool-words.ts";
 import { deviceReasons } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
-import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
+import { outcomeReason, runMsOf, unusableOf } from "../jobs/outcome-json.ts";
 import { taskCommand } from "./command-line.ts";
 import { isRunning, noSuchTask, ownLabels, phaseView } from "./view.ts";
 import { waitedFor } from "./waited.ts";
@@ -333,7 +333,9 @@ function attemptsOf(
     });
   if (outcome && endsAttempt(outcome, attempts)) {
     const { attempt, worker } = outcome;
-    const text = `${sentence(endText(outcome))}. It ran for ${timeSpan(runMsOf(outcome))}.`;
+    // Only a worker measures the run time, and the leader ends a cancelled task without its report.
+    const ran = worker === "" ? "" : ` It ran for ${timeSpan(runMsOf(outcome))}.`;
+    const text = `${sentence(endText(outcome))}.${ran}`;
     told.push({ attempt, worker, text });
   }
   return told;
@@ -342,8 +344,16 @@ function attemptsOf(
 /** Describes the outcome, with the first line of its error. */
 function endText({ code, value }: Outcome): string {
   const { state, text } = outcomeReason(code);
-  const message = state === "succeeded" ? undefined : errorMessage(value);
-  return message === undefined ? text : `${text}: ${firstLine(message).replace(/\.$/, "")}`;
+  if (state !== "succeeded") return withDetail(text, errorMessage(value));
+  const unusable = unusableOf({ code, value });
+  return unusable === undefined ? text : withDetail(`${text} that could not be stored`, unusable);
+}
+
+/** A detail that restates the reason replaces it. */
+function withDetail(reason: string, detail: string | undefined): string {
+  if (detail === undefined) return reason;
+  const line = firstLine(detail).replace(/\.$/, "");
+  return line.startsWith(reason) ? line : `${reason}: ${line}`;
 }
 
 interface Tally {
@@ -356,32 +366,29 @@ interface Tally {
 
 function attemptText(record: AttemptRecord, { failures, tries, mayAsk, isLast }: Tally): string {
   const { code, charged } = record;
-  const message = errorMessage(record.error);
-  const reason = sentence(outcomeReason(code).text);
+  const reason = sentence(withDetail(outcomeReason(code).text, errorMessage(record.error)));
   if (code === endReasons.workerLost.code) {
-    const why = message === undefined ? "" : `: ${firstLine(message)}`;
     const mind = charged
       ? "It may have been running, so this counts against the task"
       : "It was not running";
-    return `${reason}${why}. ${mind}; the task was rescheduled.`;
+    return `${reason}. ${mind}; the task was rescheduled.`;
   }
-  const why = message === undefined ? "" : `: ${firstLine(message)}`;
-  if (!charged) return `${reason}${why}. This does not count as a failure.`;
-  const of = tries === undefined || failures > tries ? "" : ` of ${tries}`;
+  if (!charged) return `${reason}. This does not count as a failure.`;
   // A permanent failure is an outcome, unless the job has `ask`.
   const asked = (mayAsk && failures >= (tries ?? Infinity)) || !outcomeReason(code).retry;
+  // Steps have their own counts, so a task may be retried although its failures have reached the limit.
+  const isWithin = tries !== undefined && (asked ? failures <= tries : failures < tries);
+  const of = isWithin ? ` of ${tries}` : "";
   const then = asked
     ? "it was held for a manual retry"
     : `it ${isLast ? "will be" : "was"} retried`;
-  return `${reason}${why}. Failure ${failures}${of}; ${then}.`;
+  return `${reason}. Failure ${failures}${of}; ${then}.`;
 }
 
 /** Failures are counted for the whole gang, so one member's attempts do not tell their number. */
 function memberText({ code, charged, error }: AttemptRecord): string {
-  const message = errorMessage(error);
-  const why = message === undefined ? "" : `: ${firstLine(message).replace(/\.$/, "")}`;
   const counts = charged ? " This counts as one failure of its gang." : "";
-  return `${sentence(outcomeReason(code).text)}${why}.${counts}`;
+  return `${sentence(withDetail(outcomeReason(code).text, errorMessage(error)))}.${counts}`;
 }
 
 function sentence(text: string): string {

@@ -41,6 +41,11 @@ test("a job that the incident made fail is retried once, and other failed jobs a
   expect(await commandsOf(failing(), {}, { others: failed })).toEqual([]);
 });
 
+test("a job whose retry could do harm is explained instead", async () => {
+  const jobs = new Map([[job, "needsCheck" as const]]);
+  expect(await commandsOf(failing(), { jobs }, { blamed: failed })).toEqual([`skein why ${job}`]);
+});
+
 test("a job with broken new code is cancelled if it still runs, and never retried", async () => {
   const text = `Task render has failed on all 3 workers since job ${job}, which brought new code.`;
   const story = new Story().trouble("TaskFailing", "render", {

@@ -28,8 +28,8 @@ export interface Now {
   readonly down: ReadonlySet<string>;
   readonly leader: string | null;
   readonly pausedQueues: ReadonlySet<string>;
-  /** The jobs that the report names, by their short ids. One that is absent has ended. */
-  readonly jobs: ReadonlyMap<string, "unfinished" | "retried">;
+  /** The jobs that the report names, by their short ids. One that is absent has ended, and a plain retry suits it. */
+  readonly jobs: ReadonlyMap<string, "unfinished" | "retried" | "needsCheck">;
   /** For each task that fits no worker, the changes that `skein why` suggests. */
   readonly remedies: ReadonlyMap<string, readonly Advice[]>;
 }
@@ -244,6 +244,9 @@ export function retries(
   return [
     ...retry(stillFails ? "When the failures have stopped, retry" : "Retry", ended),
     ...retry(`When ${runs} finished, retry`, unfinished),
+    ...ids
+      .filter((id) => now.jobs.get(id) === "needsCheck")
+      .map((id) => say(`Find out whether and how to retry job ${id}.`, `skein why ${id}`)),
     ...(left > 0 ? [say(rest, "skein job list --filter state:failed")] : []),
   ];
 }

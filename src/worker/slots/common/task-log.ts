@@ -3,7 +3,7 @@
 
 import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import { mayKeep, redactError } from "../../../protocol/data/redact.ts";
+import { mayKeep, redacted, redactError } from "../../../protocol/data/redact.ts";
 import { hasToJson, ignoreFailure, isError, isNodeStream } from "../../../protocol/data/values.ts";
 import { whyNotStored } from "./returned-value.ts";
 import { toTaskError } from "./task-errors.ts";
@@ -93,11 +93,16 @@ class LogLine {
   #entries(value: object, depth: number): LogFields {
     // The response of an HTTP client holds the same credentials as its error.
     const isResponse = "config" in value && "request" in value && "status" in value;
+    const isInError = [...this.#outer].some(isSerializedError);
     const kept: [string, unknown][] = [];
     for (const name of Object.keys(value)) {
       if (this.#charsLeft <= 0) return { ...Object.fromEntries(kept), [truncated]: true };
       if (isResponse && !mayKeep(name, fieldOf(value, name))) continue;
-      kept.push([this.#text(name), this.#read(() => Reflect.get(value, name), depth + 1)]);
+      const get = (): unknown => {
+        const part: unknown = Reflect.get(value, name);
+        return isInError && part !== undefined && !mayKeep(name, part) ? redacted : part;
+      };
+      kept.push([this.#text(name), this.#read(get, depth + 1)]);
     }
     return Object.fromEntries(kept);
   }
@@ -107,6 +112,11 @@ class LogLine {
     this.#charsLeft -= text.length;
     return text.length <= room ? text : text.slice(0, room) + truncated;
   }
+}
+
+/** Matches the result of an error's `toJSON()`. Only logs use this rule, because such a value may be a job's data. */
+function isSerializedError(value: object): boolean {
+  return ["stack", "name", "message"].every((name) => typeof fieldOf(value, name) === "string");
 }
 
 /** An error that is itself a field of the line is written as its stack. */

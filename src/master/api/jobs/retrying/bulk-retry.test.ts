@@ -33,11 +33,20 @@ async function invoked(parent: string, task: string): Promise<string> {
   return String((await world.post("/v1/jobs", { spec, inputs: [1] }, pass)).json["id"]);
 }
 
+/** Also checks that a dry run predicts what becomes of each job. */
 async function bulk(verb: "retry" | "delete", body = {}) {
+  const plan = await send(verb, { ...body, dryRun: true });
+  const view = await send(verb, body);
+  expect(view.items).toMatchObject(plan.items);
+  return view;
+}
+
+async function send(verb: "retry" | "delete", body: object) {
   const { json } = await world.post(`/v1/jobs:${verb}`, { filter: "state:failed", ...body });
   return bulkSchema.parse(json);
 }
 
+const why = async (id: string) => (await world.get(`/v1/jobs/${id}/tasks/0/why`)).json;
 const undoOf = async (id: string) => String((await jobsThat(world, `undoOf:${id}`))[0]);
 const originOf = (id = "") =>
   world.master.loop.peek(({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(id) ?? 0)?.spec.origin);
@@ -159,4 +168,37 @@ test.each([
 ])("an enqueue with the concurrency %j gets %s", async (concurrency, said) => {
   const { text } = await world.post("/v1/enqueue", { jobs: [{ task: "mail", concurrency }] });
   expect(text).toContain(said);
+});
+
+test("the retry of a failed undo is advised only until a successor has started, which is then named", async () => {
+  const id = await failed("order", { id: "7" });
+  const undo = await undoOf(id);
+  await fail(world, undo);
+  const command = `skein job retry ${undo.slice(0, 8)}`;
+  expect(await why(id)).toMatchObject({ change: [{ command }], retry: "none" });
+  expect(await why(undo)).not.toHaveProperty("retry");
+  const successor = await enqueue("order", { id: "7", reuseId: true });
+  await succeed(world, successor);
+  world.retire(successor);
+  for (const one of [id, undo]) {
+    expect(await why(one)).toMatchObject({ change: [], retry: "none" });
+    expect(JSON.stringify(await why(one))).toContain(successor);
+    expect((await viewOf(world, one)).retryWarning).toContain(successor);
+  }
+  const { text } = await world.post(`/v1/jobs/${id}/retry`, {});
+  expect(text).toContain(successor);
+  expect(text).not.toContain(command);
+});
+
+test("why advises a retry from the start for an undone job, none for its child, and names an existing retry", async () => {
+  const id = await enqueue("order");
+  const child = await invoked(id, "mail");
+  for (const one of [child, id]) await fail(world, one);
+  await succeed(world, await undoOf(id));
+  expect(await why(id)).toMatchObject({ retry: "fromStart" });
+  expect(await why(child)).toMatchObject({ retry: "none" });
+  expect((await bulk("retry")).done).toBe(0);
+  const { items } = await bulk("retry", { fromStart: true });
+  expect(await why(id)).toMatchObject({ retry: "none" });
+  expect(JSON.stringify(await why(id))).toContain(`retried by job ${items[0]?.job}`);
 });

@@ -1,0 +1,39 @@
+// Says why the retry of an ended job would be refused, or could harm a successor. Whatever suggests a retry asks here
+// first. The checks are those of the retry itself, except for those that read the records of every task.
+
+import { wholeSpec } from "../../../../core/jobs/kinds.ts";
+import { checkRetry } from "../../../../core/undos/retries.ts";
+import { asError } from "../../../../lib/as-error.ts";
+import { SkeinError } from "../../../../protocol/errors.ts";
+import type { JobView } from "../../../../protocol/views.ts";
+import { readState } from "../../../deciding/loop/propose.ts";
+import { ancestorsOf } from "../../../storage/archive/job-ancestors.ts";
+import type { ApiContext } from "../../http/handler.ts";
+import { seeJob } from "../lookup.ts";
+import { specOfRow } from "../view.ts";
+import { checkParents } from "./runs.ts";
+import { checkNotReversed, refusalIfSuperseded } from "./superseded.ts";
+
+export async function retryWarningOf(
+  context: ApiContext,
+  { number, id, state, retriedBy }: JobView,
+): Promise<string | undefined> {
+  if (state !== "failed" && state !== "cancelled") return undefined;
+  if (retriedBy !== undefined) return `Job ${id} has already been retried by job ${retriedBy}.`;
+  const { master } = context;
+  try {
+    const source = { number, id, spec: await seeJob(context, number, wholeSpec, specOfRow) };
+    const ancestors = await ancestorsOf(master.archive, source.spec);
+    await checkNotReversed(master, source, ancestors);
+    await checkParents(master, source);
+    const refusals = [
+      await readState(master, (now) => checkRetry(now, { ...source.spec, retryOf: id })),
+      await refusalIfSuperseded(master, source, ancestors),
+    ];
+    return refusals.flatMap((one) => one?.message ?? []).join(" ") || undefined;
+  } catch (error) {
+    if (error instanceof SkeinError && error.code === "conflict") return error.message;
+    // The job is worth showing even if the archive is in trouble.
+    return `Skein cannot check whether a retry is safe: ${asError(error).message}`;
+  }
+}
