@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import { expect, test } from "vitest";
 import { createProducer } from "../../src/producer/producer.ts";
 import { defineTask } from "../../src/sdk/index.ts";
-import { startHosted } from "./hosted.ts";
+import { patient, startHosted } from "./hosted.ts";
 
 const tick = defineTask({ name: "tick", run: (_: null, ctx) => ctx.emit(1) });
 
@@ -16,7 +16,7 @@ test("a loop that a handler leaves running does not keep its job from succeeding
   };
   const start = defineTask({ name: "start", run: (): void => void (loop = produce()) });
   await using cluster = await startHosted([start, tick]);
-  const job = cluster.skein.job("start", (await cluster.skein.enqueue("start")).id);
+  const job = cluster.worker.jobs.job("start", (await cluster.worker.jobs.enqueue("start")).id);
   try {
     await expect.poll(async () => (await job.view()).state).toBe("succeeded");
   } finally {
@@ -28,7 +28,7 @@ test("a loop that a handler leaves running does not keep its job from succeeding
 test("streams and calls with several requests use their options as they were at the call", async () => {
   await using cluster = await startHosted([tick]);
   const { url, token } = cluster;
-  for (const jobs of [cluster.worker.jobs, createProducer({ url, token })]) {
+  for (const jobs of [cluster.worker.jobs, createProducer({ url, token, ...patient })]) {
     const job = jobs.job("tick", (await jobs.enqueue("tick")).id);
     await job.result();
     const withChangedOptions = <T>(call: (options: { signal?: AbortSignal }) => T): T => {

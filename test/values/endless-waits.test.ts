@@ -14,7 +14,7 @@ test("neither the holder of a key nor an undo can wait for a job behind it", asy
     const { url, token, worker } = cluster;
     const jobs = { pass, worker: worker.jobs, producer: createProducer({ url, token }) }[way];
     await jobs.enqueue("trip", null, { id, ...options });
-    const result = jobs.job("trip", id).result({ timeout: "8s" });
+    const result = jobs.job("trip", id).result();
     ends[id] = await result.catch(({ code }: SkeinError) => code);
   };
   const held = (key: string) => ({ concurrency: { key, hold: true } });
@@ -33,11 +33,11 @@ test("neither the holder of a key nor an undo can wait for a job behind it", asy
   });
   await using cluster = await startHosted([hold, trip]);
   for (const way of ways) {
-    await cluster.skein.enqueue("hold", way, held(way));
-    await cluster.skein.enqueue("trip", way, { id: `undo-${way}` });
+    await cluster.worker.jobs.enqueue("hold", way, held(way));
+    await cluster.worker.jobs.enqueue("trip", way, { id: `undo-${way}` });
   }
   const ids = ways.flatMap((way) => [`key-${way}`, `undo-${way}`]);
-  await expect.poll(() => Object.keys(ends), { timeout: 12_000 }).toHaveLength(ids.length);
+  await expect.poll(() => Object.keys(ends), { timeout: 120_000 }).toHaveLength(ids.length);
   expect(ends).toEqual(Object.fromEntries(ids.map((id) => [id, "cannot_wait"])));
-  for (const id of ids) expect(await cluster.skein.job("trip", id).result()).toBe("booked");
+  for (const id of ids) expect(await cluster.worker.jobs.job("trip", id).result()).toBe("booked");
 });

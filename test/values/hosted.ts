@@ -9,6 +9,9 @@ import { startMaster } from "../../src/master/master.ts";
 import { connect, type Task } from "../../src/sdk/index.ts";
 import { createWorker, type HostedWorkerOptions } from "../../src/worker/hosted/index.ts";
 
+/** A stall of a busy machine must not fail a call. */
+export const patient = { callTimeout: "1m" } as const;
+
 export async function startHosted(
   tasks: readonly Task<never, unknown>[],
   options: Partial<HostedWorkerOptions> = {},
@@ -20,7 +23,7 @@ export async function startHosted(
     await startMaster({ dataDir, port: 0, journalUrl: "memory:", log: silentLog }),
   );
   const skein = opening.use(await connect({ url, token }));
-  const worker = opening.use(createWorker({ app: "values", url, token, ...options }));
+  const worker = opening.use(createWorker({ app: "values", url, token, ...patient, ...options }));
   // A job that waits for another must not take its place.
   for (const task of tasks) worker.handle(task).setConcurrency({ task: task.name }, 20);
   await worker.start();

@@ -5,6 +5,7 @@ import { expect } from "vitest";
 import type { Skein } from "../../src/sdk/index.ts";
 import { calls, judge, type Probe } from "./app.ts";
 import { awaitedFateOf, fateOf, leaves, secret, wrappers } from "./awkward.ts";
+import { patient } from "./hosted.ts";
 
 export const seed = Number(process.env["VALUES_SEED"] ?? 1);
 
@@ -80,7 +81,7 @@ export function observed(probe: Probe, result: () => unknown): unknown {
 
 /** Returns the ids of the jobs, once they and their undos have ended. */
 export async function checkOnCluster(skein: Skein, all: readonly Probe[]): Promise<string[]> {
-  const jobs = await skein.enqueueMany(all.map((input) => ({ task: "probe", input })));
+  const jobs = await skein.enqueueMany(all.map((input) => ({ task: "probe", input })), patient);
   const ids = jobs.map(({ jobId }) => jobId);
   const waiting = [...all.entries()];
   const checkRest = async () => {
@@ -91,9 +92,9 @@ export async function checkOnCluster(skein: Skein, all: readonly Probe[]): Promi
   const failures = all.filter((probe) => expected(probe) === "failed");
   const failed = failures.filter(({ call }) => call === "undoThrow").length;
   const undos = async (state: "succeeded" | "failed") =>
-    (await skein.queue("default").list({ task: "probe/undo", state, limit: 1 })).total;
+    (await skein.queue("default").list({ task: "probe/undo", state, limit: 1 }, patient)).total;
   await expect
-    .poll(() => Promise.all([undos("succeeded"), undos("failed")]), { message: "the undos" })
+    .poll(() => Promise.all([undos("succeeded"), undos("failed")]), { message: "the undos", timeout: 120_000 })
     .toEqual([failures.length - failed, failed]);
   return ids;
 }

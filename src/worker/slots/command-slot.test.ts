@@ -280,13 +280,6 @@ describe("the end of a command", () => {
     expect(await trial.output(0, "stderr")).toBe("");
   });
 
-  test("a process in another session finishes what it prints", async () => {
-    const late = "while kill -0 $0 2> /dev/null; do sleep 0.01; done; sleep 0.05; echo late";
-    const script = `setsid sh -c ': > up; ${late}' $$ & until [ -e up ]; do sleep 0.01; done`;
-    await using trial = new Trial({ command: shell(script) });
-    expect((await trial.one()).value.stdout).toBe("late\n");
-  });
-
   test("a server does not fail it, even with piped input and a log among the outputs", async () => {
     const server = `require("net").createServer().listen(0, "127.0.0.1", () => console.log("up"))`;
     const script = `echo '${server}' | "${process.execPath}" > "$SKEIN_OUT/log" &

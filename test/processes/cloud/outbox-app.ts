@@ -22,7 +22,7 @@ export const awaitEcho = defineTask({
   name: "awaitEcho",
   async run(options, { skein }) {
     const { id } = await skein.enqueue("echo", "awaited", options);
-    return skein.job("echo", id).result({ timeout: "10s" }).catch((error) => error.code);
+    return skein.job("echo", id).result().catch((error) => error.code);
   },
 });
 `;

@@ -137,8 +137,8 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
       `'echo', '1', id => 'behind', options => '{"concurrency": {"key": 7, "hold": true}}'`,
     );
     await resultOf(await run(jobs.sql("echo", 2, { concurrency: { key: "7", limit: 1 } })));
-    expect(await jobOf("behind").view()).toMatchObject({ phase: "blocked" });
-    await jobOf("front").change({ at: "now" });
+    expect(await jobOf("behind").view(patient)).toMatchObject({ phase: "blocked" });
+    await jobOf("front").change({ at: "now" }, patient);
     expect(await resultOf("behind")).toBe(1);
   });
 
