@@ -81,7 +81,10 @@ export function observed(probe: Probe, result: () => unknown): unknown {
 
 /** Returns the ids of the jobs, once they and their undos have ended. */
 export async function checkOnCluster(skein: Skein, all: readonly Probe[]): Promise<string[]> {
-  const jobs = await skein.enqueueMany(all.map((input) => ({ task: "probe", input })), patient);
+  const jobs = await skein.enqueueMany(
+    all.map((input) => ({ task: "probe", input })),
+    patient,
+  );
   const ids = jobs.map(({ jobId }) => jobId);
   const waiting = [...all.entries()];
   const checkRest = async () => {
@@ -94,7 +97,10 @@ export async function checkOnCluster(skein: Skein, all: readonly Probe[]): Promi
   const undos = async (state: "succeeded" | "failed") =>
     (await skein.queue("default").list({ task: "probe/undo", state, limit: 1 }, patient)).total;
   await expect
-    .poll(() => Promise.all([undos("succeeded"), undos("failed")]), { message: "the undos", timeout: 120_000 })
+    .poll(() => Promise.all([undos("succeeded"), undos("failed")]), {
+      message: "the undos",
+      timeout: 120_000,
+    })
     .toEqual([failures.length - failed, failed]);
   return ids;
 }

@@ -164,9 +164,8 @@ test("the wait for files is not run time, and a cancel ends it", async () => {
   expect(await printed("cat {}", clip)).toBe("one");
 });
 
-  test("a process in another session finishes what it prints", async () => {
-    const late = "while kill -0 $0 2> /dev/null; do sleep 0.01; done; sleep 0.05; echo late";
-    const script = `setsid sh -c ': > up; ${late}' $$ & until [ -e up ]; do sleep 0.01; done`;
-    expect(await printed(script, null)).toBe("late\n");
-  });
-
+test("a process in another session finishes what it prints", async () => {
+  const late = "while kill -0 $0 2> /dev/null; do sleep 0.01; done; sleep 0.05; echo late";
+  const script = `setsid sh -c ': > up; ${late}' $$ & until [ -e up ]; do sleep 0.01; done`;
+  expect(await printed(script, null)).toBe("late\n");
+});
