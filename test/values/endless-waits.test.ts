@@ -12,7 +12,8 @@ test("neither the holder of a key nor an undo can wait for a job behind it", asy
   const ends: Record<string, unknown> = {};
   const awaitNew = async (way: Way, pass: Skein, id: string, options: object): Promise<void> => {
     const { url, token, worker } = cluster;
-    const jobs = { pass, worker: worker.jobs, producer: createProducer({ url, token }) }[way];
+    const producer = createProducer({ url, token });
+    const jobs = { pass, worker: worker.jobs, producer }[way] as typeof producer;
     await jobs.enqueue("trip", null, { id, ...options });
     const result = jobs.job("trip", id).result();
     ends[id] = await result.catch(({ code }: SkeinError) => code);

@@ -95,7 +95,7 @@ export async function checkOnCluster(skein: Skein, all: readonly Probe[]): Promi
   const failures = all.filter((probe) => expected(probe) === "failed");
   const failed = failures.filter(({ call }) => call === "undoThrow").length;
   const undos = async (state: "succeeded" | "failed") =>
-    (await skein.queue("default").list({ task: "probe/undo", state, limit: 1 }, patient)).total;
+    (await skein.queue("default").list({ task: "probe/undo", state, limit: 1, ...patient })).total;
   await expect
     .poll(() => Promise.all([undos("succeeded"), undos("failed")]), {
       message: "the undos",

@@ -10,7 +10,7 @@ import { existsSync, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { BuildFailure, BuildOptions, Message, Plugin, PluginBuild } from "esbuild";
+import type { BuildFailure, BuildOptions, Message, Plugin } from "esbuild";
 import { installHint } from "../../files/bundle-hint.ts";
 import { filesFolder, packageLinks } from "../../files/bundle-layers.ts";
 import {
@@ -27,6 +27,7 @@ import { withClassNames } from "./class-names.ts";
 import { differencesIn, nearestConfig } from "./differences.ts";
 import { externals, settingsOf, withVersions } from "./externals.ts";
 import { type Importers, leaveOut, nativeAmong, packagesLayer } from "./native-packages.ts";
+import { packageRoot } from "./package-root.ts";
 import { filesLayer, metaMark, withOwnPlaces } from "./project-files.ts";
 import { warnOnce } from "../warn-once.ts";
 import { moduleOf, type Task } from "../task.ts";
@@ -269,63 +270,6 @@ function optionsFor(file: string, plugins: readonly Plugin[], hasFiles: boolean)
     },
     plugins: [packageRoot, ...plugins, barePackages, nativeAddons],
   } as const satisfies BuildOptions;
-}
-
-/** The path of an SDK module, whether it runs from source or compiled. */
-function ours(name: string): string {
-  const extension = import.meta.url.endsWith(".ts") ? ".ts" : ".js";
-  return fileURLToPath(new URL(`../${name}${extension}`, import.meta.url));
-}
-
-/** Resolves the package root to in-task.ts, whether it is imported by name or (in this repository) by path. */
-const packageRoot: Plugin = {
-  name: "skein-root",
-  setup(build) {
-    const root = ours("index");
-    const inTask = { path: "in-task", namespace: "skein" };
-    build.onResolve({ filter: /^skein$/ }, () => inTask);
-    build.onResolve({ filter: /[\\/]index\.[jt]s$/ }, ({ path, resolveDir }) =>
-      resolve(resolveDir, path) === root ? inTask : undefined,
-    );
-    build.onLoad({ filter: /./, namespace: "skein" }, async () => ({
-      contents: await (inTaskSource ??= buildInTask(build.esbuild)),
-    }));
-  },
-};
-
-let inTaskSource: Promise<string> | undefined;
-
-/** Prebundles in-task.ts, so that Skein's install path does not appear in a bundle. */
-async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {
-  const { outputFiles } = await esbuild.build({
-    entryPoints: [ours("in-task")],
-    bundle: true,
-    write: false,
-    format: "esm",
-    target: "node20",
-    // Every bundle carries this code. Names and line breaks stay, for stack traces and for `withValuesEnclosed`.
-    minifySyntax: true,
-    absWorkingDir: dirname(ours("in-task")),
-  });
-  return withValuesEnclosed(outputFiles[0]?.text ?? "");
-}
-
-/**
- * Moves the code that came after 0.1.0 into a scope of its own. esbuild renames a user's `read` or `tag` if
- * Skein's part has that name at its top level. The user's code would then differ from what an older version
- * bundled, and a program that is run again with its key would not find its job (same-code.ts).
- */
-function withValuesEnclosed(source: string): string {
-  // esbuild starts each module with a comment that holds its path.
-  const modules = source.split(/^(?=\/\/ )/m);
-  const isEnclosed = (text: string) =>
-    /^\/\/ (?:\S*\/)?(?:aliases|flow-options|undos|older-names|slot-mark|stored-file|task-codec|codec|encode|decode|binary|values)\.[jt]s\n/.test(
-      text,
-    );
-  const names =
-    "{ withCodec, StoredFile, withOlderNames, runWithAliases, skeinWithAliases, skeinCheckFlowOptions, skeinSlot }";
-  const enclosed = `(() => {\n${modules.filter(isEnclosed).join("")}return ${names};\n})()`;
-  return `${modules.filter((text) => !isEnclosed(text)).join("")}var ${names} = ${enclosed};\n`;
 }
 
 /**

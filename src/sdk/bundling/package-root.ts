@@ -1,0 +1,72 @@
+// Provides Skein's own part of a bundle, which replaces the package's root.
+
+import { dirname, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Plugin, PluginBuild } from "esbuild";
+
+/** The path of an SDK module, whether it runs from source or compiled. */
+function ours(name: string): string {
+  const extension = import.meta.url.endsWith(".ts") ? ".ts" : ".js";
+  return fileURLToPath(new URL(`../${name}${extension}`, import.meta.url));
+}
+
+/** Resolves the package root to in-task.ts, whether it is imported by name or (in this repository) by path. */
+export const packageRoot: Plugin = {
+  name: "skein-root",
+  setup(build) {
+    const root = ours("index");
+    const inTask = { path: "in-task", namespace: "skein" };
+    build.onResolve({ filter: /^skein$/ }, () => inTask);
+    build.onResolve({ filter: /[\\/]index\.[jt]s$/ }, ({ path, resolveDir }) =>
+      resolve(resolveDir, path) === root ? inTask : undefined,
+    );
+    build.onLoad({ filter: /./, namespace: "skein" }, async () => ({
+      contents: await (inTaskSource ??= buildInTask(build.esbuild)),
+    }));
+  },
+};
+
+let inTaskSource: Promise<string> | undefined;
+
+/** Prebundles in-task.ts, so that Skein's install path does not appear in a bundle. */
+async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {
+  const { outputFiles } = await esbuild.build({
+    entryPoints: [ours("in-task")],
+    bundle: true,
+    write: false,
+    format: "esm",
+    target: "node20",
+    // Every bundle carries this code. Names and line breaks stay, for stack traces and for `withValuesEnclosed`.
+    minifySyntax: true,
+    absWorkingDir: dirname(ours("in-task")),
+  });
+  return withCoarseMap(withValuesEnclosed(outputFiles[0]?.text ?? ""));
+}
+
+/**
+ * Maps only the first line of each declaration, all to one position. That still attributes a stack frame to Skein.
+ * Exact positions in a source that nobody can open would take two fifths of a small bundle.
+ */
+function withCoarseMap(source: string): string {
+  const lines = source.split("\n").map((line) => (/^\w/.test(line) ? "AAAA" : ""));
+  const map = { version: 3, sources: ["skein:in-task"], mappings: lines.join(";") };
+  return `${source}//# sourceMappingURL=data:application/json;base64,${btoa(JSON.stringify(map))}\n`;
+}
+
+/**
+ * Moves the code that came after 0.1.0 into a scope of its own. esbuild renames a user's `read` or `tag` if
+ * Skein's part has that name at its top level. The user's code would then differ from what an older version
+ * bundled, and a program that is run again with its key would not find its job (same-code.ts).
+ */
+function withValuesEnclosed(source: string): string {
+  // esbuild starts each module with a comment that holds its path.
+  const modules = source.split(/^(?=\/\/ )/m);
+  const isEnclosed = (text: string) =>
+    /^\/\/ (?:\S*\/)?(?:aliases|flow-options|undos|older-names|slot-mark|stored-file|task-codec|codec|encode|decode|binary|redact|values)\.[jt]s\n/.test(
+      text,
+    );
+  const names =
+    "{ withCodec, StoredFile, withOlderNames, runWithAliases, skeinWithAliases, skeinCheckFlowOptions, skeinSlot }";
+  const enclosed = `(() => {\n${modules.filter(isEnclosed).join("")}return ${names};\n})()`;
+  return `${modules.filter((text) => !isEnclosed(text)).join("")}var ${names} = ${enclosed};\n`;
+}
