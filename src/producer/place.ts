@@ -20,7 +20,7 @@ export function findPlace(given: {
   const origins = [...new Set(urls.match(/[^\s,]+/g)?.map(originOf))];
   if (origins.length === 0 || token === "") {
     const missing = origins.length === 0 ? "address" : "token";
-    const hint = `Set SKEIN_URL and SKEIN_TOKEN, which ${create} prints, or pass the options url and token.`;
+    const hint = `Set SKEIN_URL and SKEIN_TOKEN, which ${create} prints, or pass url and token.`;
     throw invalid(`The producer has no ${missing}.`, hint);
   }
   if (!/^[!-~]+$/.test(token)) throw invalid("The token is malformed.", "Copy it again.");
@@ -68,7 +68,7 @@ function originOf(address: string): string {
   if (url && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`) return url.origin;
   throw invalid(
     "The producer's address is not valid.",
-    "Set SKEIN_URL to https://HOST:PORT, without a path or a password. Separate multiple addresses with commas.",
+    "Set SKEIN_URL to https://HOST:PORT, without a path or a password. Separate addresses with commas.",
   );
 }
 

@@ -8,7 +8,8 @@
 import { isOutage, SkeinError } from "../../protocol/errors.ts";
 import { isRetryable, namedRetries } from "../retry.ts";
 import { pause, type OutageTolerance } from "../wait.ts";
-import { attemptLineKey, type AttemptLineHolder, type Line } from "./named-job.ts";
+import { lineChannel, type LineRequest } from "./line-channel.ts";
+import type { Line } from "./named-job.ts";
 import type { Limit } from "./tries.ts";
 import { lineOfWaiter } from "./waiter-line.ts";
 
@@ -23,26 +24,22 @@ export interface CallingAttempt extends Pick<Line, "track"> {
 /** Returns the attempt whose code is being executed. */
 type FindAttempt = () => CallingAttempt | undefined;
 
-/** A process may have several hosted workers, and each may have its own copy of this module. */
-const findersKey: unique symbol = Symbol.for("skein.attemptFinders");
 /** A read tries this many masters before it backs off. */
 const quickTries = 3;
 
 /** Returns a function that withdraws the offer. */
 export function offerAttempts(find: FindAttempt): () => void {
-  // Only this function sets these keys.
-  const holder = globalThis as AttemptLineHolder & { [findersKey]?: Set<FindAttempt> };
-  const finders = (holder[findersKey] ??= new Set()).add(find);
-  holder[attemptLineKey] = (line) => {
-    for (const finder of finders) {
-      const attempt = finder();
-      if (!attempt || attempt.over.aborted) continue;
-      const named = attempt.job ? lineOfWaiter(line, attempt.job, attempt.over) : line;
-      return line.isOfAttempt ? named : lineDuring(attempt, named);
-    }
-    return line;
+  const adapt = (request: LineRequest & { isAdapted?: true }) => {
+    // A process may have several hosted workers.
+    const attempt = request.isAdapted ? undefined : find();
+    if (!attempt || attempt.over.aborted) return;
+    const { line } = request;
+    const named = attempt.job ? lineOfWaiter(line, attempt.job, attempt.over) : line;
+    request.line = line.isOfAttempt ? named : lineDuring(attempt, named);
+    request.isAdapted = true;
   };
-  return () => void finders.delete(find);
+  lineChannel?.subscribe(adapt);
+  return () => lineChannel?.unsubscribe(adapt);
 }
 
 function lineDuring(attempt: CallingAttempt, line: Line): Line {

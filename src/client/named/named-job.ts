@@ -32,14 +32,6 @@ export interface Line {
   readonly isOfAttempt?: boolean;
 }
 
-/** The global through which a slot adapts a line to the running attempt (attempt-line.ts). */
-export const attemptLineKey: unique symbol = Symbol.for("skein.attemptLine");
-
-/** The slot and the producer may be of different versions, so only add optional members to `Line` and `Limit`. */
-export interface AttemptLineHolder {
-  [attemptLineKey]?: (line: Line) => Line;
-}
-
 /** Proxies commonly end a request that is silent for 30 s or more. */
 const pollMs = 20_000;
 /** A standby that lags would call a job missing that has just been enqueued. */

@@ -6,7 +6,8 @@ import { lacksRoute } from "../../protocol/old-messages.ts";
 import { sendNamed } from "../../protocol/data/slot-mark.ts";
 import { abortReason } from "../wait.ts";
 import { EnqueueSender, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
-import { attemptLineKey, namedJob, type AttemptLineHolder, type Line } from "./named-job.ts";
+import { lineChannel } from "./line-channel.ts";
+import { namedJob, type Line } from "./named-job.ts";
 import { streamBy } from "./named-stream.ts";
 import { checkedJob, JsonText } from "./plain-json.ts";
 import { resend } from "./resend.ts";
@@ -41,8 +42,9 @@ export class NamedJobs {
 
   /** The line for the code that is being executed. */
   get #line(): Line {
-    // Only a slot sets this key.
-    return (globalThis as AttemptLineHolder)[attemptLineKey]?.(this.#own) ?? this.#own;
+    const request = { line: this.#own };
+    lineChannel?.publish(request);
+    return request.line;
   }
 
   enqueue(task: string, input?: unknown, options: EnqueueOptions = {}): Promise<Enqueued> {

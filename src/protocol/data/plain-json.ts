@@ -11,7 +11,7 @@ export function checkPlain(value: unknown, what: string): void {
   if (!flaw) return;
   const place = flaw.place === "" ? "it" : flaw.place.slice(0, 100);
   throw new SkeinError("bad_input", `${what} is not plain JSON: ${place} ${flaw.why}.`, {
-    hint: "Use only objects, arrays, strings, finite numbers, booleans and null. Send a Date or a bigint as a string, and a Map or a Set as an array.",
+    hint: "Use only plain JSON. Send a Date or a bigint as a string, and a Map or a Set as an array.",
   });
 }
 

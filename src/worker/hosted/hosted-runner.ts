@@ -17,6 +17,7 @@ import { SlotOutbox } from "../slots/child/slot-outbox.ts";
 import type { SlotScope } from "../slots/child/slot-scope.ts";
 import { SharedRunner } from "../slots/child/slot-sharing.ts";
 import { drainWithin } from "../slots/child/slot-steps.ts";
+import { collectHostGarbage } from "./host-garbage.ts";
 import { RowBuffer } from "../slots/common/rows.ts";
 import { taskLogAt } from "../slots/common/task-log.ts";
 import { poolTransport } from "./pool-transport.ts";
@@ -127,8 +128,10 @@ export class HostedRunner {
         return runner.files.answered(message);
       case "drain":
         runner.setDrain(message.on ? drainWithin(message.graceMs) : undefined);
-        // This may pause the application for one garbage collection, but every unconfirmed task would be replayed.
-        return message.on ? runner.abandoned.settle() : undefined;
+        if (!message.on) return;
+        if (runner.abandoned.size === 0) return runner.abandoned.confirmCollected();
+        // This pauses the application, but every unconfirmed task would be replayed.
+        return collectHostGarbage(() => runner.abandoned.confirmCollected());
       // Only a process gets these.
       case "drop":
       case "stop":

@@ -96,6 +96,11 @@ export class AbandonedFunctions {
   /** Confirms what can be confirmed now. The worker takes all others for unconfirmed. */
   settle(): void {
     if (this.#watched.size > 0) collectGarbage();
+    this.confirmCollected();
+  }
+
+  /** Like `settle`, but it forces no collection, which would change an application's V8 flags. */
+  confirmCollected(): void {
     const idle = [...this.#watched.keys()].filter(({ isCollected }) => isCollected);
     this.#watched.clear();
     this.#send({ kind: "followUps", idle: idle.map(({ seq }) => seq), late: [], isLast: true });

@@ -1,6 +1,4 @@
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { MemoryHeadroom } from "./memory-headroom.ts";
 
 /** A fake process with live memory, garbage, and a count of collections. */
@@ -71,15 +69,4 @@ test("tasks that leave garbage alone do not pay for a collection each", () => {
     expect(room.isUsedUp()).toBe(false);
   }
   expect(process.collections).toBeLessThan(10);
-});
-
-test("a collection keeps a flag that the application has set while running", async () => {
-  // An earlier test file may have made the module cache its collector.
-  const { collectGarbage } = await vi.importActual<{ collectGarbage: () => void }>(
-    "./memory-headroom.ts?fresh",
-  );
-  setFlagsFromString("--expose-gc");
-  onTestFinished(() => setFlagsFromString(globalThis.gc ? "--expose-gc" : "--no-expose-gc"));
-  collectGarbage();
-  expect(runInNewContext("typeof gc")).toBe("function");
 });

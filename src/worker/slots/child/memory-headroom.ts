@@ -66,29 +66,14 @@ const processMemory: Memory = {
   },
 };
 
-let collect: (() => unknown) | undefined;
+let collect: (() => void) | undefined;
 
-/** Does nothing in a runtime that cannot expose its collector. A hosted worker may run in Bun or Deno. */
 export function collectGarbage(): void {
-  // An application that has set the flag itself must keep it.
-  collect ??= exposedCollector() ?? hiddenCollector();
-  collect?.();
-}
-
-/** Only a new context shows whether the flag is set now, and has no `gc` that the application has defined. */
-function exposedCollector(): typeof collect {
-  return runInNewContext("globalThis.gc") as typeof collect;
-}
-
-/** Exposes `gc` only briefly, so that tasks do not see a global that they lack elsewhere. */
-function hiddenCollector(): typeof collect {
-  try {
+  if (!collect) {
+    // Expose `gc` only briefly, so that tasks do not see a global that they lack elsewhere.
     setFlagsFromString("--expose-gc");
-    const found = exposedCollector();
+    collect = runInNewContext("gc") as () => void;
     setFlagsFromString("--no-expose-gc");
-    return found;
-  } catch {
-    // This runtime has no V8 flags.
-    return undefined;
   }
+  collect();
 }
