@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
   one(
     "delays are not armed again after a snapshot",
     "src/core/arm-timers.ts",
-    "  if (job.wakeTime > state.time || (job.tasks.counts[taskState.waiting] ?? 0) > 0)\n",
+    "  if (job.wakeTime > state.time || mayWake)\n",
     "  if (job.wakeTime < 0)\n",
     2,
   ),

@@ -191,7 +191,7 @@ export const appMutants: readonly Mutant[] = [
   one(
     "successor: it does not wait for an undo",
     "src/core/settling/successors.ts",
-    "if (!undoing) return undefined;",
+    "return isSuccessor ? undoingIn(state, upstream) : undefined;",
     "return undefined;",
     6_600_004,
   ),
