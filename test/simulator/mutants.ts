@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/jobs/report.ts",
     "return (job.tasks.run?.failures[task] ?? 0) + 1 < policyOf(turn.state, job.spec).retry.attempts;",
     "return attemptOf(job.tasks, task) < job.spec.retry.attempts;",
-    25,
+    8,
   ),
   one(
     "back-off timers are not armed again after a snapshot",
@@ -127,7 +127,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/jobs/report.ts",
     "job.spec.fenced || job.flow",
     "job.flow",
-    39,
+    71,
   ),
   {
     name: "heartbeats expire while the master stands still",

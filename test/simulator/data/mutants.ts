@@ -68,7 +68,7 @@ export const placeMutants: readonly Mutant[] = [
     "src/core/timeouts.ts",
     "noteHolders(turn);",
     "",
-    1_500_006,
+    1_500_007,
   ),
   one(
     "a worker with a last copy is forgotten after a day",
@@ -110,7 +110,7 @@ export const placeMutants: readonly Mutant[] = [
     "src/core/data/names.ts",
     "takeTimer(nameTimers, turn.believedWall)",
     "takeTimer(nameTimers, turn.wall)",
-    1_500_003,
+    1_500_001,
   ),
   one(
     "results expire by a clock that has just jumped",

@@ -8,14 +8,14 @@ export const serviceMutants: readonly Mutant[] = [
     "src/master/controllers/services/service-term.ts",
     "const knowsAll = this.#ageMs >= limits.gatewayForgottenMs;",
     "const knowsAll = true;",
-    2_000_001,
+    2_000_009,
   ),
   one(
     "a replica is stopped while it has calls",
     "src/master/controllers/services/service-term.ts",
     "confirmed >= index && !beat.calls[id]",
     "confirmed >= index",
-    2_000_002,
+    2_000_003,
   ),
   one(
     "an old replica leaves before the new one is ready",
@@ -36,7 +36,7 @@ export const serviceMutants: readonly Mutant[] = [
     "src/core/services/tend.ts",
     "deadlines.isPast(since + limits.versionProvenMs)",
     "deadlines.isPast(since)",
-    2_000_002,
+    2_000_001,
   ),
   one(
     "a version that stops first does not wait for the old replicas to end",

@@ -15,7 +15,7 @@ export const workMutants: readonly Mutant[] = [
     "src/core/flows/children.ts",
     "if (child && (!isUnsuccessful(child) ||",
     `if (child?.ended === "" && (!isUnsuccessful(child) ||`,
-    3_000_001,
+    3_000_002,
   ),
   one(
     "the children of a parent that has succeeded are cancelled",
@@ -29,14 +29,14 @@ export const workMutants: readonly Mutant[] = [
     "src/worker/agent/agent.ts",
     "this.#attempts.lending.lendOnly(lent);",
     "",
-    3_000_009,
+    3_000_012,
   ),
   one(
     "a unique job does not wait for the one that it follows",
     "src/core/jobs/submit.ts",
     "createJob(turn, request, follows)",
     "createJob(turn, request)",
-    3_000_008,
+    3_000_001,
   ),
   one(
     "a key forgets its rate with its last job",
