@@ -19,6 +19,15 @@ import { parentPort, workerData } from "node:worker_threads";
 parentPort.on("message", async (seed) => parentPort.postMessage(await checkSeed(seed, workerData)));
 `;
 
+/** A collection would end in real time, and it could find nothing, because virtual-time.ts makes weak references strong. */
+const withoutCollections: Plugin = {
+  name: "no collections",
+  setup(bundler) {
+    const contents = "export const collectHostGarbage = (done) => done();";
+    bundler.onLoad({ filter: /host-garbage\.[jt]s$/ }, () => ({ contents }));
+  },
+};
+
 export interface RunOptions {
   /** The folder of another build of Skein, to test in place of this source. */
   readonly build?: string | undefined;
@@ -31,7 +40,10 @@ export async function runSeeds(
   seeds: readonly number[],
   { build, without, onResult }: RunOptions = {},
 ): Promise<SeedResult[]> {
-  const code = await bundleHarness(entry, build === undefined ? [] : [importingFrom(build)]);
+  const code = await bundleHarness(entry, [
+    withoutCollections,
+    ...(build === undefined ? [] : [importingFrom(build)]),
+  ]);
   const results: SeedResult[] = [];
   while (results.length < seeds.length) {
     const thread = new Worker(code, {

@@ -43,8 +43,8 @@ const patterns = {
     "src/payloads/transfer/fetch-blob.test.ts",
     // These start a process.
     "src/sdk/bundling/bundle.test.ts",
-    "src/testing/{cluster,replays,run-task}.test.ts",
-    "src/worker/slots/{app-slot,command-slot,slot-exactly-once}.test.ts",
+    "src/testing/{cluster,run-task}.test.ts",
+    "src/worker/slots/{app-slot,command-slot}.test.ts",
     "src/cli/{completion/completion,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
     "src/files/save.test.ts",
     "src/journal/{sqlite,sqlite/files}.test.ts",
