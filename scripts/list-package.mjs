@@ -21,7 +21,8 @@ const { packages, ...lock } = JSON.parse(read("package-lock.json"));
 const needed = neededOf(packages);
 const dependencies = exactVersionsOf(needed);
 const { name, version, bin, engines } = manifest;
-const code = find(["dist/**/*.{js,cjs,mjs,d.cts}", "dist/dashboard/**"]);
+const unused = unusedModules();
+const code = find(["dist/**/*.{js,cjs,mjs,d.cts}", "dist/dashboard/**"]).filter((path) => !unused.includes(path));
 const types = publicTypes();
 const contents = {
   manifest: { ...manifest, dependencies },
@@ -51,6 +52,16 @@ function exactVersionsOf(entries) {
   return Object.fromEntries(named.map(([name, { version }]) => [name, version]));
 }
 
+/** A source that has only types compiles to an empty module. `import { type T }` still loads that one. */
+function unusedModules() {
+  const modules = find(["dist/**/*.js"]).map((path) => ({ path, text: String(read(path)) }));
+  const importsOf = ({ path, text }) =>
+    [...text.matchAll(/"(\.[^"]+\.js)"/g)].map(([, name]) => posix.join(path, "..", name));
+  const imported = new Set(modules.flatMap(importsOf));
+  const isEmpty = (text) => text.replace(/^\/\/.*$/gm, "").trim() === "export {};";
+  return modules.filter(({ path, text }) => isEmpty(text) && !imported.has(path)).map(({ path }) => path);
+}
+
 /** The declarations that the entry points reach. The others are only for the next incremental build. */
 function publicTypes() {
   const paths = new Set(Object.values(manifest.exports).flatMap(({ types }) => (types ? posix.join(types) : [])));
@@ -75,7 +86,8 @@ function otherFiles() {
 /** npm tests every file against every rule, so the code is named by its kind. */
 function ignoreRules() {
   const kept = ["*/", "*.js", "*.cjs", "*.mjs", "*.d.cts", "/dashboard/**", "/package-contents.json"];
-  return ["*", ...[...kept, ...types.map((path) => path.slice("dist".length))].map((rule) => `!${rule}`)];
+  const inDist = (path) => path.slice("dist".length);
+  return ["*", ...[...kept, ...types.map(inDist)].map((rule) => `!${rule}`), ...unused.map(inDist)];
 }
 
 function withHash(path) {
