@@ -106,7 +106,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/deciding/loop/read-gate.ts",
     'if (!this.#ports.loop.leads) return done({ kind: "not leading" });',
     "if (!this.#ports.loop.leads) return done();",
-    144,
+    3_994,
   ),
   one(
     "a strong read rests on leading alone",
