@@ -1,6 +1,6 @@
 // The seeds that run before every merge: the first few of each workload, and those that once found a fault.
 
-import { describe, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { expectSeedsToPass } from "./seeds.ts";
 import { seedRange } from "./situations.ts";
 import { firstSeeds, workloads } from "./workloads.ts";
@@ -24,5 +24,10 @@ describe("the simulator", () => {
 
   it.each(regressions)("finds nothing wrong in seed %i, in which %s", async (seed) => {
     await expectSeedsToPass([seed]);
+  });
+
+  // A known fault: `lend` books a prefetched parent before the report that frees its amounts has arrived.
+  it("still finds an amount counted twice in seed 3934448", async () => {
+    await expect(expectSeedsToPass([3_934_448])).rejects.toThrow("w1 uses 2000 license");
   });
 });
