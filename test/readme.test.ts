@@ -51,7 +51,7 @@ test("the README's app, producer and service run", async () => {
   expect(await response.text()).toBe("hi from /\n");
 });
 
-test("the README's compute example is a line of docs/compute.md, whose tests run it with ffmpeg", async () => {
-  const lines = (await read("docs/compute.md")).split("\n");
+test("the README's compute example is a line of docs/compute-examples.md, whose tests run it with ffmpeg", async () => {
+  const lines = (await read("docs/compute-examples.md")).split("\n");
   expect(lines).toContain(commandsOf("Run batch compute")[0]);
 });

@@ -6,7 +6,7 @@ import { programsIn, projectOf } from "../tools/document-programs.ts";
 import { ProcessCluster } from "./process-cluster.ts";
 
 test("the programs in the guide compile and run as they stand there", async () => {
-  const guide = new URL("../../docs/guide.md", import.meta.url);
+  const guide = new URL("../../docs/scripts.md", import.meta.url);
   await using project = await projectOf(programsIn(await readFile(guide, "utf8")));
   expect(await project.compile()).toBe("");
   await using cluster = await ProcessCluster.start({ workers: 1, cpus: 2 });

@@ -31,7 +31,7 @@ export function sdkPage(): string {
   return page(
     "SDK",
     "the exports of the package and their doc comments",
-    `This page lists everything that a program can import. [The guide](../guide.md) teaches it by example. A \`?\` marks an optional member.
+    `This page lists everything that a program can import. [Scripts](../scripts.md) teaches it by example. A \`?\` marks an optional member.
 Types that end in \`View\` are HTTP API responses, and every master describes their nested fields at \`/v1/reference\`.
 That page also documents the query and body of each route, which the client's signatures refer to by route name.`,
     table(

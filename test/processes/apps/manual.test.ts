@@ -1,4 +1,4 @@
-// The first examples of docs/apps.md and docs/steps.md work when a newcomer types them as they stand there.
+// The first examples of docs/background-jobs.md and docs/steps.md work when a newcomer types them as they stand there.
 
 import { mkdir, readFile, symlink } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { commandsIn, programsIn, projectOf } from "../../tools/document-programs
 import { Terminal } from "../../tools/terminal.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
-const apps = await readFile(join(root, "docs/apps.md"), "utf8");
+const apps = await readFile(join(root, "docs/background-jobs.md"), "utf8");
 const steps = await readFile(join(root, "docs/steps.md"), "utf8");
 
 test("the first job of the manual runs in its own process, from the command line and from a producer", async () => {

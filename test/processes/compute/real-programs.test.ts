@@ -1,4 +1,4 @@
-// The commands of docs/compute.md run on a worker that has only a shell's tools and the installers.
+// The commands of docs/compute-examples.md run on a worker that has only a shell's tools and the installers.
 
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { cli, ProcessCluster } from "../process-cluster.ts";
 const micromamba = findConda("micromamba");
 const uv = findConda("uv");
 const whySkipped = micromamba.whySkipped || uv.whySkipped;
-const manual = readFileSync(new URL("../../../docs/compute.md", import.meta.url), "utf8");
+const manual = readFileSync(new URL("../../../docs/compute-examples.md", import.meta.url), "utf8");
 const wheel = "wheels/units-1.0-py3-none-any.whl";
 
 let root: string;

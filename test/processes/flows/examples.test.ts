@@ -1,4 +1,4 @@
-// The examples of flows check themselves. These tests run them, and the program in docs/flows.md.
+// The examples of flows check themselves. These tests run them, and the program in docs/child-jobs.md.
 
 import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
@@ -42,8 +42,8 @@ test("the hook of the nightly report runs after a success and after a failure", 
   ]);
 });
 
-test("the tasks in docs/flows.md run as they stand there", async () => {
-  const page = await readFile(new URL("../../../docs/flows.md", import.meta.url), "utf8");
+test("the tasks in docs/child-jobs.md run as they stand there", async () => {
+  const page = await readFile(new URL("../../../docs/child-jobs.md", import.meta.url), "utf8");
   const main = `import { connect } from "skein";
 import { book } from "./book.ts";
 import { lenient } from "./lenient.ts";

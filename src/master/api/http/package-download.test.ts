@@ -37,7 +37,7 @@ const shipped = [
   "dist/dashboard/index.html",
   "dist/sdk/index.d.ts",
   "dist/sdk/task.d.ts",
-  "docs/guide.md",
+  "docs/scripts.md",
   "docs/reference/limits.md",
   "scripts/prepare.mjs",
 ];
