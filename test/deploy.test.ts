@@ -79,9 +79,9 @@ test("every alert and every trouble has its runbook, and there is no other", () 
   expect(urls).toEqual(alerts.map((name) => `docs/runbooks.md#${name.toLowerCase()}`));
 });
 
-test("every trouble is in the table of the runbooks", () => {
+test("every trouble is in the table of levels and delays", () => {
   const rows =
-    read("docs/runbooks.md")
+    read("docs/reference/events.md")
       .match(/^\| \[.*$/gm)
       ?.join("\n") ?? "";
   expect(Object.keys(troubleSubjects).filter((name) => !rows.includes(`[${name}]`))).toEqual([]);
