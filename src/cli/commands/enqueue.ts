@@ -34,7 +34,7 @@ const callTimeout = "30s";
 
 const about = `Enqueue a job by task name, and print the job id.
 
-A worker must have loaded the task with --app. The input is plain JSON.
+The task comes from createWorker or from --app. The input is plain JSON.
 Anything else is sent as a string, and "-" reads the input from stdin.
 With --id, the command is idempotent: it returns the existing job with that id.`;
 

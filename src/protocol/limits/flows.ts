@@ -4,7 +4,7 @@
 import { kib, mib } from "./units.ts";
 
 export const flowLimits = {
-  // Flows
+  // Children and steps
 
   /**
    * Maximum number of children per task. They stay in the masters' memory until the parent task finishes.

@@ -14,7 +14,7 @@
 //
 // - The same code makes the same calls, so a replay waits for all of them.
 // - Changed code waits only for a call that the records show to have won a race against the outcome. A sequential
-//   flow has no such calls, so removing one of its steps causes no delay.
+//   workflow has no such calls, so removing one of its steps causes no delay.
 
 import { nextTick } from "node:process";
 import type { CallFacts, StepRecord } from "../../../protocol/model/steps.ts";

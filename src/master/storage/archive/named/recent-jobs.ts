@@ -3,7 +3,7 @@
 // failure back. A job that waits for its next attempt counts as failed.
 //
 // A suspended job counts as sound if it has got further than the failed ones. Otherwise it does not count at all,
-// because the suspensions of new jobs would hide a flow whose last step always fails.
+// because the suspensions of new jobs would hide a workflow whose last step always fails.
 
 import { pastLimits } from "../../../../protocol/limits/past.ts";
 import type { Measure } from "./measures.ts";
