@@ -1,5 +1,7 @@
-// The README's app: `skein up --app examples/welcome.ts`
-import { defineTask } from "skein";
+// The app of docs/app-processes.md: `skein up --app examples/welcome.ts`
+import { defineApp, defineTask } from "skein";
+
+export default defineApp({ name: "shop" }); // as in createWorker, because a task belongs to one app
 
 export const welcome = defineTask({
   name: "welcome",

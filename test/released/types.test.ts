@@ -15,7 +15,7 @@ import {
 
 const root = join(import.meta.dirname, "..", "..");
 
-/** The breaks that could not be mended. docs/upgrading.md lists them. Do not add one. */
+/** The breaks that could not be mended. docs/reference/compatibility.md lists them. Do not add one. */
 const known: Record<Release, readonly string[]> = {
   "0.1.0": [
     // `concurrency.limit` may be absent, and `onFailure` may be "ask".
