@@ -46,6 +46,8 @@ export class Providers {
   outages: readonly Outage[] = [];
   /** The share of responses that are lost after the call has taken effect. */
   lossRate = 0.03;
+  /** Whether the bank, while it rejects refunds, also loses the response to every charge. */
+  losesCharges = false;
   onCall: (source: Source, kind: Action["kind"] | "write") => void = () => {};
   readonly #random: Random;
   readonly #report: Report;
@@ -94,7 +96,8 @@ export class Providers {
     if (hasEffect) this.ledger.push({ ...source, ...action, key });
     this.#say(source, hasEffect ? text : `${text}: no effect`);
     await pause(this.#random.pick([5, 5, 30, 150, 500]));
-    if (!this.#random.chance(this.lossRate)) return key;
+    const isLost = this.losesCharges && action.kind === "charge" && this.outages.includes("refund");
+    if (!this.#random.chance(this.lossRate) && !isLost) return key;
     this.#say(source, `${text}: the response is lost`);
     throw new Error("the response was lost");
   }

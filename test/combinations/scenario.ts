@@ -35,6 +35,8 @@ export async function play(
   const cluster = await Cluster.start(providers, report);
   const world = { random, report, providers, cluster };
   const desk = new Desk(world, drawCustomer("ann", random, without));
+  // Otherwise a child rarely fails after its charge, so its undo has nothing to refund.
+  providers.losesCharges = has(desk.customer, "children") && random.fork("bank").chance(0.5);
   watchCalls(world, desk);
   try {
     if (random.chance(0.2)) await deploy(world);
