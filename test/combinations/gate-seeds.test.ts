@@ -4,13 +4,18 @@ import { beforeAll, expect, test } from "vitest";
 import type { SeedResult } from "./report.ts";
 import { failuresIn, runSeeds, seedsFrom } from "./run.ts";
 
+const regressionSeeds = [
+  // An order was retried from its start while the refund of its child had failed.
+  61_786_645_015,
+];
+
 let results: SeedResult[] = [];
 
 beforeAll(async () => {
-  results = await runSeeds([...seedsFrom(1, 16), 1]);
+  results = await runSeeds([...seedsFrom(1, 16), ...regressionSeeds, 1]);
 });
 
-test("payments and seats are right in the first 16 seeds", () => {
+test("payments and seats are right in the first 16 seeds and the regression seeds", () => {
   expect(failuresIn(results)).toEqual([]);
 });
 

@@ -85,7 +85,8 @@ export function checkJob(turn: Turn, request: SubmitRequest): Refusal | undefine
   const invalid =
     checkUnique(spec) ??
     checkSpecLevel(state, spec) ??
-    checkRetry(state, spec, request.unlessSuperseded);
+    // A child's retry was checked with that of its parent, which could now mistake a refusal for the child's failure.
+    (spec.childOf ? undefined : checkRetry(state, spec, request.unlessSuperseded));
   return (
     invalid ?? checkGang(request) ?? checkRoom(turn, request) ?? checkDependencies(state, request)
   );

@@ -113,11 +113,31 @@ test("a job that merely comes after another does not wait for its undo", () => {
   expect(cluster.phases(second)).toBe("running");
 });
 
-test("a retry waits for the undos of its original's children", () => {
-  const first = submit();
+test("a job is not retried while the undo of its child is due, running or failed", () => {
+  const job = submit();
+  const child = cluster.invoked(job, "child", undoable);
+  const expectRefused = (text: string) => {
+    cluster.reload();
+    expect(cluster.tryRetry(job)).toMatchObject({ message: expect.stringContaining(text) });
+  };
+  cluster.fail(job);
+  expectRefused(`${child.id} (trip) has not run yet`);
+  cluster.fail(child);
+  expectRefused("has not finished");
+  cluster.fail(cluster.undoOf(child));
+  expectRefused("did not succeed");
+  cluster.tryRetry(cluster.undoOf(child));
+  cluster.end(cluster.undoOf(child));
+  expect(cluster.tryRetry(job).ok).toBe(true);
+});
+
+test("a second retry of a job waits for the undos of the first one's children", () => {
+  const original = submit();
+  cluster.fail(original);
+  const first = submit({ retryOf: original.id });
   const child = cluster.invoked(first, "child", undoable);
   for (const one of [child, first]) cluster.fail(one);
-  const retry = submit({ retryOf: first.id });
+  const retry = submit({ retryOf: original.id });
   expect(cluster.phases(retry)).toBe("blocked");
   cluster.end(cluster.undoOf(child));
   expect(cluster.phases(retry)).toBe("running");

@@ -1,5 +1,5 @@
 // Defines when a job is settled: it has ended, its attempts have stopped, and all of its children and undos are
-// settled (F11). Successors, held keys, cleanup and retention all ask this file. track.ts maintains the index.
+// settled (F11). Successors, retries, held keys, cleanup and retention all ask this file. track.ts maintains the index.
 //
 // A failed undo has ended, so it blocks no other job. But its work is still owed, and a retry of it makes its
 // original unsettled again. A job that is unsettled, or has a failed undo in or below it, is called outstanding.
@@ -27,9 +27,18 @@ export function isOutstanding({ outstanding }: State, job: Job): boolean {
  * this one meanwhile. An attempt that is only being stopped does not count, because a deletion waits for it anyway.
  */
 export function unfinishedIn(state: State, job: Job): Job | undefined {
-  if (job.ended === "" || owesUndo(job)) return job;
+  return firstIn(state, job, (one) => one.ended === "" || owesUndo(one));
+}
+
+/** Returns a job, this one or one below it, with an undo that has not succeeded. That rules out a retry (Q19). */
+export function owingIn(state: State, job: Job): Job | undefined {
+  return firstIn(state, job, owesUndo);
+}
+
+function firstIn(state: State, job: Job, fits: (job: Job) => boolean): Job | undefined {
+  if (fits(job)) return job;
   for (const below of outstandingBelow(state, job)) {
-    const found = unfinishedIn(state, below);
+    const found = firstIn(state, below, fits);
     if (found) return found;
   }
   return undefined;

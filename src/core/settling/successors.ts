@@ -1,5 +1,5 @@
 // Relates a job to its predecessors, whose undos it must wait for (F12). A successor is a later job with the same
-// unique name or caller's id, or a retry.
+// unique name or caller's id, or a second retry of one job. An undo in the original itself rules out the retry (Q19).
 //
 // Predecessors are found by name, and not through the job that the new one replaces. That job may have been cancelled
 // or deleted while it was itself waiting for an earlier undo.

@@ -7,6 +7,7 @@ import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { allSteps, stepsOf } from "../steps/steps.ts";
 import { overtakerOf, refuseOvertaken } from "../settling/retried-undos.ts";
+import { owingIn, undoingIn } from "../settling/settled.ts";
 
 export function checkRetry(
   state: State,
@@ -16,34 +17,61 @@ export function checkRetry(
   const { retryOf, undoOf } = spec;
   if (retryOf === null) return undefined;
   if (!undoOf) return checkUndone(state, retryOf);
-  const refusal = checkRetryOfUndo(state, retryOf, undoOf);
+  const refusal = checkRetryOfUndo(state, retryOf, undoOf) ?? checkUndone(state, retryOf);
   if (refusal || !unlessSuperseded) return refusal;
   const successor = overtakerOf(state, spec);
   return successor === undefined ? undefined : refuseOvertaken(retryOf, successor);
 }
 
-/** Refuses to run a job again while one of its undos has not succeeded. Such a job is always in the state. */
-export function checkUndone(state: State, id: string): Refusal | undefined {
+/**
+ * Refuses to run a job again while an undo in or below it has not succeeded, because the retry would repeat an effect
+ * that still stands. `part` is where to look, if that is a job which belongs to this one without being below it.
+ */
+export function checkUndone(state: State, id: string, part = id): Refusal | undefined {
+  const job = jobWithId(state, part);
+  if (!job) return undefined;
+  const owing = owingIn(state, job);
+  if (owing) return refuseOwed(state, id, owing);
+  // A child that is still being cancelled gets its undo in a later turn.
+  const stopping = job.ended === "" ? undefined : undoingIn(state, job);
+  return stopping && refuseDue(id, stopping);
+}
+
+/** Unlike `checkUndone`, this cannot begin to fail once it has passed for a job that has ended. */
+export function checkOwnUndos(state: State, id: string): Refusal | undefined {
   const job = jobWithId(state, id);
-  for (const { undo } of job ? allSteps(job) : []) {
+  return job && refuseOwed(state, id, job);
+}
+
+function refuseOwed(state: State, id: string, owing: Job): Refusal | undefined {
+  for (const { undo } of allSteps(owing)) {
     if (!undo) continue;
-    if (undo.kind === "due") {
-      return refuse("conflict", `Job ${id} cannot be retried, because its undo has not run yet.`, {
-        hint: `Retry it once the undo has succeeded. \`skein why ${shortId(id)}\` shows what the undo is waiting for.`,
-      });
-    }
-    const other = state.jobs.get(undo.job)?.id ?? "";
+    if (undo.kind === "due") return refuseDue(id, owing);
+    const other = jobNumbered(state, undo.job);
     const [has, hint] =
       undo.kind === "running"
         ? [
             "has not finished",
-            `Retry it once the undo has succeeded: \`skein why ${shortId(other)}\`.`,
+            `Retry it once the undo has succeeded: \`skein why ${shortId(other.id)}\`.`,
           ]
-        : ["did not succeed", failedUndoHint(state, jobNumbered(state, undo.job))];
-    const message = `Job ${id} cannot be retried, because its undo, job ${other}, ${has}.`;
+        : ["did not succeed", `${failedUndoHint(state, other)} ${abandonHint(id, owing)}`];
+    const message = `Job ${id} cannot be retried, because ${undoText(id, owing)}, job ${other.id}, ${has}.`;
     return refuse("conflict", message, { hint });
   }
   return undefined;
+}
+
+function refuseDue(id: string, owing: Job): Refusal {
+  const message = `Job ${id} cannot be retried, because ${undoText(id, owing)} has not run yet.`;
+  return refuse("conflict", message, {
+    hint: `Retry it once the undo has succeeded. \`skein why ${shortId(owing.id)}\` shows what the undo is waiting for.`,
+  });
+}
+
+function undoText(id: string, owing: Job): string {
+  return owing.id === id
+    ? "its undo"
+    : `the undo of its descendant ${owing.id} (${owing.spec.task})`;
 }
 
 function failedUndoHint(state: State, { id, spec }: Job): string {
@@ -51,6 +79,11 @@ function failedUndoHint(state: State, { id, spec }: Job): string {
   return successor === undefined
     ? `Retry the undo first: \`skein job retry ${shortId(id)}\`.`
     : `A retry of the undo could reverse the work of job ${successor}, which has started since. See \`skein why ${shortId(id)}\`.`;
+}
+
+function abandonHint(id: string, owing: Job): string {
+  const next = owing.id === id ? "start over" : "retry with --from-start";
+  return `If the undo cannot succeed, reverse the work manually, run \`skein job delete ${shortId(owing.id)}\`, and ${next}.`;
 }
 
 /** A second run of an undo could reverse what a retry of the original has done since. */

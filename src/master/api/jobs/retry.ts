@@ -28,7 +28,13 @@ import { checkCapacity, newJobId } from "./submit.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 import { locksOfLine, onlyRetryOf } from "./retry-named.ts";
 import { failedTasks, planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
-import { checkChildren, checkParents, isIncomplete, isInvoked } from "./retrying/runs.ts";
+import {
+  checkChildren,
+  checkParents,
+  checkRunsUndone,
+  isIncomplete,
+  isInvoked,
+} from "./retrying/runs.ts";
 import { StillStopping, whenStopped } from "./retrying/stopping.ts";
 import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
 import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
@@ -244,6 +250,7 @@ async function checkedPlan(
   // The job that a repeat resumes may have begun to retry the children.
   if (!isRepeat) await checkParents(master, source);
   const restarting = isRepeat ? [] : await checkChildren(master, plan);
+  if (!isRepeat) await checkRunsUndone(master, plan);
   return { plan, mode, restarting, superseded };
 }
 

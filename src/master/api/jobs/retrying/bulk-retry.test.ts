@@ -202,3 +202,68 @@ test("why advises a retry from the start for an undone job, none for its child, 
   expect(await why(id)).toMatchObject({ retry: "none" });
   expect(JSON.stringify(await why(id))).toContain(`retried by job ${items[0]?.job}`);
 });
+
+const retry = (id: string, body = {}) => world.post(`/v1/jobs/${id}/retry`, body);
+const retried = async (id: string, body = {}) => String((await retry(id, body)).json["id"]);
+const refusalNaming = (id: string) => ({ status: 409, text: expect.stringContaining(id) });
+
+test.each(["order", "mail"])(
+  "a failed %s is retried only when the undo of its grandchild has succeeded",
+  async (task) => {
+    const id = await enqueue(task);
+    const child = await invoked(id, "mail");
+    const leaf = await invoked(child, "order");
+    for (const one of [leaf, child, id]) await fail(world, one);
+    const undo = await undoOf(leaf);
+    await fail(world, undo);
+    if (task === "order") await succeed(world, await undoOf(id));
+    expect(await retry(id, { fromStart: true })).toMatchObject(refusalNaming(undo));
+    expect(await why(id)).toMatchObject({ retry: "none" });
+    expect((await viewOf(world, id)).retryWarning).toContain(undo);
+    const { items } = await bulk("retry", { fromStart: true });
+    expect(items.filter(({ ok }) => ok)).toMatchObject([{ id: undo }]);
+    const again = await undoOf(leaf);
+    expect(await retry(id, { fromStart: true })).toMatchObject(refusalNaming(again));
+    await succeed(world, again);
+    expect((await retry(id, { fromStart: true })).status).toBe(201);
+  },
+);
+
+test("a job that has succeeded runs again once the failed undo of its child is abandoned", async () => {
+  const id = await enqueue("mail");
+  const child = await invoked(id, "order");
+  await fail(world, child);
+  await succeed(world, id);
+  await fail(world, await undoOf(child));
+  const command = `skein job delete ${child.slice(0, 8)}`;
+  expect(await retry(id, { again: true })).toMatchObject(refusalNaming(command));
+  await world.call("DELETE", `/v1/jobs/${child}`);
+  expect((await retry(id, { again: true })).status).toBe(201);
+});
+
+test("an undo is retried only when the undo of its child has succeeded", async () => {
+  const undo = await undoOf(await failed("order"));
+  const child = await invoked(undo, "order");
+  for (const one of [child, undo]) await fail(world, one);
+  const inner = await undoOf(child);
+  expect(await retry(undo, { fromStart: true })).toMatchObject(refusalNaming(inner));
+  await succeed(world, inner);
+  expect((await retry(undo, { fromStart: true })).status).toBe(201);
+});
+
+test("the undo of a grandchild's manual retry also prevents the retry of a retry", async () => {
+  const first = await enqueue("mail");
+  const child = await invoked(first, "mail");
+  const leaf = await invoked(child, "order");
+  for (const one of [leaf, child, first]) await fail(world, one);
+  await succeed(world, await undoOf(leaf));
+  const second = await retried(first);
+  await fail(world, second);
+  const manual = await retried(leaf, { fromStart: true });
+  await fail(world, manual);
+  const undo = await undoOf(manual);
+  await fail(world, undo);
+  expect(await retry(second, { fromStart: true })).toMatchObject(refusalNaming(undo));
+  await succeed(world, await retried(undo));
+  expect((await retry(second, { fromStart: true })).status).toBe(201);
+});

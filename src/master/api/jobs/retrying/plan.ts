@@ -20,7 +20,7 @@ import type { Master } from "../../../wiring/parts.ts";
 import { checkLastRecords, checkUndoRecords, mayLackUndo } from "../../records/retry-copy.ts";
 import { wholeRecords } from "../../records/whole-records.ts";
 import { StillStopping } from "./stopping.ts";
-import { checkUndone } from "../../../../core/undos/retries.ts";
+import { checkOwnUndos } from "../../../../core/undos/retries.ts";
 
 /** The job that is retried. */
 export interface Source {
@@ -57,7 +57,7 @@ export async function planRetry(
   const { hasLevel, isServed } = await readState(master, (state) => {
     if (mode.kind === "from") checkFrom(state, source, tasks);
     if (keeps) checkReleased(state, source, tasks);
-    const undoing = checkUndone(state, source.id);
+    const undoing = checkOwnUndos(state, source.id);
     if (undoing) throw toError(undoing);
     return {
       hasLevel: state.featureLevel >= stepsLevel,
