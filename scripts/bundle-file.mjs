@@ -30,23 +30,10 @@ export async function bundled(outFolder, { plugins = [], edit = (text) => text, 
     metafile: true,
     write: false,
     ...options,
-    plugins: [...plugins, onlyMetricClasses(), modules(outFolder, edit)],
+    plugins: [...plugins, modules(outFolder, edit)],
   });
   const inputs = Object.keys(metafile.inputs);
   return { code: asAscii(outputFiles[0].text + (await licensesOf(inputs))), inputs };
-}
-
-/** The index of prom-client loads 80 files, mostly for default metrics, which masters do not use. */
-function onlyMetricClasses() {
-  const contents = ["Counter", "Gauge", "Registry"]
-    .map((name) => `export { default as ${name} } from "prom-client/lib/${name.toLowerCase()}.js";`)
-    .join("\n");
-  const name = "metric-classes";
-  const setup = (build) => {
-    build.onResolve({ filter: /^prom-client$/ }, ({ path }) => ({ path, namespace: name }));
-    build.onLoad({ filter: /./, namespace: name }, () => ({ contents, resolveDir: root }));
-  };
-  return { name, setup };
 }
 
 /** Loads the modules. Each keeps its `import.meta.url`, by which it finds other files. */

@@ -116,7 +116,7 @@ describe("a bundled command", () => {
  * `npm run bench -- commands` measures the time.
  */
 describe("a start loads little:", () => {
-  const slow = /esbuild|fastify|sqlite|undici|zod|msgpack|opentelemetry|\/ws\/|prom-client/;
+  const slow = /esbuild|fastify|sqlite|undici|zod|msgpack|opentelemetry|\/ws\//;
   let cluster: FakeCluster;
   beforeAll(async () => {
     cluster = await fakeCluster({

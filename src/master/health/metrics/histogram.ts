@@ -1,21 +1,23 @@
 // A histogram for the hot path. It allocates nothing per value, and one observation can count many times, as
 // for a range of tasks that waited equally long.
 
-export interface HistogramValue {
-  readonly metricName: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly value: number;
+export interface HistogramRow {
+  readonly labels: readonly string[];
+  /** One count per bound, plus one for larger values. The counts are not cumulative. */
+  readonly counts: ArrayLike<number>;
+  readonly sum: number;
 }
 
 /** The buckets for one set of labels. Callers on the hot path keep a reference to them. */
-class Buckets {
+class Buckets implements HistogramRow {
   readonly #bounds: readonly number[];
-  /** One count per bound, plus one for larger values. The counts are not cumulative. */
+  readonly labels: readonly string[];
   readonly counts: Float64Array;
   sum = 0;
 
-  constructor(bounds: readonly number[]) {
+  constructor(bounds: readonly number[], labels: readonly string[]) {
     this.#bounds = bounds;
+    this.labels = labels;
     this.counts = new Float64Array(bounds.length + 1);
   }
 
@@ -30,38 +32,22 @@ class Buckets {
 
 export class Histogram {
   readonly #bounds: readonly number[];
-  readonly #names: readonly string[];
-  readonly #rows = new Map<string, { readonly labels: readonly string[]; readonly row: Buckets }>();
+  readonly #rows = new Map<string, Buckets>();
 
-  constructor(bounds: readonly number[], names: readonly string[]) {
+  constructor(bounds: readonly number[]) {
     this.#bounds = bounds;
-    this.#names = names;
-    if (names.length === 0) this.at();
   }
 
   at(...labels: readonly string[]): Buckets {
     const key = labels.length === 1 ? (labels[0] ?? "") : labels.join("\n");
     const known = this.#rows.get(key);
-    if (known) return known.row;
-    const row = new Buckets(this.#bounds);
-    this.#rows.set(key, { labels, row });
+    if (known) return known;
+    const row = new Buckets(this.#bounds, labels);
+    this.#rows.set(key, row);
     return row;
   }
 
-  /** Returns cumulative buckets, as Prometheus expects. */
-  values(name: string): HistogramValue[] {
-    return [...this.#rows.values()].flatMap(({ labels, row }) => {
-      const own = Object.fromEntries(this.#names.map((label, i) => [label, labels[i] ?? ""]));
-      let count = 0;
-      const buckets = [...this.#bounds.map(String), "+Inf"].map((le, i) => {
-        count += row.counts[i] ?? 0;
-        return { metricName: `${name}_bucket`, labels: { ...own, le }, value: count };
-      });
-      return [
-        ...buckets,
-        { metricName: `${name}_sum`, labels: own, value: row.sum },
-        { metricName: `${name}_count`, labels: own, value: count },
-      ];
-    });
+  rows(): Iterable<HistogramRow> {
+    return this.#rows.values();
   }
 }

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
 import { ApiWorld, commandSpec, settled } from "../../api/api-world.fixture.ts";
 import { BoundedNames } from "./bounded-names.ts";
-import { Histogram } from "./histogram.ts";
+import { Registry } from "./registry.ts";
 
 describe("a master's metrics", () => {
   let world: ApiWorld;
@@ -104,20 +104,40 @@ describe("a master's metrics", () => {
 });
 
 test("a tally counts a value for many, in the bucket whose bound it does not pass", () => {
-  const tally = new Histogram([1, 2], ["of"]);
+  const registry = new Registry();
+  const tally = registry.histogram({ name: "t", help: "Times.", labels: ["of"] }, [1, 2]);
   tally.at("a").observe(1, 3);
   tally.at("a").observe(1.5);
   tally.at("a").observe(9);
-  const values = tally
-    .values("t")
-    .map(({ metricName, labels, value }) => [metricName, labels["le"], value]);
-  expect(values).toEqual([
-    ["t_bucket", "1", 3],
-    ["t_bucket", "2", 4],
-    ["t_bucket", "+Inf", 5],
-    ["t_sum", undefined, 13.5],
-    ["t_count", undefined, 5],
-  ]);
+  expect(registry.text()).toBe(`# HELP t Times.
+# TYPE t histogram
+t_bucket{of="a",le="1"} 3
+t_bucket{of="a",le="2"} 4
+t_bucket{of="a",le="+Inf"} 5
+t_sum{of="a"} 13.5
+t_count{of="a"} 5
+`);
+});
+
+test("the text has each series once, and escapes labels and help", () => {
+  const registry = new Registry();
+  const twice = [1, 2].map((value) => [value, '"\\\n'] as const);
+  registry.totals({ name: "sum", help: '"\\\n', labels: ["of"] }, () => twice);
+  registry.gauge({ name: "last", help: "Last.", labels: ["of"] }, () => twice);
+  registry.counter({ name: "unused", help: "Unused." });
+  expect(() => registry.counter({ name: "sum", help: "Again." })).toThrow("already registered");
+  expect(registry.text()).toBe(String.raw`# HELP sum "\\\n
+# TYPE sum counter
+sum{of="\"\\\n"} 3
+
+# HELP last Last.
+# TYPE last gauge
+last{of="\"\\\n"} 2
+
+# HELP unused Unused.
+# TYPE unused counter
+unused 0
+`);
 });
 
 test("names beyond the first are one", () => {

@@ -1,8 +1,7 @@
-// A master's metrics registry, and the only file that uses prom-client. The registry is not global, because
-// one process may run several masters.
+// A master's metrics, and their rendering in the Prometheus text format. The registry is not global, because one
+// process may run several masters.
 
-import { Counter, Gauge, Registry as Backend, type Metric } from "prom-client";
-import { Histogram } from "./histogram.ts";
+import { Histogram, type HistogramRow } from "./histogram.ts";
 
 export interface MetricInfo {
   readonly name: string;
@@ -17,44 +16,29 @@ type Named = Omit<MetricInfo, "type" | "labels"> & { readonly labels?: readonly 
 export type LabelValues = readonly string[];
 export type GaugeSample = readonly [value: number, ...labels: string[]];
 
-export interface HistogramRow {
-  readonly labels: LabelValues;
-  /** One count per bound, plus one for larger values. The counts are not cumulative. */
-  readonly counts: readonly number[];
-  readonly sum: number;
-}
-
 export interface MetricCounter {
   /** Labels must have low cardinality. Never label by job, and bound the names that users choose. */
   add(count: number, ...labels: LabelValues): void;
 }
 
+interface Metric {
+  readonly info: MetricInfo;
+  readonly lines: () => string[];
+}
+
 export class Registry {
-  static readonly contentType = Backend.PROMETHEUS_CONTENT_TYPE;
-  readonly #backend = new Backend();
-  readonly #all: MetricInfo[] = [];
+  static readonly contentType = "text/plain; version=0.0.4; charset=utf-8";
+  readonly #metrics = new Map<string, Metric>();
   readonly #preparations: (() => void)[] = [];
 
   /** All metrics, including those without samples. */
   get all(): readonly MetricInfo[] {
-    return this.#all;
+    return [...this.#metrics.values()].map(({ info }) => info);
   }
 
-  /** Keeps the counts outside prom-client, because the library allocates objects and strings on every increment. */
   counter(named: Named): MetricCounter {
-    const { labels } = this.#note("counter", named);
     const rows = new Map<string, { readonly values: LabelValues; count: number }>();
-    const counter: Counter = new Counter({
-      ...named,
-      labelNames: [...labels],
-      registers: [this.#backend],
-      collect() {
-        counter.reset();
-        for (const { values, count } of rows.values()) {
-          counter.inc(toLabels(labels, values), count);
-        }
-      },
-    });
+    this.totals(named, () => [...rows.values()].map(({ count, values }) => [count, ...values]));
     return {
       add(count, ...values) {
         const key = keyOf(values);
@@ -67,16 +51,7 @@ export class Registry {
 
   /** A gauge that is read at scrape time. */
   gauge(named: Named, read: () => Iterable<GaugeSample>): void {
-    const { labels } = this.#note("gauge", named);
-    const gauge: Gauge = new Gauge({
-      ...named,
-      labelNames: [...labels],
-      registers: [this.#backend],
-      collect() {
-        gauge.reset();
-        for (const [value, ...values] of read()) gauge.set(toLabels(labels, values), value);
-      },
-    });
+    this.#add("gauge", named, (info) => sampleLines(info, read()));
   }
 
   /** A counter that is kept elsewhere and read at scrape time. */
@@ -86,43 +61,23 @@ export class Registry {
 
   /** Like `total`, but with labels. */
   totals(named: Named, read: () => Iterable<GaugeSample>): void {
-    const { labels } = this.#note("counter", named);
-    const counter: Counter = new Counter({
-      ...named,
-      labelNames: [...labels],
-      registers: [this.#backend],
-      collect() {
-        counter.reset();
-        for (const [count, ...values] of read()) counter.inc(toLabels(labels, values), count);
-      },
-    });
+    this.#add("counter", named, (info) => sampleLines(info, read()));
   }
 
   /** `bounds` must ascend. Values above the last bound are counted too. */
   histogram(named: Named, bounds: readonly number[]): Histogram {
-    const histogram = new Histogram(bounds, named.labels ?? []);
-    this.#addHistogram(named, () => histogram);
+    const histogram = new Histogram(bounds);
+    // A metric without labels has its series from the start.
+    if (!named.labels?.length) histogram.at();
+    this.histograms(named, bounds, () => histogram.rows());
     return histogram;
   }
 
   /** A histogram that is kept elsewhere and read at scrape time. */
   histograms(named: Named, bounds: readonly number[], read: () => Iterable<HistogramRow>): void {
-    this.#addHistogram(named, () => {
-      const histogram = new Histogram(bounds, named.labels ?? []);
-      for (const { labels, counts, sum } of read()) {
-        const row = histogram.at(...labels);
-        row.counts.set(counts);
-        row.sum = sum;
-      }
-      return histogram;
-    });
-  }
-
-  #addHistogram(named: Named, read: () => Histogram): void {
-    const { name, help } = this.#note("histogram", named);
-    const get = async () => ({ name, help, type: "histogram", values: read().values(name) });
-    // The library's histogram takes one value at a time. Its registry needs only `name` and `get`.
-    this.#backend.registerMetric({ name, get } as unknown as Metric);
+    this.#add("histogram", named, (info) =>
+      [...read()].flatMap((row) => histogramLines(info, bounds, row)),
+    );
   }
 
   beforeScrape(prepare: () => void): void {
@@ -130,15 +85,19 @@ export class Registry {
   }
 
   /** Renders all metrics in the Prometheus text format. */
-  text(): Promise<string> {
+  text(): string {
     for (const prepare of this.#preparations) prepare();
-    return this.#backend.metrics();
+    const blocks = [...this.#metrics.values()].map(({ info: { name, type, help }, lines }) =>
+      [`# HELP ${name} ${escapeText(help)}`, `# TYPE ${name} ${type}`, ...lines()].join("\n"),
+    );
+    return `${blocks.join("\n\n")}\n`;
   }
 
-  #note(type: MetricInfo["type"], { name, help, labels = [] }: Named): MetricInfo {
+  #add(type: MetricInfo["type"], named: Named, linesOf: (info: MetricInfo) => string[]): void {
+    const { name, help, labels = [] } = named;
+    if (this.#metrics.has(name)) throw new Error(`the metric ${name} is already registered`);
     const info = { name, type, help, labels };
-    this.#all.push(info);
-    return info;
+    this.#metrics.set(name, { info, lines: () => linesOf(info) });
   }
 }
 
@@ -148,6 +107,46 @@ function keyOf(values: LabelValues): string {
   return values.length === 2 ? `${first}\n${second}` : values.join("\n");
 }
 
-function toLabels(names: readonly string[], values: LabelValues): Record<string, string> {
-  return Object.fromEntries(names.map((name, i) => [name, values[i] ?? ""]));
+/** A series may appear only once. So a counter adds up samples with the same labels, and a gauge keeps the last. */
+function sampleLines({ name, type, labels }: MetricInfo, samples: Iterable<GaugeSample>): string[] {
+  const series = new Map<string, number>();
+  if (labels.length === 0) series.set(name, 0);
+  for (const [value, ...values] of samples) {
+    const key = name + labelsText(labels, values);
+    series.set(key, type === "counter" ? (series.get(key) ?? 0) + value : value);
+  }
+  return [...series].map(([key, value]) => `${key} ${numberText(value)}`);
+}
+
+/** Prometheus expects cumulative buckets. */
+function histogramLines(
+  { name, labels }: MetricInfo,
+  bounds: readonly number[],
+  row: HistogramRow,
+): string[] {
+  let count = 0;
+  const buckets = [...bounds, Infinity].map((bound, i) => {
+    count += row.counts[i] ?? 0;
+    return `${name}_bucket${labelsText(labels, row.labels, bound)} ${count}`;
+  });
+  const own = labelsText(labels, row.labels);
+  return [...buckets, `${name}_sum${own} ${numberText(row.sum)}`, `${name}_count${own} ${count}`];
+}
+
+function labelsText(names: readonly string[], values: LabelValues, bound?: number): string {
+  const pairs = names.map(
+    (name, i) => `${name}="${escapeText(values[i] ?? "").replaceAll('"', '\\"')}"`,
+  );
+  if (bound !== undefined) pairs.push(`le="${numberText(bound)}"`);
+  return pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
+}
+
+function escapeText(text: string): string {
+  return text.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
+}
+
+function numberText(value: number): string {
+  if (Number.isFinite(value)) return String(value);
+  if (Number.isNaN(value)) return "Nan";
+  return value > 0 ? "+Inf" : "-Inf";
 }
