@@ -427,14 +427,14 @@ export class MemoryArchive extends MemoryTasks implements Archive {
 
   async queueActivity(query: ActivityQuery): Promise<QueueActivity[]> {
     const counted = this.#happened.map(({ queue, wall, what }) => ({ queue, wall, [what]: 1 }));
-    const steps = [...counted, ...this.queueSamples].map((one) => {
-      return { ...one, step: Math.floor(one.wall / activitySpans[query.span].stepMs) };
+    const buckets = [...counted, ...this.queueSamples].map((one) => {
+      return { ...one, bucket: Math.floor(one.wall / activitySpans[query.span].stepMs) };
     });
     const totals = query.queues.map(async (queue) => {
       const term = { kind: "is", field: "queue", not: false, values: [queue] } as const;
       return [queue, await this.jobCounts([term])] as const;
     });
-    return activityOf(query, steps, new Map(await Promise.all(totals)));
+    return activityOf(query, buckets, new Map(await Promise.all(totals)));
   }
 
   async prune(query: PruneQuery): Promise<Pruned> {

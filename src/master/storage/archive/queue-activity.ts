@@ -1,5 +1,5 @@
-// Builds a queue's series from the jobs that were submitted and that ended in each step of time. The ready tasks
-// are sampled. The unfinished jobs (`backlog`) follow from those of now, by undoing one step after the other.
+// Builds a queue's series from the jobs that were submitted and that ended in each time bucket. The ready tasks
+// are sampled. The unfinished jobs (`backlog`) are computed backward from the current count.
 
 import type { QueueActivityView } from "../../../protocol/summary-views.ts";
 import { noJobs, type JobCounts } from "./summary-reads.ts";
@@ -12,7 +12,7 @@ export const activitySpans = {
 export interface ActivityQuery {
   readonly queues: readonly string[];
   readonly span: keyof typeof activitySpans;
-  /** Wall clock time. The last point is the step that contains it. */
+  /** Wall clock time. The last point is the bucket that contains it. */
   readonly now: number;
 }
 
@@ -20,16 +20,16 @@ export type QueueActivity = QueueActivityView["items"][number];
 
 const columns = ["submitted", "succeeded", "failed", "cancelled"] as const;
 
-export interface QueueStep extends Partial<Record<(typeof columns)[number] | "ready", number>> {
+export interface QueueBucket extends Partial<Record<(typeof columns)[number] | "ready", number>> {
   readonly queue: string;
-  /** The wall clock time divided by the length of a step. */
-  readonly step: number;
+  /** The wall clock time divided by the length of a bucket. */
+  readonly bucket: number;
 }
 
-/** A queue may have several rows for one step, in any order. */
+/** A queue may have several rows for one bucket, in any order. */
 export function activityOf(
   { queues, span, now }: ActivityQuery,
-  steps: readonly QueueStep[],
+  buckets: readonly QueueBucket[],
   totals: ReadonlyMap<string, JobCounts>,
 ): QueueActivity[] {
   const { stepMs, points } = activitySpans[span];
@@ -48,11 +48,11 @@ export function activityOf(
     ready: zeros(),
   }));
   const byName = new Map(all.map((one) => [one.queue, one]));
-  for (const row of steps) {
+  for (const row of buckets) {
     const series = byName.get(row.queue);
-    if (!series || row.step < first) continue;
+    if (!series || row.bucket < first) continue;
     // The leader's clock may be ahead of this master's.
-    const point = Math.min(row.step - first, points - 1);
+    const point = Math.min(row.bucket - first, points - 1);
     for (const name of columns) series[name][point] = (series[name][point] ?? 0) + (row[name] ?? 0);
     series.ready[point] = Math.max(series.ready[point] ?? 0, row.ready ?? 0);
   }

@@ -3,10 +3,10 @@
 import type { Measure } from "./measures.ts";
 import { failingAmong, noRecentJobs, noteMeasure, type RecentJobs } from "./recent-jobs.ts";
 import { countBacklogs, countMeasure, taskSeriesOf, taskSpans } from "./task-activity.ts";
-import type { Backlogs, Step, TaskActivityQuery, TaskFigures } from "./task-activity.ts";
+import type { Backlogs, Bucket, TaskActivityQuery, TaskFigures } from "./task-activity.ts";
 
 export class MemoryTasks implements TaskFigures {
-  readonly #steps = new Map<string, Step>();
+  readonly #buckets = new Map<string, Bucket>();
   readonly #recent = new Map<string, RecentJobs>();
   protected readonly queueSamples: { queue: string; wall: number; ready: number }[] = [];
 
@@ -16,7 +16,7 @@ export class MemoryTasks implements TaskFigures {
 
   countMeasures(wall: number, measures: readonly Measure[]): void {
     for (const measure of measures) {
-      for (const step of this.#stepsAt(wall)) countMeasure(step, measure);
+      for (const bucket of this.#bucketsAt(wall)) countMeasure(bucket, measure);
       const recent = this.#recent.get(measure.task) ?? noRecentJobs();
       this.#recent.set(measure.task, recent);
       noteMeasure(recent, measure, wall);
@@ -25,21 +25,21 @@ export class MemoryTasks implements TaskFigures {
 
   sampleBacklogs(wall: number, backlogs: Backlogs, ofQueues: Backlogs = []): void {
     for (const [queue, ready] of ofQueues) this.queueSamples.push({ queue, wall, ready });
-    for (const step of this.#stepsAt(wall)) countBacklogs(step, backlogs);
+    for (const bucket of this.#bucketsAt(wall)) countBacklogs(bucket, backlogs);
   }
 
   async taskActivity(query: TaskActivityQuery) {
-    return taskSeriesOf(query, (stepMs, step) => this.#step(stepMs, step));
+    return taskSeriesOf(query, (stepMs, bucket) => this.#bucket(stepMs, bucket));
   }
 
-  #stepsAt(wall: number): Step[] {
+  #bucketsAt(wall: number): Bucket[] {
     const spans = Object.values(taskSpans);
-    return spans.map(({ stepMs }) => this.#step(stepMs, Math.floor(wall / stepMs)));
+    return spans.map(({ stepMs }) => this.#bucket(stepMs, Math.floor(wall / stepMs)));
   }
 
-  #step(stepMs: number, number: number): Step {
-    const step: Step = this.#steps.get(`${stepMs} ${number}`) ?? new Map();
-    this.#steps.set(`${stepMs} ${number}`, step);
-    return step;
+  #bucket(stepMs: number, number: number): Bucket {
+    const bucket: Bucket = this.#buckets.get(`${stepMs} ${number}`) ?? new Map();
+    this.#buckets.set(`${stepMs} ${number}`, bucket);
+    return bucket;
   }
 }

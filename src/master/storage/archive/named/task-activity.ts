@@ -1,5 +1,5 @@
-// Counts the measures of named tasks in time buckets (a `step` in the code), and builds their series. It does no I/O.
-// A step has the figures of all tasks, so a write touches two steps and a read a few dozen, however many jobs ran.
+// Counts the measures of named tasks in time buckets, and builds their series. It does no I/O.
+// A bucket has the figures of all tasks, so a write touches two buckets and a read a few dozen, however many jobs ran.
 
 import type { TaskActivity } from "../../../../protocol/apps/task-activity.ts";
 import { limits } from "../../../../protocol/limits.ts";
@@ -7,7 +7,7 @@ import { addDuration, addDurations, quantileMs, type Durations } from "./duratio
 import type { Measure } from "./measures.ts";
 import type { FailingTask } from "./recent-jobs.ts";
 
-/** The steps are longer than those of queues, because a page has hundreds of these charts and each is small. */
+/** The buckets are longer than those of queues, because a page has hundreds of these charts and each is small. */
 export const taskSpans = {
   "15m": { stepMs: 20_000, points: 45 },
   "24h": { stepMs: 1_800_000, points: 48 },
@@ -37,7 +37,7 @@ export interface TaskActivityQuery {
   /** Each task comes with what the state knows about it, which decides its rank together with its series. */
   readonly tasks: readonly Pick<TaskActivity, "task" | "app" | "failing" | "unfinished">[];
   readonly span: keyof typeof taskSpans;
-  /** Wall-clock time. The last point is the step that contains it. */
+  /** Wall-clock time. The last point is the bucket that contains it. */
   readonly now: number;
   readonly limit: number;
 }
@@ -47,21 +47,21 @@ export interface TaskSeries extends Pick<TaskActivity, "attempts" | "failedAttem
   readonly stepMs: number;
   /** The worst `limit` tasks. The columns beside them are the sums of all tasks. */
   readonly items: TaskActivity[];
-  /** A step had no room for some task. */
+  /** A bucket had no room for some task. */
   readonly isCut: boolean;
 }
 
 /** The archive stores these as JSON. */
-export type Step = Map<string, Figures>;
+export type Bucket = Map<string, Figures>;
 type Figures = readonly [counts: number[], wait: Durations, run: Durations];
 
 const places = { enqueued: 0, succeeded: 1, failed: 2, attempts: 3, failedAttempts: 4, backlog: 5 };
-/** Stands for the tasks that a step has no room for. No task has this name. */
+/** Stands for the tasks that a bucket has no room for. No task has this name. */
 const overflow = "";
 
-export function countMeasure(step: Step, { kind, task, count, micros }: Measure): void {
+export function countMeasure(bucket: Bucket, { kind, task, count, micros }: Measure): void {
   if (kind === "cancelled") return;
-  const [counts, wait, run] = figuresIn(step, task);
+  const [counts, wait, run] = figuresIn(bucket, task);
   const add = (place: number) => void (counts[place] = (counts[place] ?? 0) + count);
   if (kind === "enqueued" || kind === "succeeded" || kind === "failed") return add(places[kind]);
   if (kind === "started") return addDuration(wait, micros, count);
@@ -71,35 +71,35 @@ export function countMeasure(step: Step, { kind, task, count, micros }: Measure)
   if (micros > 0) addDuration(run, micros, count);
 }
 
-export function countBacklogs(step: Step, backlogs: Backlogs): void {
+export function countBacklogs(bucket: Bucket, backlogs: Backlogs): void {
   for (const [task, ready] of backlogs) {
-    const [counts] = figuresIn(step, task);
+    const [counts] = figuresIn(bucket, task);
     counts[places.backlog] = Math.max(counts[places.backlog] ?? 0, ready);
   }
 }
 
-function figuresIn(step: Step, task: string): Figures {
-  const known = step.get(task);
+function figuresIn(bucket: Bucket, task: string): Figures {
+  const known = bucket.get(task);
   if (known) return known;
-  if (task !== overflow && step.size >= limits.activeTasksMax) return figuresIn(step, overflow);
+  if (task !== overflow && bucket.size >= limits.activeTasksMax) return figuresIn(bucket, overflow);
   const figures: Figures = [Object.values(places).map(() => 0), [], []];
-  step.set(task, figures);
+  bucket.set(task, figures);
   return figures;
 }
 
-/** `stepAt` takes the wall-clock time divided by the length of a step. */
+/** `bucketAt` takes the wall-clock time divided by the length of a bucket. */
 export function taskSeriesOf(
   { tasks, span, now, limit }: TaskActivityQuery,
-  stepAt: (stepMs: number, step: number) => Step,
+  bucketAt: (stepMs: number, bucket: number) => Bucket,
 ): TaskSeries {
   const { stepMs, points } = taskSpans[span];
   const first = Math.floor(now / stepMs) - points + 1;
-  const steps = Array.from({ length: points }, (_, point) => stepAt(stepMs, first + point));
-  const [attempts, failedAttempts] = [steps.map(() => 0), steps.map(() => 0)];
+  const buckets = Array.from({ length: points }, (_, point) => bucketAt(stepMs, first + point));
+  const [attempts, failedAttempts] = [buckets.map(() => 0), buckets.map(() => 0)];
   const ranked = tasks.map((task) => {
     const own = { enqueued: 0, attempts: 0, failedAttempts: 0 };
-    for (const [point, step] of steps.entries()) {
-      const counts = step.get(task.task)?.[0];
+    for (const [point, bucket] of buckets.entries()) {
+      const counts = bucket.get(task.task)?.[0];
       if (!counts) continue;
       const [ended = 0, failed = 0] = [counts[places.attempts], counts[places.failedAttempts]];
       own.enqueued += counts[places.enqueued] ?? 0;
@@ -114,8 +114,8 @@ export function taskSeriesOf(
     return { task, ranks: [failingRank, failedShare, retrying, ready, own.enqueued] };
   });
   const worst = ranked.toSorted((a, b) => byRanks(b.ranks, a.ranks)).slice(0, limit);
-  const items = worst.map(({ task }) => seriesOf(task, steps));
-  const isCut = steps.some((step) => step.has(overflow));
+  const items = worst.map(({ task }) => seriesOf(task, buckets));
+  const isCut = buckets.some((bucket) => bucket.has(overflow));
   return { from: first * stepMs, stepMs, items, attempts, failedAttempts, isCut };
 }
 
@@ -124,8 +124,11 @@ function byRanks(a: readonly number[], b: readonly number[]): number {
   return (a[at] ?? 0) - (b[at] ?? 0);
 }
 
-function seriesOf(task: TaskActivityQuery["tasks"][number], steps: readonly Step[]): TaskActivity {
-  const figures = steps.map((step) => step.get(task.task));
+function seriesOf(
+  task: TaskActivityQuery["tasks"][number],
+  buckets: readonly Bucket[],
+): TaskActivity {
+  const figures = buckets.map((bucket) => bucket.get(task.task));
   const column = (place: number) => figures.map((one) => one?.[0][place] ?? 0);
   return {
     ...task,
@@ -140,9 +143,9 @@ function seriesOf(task: TaskActivityQuery["tasks"][number], steps: readonly Step
   };
 }
 
-function timesOf(steps: readonly Durations[]): TaskActivity["wait"] {
+function timesOf(buckets: readonly Durations[]): TaskActivity["wait"] {
   const all: Durations = [];
-  for (const step of steps) addDurations(all, step);
-  const points = steps.map((step) => quantileMs(step, 0.95));
+  for (const bucket of buckets) addDurations(all, bucket);
+  const points = buckets.map((bucket) => quantileMs(bucket, 0.95));
   return { p50: quantileMs(all, 0.5), p95: quantileMs(all, 0.95), points };
 }

@@ -1,18 +1,18 @@
-// The table of queue activity: how many jobs were submitted to each queue and how many ended, per time bucket (a
-// `step` in the code). Only the buckets that a series shows are kept, so a queue has a few hundred rows at most.
+// The table of queue activity: how many jobs were submitted to each queue and how many ended, per time bucket.
+// Only the buckets that a series shows are kept, so a queue has a few hundred rows at most.
 
 import type { Backlogs } from "../named/task-activity.ts";
 import type { JobCounts } from "../summary-reads.ts";
 import { activityOf, activitySpans, type ActivityQuery } from "../queue-activity.ts";
-import type { QueueActivity, QueueStep } from "../queue-activity.ts";
+import type { QueueActivity, QueueBucket } from "../queue-activity.ts";
 import type { ArchiveConnection } from "./connection.ts";
 
-/** Every other step is a multiple of this one. */
+/** Every other bucket is a multiple of this one. */
 const shortestMs = activitySpans["15m"].stepMs;
 
 export class QueueActivityTable {
   readonly #statements: ReturnType<typeof prepareAll>;
-  /** The counts of the current step that are not written yet, by queue and stored state. */
+  /** The counts of the current bucket that are not written yet, by queue and stored state. */
   readonly #counts = new Map<string, number[]>();
   #from = 0;
 
@@ -34,20 +34,20 @@ export class QueueActivityTable {
     if (this.#counts.size === 0) return;
     const { add, removeBefore } = this.#statements;
     for (const { stepMs, points } of Object.values(activitySpans)) {
-      const step = Math.floor(this.#from / stepMs);
-      for (const [queue, counts] of this.#counts) add.run(stepMs, queue, step, ...counts);
-      removeBefore.run(stepMs, step - points);
+      const bucket = Math.floor(this.#from / stepMs);
+      for (const [queue, counts] of this.#counts) add.run(stepMs, queue, bucket, ...counts);
+      removeBefore.run(stepMs, bucket - points);
     }
     this.drop();
   }
 
-  /** Keeps the peak of each step. It has a table of its own, because 0.7.0 writes whole rows of the other. */
+  /** Keeps the peak of each bucket. It has a table of its own, because 0.7.0 writes whole rows of the other. */
   sample(wall: number, backlogs: Backlogs): void {
     const { addPeak, removePeaksBefore } = this.#statements;
     for (const { stepMs, points } of Object.values(activitySpans)) {
-      const step = Math.floor(wall / stepMs);
-      for (const [queue, ready] of backlogs) addPeak.run(stepMs, step, queue, ready);
-      removePeaksBefore.run(stepMs, step - points);
+      const bucket = Math.floor(wall / stepMs);
+      for (const [queue, ready] of backlogs) addPeak.run(stepMs, bucket, queue, ready);
+      removePeaksBefore.run(stepMs, bucket - points);
     }
   }
 
@@ -56,7 +56,7 @@ export class QueueActivityTable {
   }
 
   /**
-   * Forgets what was counted after a time. The step that contains it is counted again from the rows of jobs, which must
+   * Forgets what was counted after a time. The bucket that contains it is counted again from the rows of jobs, which must
    * have been taken back. That misses the jobs that have been pruned or deleted.
    */
   takeBack(wall: number): void {
@@ -64,23 +64,24 @@ export class QueueActivityTable {
     removeAfter.run(wall);
     removePeaksAfter.run(wall);
     for (const { stepMs } of Object.values(activitySpans)) {
-      const step = Math.floor(wall / stepMs);
-      recount.run({ $ms: stepMs, $step: step, $from: step * stepMs, $to: wall });
+      const bucket = Math.floor(wall / stepMs);
+      recount.run({ $ms: stepMs, $bucket: bucket, $from: bucket * stepMs, $to: wall });
     }
   }
 
   activity(query: ActivityQuery, totals: ReadonlyMap<string, JobCounts>): QueueActivity[] {
     const { stepMs } = activitySpans[query.span];
-    const { steps, peaks } = this.#statements;
-    const rows = [steps, peaks].flatMap((read) => read.all(stepMs, JSON.stringify(query.queues)));
-    return activityOf(query, rows as QueueStep[], totals);
+    const { buckets, peaks } = this.#statements;
+    const rows = [buckets, peaks].flatMap((read) => read.all(stepMs, JSON.stringify(query.queues)));
+    return activityOf(query, rows as QueueBucket[], totals);
   }
 }
 
+/** The schema calls a bucket a step, and older releases read it. */
 function prepareAll({ db }: ArchiveConnection) {
   const more = [0, 1, 2, 3].map((state) => `n${state} = n${state} + excluded.n${state}`);
-  const inStep = (column: string) => `${column} BETWEEN $from AND $to`;
-  const ends = [1, 2, 3].map((state) => `sum(state = ${state} AND ${inStep("ended")})`);
+  const inBucket = (column: string) => `${column} BETWEEN $from AND $to`;
+  const ends = [1, 2, 3].map((state) => `sum(state = ${state} AND ${inBucket("ended")})`);
   return {
     add: db.prepare(
       `INSERT INTO queue_steps VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET ${more.join()}`,
@@ -89,12 +90,12 @@ function prepareAll({ db }: ArchiveConnection) {
     removeAfter: db.prepare("DELETE FROM queue_steps WHERE ms * (step + 1) > ?"),
     // The first item of a group's text is its queue.
     recount: db.prepare(
-      `INSERT INTO queue_steps SELECT $ms, text ->> 0 AS queue, $step, sum(${inStep("created")}), ${ends.join()} ` +
+      `INSERT INTO queue_steps SELECT $ms, text ->> 0 AS queue, $bucket, sum(${inBucket("created")}), ${ends.join()} ` +
         "FROM job_rows JOIN job_groups ON job_groups.id = job_group " +
-        `WHERE ${inStep("created")} OR ${inStep("ended")} GROUP BY queue`,
+        `WHERE ${inBucket("created")} OR ${inBucket("ended")} GROUP BY queue`,
     ),
-    steps: db.prepare(
-      "SELECT queue, step, n0 AS submitted, n1 AS succeeded, n2 AS failed, n3 AS cancelled " +
+    buckets: db.prepare(
+      "SELECT queue, step AS bucket, n0 AS submitted, n1 AS succeeded, n2 AS failed, n3 AS cancelled " +
         "FROM queue_steps WHERE ms = ? AND queue IN (SELECT value FROM json_each(?))",
     ),
     addPeak: db.prepare(
@@ -104,7 +105,7 @@ function prepareAll({ db }: ArchiveConnection) {
     removePeaksBefore: db.prepare("DELETE FROM queue_backlogs WHERE ms = ? AND step < ?"),
     removePeaksAfter: db.prepare("DELETE FROM queue_backlogs WHERE ms * step > ?"),
     peaks: db.prepare(
-      "SELECT queue, step, ready FROM queue_backlogs " +
+      "SELECT queue, step AS bucket, ready FROM queue_backlogs " +
         "WHERE ms = ? AND queue IN (SELECT value FROM json_each(?))",
     ),
   };

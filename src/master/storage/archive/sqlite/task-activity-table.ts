@@ -1,4 +1,4 @@
-// The tables of named tasks: their figures in each time bucket (a `step` in the code), and their recent jobs. Both
+// The tables of named tasks: their figures in each time bucket, and their recent jobs. Both
 // change in memory, and are written with the commit that covers their batches. So a replay counts nothing twice.
 
 import { limits } from "../../../../protocol/limits.ts";
@@ -6,23 +6,23 @@ import type { Measure } from "../named/measures.ts";
 import { failingAmong, noRecentJobs, noteMeasure } from "../named/recent-jobs.ts";
 import type { FailingTask, RecentJobs } from "../named/recent-jobs.ts";
 import { countBacklogs, countMeasure, taskSeriesOf, taskSpans } from "../named/task-activity.ts";
-import type { Backlogs, Step, TaskActivityQuery, TaskSeries } from "../named/task-activity.ts";
+import type { Backlogs, Bucket, TaskActivityQuery, TaskSeries } from "../named/task-activity.ts";
 import type { ArchiveConnection } from "./connection.ts";
 
-interface OpenStep {
+interface OpenBucket {
   readonly stepMs: number;
   readonly points: number;
   readonly number: number;
-  readonly step: Step;
+  readonly bucket: Bucket;
 }
 
-/** Every other step is a multiple of this one. */
+/** Every other bucket is a multiple of this one. */
 const shortestMs = taskSpans["15m"].stepMs;
 
 export class TaskActivityTable {
   readonly #statements: ReturnType<typeof prepareAll>;
-  /** The latest step of each span, and whether they differ from their rows. */
-  #open: readonly OpenStep[] = [];
+  /** The latest bucket of each span, and whether they differ from their rows. */
+  #open: readonly OpenBucket[] = [];
   #from = -Infinity;
   #isDirty = false;
   /** The latest time that they have counted. */
@@ -45,7 +45,7 @@ export class TaskActivityTable {
   count(wall: number, measures: readonly Measure[]): void {
     const open = this.#openAt(wall);
     for (const measure of measures) {
-      for (const { step } of open) countMeasure(step, measure);
+      for (const { bucket } of open) countMeasure(bucket, measure);
       const recent = this.#recent.get(measure.task) ?? this.#begin(measure.task);
       const { began } = recent;
       if (noteMeasure(recent, measure, wall)) this.#changed.add(measure.task);
@@ -54,11 +54,11 @@ export class TaskActivityTable {
   }
 
   sample(wall: number, backlogs: Backlogs): void {
-    for (const { step } of this.#openAt(wall)) countBacklogs(step, backlogs);
+    for (const { bucket } of this.#openAt(wall)) countBacklogs(bucket, backlogs);
   }
 
   commit(): void {
-    this.#writeSteps();
+    this.#writeBuckets();
     for (const task of this.#changed) {
       const recent = this.#recent.get(task);
       if (!recent) continue;
@@ -90,17 +90,17 @@ export class TaskActivityTable {
   activity(query: TaskActivityQuery): TaskSeries {
     return taskSeriesOf(query, (stepMs, number) => {
       const open = this.#open.find((one) => one.stepMs === stepMs && one.number === number);
-      return open?.step ?? this.#read(stepMs, number);
+      return open?.bucket ?? this.#read(stepMs, number);
     });
   }
 
-  #openAt(wall: number): readonly OpenStep[] {
+  #openAt(wall: number): readonly OpenBucket[] {
     if (wall < this.#from || wall >= this.#from + shortestMs) {
-      this.#writeSteps();
+      this.#writeBuckets();
       this.#from = this.#lastWall = wall - (wall % shortestMs);
       this.#open = Object.values(taskSpans).map(({ stepMs, points }) => {
         const number = Math.floor(wall / stepMs);
-        return { stepMs, points, number, step: this.#read(stepMs, number) };
+        return { stepMs, points, number, bucket: this.#read(stepMs, number) };
       });
     }
     this.#isDirty = true;
@@ -108,15 +108,15 @@ export class TaskActivityTable {
     return this.#open;
   }
 
-  #read(stepMs: number, number: number): Step {
-    const row = this.#statements.step.get(stepMs, number) as { json: string } | undefined;
+  #read(stepMs: number, number: number): Bucket {
+    const row = this.#statements.bucket.get(stepMs, number) as { json: string } | undefined;
     return new Map(row && JSON.parse(row.json));
   }
 
-  #writeSteps(): void {
+  #writeBuckets(): void {
     if (!this.#isDirty) return;
-    for (const { stepMs, points, number, step } of this.#open) {
-      this.#statements.setStep.run(stepMs, number, this.#lastWall, JSON.stringify([...step]));
+    for (const { stepMs, points, number, bucket } of this.#open) {
+      this.#statements.setBucket.run(stepMs, number, this.#lastWall, JSON.stringify([...bucket]));
       this.#statements.removeBefore.run(stepMs, number - points);
     }
     this.#isDirty = false;
@@ -141,10 +141,11 @@ export class TaskActivityTable {
   }
 }
 
+/** The schema calls a bucket a step, and older releases read it. */
 function prepareAll({ db }: ArchiveConnection) {
   return {
-    step: db.prepare("SELECT json FROM task_steps WHERE ms = ? AND step = ?"),
-    setStep: db.prepare(
+    bucket: db.prepare("SELECT json FROM task_steps WHERE ms = ? AND step = ?"),
+    setBucket: db.prepare(
       "INSERT INTO task_steps VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE " +
         "SET last_wall = max(last_wall, excluded.last_wall), json = excluded.json",
     ),
