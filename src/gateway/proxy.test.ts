@@ -17,7 +17,7 @@ import { serviceOf, versionOf } from "./balancing/tables.fixture.ts";
 import { Connections } from "./connections.ts";
 import { ask, echo, gatewayFor, head, httpReplica } from "./gateway.fixture.ts";
 import { RawClient, rawReplica, until, type Echoed } from "./gateway.fixture.ts";
-import { opened } from "../lib/tls/opening.ts";
+import { whenConnected } from "../lib/tls/opening.ts";
 
 const post = (length: number, path = "/") =>
   head(`POST ${path} HTTP/1.1`, "Host: localhost", `Content-Length: ${length}`);
@@ -134,7 +134,7 @@ describe("a kept connection", () => {
   it("that does not open within a second is given up", async () => {
     const clock = new HandClock();
     const dial = (_: unknown, signal: AbortSignal) =>
-      opened(new Socket(), "connect", { host: "", port: 0, name: "", signal });
+      whenConnected(new Socket(), "connect", { host: "", port: 0, name: "", signal });
     const [entry] = serviceOf({ replicas: [""] }).replicas;
     const replica = entry && new Replica({ entry, version: versionOf(), worker: undefined });
     const warnings: unknown[] = [];

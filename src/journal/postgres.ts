@@ -48,7 +48,7 @@ export interface PostgresJournalOptions {
 /** Rejects with a halt if this database cannot hold this journal, with `EngineUnavailable` if it is away. */
 export function openPostgresJournal(options: PostgresJournalOptions): Promise<Journal> {
   const { journalId: wanted, bytesMax = Number.MAX_SAFE_INTEGER } = options;
-  return opened(options, async (database, notes) => {
+  return withDatabase(options, async (database, notes) => {
     if (wanted !== undefined) checkJournalId(wanted);
     let journalId = await findJournal(database);
     if (journalId === undefined) await createJournal(database, wanted ?? newJournalId());
@@ -61,13 +61,13 @@ export function openPostgresJournal(options: PostgresJournalOptions): Promise<Jo
 
 /** Runs the preflight and lends the database to `work`. Unlike opening, this creates no journal. */
 export function withPostgres<T>(url: string, work: (database: Database) => Promise<T>): Promise<T> {
-  return opened({ url }, async (database) => {
+  return withDatabase({ url }, async (database) => {
     await using lent = database;
     return await work(lent);
   });
 }
 
-async function opened<T>(
+async function withDatabase<T>(
   { url, urlSource: source, clock = systemClock }: PostgresJournalOptions,
   work: (database: Database, notes: string[]) => Promise<T>,
 ): Promise<T> {

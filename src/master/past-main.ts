@@ -7,7 +7,7 @@ import { readMoment } from "./api/past/read-moment.ts";
 import { countSpan } from "./health/incidents/tally.ts";
 import { Moments } from "./past/moments.ts";
 import type { PastQuery, QuestionName, Questions, Replied } from "./past/questions.ts";
-import { waited } from "./past/waited.ts";
+import { explainWait } from "./past/waited.ts";
 
 type Answers = {
   readonly [Name in QuestionName]: (
@@ -22,7 +22,7 @@ const answers: Answers = {
   // Import this lazily, so that other queries do not have to load the placement code.
   whatIf: async (moments, input) =>
     (await import("./past/replay/what-if.ts")).whatIf(moments, input),
-  waited,
+  waited: explainWait,
   async moment(moments, when) {
     const { state, asOf } = await moments.at(when);
     return { asOf, digest: digestOf(state) };

@@ -197,7 +197,7 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
   const { task, port, attemptsMax, finalErrors, skein, flow, stop } = trial;
   let told = 0;
   for (let attempts = 1; ; attempts++) {
-    const value = await checked(task, json);
+    const value = await validatedInput(task, json);
     const defaults = defaultsIn(decode(json), value);
     const recorded = port.records.find(({ type }) => type === "defaults");
     if (recorded) restoreDefaults(value, defaults, recorded.value);
@@ -358,7 +358,7 @@ function emitOf({ emitted, base }: Trial, run: StepRun): (value: unknown) => voi
 }
 
 /** Each attempt gets its own copy of the input, as the schema returns it. */
-async function checked(task: AnyTask, json: string): Promise<unknown> {
+async function validatedInput(task: AnyTask, json: string): Promise<unknown> {
   const schema: InputSchema | undefined = task.input;
   if (!schema) return decode(json);
   const validated = await validateJson(
@@ -391,7 +391,7 @@ async function childResults(
       place.runs.push(run);
       results.push((await run).result);
     } else {
-      const value = await checked(task, encodeValue(one ?? null));
+      const value = await validatedInput(task, encodeValue(one ?? null));
       results.push(storedResult(await awaitable(children[standIn]?.(value as never))));
     }
     place.childValues.set(name, { value: isMany ? results : results[0] });

@@ -47,30 +47,30 @@ const handlers: JournalCalls = {
     store = new SqliteStore(connection);
     await checkSameFiles(ask.path, files);
   },
-  begin: (first) => opened().begin(first),
+  begin: (first) => requireStore().begin(first),
   append,
   serveMailbox: (memory) => new Mailbox(memory).serve(append),
-  head: () => opened().head(),
-  trimmed: () => opened().trimmed(),
-  read: (index) => opened().read(index),
-  readAfter: (index, limitBytes) => opened().readAfter(index, limitBytes),
+  head: () => requireStore().head(),
+  trimmed: () => requireStore().trimmed(),
+  read: (index) => requireStore().read(index),
+  readAfter: (index, limitBytes) => requireStore().readAfter(index, limitBytes),
   async trim(below) {
-    while (opened().trimSlice(below)) await pause();
+    while (requireStore().trimSlice(below)) await pause();
   },
   async verify(from) {
-    const head = opened().head();
-    let last = Math.max((from ?? 1) - 1, opened().trimmed());
+    const head = requireStore().head();
+    let last = Math.max((from ?? 1) - 1, requireStore().trimmed());
     while (last < head.index) {
       // A trim may overtake the verification. Trimmed batches are skipped.
-      last = Math.max(last, opened().trimmed());
-      last += opened().readAfter(last, readBytesDefault).length;
+      last = Math.max(last, requireStore().trimmed());
+      last += requireStore().readAfter(last, readBytesDefault).length;
       await pause();
     }
   },
-  copyLog: () => opened().copyLog(),
-  startOver: () => opened().startOver(),
-  save: (to) => opened().save(to),
-  usage: () => opened().usage(),
+  copyLog: () => requireStore().copyLog(),
+  startOver: () => requireStore().startOver(),
+  save: (to) => requireStore().save(to),
+  usage: () => requireStore().usage(),
   close() {
     if (connection) closeJournalDatabase(connection);
   },
@@ -80,7 +80,7 @@ serveCalls<JournalCalls, JournalFailure>(handlers, { encodeError, transfer: larg
 
 function append(bytes: Uint8Array, hash: string): AppendResult {
   const { journalId, index, term, batchId, previousHash } = decodeHeader(bytes);
-  return opened().append({ bytes, journalId, index, term, batchId, previousHash, hash });
+  return requireStore().append({ bytes, journalId, index, term, batchId, previousHash, hash });
 }
 
 function encodeError(error: unknown): JournalFailure {
@@ -96,7 +96,7 @@ function largeBuffers(result: unknown): ArrayBuffer[] {
   );
 }
 
-function opened(): SqliteStore {
+function requireStore(): SqliteStore {
   if (stopped) throw stopped;
   if (!store) throw new Error("the journal is not open");
   return store;

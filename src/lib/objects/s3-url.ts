@@ -51,7 +51,7 @@ export function parseBucketUrl(text: string): BucketUrl {
   if (folders.some((name) => !/^[\w=-][\w.=-]*$/.test(name))) {
     throw bad("has an invalid prefix", "Use letters, digits, dashes and slashes.");
   }
-  const query = checked(new URLSearchParams(search));
+  const query = checkParameters(new URLSearchParams(search));
   const given = query.get("endpoint");
   const region = query.get("region") ?? regionOf(given ?? "");
   const endpoint =
@@ -85,7 +85,7 @@ function isR2(endpoint: string): boolean {
   return new URL(endpoint).hostname.endsWith(".r2.cloudflarestorage.com");
 }
 
-function checked(query: URLSearchParams): URLSearchParams {
+function checkParameters(query: URLSearchParams): URLSearchParams {
   for (const [name, value] of query) {
     const known = parameters.get(name);
     if (!known || query.getAll(name).length > 1) {

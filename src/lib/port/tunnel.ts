@@ -9,7 +9,7 @@ import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Dialer } from "../tls/dialer.ts";
-import { endpointOf, handshakeRecord, opened } from "../tls/opening.ts";
+import { endpointOf, handshakeRecord, whenConnected } from "../tls/opening.ts";
 import { PortRefused } from "./port-refused.ts";
 import { splice } from "./splice.ts";
 
@@ -85,7 +85,7 @@ function beginsWithTls(socket: Socket): Promise<boolean> {
 /** The client checks the master's key itself. */
 function dialBare(url: URL, signal: AbortSignal): Promise<Socket> {
   const endpoint = endpointOf(url, signal);
-  return opened(connect({ host: endpoint.host, port: endpoint.port }), "connect", endpoint);
+  return whenConnected(connect({ host: endpoint.host, port: endpoint.port }), "connect", endpoint);
 }
 
 function join(near: Socket, far: Socket, left: AbortSignal): void {

@@ -53,7 +53,7 @@ export async function unpackFolder(
   const tree = new TreeWriter(folder, readOnly ? 0o555 : 0o755);
   try {
     for (let entry = await reader.next(); entry; entry = await reader.next()) {
-      await tree.add(checked(entry), reader).catch(explain(entry));
+      await tree.add(normalizeEntry(entry), reader).catch(explain(entry));
     }
     await tree.flush();
     // Writing into a folder changes its time, so the times come last.
@@ -65,7 +65,7 @@ export async function unpackFolder(
 }
 
 /** Returns the entry with its path in normal form. */
-function checked(entry: TarEntry): TarEntry {
+function normalizeEntry(entry: TarEntry): TarEntry {
   const { type, path, target } = entry;
   const parts = partsOf(path);
   if (path.startsWith("/") || parts.includes(".."))

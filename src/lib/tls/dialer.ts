@@ -10,7 +10,7 @@ import {
   DialRefused,
   endpointOf,
   isSecure,
-  opened,
+  whenConnected,
   unmocked,
   type Endpoint,
   type Target,
@@ -50,7 +50,7 @@ export class Dialer {
 /** The check follows the connect, because only then is it known where a host name leads. */
 async function dialPlain(endpoint: Endpoint): Promise<Socket> {
   const { host, port, name } = endpoint;
-  const socket = await opened(
+  const socket = await whenConnected(
     unmocked(() => connect({ host, port })),
     "connect",
     endpoint,

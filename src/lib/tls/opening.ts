@@ -55,7 +55,7 @@ export function dialLocal(local: string, signal?: AbortSignal): Promise<Socket> 
   const colon = local.lastIndexOf(":");
   const place = { host: local.slice(0, colon), port: Number(local.slice(colon + 1)) };
   const socket = connect(local.startsWith("/") ? { path: local } : place);
-  return opened(socket, "connect", { ...place, name: local, signal });
+  return whenConnected(socket, "connect", { ...place, name: local, signal });
 }
 
 /**
@@ -71,7 +71,7 @@ export function unmocked<S extends Socket>(open: () => S): S {
 }
 
 /** Resolves at the event. Destroys the socket after a timeout, or when the signal aborts before the event. */
-export function opened<S extends Socket>(
+export function whenConnected<S extends Socket>(
   socket: S,
   event: "connect" | "secureConnect",
   { signal }: Endpoint,

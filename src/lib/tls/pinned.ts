@@ -11,7 +11,7 @@ import { isIP } from "node:net";
 import { connect as connectTls, createSecureContext } from "node:tls";
 import type { ConnectionOptions, SecureContext, TLSSocket } from "node:tls";
 import { fixedServerName, pinOf } from "./certificate.ts";
-import { DialRefused, opened, unmocked, unpinnedSockets, type Endpoint } from "./opening.ts";
+import { DialRefused, whenConnected, unmocked, unpinnedSockets, type Endpoint } from "./opening.ts";
 
 export interface Trusted {
   /** The pin in the token. */
@@ -41,7 +41,7 @@ export class TlsDialer {
     if (known) {
       const socket = connectPinned(endpoint, known.context);
       try {
-        await opened(socket, "secureConnect", endpoint);
+        await whenConnected(socket, "secureConnect", endpoint);
         if (certificateOf(socket) === known.certificate) return socket;
         socket.destroy();
       } catch (error) {
@@ -54,7 +54,7 @@ export class TlsDialer {
     const certificate = await firstContact(endpoint, pin);
     const context = createSecureContext({ ca: certificate, minVersion });
     this.#known = { certificate, context };
-    const socket = await opened(connectPinned(endpoint, context), "secureConnect", endpoint);
+    const socket = await whenConnected(connectPinned(endpoint, context), "secureConnect", endpoint);
     if (certificateOf(socket) === certificate) return socket;
     socket.destroy();
     throw otherKey(endpoint);
@@ -103,7 +103,7 @@ async function dialByAuthority(endpoint: Endpoint): Promise<TLSSocket> {
   const named = isIP(host) === 0 && { servername: host };
   const socket = connect({ host, port, ...named, rejectUnauthorized: true });
   unpinnedSockets.add(socket);
-  return opened(socket, "secureConnect", endpoint).catch((error: Error) => {
+  return whenConnected(socket, "secureConnect", endpoint).catch((error: Error) => {
     if (!socket.authorizationError) throw error;
     throw new DialRefused(
       "other_cluster",
@@ -121,7 +121,7 @@ async function firstContact(endpoint: Endpoint, pin: string): Promise<string> {
   const { host, port, name } = endpoint;
   const servername = fixedServerName;
   const socket = connect({ host, port, servername, minVersion, rejectUnauthorized: false });
-  await opened(socket, "secureConnect", endpoint).catch((error: unknown) => {
+  await whenConnected(socket, "secureConnect", endpoint).catch((error: unknown) => {
     if (!isTlsError(error)) throw error;
     throw new DialRefused(
       "other_cluster",

@@ -12,7 +12,7 @@ import { endReasons } from "../../protocol/model.ts";
 import type { When } from "../../protocol/past/as-of.ts";
 import type { Moment } from "./moments.ts";
 import type { Span } from "./questions.ts";
-import { waited } from "./waited.ts";
+import { explainWait } from "./waited.ts";
 
 const second = 1_000;
 /** The fixture's clock is this far ahead of cluster time. */
@@ -55,7 +55,7 @@ class Recorded extends GangCluster {
 
   /** Each reason as "SECONDS TEXT". */
   async waits({ id }: Job, task = 0, runs: Span[] = []): Promise<string[]> {
-    const { ms, reasons } = await waited(this, { job: id, task, until: this.wall, runs });
+    const { ms, reasons } = await explainWait(this, { job: id, task, until: this.wall, runs });
     expect(reasons.reduce((sum, one) => sum + one.ms, 0)).toBe(ms);
     return reasons.map((one) => `${one.ms / second} ${one.text}`);
   }

@@ -17,7 +17,7 @@ type Reader = Pick<Moments, "at">;
 const noLeader = { rule: "leader", text: "for a leader to be elected" };
 const forgotten = { rule: "unknown", text: "for reasons that the history no longer shows" };
 
-export async function waited(moments: Reader, question: WaitedQuestion): Promise<Waited> {
+export async function explainWait(moments: Reader, question: WaitedQuestion): Promise<Waited> {
   const whole = await wholeWait(moments, question);
   const spans = whole ? without(whole, question.runs) : [];
   const share = spans.reduce((sum, { from, to }) => sum + to - from, 0) / pastLimits.waitedMoments;

@@ -253,7 +253,7 @@ export function describeKind(job: Job, unseal = cannotOpen, policy: Policy = job
     ...(spec.cache && { cache: spec.cache }),
     ...(spec.scratch && { scratch: true }),
     ...(spec.perSlot && { perSlot: spec.perSlot, depth: spec.childOf?.depth ?? 0 }),
-    ...(spec.serves && opened(spec.serves, unseal)),
+    ...(spec.serves && unsealEnv(spec.serves, unseal)),
   };
 }
 
@@ -263,7 +263,7 @@ export function withScheduled(code: Code, wall: number): Code {
   return { ...code, env: { ...code.env, SKEIN_SCHEDULED: new Date(wall).toISOString() } };
 }
 
-function opened(serves: Serves, unseal: Unseal): Pick<JobKind, "serves" | "unopened"> {
+function unsealEnv(serves: Serves, unseal: Unseal): Pick<JobKind, "serves" | "unopened"> {
   const values: [string, string][] = [];
   const unopened: string[] = [];
   for (const [name, sealed] of Object.entries(serves.env)) {

@@ -106,7 +106,7 @@ export class BlobStore {
       measurer.add(bytes);
       return writing;
     });
-    return await this.keep(draft, checked(measurer.result(), options));
+    return await this.keep(draft, checkExpected(measurer.result(), options));
   }
 
   /** Stores a copy. With `move` it takes the file itself, which stays in its place if that fails. */
@@ -119,7 +119,7 @@ export class BlobStore {
     const measured = draft && (await measureFile(draft.handle).catch(throwDiskError));
     const blob =
       draft && measured
-        ? await this.keep(draft, checked(measured, options))
+        ? await this.keep(draft, checkExpected(measured, options))
         : await this.put(contentOf(path), options);
     if (options.move) await rm(path, { force: true });
     return blob;
@@ -374,7 +374,10 @@ function checkRoom(size: number, { maxBytes = Infinity }: BlobPutOptions): void 
   );
 }
 
-function checked(found: Measured, { hash = found.hash, size = found.size }: Expected): Measured {
+function checkExpected(
+  found: Measured,
+  { hash = found.hash, size = found.size }: Expected,
+): Measured {
   if (hash === found.hash && size === found.size) return found;
   const message =
     size === found.size

@@ -47,7 +47,7 @@ export async function feed(
   const rest = inputs[Symbol.iterator]();
   for (const input of { [Symbol.iterator]: () => rest }) {
     // The await keeps the loop from closing the iterator too early.
-    if (isThenable(input)) return await feedSlowly(awaited(handled(input), rest), feeding);
+    if (isThenable(input)) return await feedSlowly(awaited(markHandled(input), rest), feeding);
     const late = builder.add(input);
     if (late) await late;
     while (builder.full) {
@@ -60,7 +60,7 @@ export async function feed(
 }
 
 /** After an abort nobody awaits the promise that was taken last. */
-function handled(input: PromiseLike<unknown>): Promise<unknown> {
+function markHandled(input: PromiseLike<unknown>): Promise<unknown> {
   const promise = Promise.resolve(input);
   promise.catch(() => {});
   return promise;

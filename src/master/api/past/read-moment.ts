@@ -1,5 +1,5 @@
 // Answers a read with `at`, in the process of the past. Each route uses the part of its handler that takes only
-// the state and the time, so no number of now can get into the answer (X5).
+// the state and the time, so the response cannot contain any current value (X5).
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { MomentRoute } from "../../../protocol/past/as-of.ts";

@@ -27,14 +27,14 @@ export function toChange(body: Body, clusterToken: string): Change {
   const parsed = routes?.map(parseRoute);
   return {
     ...rest,
-    ...(environment && hashed(environment)),
+    ...(environment && environmentChange(environment)),
     ...(code && { code: code.kind === "command" ? { ...code, env: {} } : code }),
     ...(Object.keys(variables).length > 0 && { env: sealed(variables, clusterToken) }),
     ...(parsed && { routes: [...new Map(parsed.map((one) => [routeText(one), one])).values()] }),
   };
 }
 
-function hashed({ required, ...sent }: NonNullable<Body["environment"]>): Change {
+function environmentChange({ required, ...sent }: NonNullable<Body["environment"]>): Change {
   return { environment: hashLayers(sent), tools: required };
 }
 

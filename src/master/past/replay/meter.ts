@@ -166,7 +166,7 @@ export class Meter {
   }
 }
 
-/** Half of the values are at most this. */
+/** For an even count, this is the lower of the two middle values. */
 function median(values: readonly number[]): number {
   return Math.round(Float64Array.from(values).toSorted()[(values.length - 1) >> 1] ?? 0);
 }

@@ -19,13 +19,13 @@ const handlers: LogCalls = {
     segments = new LogSegments(dir, segmentBytes);
     return segments.damaged;
   },
-  add: (body, wall) => ({ pieces: opened().add(body, wall) }),
-  read: (ask) => opened().read(ask),
-  extent: (ask) => opened().extent(ask),
-  lines: (ask) => jobLines(opened(), ask),
-  given: (ask) => givenLines(opened(), ask),
-  prune: (ask) => opened().prune(ask),
-  usage: () => ({ segments: opened().all.length, bytes: opened().bytes }),
+  add: (body, wall) => ({ pieces: requireSegments().add(body, wall) }),
+  read: (ask) => requireSegments().read(ask),
+  extent: (ask) => requireSegments().extent(ask),
+  lines: (ask) => jobLines(requireSegments(), ask),
+  given: (ask) => givenLines(requireSegments(), ask),
+  prune: (ask) => requireSegments().prune(ask),
+  usage: () => ({ segments: requireSegments().all.length, bytes: requireSegments().bytes }),
   close() {
     segments?.close();
     segments = undefined;
@@ -36,7 +36,7 @@ serveCalls<LogCalls, LogFailure>(handlers, {
   encodeError: (error) => ({ code: codeOf(error), why: asError(error).message }),
 });
 
-function opened(): LogSegments {
+function requireSegments(): LogSegments {
   if (!segments) throw new Error("the logs are not open");
   return segments;
 }

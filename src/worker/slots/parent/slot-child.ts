@@ -173,7 +173,7 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
     pipe.on("data", (chunk: Buffer) => {
       if (this.#problem !== undefined) return;
       try {
-        for (const message of reader.push(chunk)) push(checked(message) as From);
+        for (const message of reader.push(chunk)) push(checkMessage(message) as From);
       } catch (error) {
         // A task wrote to the pipe, so the frame boundaries are lost.
         this.#problem = `${nonsense} (${(error as Error).message})`;
@@ -222,7 +222,7 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
   }
 }
 
-function checked(message: unknown): object {
+function checkMessage(message: unknown): object {
   if (typeof message !== "object" || message === null) throw new TypeError("it is not a message");
   return message;
 }

@@ -91,9 +91,9 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   flush,
   prune,
   async copyStill(path) {
-    while (opened().store.eraser.isHeld) await sleep(commitMs);
+    while (requireDatabase().store.eraser.isHeld) await sleep(commitMs);
     flush();
-    return copyStill(opened().store, path);
+    return copyStill(requireDatabase().store, path);
   },
   finishCopy: async () => finishCopy((await withAllJobs()).store),
   close() {
@@ -219,8 +219,8 @@ function open(options: ArchiveOptions) {
 function accept(piece: Pending): void {
   pending.push(piece);
   if ("bytes" in piece) pendingBytes += sizeOf(piece);
-  if (trouble || !tryWrite(() => write(opened().store, piece))) return;
-  const { uncommitted, tasks } = opened().store;
+  if (trouble || !tryWrite(() => write(requireDatabase().store, piece))) return;
+  const { uncommitted, tasks } = requireDatabase().store;
   const isQuiet = uncommitted < quietBatchesMax && !tasks.hasNews;
   if (pendingBytes >= commitBytes) commit();
   else commitSoon(isQuiet ? quietCommitGapMs : commitGapMs);
@@ -316,7 +316,7 @@ function setTrouble(found: StoreError): void {
 
 // ── reading ──────────────────────────────────────────────────────────────────────────────
 
-function opened(): Database {
+function requireDatabase(): Database {
   if (!database) {
     throw new StoreError("closed", {
       what: "The archive is not open",
@@ -329,7 +329,7 @@ function opened(): Database {
 
 /** Throws while there is trouble, because a read would miss the batches that were rolled back. */
 function readable(): Database {
-  const found = opened();
+  const found = requireDatabase();
   if (trouble) throw trouble;
   return found;
 }
@@ -346,7 +346,7 @@ function withJobsWritten(): Database {
     store.jobs.flush();
     store.activity.flush();
   });
-  return opened();
+  return requireDatabase();
 }
 
 /** Lists and pruning need a narrow row for every job, so they first help to make those of old jobs. */
@@ -419,7 +419,7 @@ function clearSlice(store: ArchiveStore): boolean {
 async function shrink(unusedShare: number | undefined): Promise<void> {
   while (readable().store.isSparse(slicePages, unusedShare)) {
     flush();
-    opened().store.shrinkSlice(slicePages);
+    requireDatabase().store.shrinkSlice(slicePages);
     await pause();
   }
 }

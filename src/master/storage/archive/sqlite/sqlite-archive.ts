@@ -28,18 +28,18 @@ export interface ArchiveFile extends Archive {
 }
 
 export function openArchive(options: ArchiveOptions): Promise<ArchiveFile> {
-  return opened(options);
+  return startArchive(options);
 }
 
 /** Throws unless the file is an archive of this journal that this version can open. */
 export async function inspectArchive(
   options: ArchiveOptions,
 ): Promise<Pick<Archive, "added" | "lacks">> {
-  await using archive = await opened(options);
+  await using archive = await startArchive(options);
   return { added: archive.added, lacks: archive.lacks };
 }
 
-async function opened(options: ArchiveOptions): Promise<SqliteArchive> {
+async function startArchive(options: ArchiveOptions): Promise<SqliteArchive> {
   const path = resolve(options.path);
   mkdirSync(dirname(path), { recursive: true });
   const archive = new SqliteArchive({ path, journalId: options.journalId });
@@ -144,7 +144,7 @@ class SqliteArchive implements ArchiveFile {
 
   async #copy(path: string): Promise<void> {
     await this.#call("copyStill", path);
-    await using copy = await opened({ ...this.#file, path });
+    await using copy = await startArchive({ ...this.#file, path });
     await copy.#call("finishCopy");
   }
 
