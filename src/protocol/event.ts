@@ -62,10 +62,7 @@ export interface EventFacts {
   readonly isOnlyCreated?: boolean;
 }
 
-/** The topics of the event stream, in addition to "job:ID". */
-export const eventTopics = [
-  "timeline",
-  "overview",
+export const listTopics = [
   "jobs",
   "workers",
   "queues",
@@ -73,6 +70,9 @@ export const eventTopics = [
   "services",
   "schedules",
 ] as const;
+
+/** The topics of the event stream, in addition to "job:ID". */
+export const eventTopics = ["timeline", "overview", ...listTopics] as const;
 export type EventTopic = (typeof eventTopics)[number];
 
 export function isEventKind(text: string): text is EventKind {

@@ -61,8 +61,8 @@ import { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import {
   farStandbys,
   hostOf,
-  linkedMasters,
   otherMasters,
+  sourcesAmong,
   standbysOf,
 } from "../masters/peers/addresses.ts";
 import { peerDial } from "../masters/peers/peer-link.ts";
@@ -241,19 +241,9 @@ export function startParts(master: Master): void {
 function wireKeptLogs(wiring: Wiring): KeptLogs {
   const { identity, stores, token, dialer, parts, log, clock } = wiring;
   const store = stores.logStore;
-  const others = () => sources(wiring);
+  const others = () => sourcesAmong(wiring.otherAddresses(), parts());
   const refresh = () => parts().database?.logs.refresh();
   return new KeptLogs({ id: identity.id, store, token, dialer, others, refresh, log, clock });
-}
-
-/** The masters to ask for logs and payloads. PostgreSQL has those too, so no read waits for a master out of reach. */
-function sources({ parts, otherAddresses, nearest, identity }: Wiring): readonly string[] {
-  const all = otherAddresses();
-  // A master that has joined copies payloads before it listens or connects.
-  if (!parts().presence || identity.addresses.length === 0) return all;
-  return linkedMasters(parts())
-    .map(nearest)
-    .filter((address) => all.includes(address));
 }
 
 function startRetention(master: Master): MasterRetention {
@@ -639,7 +629,8 @@ function wirePayloads(
       const isInUse = loop.peek(
         ({ payloads, store }) => payloads.has(hash) || store.objects.has(hash),
       );
-      return isInUse ? wiring.otherAddresses() : sources(wiring);
+      const all = wiring.otherAddresses();
+      return isInUse ? all : sourcesAmong(all, wiring.parts());
     },
     index: () => loop.durableIndex,
     named: () => loop.peek((state) => keptByMasters(state, stored)),

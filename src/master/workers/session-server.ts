@@ -6,6 +6,7 @@ import { asError } from "../../lib/as-error.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { onInterval } from "../../lib/deadline.ts";
 import type { Log } from "../../lib/log.ts";
+import { closeCodes } from "../../lib/http/close-codes.ts";
 import { may } from "../../protocol/access/may.ts";
 import type { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -19,7 +20,7 @@ import { namedByBlock } from "../deciding/loop/admission.ts";
 import { MessageError } from "../access/sockets/message-fields.ts";
 import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import { PayloadGate } from "../masters/payloads/payload-gate.ts";
-import { goingAway, remoteOf, type ServeSocket } from "../access/sockets/upgrades.ts";
+import { remoteOf, type ServeSocket } from "../access/sockets/upgrades.ts";
 import { listenTo, Wire } from "../access/sockets/wire.ts";
 import { WorkerMessages } from "./worker-messages.ts";
 
@@ -75,7 +76,7 @@ export function servePublicSessions(options: SessionServerOptions, lead: Lead): 
       const connection: WorkerConnection = {
         ...translated(wire, toPublicWorker),
         ping: (withinMs, done) => wire.ping(withinMs, done),
-        onDeposed: () => wire.close("it is no longer the leader", goingAway),
+        onDeposed: () => wire.close("it is no longer the leader", closeCodes.goingAway),
       };
       const unwatch = onInterval(options.clock, pingMs, () => {
         if (lead.mayBeDeposed()) wire.close("it cannot reach the journal");

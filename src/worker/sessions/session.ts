@@ -11,6 +11,7 @@ import type { Socket } from "node:net";
 import { WebSocket, type RawData } from "ws";
 import type { Clock } from "../../lib/clock.ts";
 import { Deadline } from "../../lib/deadline.ts";
+import { closeCodes } from "../../lib/http/close-codes.ts";
 import { openWebSocket, type Upgrade } from "../../lib/http/web-socket.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
@@ -345,9 +346,6 @@ function problemIn(
     return {};
   }
 }
-
-/** From RFC 6455. */
-const closeCodes = { goingAway: 1001, abnormal: 1006 } as const;
 
 function outcomeOfClose(code: number, text: string): ConnectionOutcome {
   if (code === closeCodes.goingAway)

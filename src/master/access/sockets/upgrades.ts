@@ -3,6 +3,7 @@
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocketServer, type WebSocket } from "ws";
+import { closeCodes } from "../../../lib/http/close-codes.ts";
 import { SkeinError, toProblem, type Problem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Access } from "../bearer.ts";
@@ -25,9 +26,6 @@ export interface UpgradesOptions {
   /** Sees each admitted upgrade first, and returns true if it has taken the socket. */
   readonly divert?: (request: IncomingMessage) => boolean;
 }
-
-/** The close code of a server that shuts down (RFC 6455). */
-export const goingAway = 1001;
 
 /** Takes over the server's upgrades; returns a function that cuts all of its sockets. */
 export function serveUpgrades(options: UpgradesOptions): () => void {
@@ -61,7 +59,7 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
   return () => {
     for (const client of sockets.clients) {
       // The frame tells an orderly stop from a crash. Waiting for the reply would delay the stop.
-      client.close(goingAway, "it is stopping");
+      client.close(closeCodes.goingAway, "it is stopping");
       client.terminate();
     }
     sockets.close();

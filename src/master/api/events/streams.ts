@@ -3,6 +3,7 @@
 
 import { onInterval } from "../../../lib/deadline.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { listTopics } from "../../../protocol/event.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { OverviewBrief } from "../../../protocol/picture-views.ts";
@@ -12,7 +13,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { changed, chunkOf, message, tickOf } from "./messages.ts";
-import { Changes, listTopics, type ListTopic, type Subscriptions } from "./topics.ts";
+import { Changes, type ListTopic, type Subscriptions } from "./topics.ts";
 import { Viewer } from "./viewer.ts";
 
 const pageRows = 500;

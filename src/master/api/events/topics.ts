@@ -4,18 +4,10 @@ import type { Effect } from "../../../core/effect.ts";
 import type { Note } from "../../../core/note.ts";
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { eventTopics, type EventTopic } from "../../../protocol/event.ts";
+import { eventTopics, type EventTopic, type listTopics } from "../../../protocol/event.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ChangedView } from "../../../protocol/views.ts";
 
-export const listTopics = [
-  "jobs",
-  "workers",
-  "queues",
-  "masters",
-  "services",
-  "schedules",
-] as const;
 export type ListTopic = (typeof listTopics)[number];
 
 /** The subscriptions of one reader. */

@@ -10,6 +10,7 @@ import type { WebSocket } from "ws";
 import { checkToken } from "../../../core/tokens/token-table.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { IdleTimer } from "../../../lib/deadline.ts";
+import { closeCodes } from "../../../lib/http/close-codes.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { routes } from "../../../protocol/routes.ts";
@@ -28,7 +29,6 @@ import { serveRequest, type LinkedRequest, type RequestsOptions } from "./reques
 export const openRequestsMax = 1_024;
 const openBytesMax = 16 * 1024 * 1024;
 const headBytesMax = 4_096;
-const closeCodes = { goingAway: 1001, malformed: 1008 } as const;
 
 export class LinkServer implements ServeSocket {
   readonly may = may.produce;

@@ -28,8 +28,17 @@ export function isLinked({ peers }: Pick<Master, "peers">): boolean {
   return peers.leaderHeardMs() < Infinity;
 }
 
+/** The masters to ask for logs and payloads. PostgreSQL has those too, so no read waits for a master out of reach. */
+export function sourcesAmong(all: readonly string[], master: Master): readonly string[] {
+  // A master that has joined copies payloads before it listens or connects.
+  if (!master.presence || master.identity.addresses.length === 0) return all;
+  return linkedMasters(master)
+    .map(master.nearest)
+    .filter((address) => all.includes(address));
+}
+
 /** The addresses of the masters to which this one has a connection. */
-export function linkedMasters(master: Pick<Master, "peers" | "loop">): readonly string[] {
+function linkedMasters(master: Pick<Master, "peers" | "loop">): readonly string[] {
   if (isLinked(master)) return master.loop.peek(({ leader }) => leader?.addresses ?? []);
   return master.peers.live().flatMap(({ addresses }) => addresses);
 }
