@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { countLines, isReferenceLine, splitLines } from "./lines.ts";
+import { isReferenceLine, splitLines } from "./lines.ts";
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -11,7 +11,6 @@ describe("lines of inputs", () => {
         const lines = values.map((value) => JSON.stringify(value));
         const bytes = bytesOf(lines.map((line) => `${line}\n`).join(""));
         const offsets = splitLines(bytes, lines.length);
-        expect(countLines(bytes)).toBe(lines.length);
         const found = lines.map((_, i) =>
           new TextDecoder().decode(bytes.subarray(offsets[i], (offsets[i + 1] ?? 0) - 1)),
         );

@@ -27,12 +27,6 @@ export function splitLines(
   return offsets;
 }
 
-export function countLines(bytes: Uint8Array): number {
-  let count = 0;
-  for (let i = bytes.indexOf(newline); i >= 0; i = bytes.indexOf(newline, i + 1)) count++;
-  return count;
-}
-
 export function isReferenceLine(line: Uint8Array): boolean {
   return line[0] === at;
 }

@@ -180,7 +180,7 @@ async function checkUsableAsCache(dataDir: string, journalUrl: string): Promise<
 }
 
 /** Runs a master until it is told to stop. `onReady` replaces the line that says that it is ready. */
-export async function runMaster(
+async function runMaster(
   given: MasterOptions,
   cli: Cli,
   onReady?: (master: RunningMaster) => void,

@@ -166,6 +166,6 @@ export function isUnderNohup({ env }: Pick<Start, "env"> = ownStart): boolean {
 }
 
 /** Whether closing the terminal should stop a long-running command. */
-export function hangUpEndsDaemon(start: Start = ownStart): boolean {
+function hangUpEndsDaemon(start: Start = ownStart): boolean {
   return !isUnderNohup(start) && [0, 1, 2].some((descriptor) => start.isTerminal(descriptor));
 }

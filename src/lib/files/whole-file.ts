@@ -73,7 +73,7 @@ export async function renameDurably(draft: string, file: string): Promise<void> 
 }
 
 /** Windows refuses a rename while a reader or a virus scanner has the target open, so it is retried there. */
-export async function renameOver(from: string, to: string): Promise<void> {
+async function renameOver(from: string, to: string): Promise<void> {
   for (const pauseMs of renamePausesMs) {
     try {
       return await rename(from, to);

@@ -53,5 +53,3 @@ export const namedSpecSchema = givenSchema.extend({
   task: name,
   code: z.strictObject({ kind: z.literal("app"), app: z.string().max(214).optional() }),
 });
-
-export type NamedSpecInput = z.input<typeof namedSpecSchema>;

@@ -78,6 +78,6 @@ export function peakText({ peakBytes }: AttemptUse = {}): string {
   return peakBytes === undefined ? "unknown" : sizeText(peakBytes);
 }
 
-export function coresText(cores: number): string {
+function coresText(cores: number): string {
   return cores < 0.1 ? "under 0.1" : cores.toFixed(1);
 }

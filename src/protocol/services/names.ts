@@ -39,11 +39,6 @@ function similarName(name: string): string {
   return tries.find((one) => serviceNameProblem(one) === undefined) ?? "web";
 }
 
-/** The name under which the job of a version is shown. */
-export function versionName(service: string, version: number): string {
-  return `${service}@${version}`;
-}
-
 /**
  * Parses "HOST/PATH", "HOST" or "/PATH". The host becomes lower case, and the path loses a slash at its end.
  *

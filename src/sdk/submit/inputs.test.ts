@@ -3,7 +3,7 @@ import { z } from "zod";
 import { StoredFile, type FileAccess } from "../../files/stored-file.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { limits } from "../../protocol/limits.ts";
-import { countLines, filesIn } from "../../protocol/lines.ts";
+import { filesIn } from "../../protocol/lines.ts";
 import { oneOutput } from "../refs.ts";
 import { PartBuilder, type InputPart } from "./inputs.ts";
 
@@ -33,7 +33,7 @@ it("stored inputs list their files, in order and in parts that keep their limit"
   const parts = await partsOf(counts.map((count) => files(count)));
   for (const { body, tasks, payloads } of parts) {
     expect(body.length).toBeLessThanOrEqual(limits.partBytesMax);
-    expect(countLines(body)).toBe(tasks);
+    expect(body.filter((byte) => byte === 0x0a)).toHaveLength(tasks);
     expect([...payloads.keys()]).toEqual(
       body.toString().match(/(?<="stored":\{"hash":")\w+/g) ?? [],
     );

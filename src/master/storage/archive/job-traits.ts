@@ -4,7 +4,7 @@
 import type { JobSpec } from "../../../protocol/model.ts";
 import { decodeJob } from "./job-json.ts";
 
-export const traitFields = [
+const traitFields = [
   "child",
   "callerId",
   "parent",
