@@ -52,27 +52,31 @@ function exactVersionsOf(entries) {
   return Object.fromEntries(named.map(([name, { version }]) => [name, version]));
 }
 
-/** A source that has only types compiles to an empty module. `import { type T }` still loads that one. */
+/** The modules that no entry point reaches. They have only types, or run only from the bundle of `skein/worker`. */
 function unusedModules() {
-  const modules = find(["dist/**/*.js"]).map((path) => ({ path, text: String(read(path)) }));
-  const importsOf = ({ path, text }) =>
-    [...text.matchAll(/"(\.[^"]+\.js)"/g)].map(([, name]) => posix.join(path, "..", name));
-  const imported = new Set(modules.flatMap(importsOf));
-  const isEmpty = (text) => text.replace(/^\/\/.*$/gm, "").trim() === "export {};";
-  return modules.filter(({ path, text }) => isEmpty(text) && !imported.has(path)).map(({ path }) => path);
+  const exported = JSON.stringify(manifest.exports).match(/dist\/[^"]+\.js(?=")/g) ?? [];
+  // src/sdk/bundling/package-root.ts computes the path of in-task.js.
+  const used = reachedFrom(find([...exported, "dist/cli/main.js", "dist/sdk/in-task.js"]), ".js");
+  return find(["dist/**/*.js", "!dist/dashboard/**"]).filter((path) => !used.has(path));
 }
 
 /** The declarations that the entry points reach. The others are only for the next incremental build. */
 function publicTypes() {
-  const paths = new Set(Object.values(manifest.exports).flatMap(({ types }) => (types ? posix.join(types) : [])));
+  const exported = Object.values(manifest.exports).flatMap(({ types }) => (types ? posix.join(types) : []));
+  return [...reachedFrom(exported, ".d.ts")];
+}
+
+/** Follows every relative path in quotes: those of imports, and the URLs of threads and child processes. */
+function reachedFrom(entries, extension) {
+  const paths = new Set(entries);
   for (const path of paths) {
     for (const [, name] of String(read(path)).matchAll(/"(\.[^"]+)\.[jt]s"/g)) {
-      const other = posix.join(path, "..", `${name}.d.ts`);
+      const other = posix.join(path, "..", name + extension);
       // An example in a comment may name a file that does not exist.
       if (existsSync(join(root, other))) paths.add(other);
     }
   }
-  return [...paths];
+  return paths;
 }
 
 function otherFiles() {

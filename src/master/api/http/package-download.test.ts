@@ -34,6 +34,7 @@ const shipped = [
   "README.md",
   "deploy/prometheus/scrape.yml",
   "dist/cli/main.js",
+  "dist/cli/thread.js",
   "dist/dashboard/index.html",
   "dist/sdk/index.d.ts",
   "dist/sdk/task.d.ts",
@@ -52,6 +53,7 @@ function checkout(strays: readonly string[] = []) {
     writeFileSync(join(root, path), text);
   };
   for (const path of shipped) write(path, path);
+  write("dist/cli/main.js", 'new URL("./thread.ts", import.meta.url);');
   write("dist/sdk/index.d.ts", 'export * from "./task.ts";');
   write("package.json", JSON.stringify({ ...manifest, scripts: { prepare: "false" } }));
   write("package-lock.json", JSON.stringify({ lockfileVersion: 3, packages }));
@@ -91,7 +93,8 @@ const namesIn = (input: Buffer) =>
 
 test("the package has the files of the build, and none that came there before or after it", async () => {
   const strays = [".env", ".npmrc", "docs/notes.md", "deploy/etcd/a/client.key", "dist/dump.json"];
-  const { root, write } = checkout([...strays, "src/keys.ts", "dist/cli/main.d.ts"]);
+  const unreached = ["dist/cli/main.d.ts", "dist/cli/unused.js"];
+  const { root, write } = checkout([...strays, "src/keys.ts", ...unreached]);
   write("dist/dashboard/token");
   const bytes = await (await serving(root)).bytes();
   expect(namesIn(bytes)).toEqual([...shipped, ...ofNpm].toSorted());
