@@ -12,7 +12,7 @@ const lookMs = 500;
 /** Calls `onGone` at most once. Returns a function that stops watching. */
 export function watchNpx(env: Io["env"], onGone: () => void): () => void {
   const isOwn = /^['"]?skein['"]?$/.test(env["npm_lifecycle_script"] ?? "");
-  if (env["npm_lifecycle_event"] !== "npx" || !isOwn || isUnderNohup({ env })) return () => {};
+  if (env["npm_lifecycle_event"] !== "npx" || !isOwn || isUnderNohup(env)) return () => {};
   const parent = process.ppid;
   let wasClosed = false;
   const onHangUp = () => (wasClosed = true);

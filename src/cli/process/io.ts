@@ -154,18 +154,11 @@ export async function endProcess(code: number): Promise<never> {
 // - `nohup`, `setsid` and service managers start a daemon with no terminal on any stream. On macOS, `nohup`
 //   leaves stdin attached, so only the first clue works there.
 
-export interface Start {
-  readonly env: Readonly<Record<string, string | undefined>>;
-  readonly isTerminal: (descriptor: number) => boolean;
-}
-
-const ownStart: Start = { env: process.env, isTerminal: isatty };
-
-export function isUnderNohup({ env }: Pick<Start, "env"> = ownStart): boolean {
+export function isUnderNohup(env = process.env): boolean {
   return /(^|\/)nohup$/.test(env["_"] ?? "");
 }
 
 /** Whether closing the terminal should stop a long-running command. */
-function hangUpEndsDaemon(start: Start = ownStart): boolean {
-  return !isUnderNohup(start) && [0, 1, 2].some((descriptor) => start.isTerminal(descriptor));
+function hangUpEndsDaemon(): boolean {
+  return !isUnderNohup() && [0, 1, 2].some((descriptor) => isatty(descriptor));
 }
