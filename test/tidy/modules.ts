@@ -131,7 +131,7 @@ export const checkPackages: Rule = (sources) => {
 };
 
 /** These are installed by themselves, where an undeclared package cannot be found. */
-const ownPackages = ["bench/peers/", "examples/shop/"];
+const ownPackages = ["bench/peers/", "examples/shop/", "site/"];
 
 function undeclared(path: string, line: number, name: string): Finding {
   const what = `the package ${name} is not among the dependencies that users install.`;
