@@ -45,6 +45,12 @@ test("`.ci/run` and `npm test` together run every project once", () => {
   expect(projects?.toSorted()).toEqual([...gate, ...sweep].toSorted());
 });
 
+test("the GitHub workflow runs the gate and every shard of `.ci/run`", () => {
+  const length = Number(/^shards=(\d+)$/m.exec(read(".ci/run"))?.[1]);
+  const shards = Array.from({ length }, (_, at) => `sweep ${at + 1}/${length}`);
+  expect(read(".github/workflows/ci.yml")).toContain(`part: [gate, ${shards.join(", ")}]`);
+});
+
 describe("docs/reliability.md names a test in the gate for", () => {
   // These are the rows of all tables, without the headers and their rules.
   const rows = read("docs/reliability.md").match(/^\| (?!---).*$(?!\n\| ---)/gm) ?? [];
