@@ -87,7 +87,7 @@ export const checkQuotedPaths: Rule = (sources) => {
 };
 
 /** Built-in npm commands need no script. */
-const npmVerbs = new Set(["ci", "pack", "install", "root", "i"]);
+const npmVerbs = new Set(["ci", "pack", "install", "root", "i", "publish", "version"]);
 
 export const checkCommands: Rule = (sources) => {
   const { scripts = {} } = manifestOf(sources);
