@@ -5,6 +5,7 @@
 // - If the cluster refuses that, as an older one does, only the jobs of tasks that it does not know get the refusal.
 
 import type { NamedRequest } from "../../client/named/tries.ts";
+import type { JobToEnqueue } from "../../client/named/types.ts";
 import { addresses, producerPaths } from "../../client/paths.ts";
 import { isRetryable } from "../../client/retry.ts";
 import { SkeinError, toProblem, type Problem } from "../../protocol/errors.ts";
@@ -17,6 +18,9 @@ type Send = (request: NamedRequest) => Promise<unknown>;
 export class Declarations {
   readonly #path: string;
   readonly #tasks = new Map<string, ManifestTask>();
+  /** The tasks that no call has enqueued yet. */
+  readonly #unused = new Map<string, ManifestTask>();
+  /** The tasks to declare before the next batch. */
   readonly #unsent = new Set<ManifestTask>();
 
   constructor(app: string) {
@@ -25,12 +29,29 @@ export class Declarations {
 
   add(task: ManifestTask): void {
     this.#tasks.set(task.name, task);
+    this.#unused.set(task.name, task);
+  }
+
+  /** Call this before a job is enqueued. A batch is already serialized, and parsing each would be costly. */
+  use(name: string): void {
+    const task = this.#unused.get(name);
+    if (!task) return;
+    this.#unused.delete(name);
     this.#unsent.add(task);
+  }
+
+  /** It passes the jobs on one at a time, because they may come from a generator that reuses one object. */
+  *useEach(jobs: Iterable<JobToEnqueue>): Iterable<JobToEnqueue> {
+    for (const job of jobs) {
+      this.use(job.task);
+      yield job;
+    }
   }
 
   /** From its start on, the worker registers its tasks instead. */
   clear(): void {
     this.#tasks.clear();
+    this.#unused.clear();
     this.#unsent.clear();
   }
 
@@ -44,8 +65,7 @@ export class Declarations {
   }
 
   async #enqueue(request: NamedRequest, send: Send): Promise<unknown> {
-    const unsent = this.#unsentIn(request);
-    if (unsent.length > 0) await this.#declareFirst(unsent, request, send);
+    if (this.#unsent.size > 0) await this.#declareFirst([...this.#unsent], request, send);
     const response = await send(request);
     const { items = [] }: { items?: { problem?: Problem }[] } = Object(response);
     if (!items.some(({ problem }) => problem?.code === "unknown_task")) return response;
@@ -73,13 +93,6 @@ export class Declarations {
       const isUnknown = error instanceof SkeinError && error.code === "unknown_task";
       throw isUnknown ? undeclared(task, cause) : error;
     });
-  }
-
-  /** Parsing every batch would be costly, so an input's own field `task` may also match. */
-  #unsentIn({ body = "" }: NamedRequest): ManifestTask[] {
-    if (this.#unsent.size === 0) return [];
-    const names = new Set(Array.from(body.matchAll(/"task":"([^"]+)"/g), ([, name]) => name));
-    return [...this.#unsent].filter(({ name }) => names.has(name));
   }
 
   async #declareFirst(tasks: readonly ManifestTask[], request: NamedRequest, send: Send) {

@@ -10,6 +10,7 @@ import { limitOf, type Send } from "../../client/named/tries.ts";
 import type { NamedCallOptions } from "../../client/named/types.ts";
 import type { StreamOptions, TaskStream } from "../../client/task-stream.ts";
 import { unlessAborted } from "../../lib/abort.ts";
+import { sendNamed } from "../../protocol/data/slot-mark.ts";
 import type { StreamEnd } from "../../protocol/data/stream-items.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { plainTransport, type ClusterFinder } from "./cluster-finder.ts";
@@ -33,9 +34,9 @@ export function hostedJobs(
   declarations: Declarations,
   registering: () => Promise<unknown> | undefined,
   callTimeout?: NamedCallOptions["callTimeout"],
-): NamedJobs {
+): Pick<NamedJobs, keyof NamedJobs> {
   const connect = connector(finder);
-  return namedJobsOf({
+  const jobs = namedJobsOf({
     async request(request, options) {
       const registered = registering();
       if (registered) {
@@ -63,6 +64,15 @@ export function hostedJobs(
       return streamAcrossMoves(connect, { task, id }, { ...options, retryMs });
     },
   });
+  return {
+    enqueue(task, input, options) {
+      declarations.use(task);
+      return jobs.enqueue(task, input, options);
+    },
+    enqueueMany: (all, options) => jobs.enqueueMany(declarations.useEach(all), options),
+    job: (task, id) => jobs.job(task, id),
+    [sendNamed]: (...all) => jobs[sendNamed](...all),
+  };
 }
 
 function connector(finder: ClusterFinder): Connect {

@@ -87,13 +87,15 @@ test("a refused declaration fails only the jobs of unknown tasks, and says why",
   ]);
 });
 
-test("a task that is handled but never enqueued stays free for another app", async () => {
+test("a task that is handled but never enqueued stays free for another app, even if an input names it", async () => {
   const [shop, bank] = [await stage.newApp(), await stage.newApp()];
   const order = defineTask({ name: `order-${shop.app}`, run: () => {} });
   const pay = defineTask({ name: `pay-${bank.app}`, run: () => {} });
   const { worker, jobs } = watched(shop);
   worker.handle(order).handle(pay);
-  await jobs.enqueue(order.name);
+  const input = { task: pay.name };
+  await jobs.enqueue(order.name, input);
+  await jobs.enqueueMany([{ task: order.name, input }]);
   await expect(watched(bank).worker.handle(pay).start()).resolves.toBeUndefined();
 });
 
