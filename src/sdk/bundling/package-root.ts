@@ -31,12 +31,13 @@ export const packageRoot: Plugin = {
       resolve(resolveDir, path) === root ? inTask : undefined,
     );
     build.onLoad({ filter: /./, namespace: "skein" }, async () => ({
-      contents: await (inTaskSource ??= buildInTask(build.esbuild)),
+      contents: (inTaskSource ??= await buildInTask(build.esbuild)),
     }));
   },
 };
 
-let inTaskSource: Promise<string> | undefined;
+/** This is not a promise, because a build that has failed must be tried again. */
+let inTaskSource: string | undefined;
 
 /** Prebundles in-task.ts, so that Skein's install path does not appear in a bundle. */
 async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {

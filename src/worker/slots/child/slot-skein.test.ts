@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { formatToken } from "../../../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { AttemptFiles } from "./slot-files.ts";
@@ -9,7 +9,7 @@ import { processScope } from "./process-scope.ts";
 import { SlotSkein } from "./slot-skein.ts";
 
 /** An attempt whose master refuses every request with this error. */
-async function refusedWith(error: SkeinError): Promise<SlotSkein> {
+async function refusedWith(error: SkeinError, onAsk = async () => {}): Promise<SlotSkein> {
   const problem = toProblem(error);
   const master = createServer((_request, response) => {
     response.writeHead(problem.status).end(JSON.stringify(problem));
@@ -18,7 +18,7 @@ async function refusedWith(error: SkeinError): Promise<SlotSkein> {
   const url = `http://127.0.0.1:${(master.address() as AddressInfo).port}`;
   const pass = { job: 1, task: 0, attempt: 1 };
   const token = formatToken({ secret: new Uint8Array(32), pin: undefined, pass });
-  const files = { ask: async () => ({ url, token }) } as unknown as AttemptFiles;
+  const files = { ask: () => onAsk().then(() => ({ url, token })) } as unknown as AttemptFiles;
   const attempt = new SlotSkein({
     scope: processScope,
     name: "film",
@@ -48,4 +48,11 @@ test("an attempt that catches any other refusal succeeds", async () => {
   const attempt = await refusedWith(new SkeinError("not_found", "There is no such job."));
   await expect(attempt.skein.client.status()).rejects.toThrow("no such job");
   await expect(attempt.settle()).resolves.toBeUndefined();
+});
+
+test("a pass that the worker could not issue is requested again by the next call", async () => {
+  const onAsk = vi.fn(async () => {}).mockRejectedValueOnce(new Error("too many open files"));
+  const attempt = await refusedWith(new SkeinError("not_found", "There is no such job."), onAsk);
+  await expect(attempt.skein.client.status()).rejects.toThrow("too many open files");
+  await expect(attempt.skein.client.status()).rejects.toThrow("no such job");
 });

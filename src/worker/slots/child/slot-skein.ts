@@ -370,7 +370,11 @@ export class SlotSkein {
 
   async #opened(): Promise<Skein> {
     this.#over.signal.throwIfAborted();
-    return (this.#opening ??= this.#open());
+    return (this.#opening ??= this.#open().catch((error: unknown) => {
+      // The next call tries again, because a replica may run for months.
+      this.#opening = undefined;
+      throw error;
+    }));
   }
 
   async #access(): Promise<

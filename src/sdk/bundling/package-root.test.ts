@@ -1,0 +1,21 @@
+import * as esbuild from "esbuild";
+import { expect, test, vi } from "vitest";
+import { packageRoot } from "./package-root.ts";
+
+test("Skein's part of a bundle is built again after a failure, but not after a success", async () => {
+  const build = vi.fn(esbuild.build).mockRejectedValueOnce(new Error("too many open files"));
+  // A mock loses the function's type parameter.
+  const flaky = { ...esbuild, build: build as typeof esbuild.build };
+  const bundle = () =>
+    esbuild.build({
+      stdin: { contents: 'export { defineTask } from "skein";' },
+      bundle: true,
+      write: false,
+      logLevel: "silent",
+      plugins: [{ name: "root", setup: (on) => packageRoot.setup({ ...on, esbuild: flaky }) }],
+    });
+  await expect(bundle()).rejects.toThrow("too many open files");
+  await bundle();
+  await bundle();
+  expect(build).toHaveBeenCalledTimes(2);
+});
