@@ -229,6 +229,11 @@ test("the values of an attempt whose process has died are followed by a gap", as
   expect((await read(`${path}?after=${items[1]?.cursor}`)).brief).toEqual([]);
 });
 
+test("a process that has died before its first value arrived leaves a gap", async () => {
+  await run([], { code: endReasons.crashed.code });
+  expect((await read()).brief).toEqual(["gap"]);
+});
+
 test("values that a worker could not write are a gap, even if the log is long enough", async () => {
   const log = new AttemptLog({ job, task: 0, attempt: 1 }, "");
   const emit = (text: string) => log.add({ stream: "emitted", bytes: Buffer.from(text) }, 1, 1_000);

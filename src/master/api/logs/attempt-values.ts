@@ -47,7 +47,6 @@ export class AttemptValues {
   #records = this.#readerAt(0);
   #position = 0;
   #hasHole = false;
-  #hasValues = false;
   #worker = "";
 
   constructor(context: ApiContext, options: AttemptValuesOptions) {
@@ -58,9 +57,8 @@ export class AttemptValues {
   /** Reads as far as possible, and follows a running attempt. Returns false if it must be called again. */
   async read(attempt: StreamedAttempt): Promise<boolean> {
     if (!(await this.#readLog(attempt))) return false;
-    // Most attempts emit nothing, and one that does usually sends its first value immediately.
-    if (attempt.end?.hasCrashed && this.#hasValues)
-      await this.#o.onFound([this.#gap(Infinity, "its process died")]);
+    // A log without values proves nothing, because even the first may still have been in the process.
+    if (attempt.end?.hasCrashed) await this.#o.onFound([this.#gap(Infinity, "its process died")]);
     return true;
   }
 
@@ -167,7 +165,6 @@ export class AttemptValues {
   #readerAt(position: number): LogRecordReader {
     const parts: Uint8Array[] = [];
     return new LogRecordReader(position, (part, end, hasMore) => {
-      this.#hasValues = true;
       if (hasMore) return void parts.push(part);
       const content = parts.length === 0 ? part : Buffer.concat([...parts.splice(0), part]);
       this.#found.push(this.#parse(content, end));
