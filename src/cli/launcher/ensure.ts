@@ -143,7 +143,7 @@ async function findOrStart(options: EnsureOptions): Promise<Ensured> {
   if (fault?.code === "not_yet") throw fault;
   const message = `The master in ${dataDir} was not ready within ${duration(limits.launchMs)}.`;
   throw new SkeinError("unreachable", fault ? `${message} ${fault.message}` : message, {
-    hint: `See ${logFile(dataDir)}.`,
+    hint: `See ${logFile(dataDir)}. If it hangs, run \`skein master stop\`, and the application starts another.`,
   });
 }
 

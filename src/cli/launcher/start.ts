@@ -81,7 +81,8 @@ export async function startDetached({ dataDir, owner, env }: StartOptions): Prom
       if (wasFull) return diskFull(dataDir);
       const { exitCode, signalCode } = child;
       const what = `The master in ${dataDir} did not start`;
-      const hint = `See ${logFile(dataDir)}.`;
+      // A build may pass its trial on an empty folder, stop the last master, and then fail on the real data.
+      const hint = `No job is accepted or run until a master starts. See ${logFile(dataDir)}. If this began with a deploy, keep the folder and deploy the previous release, which starts its own master.`;
       if (!exitCode) {
         const how = signalCode ? `was killed by ${signalCode}` : "was stopped";
         return new SkeinError("unreachable", `${what}: it ${how}.`, { hint });

@@ -139,6 +139,32 @@ test("a master of 0.8.0 is replaced, and a build that cannot read the level neve
   expect(starts(project)).toBe(2);
 });
 
+test("a build that fails only on the real data says so, and the previous release recovers", async () => {
+  await using project = await Project.open();
+  const script = join(release(project, "2", "99.0.0"), "dist/cli/bundles/skein-master.cjs");
+  const fault = '(process.argv.includes("--launched") ? unreadableState : $&)';
+  writeFileSync(
+    script,
+    readFileSync(script, "utf8").replace('"caught up with the journal"', fault),
+  );
+  const deployFaulty = async () => {
+    const { stderr } = await project.run("env -C 2 node app.cjs", {}, 1);
+    expect(stderr).toMatch(/did not start.*unreadableState.*deploy the previous release/s);
+  };
+  using released = installRelease("0.8.0");
+  await ensure(project, released.folder);
+  await deployFaulty();
+  await ensure(project, released.folder);
+  expect(starts(project)).toBe(2);
+
+  // A process that is still running needs no deploy.
+  release(project, "1");
+  const running = await serve(project, "1");
+  await deployFaulty();
+  await until(() => starts(project) === 4);
+  await works(running);
+});
+
 test("a pruned or patched package replaces a master, and a truncated one does not", async () => {
   await using project = await Project.open();
   const [first, next] = [release(project, "1"), release(project, "2", "99.0.0")];
