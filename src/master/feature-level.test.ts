@@ -1,10 +1,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { featureLevels, lowestHold } from "../core/masters/feature-level.ts";
 import { decodeBatch, encodeBatch } from "../journal/batch.ts";
 import { openJournal } from "../journal/engines.ts";
+import { systemClock } from "../lib/clock.ts";
 import { silentLog } from "../lib/log.ts";
 import { decodeEntries, encodeEntries } from "./deciding/state-machine/codec.ts";
 import { startMaster } from "./master.ts";
@@ -50,6 +51,26 @@ test.each([
     for (const master of [leader, standby]) expect(await master.closed).toContain(why);
   }
   await expect(startHeld("m2")).rejects.toThrow(why);
+});
+
+test("a master that cannot load the journal leaves no timer behind", async () => {
+  await (await startLeader()).stop();
+  await raiseTo(featureLevels[1] + 1);
+  const pending = new Set<() => void>();
+  const after = systemClock.after.bind(systemClock);
+  using _ = vi.spyOn(systemClock, "after").mockImplementation((ms, fire) => {
+    const cancel = after(ms, () => {
+      pending.delete(cancel);
+      fire();
+    });
+    pending.add(cancel);
+    return () => {
+      pending.delete(cancel);
+      cancel();
+    };
+  });
+  await expect(startHeld("m1")).rejects.toThrow("too old for the journal");
+  expect(pending.size).toBe(0);
 });
 
 test("a move of the journal does not raise a held level", async () => {

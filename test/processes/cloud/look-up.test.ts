@@ -2,6 +2,7 @@
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { Server } from "node:http";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
@@ -233,6 +234,20 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
       const env = { DATABASE_URL: url, NODE_EXTRA_CA_CERTS: router.ca };
       expect(await compiled("status --database", env)).toContain("Make the database writable");
       expect(router.seen).not.toMatch(/skn_[\w-]{43}/);
+    });
+
+    test("explains a public address that leads to a router's own 404", async () => {
+      const [url, router, [proxyPort]] = [
+        postgres.journalUrl(),
+        await startRouter(),
+        await freePorts(1),
+      ];
+      const other = new Server((_, response) => response.writeHead(404).end("404 Not Found"));
+      await once(other.listen(router.target, "127.0.0.1"), "listening");
+      onTestFinished(() => other.close().closeAllConnections());
+      await start(url, { publicUrl: router.url, proxyPort });
+      const env = { DATABASE_URL: url, NODE_EXTRA_CA_CERTS: router.ca };
+      expect(await compiled("status --database", env)).toMatch(/Not Found\.\s.*SKEIN_PUBLIC_URL/s);
     });
 
     test("follows a restart of the database, which changes its id", async () => {
