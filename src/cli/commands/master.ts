@@ -162,11 +162,15 @@ function masterOptions(master: Command): void {
 }
 
 async function runOnDatabase(options: MasterOptions & { readonly journal: string }, cli: Cli) {
-  const { openCacheFolder } = await import("../daemon/cache-folder.ts");
+  const { explainCacheError, openCacheFolder } = await import("../daemon/cache-folder.ts");
   const given = options.data ?? (cli.io.env["SKEIN_DATA"] || undefined);
   if (given !== undefined) await checkUsableAsCache(given, options.journal);
   using folder = openCacheFolder(given, options.journal);
-  await runMaster({ ...options, data: folder.data, id: options.id ?? folder.id }, cli);
+  await runMaster({ ...options, data: folder.data, id: options.id ?? folder.id }, cli).catch(
+    (error: unknown) => {
+      throw explainCacheError(given, error);
+    },
+  );
 }
 
 /** Startup checks this too, but only after it has stopped the master of an application that uses the directory. */
@@ -377,14 +381,27 @@ function haltError(
   error: unknown,
   { dataDir, journalUrl, isCache }: Omit<StartOptions, "log">,
 ): unknown {
-  if (!(error instanceof Error)) return error;
-  if (error.name !== "JournalHalt") return error;
+  if (!isHalt(error)) return error;
   // A wrong URL or password says nothing about the data on disk.
-  if (isOnPostgres(dataDir, journalUrl) && "kind" in error && error.kind === "preflight") {
-    const hint = isCache
-      ? "Correct this, and start the master again. The URL comes from --database or DATABASE_URL."
+  if (isOnPostgres(dataDir, journalUrl) && error.kind === "preflight") {
+    const { what, why, todo } = error.reason;
+    const source = isCache
+      ? "The URL comes from --database or DATABASE_URL."
       : "The URL comes from --journal, SKEIN_JOURNAL or the `journal` file in the data directory.";
-    return new SkeinError("usage", error.message, { hint, cause: error });
+    return new SkeinError("usage", `${what}: ${why}.`, {
+      hint: `${todo}. ${source}`,
+      cause: error,
+    });
   }
   return new SkeinError("data_unusable", error.message, { cause: error });
+}
+
+/** What the CLI reads of a `JournalHalt`, whose layer it may not import. */
+interface Halt extends Error {
+  readonly kind: string;
+  readonly reason: Readonly<Record<"what" | "why" | "todo", string>>;
+}
+
+function isHalt(error: unknown): error is Halt {
+  return error instanceof Error && error.name === "JournalHalt";
 }

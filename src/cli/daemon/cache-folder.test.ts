@@ -1,5 +1,13 @@
-import { existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync, cpSync } from "node:fs";
-import { tmpdir } from "node:os";
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  cpSync,
+  writeFileSync,
+} from "node:fs";
+import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { openCacheFolder } from "./cache-folder.ts";
@@ -42,4 +50,22 @@ test("a link is not followed", () => {
   const files = readdirSync(link);
   using _next = openCacheFolder(undefined, url);
   expect(readdirSync(link)).toEqual(files);
+});
+
+test.each([
+  ["names a pid that is in use again", `${process.pid} ${hostname()}\n`],
+  ["is empty", ""],
+])("a folder from before a reboot is removed although its owner's file %s", (_, text) => {
+  const left = leaveBehind(undefined, "skein-master-cache-rebooted");
+  writeFileSync(join(left, "temporary"), text);
+  openCacheFolder(undefined, url)[Symbol.dispose]();
+  expect(readdirSync(root)).toEqual([]);
+});
+
+test("masters that share a directory get different ids, and a successor gets a free one", () => {
+  const first = openCacheFolder(root, url);
+  using second = openCacheFolder(root, url);
+  first[Symbol.dispose]();
+  using successor = openCacheFolder(root, url);
+  expect([second.id, successor.id]).toEqual([`${first.id}-2`, first.id]);
 });

@@ -7,7 +7,7 @@ import { existsSync, lstatSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { allowRemoval, takeFileLock, type FileLock } from "../../lib/files/file-lock.ts";
-import { systemCode } from "../../lib/files/no-space.ts";
+import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
 import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { foldersIn } from "../../lib/master-addresses.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -27,11 +27,21 @@ export function openCacheFolder(given: string | undefined, url: string): CacheFo
   try {
     return given === undefined ? temporary(url) : shared(given, url);
   } catch (cause) {
-    const message = `The master cannot write its cache in ${given ?? tmpdir()} (${systemCode(cause)}).`;
-    const hint =
-      "Specify a writable directory with --data or SKEIN_DATA. It need not be persistent.";
-    throw new SkeinError("data_unusable", message, { hint, cause });
+    throw unwritable(given, cause);
   }
+}
+
+/** Explains a failed write during a master's start. Node's own error may not even have a path. */
+export function explainCacheError(given: string | undefined, error: unknown): unknown {
+  return isNoSpace(error) || systemCode(error) === "EROFS" ? unwritable(given, error) : error;
+}
+
+function unwritable(given: string | undefined, cause: unknown): SkeinError {
+  const why = isNoSpace(cause) ? "no space, inodes or quota left" : systemCode(cause);
+  const message = `The master cannot write its cache in ${given ?? tmpdir()} (${why}).`;
+  const hint =
+    "Specify a writable directory with free space in --data or SKEIN_DATA. It need not be persistent.";
+  return new SkeinError("data_unusable", message, { hint, cause });
 }
 
 function temporary(url: string): CacheFolder {
@@ -39,8 +49,7 @@ function temporary(url: string): CacheFolder {
     if (name.startsWith(prefix)) removeIfAbandoned(join(tmpdir(), name));
   }
   const data = mkdtempSync(join(tmpdir(), prefix));
-  const lock = takeFileLock(ownerFile(data));
-  if (!lock.taken) throw new Error(`${data} is locked by ${lock.by}`);
+  const lock = lockNew(data);
   const dispose = () => {
     process.off("exit", dispose);
     remove(data, lock);
@@ -48,6 +57,18 @@ function temporary(url: string): CacheFolder {
   // An uncaught error or a second signal skips the disposal.
   process.on("exit", dispose);
   return { data, id: defaultMasterId(data, url), [Symbol.dispose]: dispose };
+}
+
+function lockNew(dir: string): FileLock {
+  try {
+    const lock = takeFileLock(ownerFile(dir));
+    if (lock.taken) return lock;
+    throw new Error(`${dir} is locked by ${lock.by}`);
+  } catch (error) {
+    // Without its owner's file, no later start would remove it.
+    rmSync(dir, { recursive: true, force: true });
+    throw error;
+  }
 }
 
 function shared(data: string, url: string): CacheFolder {

@@ -55,7 +55,7 @@ const remedies: readonly Remedy[] = [
   [
     /^42501/,
     "refused",
-    "Use the role that owns Skein's schema. For a new cluster, run `GRANT CREATE ON DATABASE … TO …`, or `CREATE SCHEMA … AUTHORIZATION …`.",
+    "Use the role that owns Skein's schema. For a new cluster, run `GRANT CREATE ON DATABASE this_database TO this_role`, or `CREATE SCHEMA skein AUTHORIZATION this_role`.",
   ],
   [
     /^3D000|^08P01 (no such database|database .* does not exist)/,

@@ -6,7 +6,7 @@
 // describes the holder.
 
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
-import { accessSync, constants, readFileSync, rmSync } from "node:fs";
+import { accessSync, appendFileSync, constants, existsSync, readFileSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
 import { delay } from "../abort.ts";
@@ -104,8 +104,10 @@ function open(path: string): DatabaseSyncInstance {
   try {
     return new DatabaseSync(path, { timeout: 0 });
   } catch (error) {
-    // Node's error explains an unwritable folder better than SQLite's does.
+    // Node's error explains an unwritable folder or a full disk better than SQLite's does.
     accessSync(dirname(path), constants.W_OK);
+    // Closing an existing file would release a lock that this process has on it.
+    if (!existsSync(path)) appendFileSync(path, "");
     throw error;
   }
 }

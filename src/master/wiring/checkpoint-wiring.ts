@@ -1,12 +1,12 @@
 // On PostgreSQL a master's folder is only a cache. This file connects it to what the database keeps.
 
 import { existsSync } from "node:fs";
-import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { olderCheckpoint } from "../../journal/postgres/checkpoints.ts";
 import { databaseOf, type Database } from "../../journal/postgres/database.ts";
 import { readMemos, writeMemo } from "../../journal/postgres/memos.ts";
 import type { Closer } from "../../lib/closer.ts";
+import { writeWhole } from "../../lib/files/whole-file.ts";
 import type { Log } from "../../lib/log.ts";
 import { onceEngineAnswers, type EngineWait } from "../deciding/recovery/engine-wait.ts";
 import { Checkpoints, type CheckpointsOptions } from "../storage/checkpoints/checkpoints.ts";
@@ -39,7 +39,7 @@ export async function attachFolder(
   database.trimBound = olderCheckpoint(database.schema);
   const memos = await readMemos(database);
   const [clock, clockFile] = [memos.get("clock"), join(dir, "clock")];
-  if (clock && !existsSync(clockFile)) await writeFile(clockFile, clock, { mode: 0o600 });
+  if (clock && !existsSync(clockFile)) await writeWhole(clockFile, clock);
   return sizesFor(dir, memos, given);
 }
 

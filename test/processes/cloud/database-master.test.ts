@@ -3,6 +3,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { runningLaunched } from "../../../src/cli/launcher/launched.ts";
@@ -14,11 +15,14 @@ import { moveToDatabase } from "../../../src/master/move-to-database.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { defineTask } from "../../../src/worker/hosted/index.ts";
 import { Said } from "../../faults/tools.ts";
+import { root } from "../../suites/projects.ts";
 import { freePorts } from "../../tools/etcd.ts";
 import { hasPgBouncer, startPgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
 import { watched } from "../hosted/stage.ts";
 import { endProcess, until } from "../tools.ts";
+
+const canMount = spawnSync("unshare", ["-rm", "mount", "-t", "tmpfs", "none", "/mnt"]).status === 0;
 
 let postgres: Postgres;
 const newFolder = () => mkdtempSync(join(postgres.folder, "skein-"));
@@ -74,14 +78,45 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     expect(readdirSync(env.TMPDIR)).toEqual([]);
   });
 
+  test.skipIf(!canMount).each([
+    ["ro", "EROFS"],
+    ["size=16k", "no space"],
+    ["nr_inodes=2", "no space"],
+    ["nr_inodes=11", "no space"],
+  ])(
+    "a temporary disk with %s is named, and is left empty (needs a mount namespace)",
+    (options, why) => {
+      const env = {
+        PATH: process.env["PATH"],
+        DATABASE_URL: postgres.journalUrl(),
+        TMPDIR: mkdtempSync(join(tmpdir(), "skein-disk-")),
+      };
+      onTestFinished(() => rmSync(env.TMPDIR, { recursive: true }));
+      const script = `mount -t tmpfs -o ${options} none "$TMPDIR" &&
+      timeout 60 "$@" master --listen 127.0.0.1 --port 0 --database; echo $?; ls "$TMPDIR"`;
+      const args = [
+        "-rm",
+        "sh",
+        "-c",
+        script,
+        "sh",
+        process.execPath,
+        join(root, "dist/cli/main.js"),
+      ];
+      const { stdout, stderr } = spawnSync("unshare", args, { env, encoding: "utf8" });
+      expect(stderr).toContain(`cannot write its cache in ${env.TMPDIR} (${why}`);
+      expect(stdout).toBe("5\n");
+    },
+  );
+
   test("a role that owns only its schema publishes its public address, until a leader has none", async () => {
     await postgres.query(`create role narrow login password '${postgresPassword}#/@'`);
     const url = `postgresql://narrow:${postgresPassword}#/@@127.0.0.1:${postgres.port}/postgres?schema=public`;
     const env = { DATABASE_URL: `"${url}"`, SKEIN_DATA: newFolder() };
     expect(await outputOf(master(env, url.replace("#", "")), 2)).toContain(
-      "Check the user and the password",
+      "fix Check the user and the password",
     );
-    expect(await outputOf(master(env), 2)).toContain("CREATE SCHEMA");
+    expect(await outputOf(master(env), 2)).toMatch(/permission denied.* fix .*CREATE SCHEMA skein/);
     await postgres.query("create schema skein authorization narrow");
     const publicUrl = "https://jobs.invalid";
     const first = master({

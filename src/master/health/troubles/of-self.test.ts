@@ -14,7 +14,7 @@ import { ofSelf, type SelfFacts } from "./of-self.ts";
 const archive = { trouble: undefined, watermark: 100, queuedBytes: 0 };
 const roomy = { usedBytes: 10e9, freeBytes: 90e9 };
 
-function sightings(facts: Partial<SelfFacts>) {
+function problems(facts: Partial<SelfFacts>) {
   const nothing = {
     folderTrouble: undefined,
     slowAppends: undefined,
@@ -22,7 +22,11 @@ function sightings(facts: Partial<SelfFacts>) {
     warnings: [],
   };
   const well = { id: "m1", leads: true, now: 0, index: 100, archive, share: 0, space: roomy };
-  return ofSelf({ ...well, ...nothing, ...facts }).flatMap((one) => one.troubles ?? []);
+  return ofSelf({ ...well, ...nothing, ...facts });
+}
+
+function sightings(facts: Partial<SelfFacts>) {
+  return problems(facts).flatMap((one) => one.troubles ?? []);
 }
 
 function troubles(facts: Partial<SelfFacts>): string[] {
@@ -37,6 +41,16 @@ test("a full disk is told with Skein's bytes and those of others", () => {
   // On etcd, each master has a disk of its own, and the journal is elsewhere.
   expect(troubles({ leads: false, space })).toEqual([
     expect.stringMatching(/^DiskFull bad: The disk of m1 is 99 % full\. /),
+  ]);
+});
+
+test("a master that rejects submits names its own full disk, and not the journal's", () => {
+  const reason = { what: "The archive cannot be written", why: "the disk is full", todo: "" };
+  const full = { ...archive, trouble: new StoreError("full", reason) };
+  const space = { usedBytes: 1e9, freeBytes: 0 };
+  expect(problems({ share: 1, space, archive: full }).map(({ text }) => text)).toEqual([
+    expect.stringMatching(/^The disk of m1 is 100 % full: submits are rejected/),
+    "The archive cannot be written: the disk is full.",
   ]);
 });
 

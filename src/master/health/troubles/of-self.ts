@@ -80,7 +80,8 @@ function ofDisk({ id, leads, share, space, archive }: SelfFacts): Problem[] {
   const sizes = isDisk ? sizesText(space) : "";
   const text = `${full}${sizes}`;
   const stopped = share >= limits.stopDispatchAt ? ", and no tasks start" : "";
-  const refuses = `The journal or its disk is ${percent(share)} % full: submits are rejected${stopped}.`;
+  // On PostgreSQL, a mention of the journal would send the operator to the wrong disk.
+  const refuses = `${isDisk ? what : "The journal or its disk"} is ${percent(share)} % full: submits are rejected${stopped}.`;
   const problem =
     share >= limits.refuseSubmitsAt
       ? bad(`${refuses}${sizes} Free up space.`, null, link)
@@ -112,7 +113,8 @@ function ofArchive({ id, archive, index }: SelfFacts): Problem[] {
   const facts = { refusesSubmits: archive.trouble !== undefined };
   const trouble = { name: "ArchiveTrouble", about: id, facts } as const;
   if (archive.trouble) {
-    const why = `cannot be written: ${archive.trouble.message}.`;
+    const { trouble: kind, reason, message } = archive.trouble;
+    const why = `cannot be written: ${kind === "full" ? reason.why : message}.`;
     const text = `The archive of ${id} ${why}`;
     return [asTrouble(bad(`The archive ${why}`), { ...trouble, text })];
   }
