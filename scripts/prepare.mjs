@@ -1,5 +1,5 @@
 // Builds `dist` if it is missing. npm runs this script after `npm ci` in a checkout and when it installs
-// Skein from a git URL.
+// Skein from a git URL. The demo runs it too, so that it does not build a second time.
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";

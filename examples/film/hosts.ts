@@ -20,7 +20,7 @@ export async function filmOnHosts({ film, output }: DemoOptions): Promise<number
   const leader = await servers.leader();
   const desk = await network.add("desk");
   const env = await createToken(leader, "film");
-  const picture = ["--frames", String(film.frames), "--size", String(film.size)];
+  const picture = [`--frames=${film.frames}`, `--size=${film.size}`, `--samples=${film.samples}`];
   const args = [...picture, "--output", resolve(output), "--url", env.SKEIN_URL];
   const render = desk.startProgram(filmProgram, args, env);
   render.child.stdout?.pipe(process.stdout);

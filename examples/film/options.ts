@@ -17,11 +17,12 @@ export interface DemoOptions {
 }
 
 export const usage = `npm run demo -- [--frames ${DEFAULT_FILM.frames}] [--size ${DEFAULT_FILM.size}] [--workers 2] [--masters 1 [--kill-leader]]
-                    [--output out/film.gif] [--keep] [--hosts 3 | --url ADDRESS]
+                    [--samples ${DEFAULT_FILM.samples}] [--output out/film.gif] [--keep] [--hosts 3 | --url ADDRESS]
 
 Renders a turntable film of a scanned bunny on a local cluster, and kills a worker partway through.
   --frames N    frames in the film, 2 to ${REFERENCE_FRAMES_MAX}
   --size N      width and height in pixels, ${REFERENCE_SIZE} to 1024
+  --samples N   light paths per pixel, 4 to 1024; more take longer and leave less grain
   --workers N   worker processes, 2 to 16 (one of them is killed)
   --masters N   master processes, 1 to 7: one leader, and the rest standbys
   --kill-leader also kill the leader, some time after the worker
@@ -36,6 +37,7 @@ export function parseOptions(args: readonly string[]): DemoOptions | "help" {
     options: {
       frames: { type: "string", default: String(DEFAULT_FILM.frames) },
       size: { type: "string", default: String(DEFAULT_FILM.size) },
+      samples: { type: "string", default: String(DEFAULT_FILM.samples) },
       workers: { type: "string", default: "2" },
       masters: { type: "string" },
       "kill-leader": { type: "boolean", default: false },
@@ -66,6 +68,7 @@ export function parseOptions(args: readonly string[]): DemoOptions | "help" {
       ...DEFAULT_FILM,
       frames: whole("--frames", values.frames, 2, REFERENCE_FRAMES_MAX),
       size: whole("--size", values.size, REFERENCE_SIZE, 1024),
+      samples: whole("--samples", values.samples, 4, 1024),
     },
     masters,
     killLeader,

@@ -19,7 +19,8 @@ test.skipIf(!mayNetwork || findEtcd() === undefined)(
     const films = new Set<string>();
     for (const victim of servers.hosts) {
       const output = join(desk.home, `without-${victim.name}.gif`);
-      const args = ["--frames", "12", "--size", "128", "--output", output, "--url", env.SKEIN_URL];
+      const picture = ["--frames", "12", "--size", "128", "--samples", "32"];
+      const args = [...picture, "--output", output, "--url", env.SKEIN_URL];
       const render = desk.startProgram(filmProgram, args, env);
       const job = await partlyRendered(servers, render, 0.1);
       await victim.powerOff();

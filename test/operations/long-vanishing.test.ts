@@ -32,7 +32,8 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
       const client = createClient({ masters: [machine.url], token });
       const render = async (name: string, meanwhile?: () => Promise<void>) => {
         const output = join(postgres.folder, name);
-        const args = ["--frames", "12", "--size", "128", "--output", output, "--url", machine.url];
+        const picture = ["--frames", "12", "--size", "128", "--samples", "32"];
+        const args = [...picture, "--output", output, "--url", machine.url];
         const film = new Said(
           args,
           { SKEIN_TOKEN: token },
