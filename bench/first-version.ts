@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- first-version [--quick] [--only sqlite,disk,masters,large,last,last-failover,last-start]`
+ * `npm run bench -- first-version [--quick] [--only sqlite,disk,masters,large,last,last-start]`
  *
  * Compares this version with 0.1.0, also under loads that an optimization could hurt. The parts named `last`
  * compare it with the last release. Each version has its own cluster and its own SDK. Both stay alive and take turns.
@@ -18,9 +18,8 @@ import { deskOf, deskProgram, type Desk } from "./desk.ts";
 import { lastRelease } from "./machine.ts";
 import { ratioOfRates } from "./pairs.ts";
 import { installForBench } from "./release.ts";
-import { figure, type Row } from "./rows.ts";
+import type { Row } from "./rows.ts";
 import { runSuite } from "./suite.ts";
-import { quiet } from "./usage.ts";
 
 interface Setup {
   readonly rounds: number;
@@ -68,7 +67,6 @@ export function runFirstVersion(args: readonly string[]): Promise<void> {
           [`÷ ${lastRelease}: one job of 200,000 tasks`, "map", 200_000],
           [`÷ ${lastRelease}: small jobs from 64 callers`, "manyCallers", 3_000],
         ]),
-      "last-failover": () => compareFailover(quick ? 1 : 3 * rounds),
       "last-start": () => compareStart(quick ? 1 : 3 * rounds),
     };
   });
@@ -85,34 +83,6 @@ async function compare(setup: Setup, loads: readonly Load[]): Promise<Row[]> {
     rows.push({ what, goal: { atLeast: setup.release ? ofLastRelease : 1 }, ...ratio });
   }
   return rows;
-}
-
-/** Compares the time from the leader's death to the next result. A larger ratio is better, as for rates. */
-async function compareFailover(rounds: number): Promise<Row> {
-  await using open = new Closer();
-  const { today, before } = await startBothVersions(open, { release: lastRelease, masters: 2 });
-  const recoveries = (desk: Side) => async () => {
-    await desk("oneByOne", 20);
-    const leader = await desk.cluster.leader();
-    const began = performance.now();
-    await leader.kill();
-    await desk("oneByOne", 1);
-    const ms = performance.now() - began;
-    await leader.restart();
-    await quiet([leader.child.pid ?? 0]);
-    return 1_000 / ms;
-  };
-  const ratio = await ratioOfRates(rounds, recoveries(today), recoveries(before));
-  const [own = "", old = ""] = ratio.sides?.map((rate) => `${figure(1_000 / rate)} ms`) ?? [];
-  const cells = { Skein: own, [lastRelease]: old };
-  const what = `÷ ${lastRelease}: the next result after the leader is killed`;
-  return {
-    what,
-    goal: { atLeast: ofLastRelease },
-    ...ratio,
-    cells,
-    note: `after ${own} and ${old}; ${rounds} pairs`,
-  };
 }
 
 async function compareStart(rounds: number): Promise<Row[]> {

@@ -90,16 +90,7 @@ function rowsOfPeer(peer: PeerRow): Row[] {
   const who = `${peer.name} ${peer.version}, ${peer.variant}`;
   if (peer.what === "roundtrip") {
     const note = `p99 ${figure(peer.p99)} ms; ${peer.durability}`;
-    return [
-      {
-        what: `${who}: one task, p50`,
-        value: peer.p50,
-        unit: "ms",
-        note,
-        p99: peer.p99,
-        samples: [],
-      },
-    ];
+    return [{ what: `${who}: one task, p50`, value: peer.p50, unit: "ms", note, samples: [] }];
   }
   const note = `${figure(peer.min)} to ${figure(peer.max)}; ${peer.server} ${peer.serverVersion}; ${peer.arrangement}`;
   return [{ what: `${who}: no-op tasks`, value: peer.median, unit: "/s", note, samples: [] }];

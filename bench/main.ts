@@ -1,10 +1,11 @@
 /**
  * `npm run bench`: Skein's goals, beside its peers (goals.ts).
+ * `npm run bench -- published …`: every figure in the README and the manual (published/main.ts).
  * `npm run bench -- day …`: single jobs at low rates, beside the peers and the last release (day/main.ts).
- * `npm run bench -- lone …`: the goals for a lone job or flow, beside BullMQ, DBOS and the last release (day/lone.ts).
+ * `npm run bench -- lone …`: the goals for a lone job or workflow, beside BullMQ, DBOS and the last release (day/lone.ts).
  * `npm run bench -- waiting …`: a million delayed or suspended jobs, beside the last release (waiting/main.ts).
  * `npm run bench -- jobs …`: many small jobs and flows, beside BullMQ and graphile-worker (jobs/main.ts).
- * `npm run bench -- apps …`: reloads, steps, suspended flows, tenants and hooks (apps/main.ts).
+ * `npm run bench -- apps …`: reloads, steps, suspended workflows, tenants and hooks (apps/main.ts).
  * `npm run bench -- hosted …`: a worker in the application's process, beside BullMQ (jobs/hosted.ts).
  * `npm run bench -- cloud …`: PostgreSQL and a bucket, beside graphile-worker, pg-boss and DBOS (cloud/main.ts).
  * `npm run bench -- restore …`: a new master on an empty disk, with a million finished jobs (restore/main.ts).
@@ -40,10 +41,12 @@ import { runJobs } from "./jobs/main.ts";
 import { runReplay } from "./replay/main.ts";
 import { runRestore } from "./restore/main.ts";
 import { runPast } from "./past/main.ts";
+import { runPublished } from "./published/main.ts";
 import { runWaiting } from "./waiting/main.ts";
 import { runWork } from "./work/main.ts";
 
 const suite = new Map([
+  ["published", runPublished],
   ["day", runDay],
   ["lone", runLone],
   ["waiting", runWaiting],

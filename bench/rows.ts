@@ -13,13 +13,17 @@ export interface Row {
   readonly note?: string;
   /** Skein's figure and that of what it is compared with, if the note has both. */
   readonly sides?: readonly [number, number];
-  /** What each system reached, by its name, as the manual shows it. */
-  readonly cells?: Readonly<Record<string, string>>;
-  /** How long the shortest round lasted. */
-  readonly seconds?: number;
-  /** Beside a median, if no other row has it. */
-  readonly p99?: number;
+  /** The figures behind a ratio. Only the first row of a comparison has them. */
+  readonly measured?: Measured;
   readonly samples: readonly number[];
+}
+
+/** One quantity, measured for several systems. */
+export interface Measured {
+  readonly what: string;
+  readonly unit: string;
+  /** The rounds of each system, by its name. */
+  readonly samples: Readonly<Record<string, readonly number[]>>;
 }
 
 /** Returns the median of some rounds, with their range as the note. */
@@ -38,11 +42,6 @@ export function formatRows(rows: readonly Row[]): string {
   const line = ([what, measured, goal, note]: Cells) =>
     `${what.padEnd(width)} ${measured.padStart(14)}   ${goal.padEnd(17)} ${note}`.trimEnd();
   return rows.map(cellsOf).map(line).join("\n");
-}
-
-export function rowsAsMarkdown(rows: readonly Row[]): string {
-  const lines = rows.map((row) => `| ${cellsOf(row).join(" | ")} |`);
-  return ["| what | measured | goal | note |", "| --- | ---: | --- | --- |", ...lines].join("\n");
 }
 
 type Cells = readonly [what: string, measured: string, goal: string, note: string];

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- apps [--only reload,steps,tenant,hooks,deploy,flows,varied] [--quick] [--save]`
+ * `npm run bench -- apps [--only reload,steps,tenant,hooks,deploy,flows,varied] [--quick]`
  *
  * Measures apps, steps and hooks against their targets. `--quick` only shows that it all runs. Two measurements
  * take most of the time, and have a size:
@@ -46,5 +46,5 @@ export async function runApps(args: readonly string[]): Promise<void> {
     varied: () => variedArchive({ rounds, seconds, warmSeconds: seconds / 4, ...alone }, archived),
   };
   const wanted = values.only?.split(",") ?? Object.keys(all);
-  await runMeasures("apps", all, wanted, args.length === 0 || (values.save && !values.quick));
+  await runMeasures("apps", all, wanted);
 }

@@ -21,7 +21,7 @@ export async function shortCommands(plan: Plan): Promise<Row[]> {
 }
 
 async function openPeers(open: Closer, world: World): Promise<Contestant[]> {
-  const parallel = findPeer("GNU parallel", ["parallel", "--version"]);
+  const parallel = findPeer("GNU parallel");
   const installed = installForBench();
   open.defer(() => installed[Symbol.dispose]());
   const released = open.use(await startWorld(installed.cli));
@@ -30,7 +30,7 @@ async function openPeers(open: Closer, world: World): Promise<Contestant[]> {
     ...(parallel
       ? [{ name: "GNU parallel", version: parallel, rate: rateOf(world, lines.parallel), goal }]
       : []),
-    { name: `xargs -P ${cores}`, rate: rateOf(world, lines.xargs) },
+    { name: "xargs", rate: rateOf(world, lines.xargs) },
     { name: lastRelease, rate: rateOf(released, lines.skein) },
   ];
 }

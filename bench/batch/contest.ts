@@ -19,12 +19,18 @@ export interface Contestant {
   readonly goal?: Row["goal"];
 }
 
-/** Runs a command that prints the peer's name and version. If it is missing, this explains how to install it. */
-export function findPeer(name: string, [program = "", ...args]: string[]): string | undefined {
+const versionCommands = {
+  "GNU parallel": ["parallel", "--version"],
+  Dask: ["python3", "-c", "import distributed; print('Dask', distributed.__version__)"],
+} as const;
+
+/** Returns the peer's name and version. If it is missing, this explains how to install it. */
+export function findPeer(name: keyof typeof versionCommands): string | undefined {
+  const [program, ...args] = versionCommands[name];
   const { status, stdout } = spawnSync(program, args, { encoding: "utf8" });
   if (status === 0 && stdout.startsWith(name)) return stdout.split("\n")[0];
   console.error(
-    `${name} is skipped, because it was not found on the PATH. To install the peers:\n` +
+    `${name} cannot be measured, because it is not on the PATH. To install the peers:\n` +
       "  micromamba create -y -p ~/skein-peers -c conda-forge parallel distributed\n" +
       "  export PATH=~/skein-peers/bin:$PATH",
   );
@@ -46,22 +52,14 @@ export async function contest(
     const order = round % 2 === 0 ? all : all.toReversed();
     for (const { rate, rates } of order) rates.push(await rate(count));
   }
-  const cells = Object.fromEntries(
-    all.map(({ name, rates }) => [name, `${figure(median(rates))} /s`]),
-  );
   const ratios = others.map(({ name, version, goal, rates }): Row => {
     const ratio = medianOf(rates.map((rate, round) => (own.rates[round] ?? Number.NaN) / rate));
     const sides = [median(own.rates), median(rates)] as const;
     const note = `${ratio.note}; ${sides.map(figure).join(" and ")} per second${version ? `; ${version}` : ""}`;
-    return {
-      what: `${what} ÷ ${name}`,
-      unit: "×",
-      ...ratio,
-      note,
-      sides,
-      ...(goal && { goal }),
-    };
+    return { what: `${what} ÷ ${name}`, unit: "×", ...ratio, note, ...(goal && { goal }) };
   });
   const title = `${what}, ${count.toLocaleString("en-US")} per round`;
-  return [{ what: title, unit: "/s", ...medianOf(own.rates), cells }, ...ratios];
+  const samples = Object.fromEntries(all.map(({ name, rates }) => [name, rates]));
+  const measured = { what: title, unit: "/s", samples };
+  return [{ what: title, unit: "/s", ...medianOf(own.rates), measured }, ...ratios];
 }

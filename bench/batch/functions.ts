@@ -10,13 +10,11 @@ import { keepChild, makeTemporaryDirectory, stopChild } from "../peers/cleanup.t
 import type { Row } from "../rows.ts";
 import { contest, type Contestant, findPeer, type Plan } from "./contest.ts";
 
-const printVersion = "import distributed; print('Dask', distributed.__version__)";
-
 export async function mapOfFunctions(plan: Plan): Promise<Row[]> {
   await using open = new Closer();
   const cluster = open.use(await ProcessCluster.start({ workers: cores }));
   const skein = open.use(await cluster.connect());
-  const dask = plan.withPeers && findPeer("Dask", ["python3", "-c", printVersion]);
+  const dask = plan.withPeers && findPeer("Dask");
   const peers = dask ? [{ name: "Dask", version: dask, rate: startDask(open) }] : [];
   return await contest("a map of functions", plan, (count) => noopRate(skein, count), peers);
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- batch [--quick] [--only commands,functions] [--commands 1000] [--no-peers] [--save]`
+ * `npm run bench -- batch [--quick] [--only commands,functions] [--commands 1000] [--no-peers]`
  *
  * Measures the overhead per task of a batch on one machine: short commands beside GNU parallel, xargs and the last
  * release, and a map of functions beside Dask. The peers must be on the PATH. `--quick` only shows that it all runs.
@@ -26,5 +26,5 @@ export async function runBatch(args: readonly string[]): Promise<void> {
     functions: () => mapOfFunctions({ ...plan, count: size.functions }),
   };
   const wanted = values.only?.split(",") ?? Object.keys(all);
-  await runMeasures("batch", all, wanted, args.length === 0 || (values.save && !values.quick));
+  await runMeasures("batch", all, wanted);
 }

@@ -99,9 +99,6 @@ function rowsOf(rounds: readonly Map<string, Figures>[], withPeers: boolean): Ro
       unit: "/s",
       ...medianOf(of("gateway", "rate")),
       note: list("rate", "per second"),
-      ...(rounds[0]?.has("nginx") && {
-        sides: [median(of("gateway", "rate")), median(of("nginx", "rate"))] as const,
-      }),
     },
     {
       what: "CPU time per call in the gateway",

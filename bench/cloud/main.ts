@@ -2,7 +2,7 @@
  * `npm run bench -- cloud [--only jobs,programs,flows,tasks,outbox,failover,idle,blobs,checkpoints,start] [--quick]`
  *
  * Measures Skein on PostgreSQL against its targets, and beside graphile-worker, pg-boss and DBOS. Each part has
- * a server of its own, and replaces its rows in the results. `--quick` only shows that it all runs, and saves nothing.
+ * a server of its own. `--quick` only shows that it all runs.
  */
 import { parseArgs } from "node:util";
 import { hasPostgres } from "../../test/tools/postgres.ts";
@@ -45,5 +45,5 @@ export async function runCloud(args: readonly string[]): Promise<void> {
     checkpoints: () => checkpointBytes(scale),
     start: () => emptyStarts(scale),
   };
-  await runMeasures("cloud", all, values.only?.split(",") ?? Object.keys(all), !values.quick);
+  await runMeasures("cloud", all, values.only?.split(",") ?? Object.keys(all));
 }

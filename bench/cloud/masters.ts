@@ -9,7 +9,7 @@ import { figure, worstOf, type Row } from "../rows.ts";
 import { once, startCloud, type Cloud } from "./world.ts";
 
 /** A new standby connects to the leader and the worker in this time. */
-const settleMs = 1_500;
+export const settleMs = 1_500;
 
 export async function failovers(rounds: number): Promise<Row[]> {
   await using open = new Closer();

@@ -1,4 +1,4 @@
-/** The rates of small jobs and flows beside the peers on one database, and of short tasks beside SQLite. */
+/** The rates of small jobs and workflows beside the peers on one database, and of short tasks beside SQLite. */
 import { Closer } from "../../src/lib/closer.ts";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import { Postgres } from "../../test/tools/postgres.ts";
@@ -23,7 +23,7 @@ import { median } from "../statistics.ts";
 const ways = ["Skein", "Skein in SQL"] as const;
 const peers = ["graphile-worker", "pg-boss"] as const;
 
-const warmFlows = 1_500;
+const warmWorkflows = 1_500;
 
 const settings = { fsync: "on", synchronous_commit: "on", max_connections: "200" };
 
@@ -36,56 +36,60 @@ export async function besidePeers(load: Omit<Shape, "work">, plan: Plan): Promis
   await using servers = new Closer();
   const database = await startDatabase(servers);
   const shape: Shape = { ...load, work: "plain", named: "plain", database };
-  const entrants = [...ways, ...peers].map((system) => async (open: Closer) => {
-    const side = await entrantOf(system, shape)(open);
-    if ("absent" in side) throw new Error(`${system} ${side.absent}`);
-    // A side sizes each batch by its last rate. After a tiny one, it would measure only the time of a batch's end.
-    await side.run(Math.min(50 * load.callers * (load.programs ?? 1), 2_000));
-    return side;
-  });
+  const entrants = [...ways, ...peers].map((system) => jobEntrant(system, shape));
   const results = await inTurns(entrants, shape, plan);
   const rates = results.map(ratesOf);
-  const { seconds, words } = durationOf(results);
+  const words = durationOf(results);
   return ways.flatMap((way, i) =>
     peers.map((peer, k): Row => {
       const [own, other] = [rates[i] ?? [], rates[ways.length + k] ?? []];
       const sides = [median(own), median(other)] as const;
       const note = `${sides.map(figure).join(" and ")} jobs per second; ${words}`;
       const what = `${load.what}: ${way} ÷ ${peer} ${peerVersion(peer)}`;
-      return { what, ...ratioOf(own, other), goal: { atLeast: 1 }, sides, seconds, note };
+      return { what, ...ratioOf(own, other), goal: { atLeast: 1 }, note };
     }),
   );
 }
 
-/** Each caller waits for the result of its flow before it starts the next. */
+export function jobEntrant(system: SystemName, shape: Shape): Entrant {
+  return async (open) => {
+    const side = await entrantOf(system, shape)(open);
+    if ("absent" in side) throw new Error(`${system} ${side.absent}`);
+    // A side sizes each batch by its last rate. After a tiny one, it would measure only the time of a batch's end.
+    await side.run(Math.min(50 * shape.callers * (shape.programs ?? 1), 2_000));
+    return side;
+  };
+}
+
+/** Each caller waits for the result of its workflow before it starts the next. */
 export async function besideDbos(callers: number, atLeast: number, plan: Plan): Promise<Row[]> {
   await using servers = new Closer();
   const database = await startDatabase(servers);
-  const what = `flows of ${stepsEach} steps, ${callers} at a time`;
+  const what = `workflows of ${stepsEach} steps, ${callers} at a time`;
   const shape: Shape = { what, work: "steps", callers, named: "plain", database };
   const entrants = [
-    flowEntrant("DBOS", shape, plan),
-    flowEntrant("Skein", shape, plan),
-    flowEntrant("Skein", { ...shape, isHosted: true }, plan),
+    workflowEntrant("DBOS", shape, plan),
+    workflowEntrant("Skein", shape, plan),
+    workflowEntrant("Skein", { ...shape, isHosted: true }, plan),
   ];
   const results = await inTurns(entrants, shape, plan);
   const [other = [], ...rates] = results.map(ratesOf);
-  const { seconds, words } = durationOf(results);
+  const words = durationOf(results);
   return ["--app", "hosted"].map((worker, at) => {
     const own = rates[at] ?? [];
     const sides = [median(own), median(other)] as const;
-    const note = `${sides.map(figure).join(" and ")} flows per second; ${words}`;
+    const note = `${sides.map(figure).join(" and ")} workflows per second; ${words}`;
     const title = `${what}: ${worker} ÷ DBOS ${peerVersion("@dbos-inc/dbos-sdk")}`;
-    return { what: title, ...ratioOf(own, other), goal: { atLeast }, sides, seconds, note };
+    return { what: title, ...ratioOf(own, other), goal: { atLeast }, note };
   });
 }
 
-export function flowEntrant(system: SystemName, shape: Shape, { scale }: Plan): Entrant {
+export function workflowEntrant(system: SystemName, shape: Shape, { scale }: Plan): Entrant {
   return async (open) => {
     const side = await entrantOf(system, shape)(open);
     if ("absent" in side) return side;
     // One caller would need a minute to warm the code up. The second batch sets the rate that sizes the next one.
-    await side.run(Math.ceil(warmFlows * scale), 64);
+    await side.run(Math.ceil(warmWorkflows * scale), 64);
     await side.run(2 * shape.callers);
     return side;
   };

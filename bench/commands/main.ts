@@ -10,14 +10,12 @@
 import { loadavg } from "node:os";
 import { parseArgs } from "node:util";
 import { cli, ProcessCluster } from "../../test/processes/process-cluster.ts";
-import { writeSection } from "../document.ts";
 import { describeMachine } from "../machine.ts";
 import { median, percentile } from "../statistics.ts";
 import { noop } from "../tasks.ts";
 import { timeInTurns, type Spent } from "./timing.ts";
 
 const targets = { helpMs: 120, readMs: 200 } as const;
-const roundsOfWhole = 20;
 const tasks = 1_000;
 
 interface Command {
@@ -27,7 +25,7 @@ interface Command {
 }
 
 export async function runCommands(args: readonly string[]): Promise<void> {
-  const rounds = { type: "string", default: String(roundsOfWhole) } as const;
+  const rounds = { type: "string", default: "20" } as const;
   const { values } = parseArgs({ args: [...args], options: { rounds } });
   await using cluster = await ProcessCluster.start({ workers: 1 });
   await using skein = await cluster.connect();
@@ -56,9 +54,7 @@ export async function runCommands(args: readonly string[]): Promise<void> {
   const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
   const starts = commands.map(({ argv }) => ({ argv, env }));
   const times = await timeInTurns(starts, Number(values.rounds));
-  const report = formatReport(commands, times);
-  console.log(report);
-  if (Number(values.rounds) >= roundsOfWhole) writeSection("commands", report);
+  console.log(formatReport(commands, times));
 }
 
 function formatReport(commands: readonly Command[], times: readonly (readonly Spent[])[]): string {

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- compute [--quick] [--only segments,first,ready,files,use] [--save]`
+ * `npm run bench -- compute [--quick] [--only segments,first,ready,files,use]`
  *
  * Measures files, environments, the cache and measured use, beside GNU parallel and GNU time. It needs
  * micromamba, and parallel, time, rsync and openssh-server from Debian. As root, sshd needs the folder /run/sshd.

@@ -5,16 +5,11 @@
  * Measures a large, busy master as the dashboard sees it: response times, event stream traffic and, if
  * Chromium is installed, the page itself. Timings are never asserted.
  *
- * A full-size run writes bench/results/dashboard.json and its section of the README there. Any other run writes
- * bench/results/dashboard-part.json.
- *
  * `npm run bench -- dashboard --app [--quick]` measures the pages of an application instead (app-pages.ts).
  *
  * Not measured: a network, several masters, logs, or concurrent requests.
  */
-import { mkdirSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { writeSection } from "../document.ts";
 import { randomFrom } from "../random.ts";
 import { runAppPages } from "./app-pages.ts";
 import { askAll } from "./asking.ts";
@@ -24,7 +19,6 @@ import { forgotten, requestsOf } from "./requests.ts";
 import { view } from "./viewers.ts";
 import { startWorld } from "./world.ts";
 
-const folder = new URL("../results/", import.meta.url);
 const wholeSize = { jobs: 10_000, tasks: 1_000_000, workers: 1_000 };
 const log = (line: string): void => console.error(line);
 const viewSeconds = 15;
@@ -83,11 +77,5 @@ export async function runDashboard(args: readonly string[]): Promise<void> {
   const page =
     only || values["no-browser"] ? { skipped: "not requested" } : await browse(world, log);
   const report = makeReport({ size, rounds, answers, master, viewing, page, began });
-  const isWhole = Object.entries(wholeSize).every(([name, least]) => size[name as "jobs"] >= least);
-  mkdirSync(folder, { recursive: true });
-  const isKept = isWhole && !only && !values.profile;
-  const file = new URL(isKept ? "dashboard.json" : "dashboard-part.json", folder);
-  writeFileSync(file, `${JSON.stringify(report, null, 2)}\n`);
-  if (isKept) writeSection("dashboard", formatReport(report));
   console.log(`\n${formatReport(report)}\n`);
 }

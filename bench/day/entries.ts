@@ -26,6 +26,8 @@ export interface Field {
   /** Skein's snapshot period, if it is not the default. */
   readonly batches?: number | undefined;
   readonly syncMs?: number;
+  /** The names of the systems to start. The default is all of them. */
+  readonly only?: readonly string[];
 }
 
 const peers = { sqlite: ["BullMQ"], postgres: ["BullMQ", "pg-boss", "DBOS"] } as const;
@@ -43,7 +45,8 @@ export function openEntries(open: Closer, field: Field, withPeers: boolean): Pro
     wanted.push([lastRelease, "Skein", { release: installed }]);
   }
   if (withPeers) for (const peer of peers[field.engine]) wanted.push([peer, peer]);
-  return openWanted(open, field, wanted);
+  const chosen = wanted.filter(([name]) => field.only?.includes(name) ?? true);
+  return openWanted(open, field, chosen);
 }
 
 /** A system that cannot run here is left out, with a message. */

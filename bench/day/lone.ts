@@ -1,29 +1,22 @@
 /**
- * `npm run bench -- lone [--only jobs,flows,callers] [--quick] [--save]`
+ * `npm run bench -- lone [--only jobs,flows,callers] [--quick]`
  *
- * The cost of a lone job or flow on a hosted worker with default settings, beside a peer and the last release.
+ * The cost of a lone job or workflow on a hosted worker with default settings, beside a peer and the last release.
  * `callers` checks that 64 concurrent callers do not pay for it. A run is shorter than the default snapshot period,
  * so `day` measures the cost of snapshots.
  */
 import { Closer } from "../../src/lib/closer.ts";
-import { flowEntrant, startDatabase } from "../cloud/rates.ts";
+import { workflowEntrant, startDatabase } from "../cloud/rates.ts";
 import { entrantOf, inTurns, ratesOf, ratioOf, type Plan } from "../jobs/compare.ts";
 import type { Shape } from "../jobs/shapes.ts";
 import { lastRelease } from "../machine.ts";
 import { installForBench } from "../release.ts";
-import { figure, medianOf, type Row } from "../rows.ts";
+import { figure, medianOf, type Measured, type Row } from "../rows.ts";
 import { median } from "../statistics.ts";
 import { runSuite } from "../suite.ts";
 import { openWanted } from "./entries.ts";
 import { runRounds } from "./parts.ts";
 import type { Round } from "./round.ts";
-
-interface Measured {
-  readonly what: string;
-  readonly unit: string;
-  /** The rounds of each system, by its name. */
-  readonly samples: Readonly<Record<string, readonly number[]>>;
-}
 
 const hosted = { named: "plain", isHosted: true } as const;
 const load = { engine: "sqlite", rate: 100 } as const;
@@ -85,12 +78,12 @@ async function loneFlows(plan: Plan): Promise<Row[]> {
   using release = installForBench();
   await using open = new Closer();
   const database = await startDatabase(open);
-  const what = "flows of five steps, one at a time, on PostgreSQL";
+  const what = "workflows of five steps, one at a time, on PostgreSQL";
   const shape: Shape = { ...hosted, what, work: "steps", callers: 1, database };
   const entrants = [
-    flowEntrant("Skein", shape, plan),
-    flowEntrant("Skein", { ...shape, release }, plan),
-    flowEntrant("DBOS", shape, plan),
+    workflowEntrant("Skein", shape, plan),
+    workflowEntrant("Skein", { ...shape, release }, plan),
+    workflowEntrant("DBOS", shape, plan),
   ];
   const [own = [], old = [], peer = []] = (await inTurns(entrants, shape, plan)).map(ratesOf);
   const samples = { Skein: own, [lastRelease]: old, DBOS: peer };
@@ -107,14 +100,11 @@ async function manyCallers(plan: Plan): Promise<Row[]> {
   return ratioRows({ what, unit: "/s", samples }, { [lastRelease]: { atLeast: 0.95 } });
 }
 
-/** Returns Skein's ratio to each other system. The first row also has the figures of all systems. */
+/** Returns Skein's ratio to each other system. */
 function ratioRows({ what, unit, samples }: Measured, goals: Record<string, Row["goal"]>): Row[] {
   const { Skein: own = [], ...others } = samples;
   const textOf = (rounds: readonly number[]) => `${figure(median(rounds))} ${unit}`;
-  const cells = Object.fromEntries(
-    Object.entries(samples).map(([name, rounds]) => [name, textOf(rounds)]),
-  );
-  return Object.entries(others).map(([name, other], at) => {
+  return Object.entries(others).map(([name, other]) => {
     const ratio = medianOf(ratioOf(own, other).samples);
     const goal = goals[name];
     return {
@@ -123,7 +113,6 @@ function ratioRows({ what, unit, samples }: Measured, goals: Record<string, Row[
       ...ratio,
       note: `${ratio.note}; ${textOf(own)} and ${textOf(other)}`,
       ...(goal && { goal }),
-      ...(at === 0 && { cells }),
     };
   });
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- day [--only sqlite-100,…] [--rounds 5] [--batches 2000] [--quick] [--no-peers] [--save]`
+ * `npm run bench -- day [--only sqlite-100,…] [--rounds 5] [--batches 2000] [--quick] [--no-peers]`
  *
  * An ordinary day: named jobs arrive one by one, so batching hides no fixed cost. Measures both kinds of worker,
  * beside the peers and, on SQLite, the last release. Each engine, `sqlite` and `postgres`, has these parts:
@@ -47,9 +47,9 @@ export async function runDay(args: readonly string[]): Promise<void> {
       [`${engine}-${rate}`, () => atRate({ engine, rate, batches: periodAt(rate) }, plan)] as const,
       [`${engine}-${rate}-slow`, () => onSlowDisk({ engine, rate }, plan)] as const,
     ]),
-    [`${engine}-rest`, () => atRest(engine, plan)] as const,
+    [`${engine}-rest`, () => atRest({ engine }, plan)] as const,
   ]);
   const all = Object.fromEntries(parts);
   const wanted = values.only?.split(",") ?? Object.keys(all);
-  await runMeasures("day", all, wanted, args.length === 0 || (values.save && !values.quick));
+  await runMeasures("day", all, wanted);
 }

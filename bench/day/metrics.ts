@@ -43,20 +43,19 @@ export function rowsOf(
   method: string,
 ): Row[] {
   const { what, unit } = metrics[name];
-  const title = `${engineNames[engine]}, ${rate ? `${rate} jobs/s` : "at rest"}, ${what}`;
-  const figures = samples.map(
-    ([system, all]) => [system, `${figure(median(all))} ${unit}`] as const,
-  );
-  const summary = `${figures.map((pair) => pair.join(" ")).join(", ")}; ${method}`;
+  const title = `${rate ? `${rate} jobs/s` : "at rest"}, ${what}`;
+  const measured = { what: title, unit, samples: Object.fromEntries(samples) };
+  const figures = samples.map(([system, all]) => `${system} ${figure(median(all))} ${unit}`);
+  const summary = `${figures.join(", ")}; ${method}`;
   const peer = samples.find(([system]) => system === "BullMQ")?.[1];
   const skeins = samples.filter(([system]) => [...workers, lastRelease].includes(system));
   return skeins.map(([system, own], at): Row => {
-    const measured = medianOf(peer ? ratioOf(own, peer).samples : own);
+    const middle = medianOf(peer ? ratioOf(own, peer).samples : own);
     return {
-      what: `${title}: ${system}${peer ? " ÷ BullMQ" : ""}`,
+      what: `${engineNames[engine]}, ${title}: ${system}${peer ? " ÷ BullMQ" : ""}`,
       unit: peer ? "×" : unit,
-      ...measured,
-      ...(at === 0 && { note: `${measured.note}; ${summary}`, cells: Object.fromEntries(figures) }),
+      ...middle,
+      ...(at === 0 && { note: `${middle.note}; ${summary}`, measured }),
     };
   });
 }

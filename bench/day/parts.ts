@@ -9,7 +9,7 @@ import { plural } from "../../src/protocol/text.ts";
 import { until } from "../../test/processes/tools.ts";
 import { figure, type Row } from "../rows.ts";
 import { idleShareOf, quiet, restMs, usageOf } from "../usage.ts";
-import { openEntries, type Engine, type Entry, type Field } from "./entries.ts";
+import { openEntries, type Entry, type Field } from "./entries.ts";
 import { loadMetrics, rowsOf } from "./metrics.ts";
 import { runRound, type Round } from "./round.ts";
 
@@ -60,9 +60,9 @@ export async function onSlowDisk(load: Load, plan: Plan): Promise<Row[]> {
 }
 
 /** The systems have worked before, as they have on any night. */
-export async function atRest(engine: Engine, plan: Plan): Promise<Row[]> {
+export async function atRest(field: Field, plan: Plan): Promise<Row[]> {
   await using open = new Closer();
-  const entries = await openEntries(open, { engine }, plan.withPeers);
+  const entries = await openEntries(open, field, plan.withPeers);
   await warmUp(entries, (warmSeconds * plan.scale) / 3);
   await sleep(2 * restMs * plan.scale);
   const samples = await Promise.all(
@@ -75,7 +75,7 @@ export async function atRest(engine: Engine, plan: Plan): Promise<Row[]> {
       return [name, percents] as const;
     }),
   );
-  return rowsOf("rest", { engine, rate: 0 }, samples, plural(plan.rounds, "round"));
+  return rowsOf("rest", { ...field, rate: 0 }, samples, plural(plan.rounds, "round"));
 }
 
 async function openWarm(open: Closer, load: Load, plan: Plan): Promise<Entry[]> {

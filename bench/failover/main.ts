@@ -1,32 +1,21 @@
 /**
- * `npm run bench -- failover [--kills N] [--engine sqlite|etcd|both] [--quick] [--seed N] [--no-peers]
- * [--render]`
+ * `npm run bench -- failover [--kills N] [--engine sqlite|etcd|both] [--quick] [--seed N] [--no-peers]`
  *
  * Kills, pauses and replaces leaders, and kills workers, in real clusters under load. It then compares the
  * clients' results with what ran and what the cluster recorded. Timings are never asserted.
  *
- * - A full run (both engines, at least 200 leader kills, and the peer) writes bench/results/failover.json and
- *   its section of the README there. Any other run writes bench/results/failover-part.json.
- * - After writing, the run fails if any task was lost, doubled or restarted.
- * - --render rewrites that section from the last full run without measuring.
+ * The run fails if any task was lost, doubled or restarted.
  */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { writeSection } from "../document.ts";
 import { benchStalled } from "../peers/bullmq-stalled.ts";
-import { formatReport, makeReport, type Report } from "./report.ts";
+import { formatReport, makeReport } from "./report.ts";
 import { runSeries, type Counts, type Series } from "./series.ts";
 import type { Engine } from "./world.ts";
 
-const folder = new URL("../results/", import.meta.url);
-const whole = new URL("failover.json", folder);
-const part = new URL("failover-part.json", folder);
 const killsOfWhole = 200;
 const stalledRounds = 5;
 
 const log = (line: string): void => console.error(line);
-
-const publish = (report: Report) => writeSection("failover", formatReport(report));
 
 export async function runFailover(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
@@ -37,10 +26,8 @@ export async function runFailover(args: readonly string[]): Promise<void> {
       seed: { type: "string", default: String(Date.now() % 1_000_000) },
       quick: { type: "boolean", default: false },
       "no-peers": { type: "boolean", default: false },
-      render: { type: "boolean", default: false },
     },
   });
-  if (values.render) return publish(JSON.parse(readFileSync(whole, "utf8")) as Report);
   const began = performance.now();
   const { quick } = values;
   const engines = enginesOf(values.engine);
@@ -56,10 +43,6 @@ export async function runFailover(args: readonly string[]): Promise<void> {
   if (withPeer) log("BullMQ: killing workers, which takes about a minute …");
   const peer = withPeer ? await benchStalled(stalledRounds, log) : null;
   const report = makeReport(series, peer, { seed, began });
-  const isWhole = withPeer && engines.length === 2 && kills >= killsOfWhole;
-  mkdirSync(folder, { recursive: true });
-  writeFileSync(isWhole ? whole : part, `${JSON.stringify(report, null, 2)}\n`);
-  if (isWhole) publish(report);
   console.log(`\n${formatReport(report)}\n`);
   // Only violations fail the run. A missed time target is a result, not an error.
   const broken = series.filter(({ audit }) => audit.wrong.length > 0);

@@ -99,18 +99,9 @@ function rowOf(shape: Shape, results: readonly (Turn[] | Absent)[]): Row {
   const { what, goal } = shape;
   const [own = [], peer = []] = results.map(ratesOf);
   const named = results.map((one, at) => `${systemNames[at]} ${summaryOf(one)}`);
-  const { seconds, words } = durationOf(results);
-  const note = [...named, words].join("; ");
-  const facts = { note, seconds };
-  if (peer.length === 0) return { what, unit: "/s", ...medianOf(own), ...facts };
-  const sides = [median(own), median(peer)] as const;
-  return {
-    what: `${what} ÷ BullMQ`,
-    ...ratioOf(own, peer),
-    ...(goal && { goal }),
-    sides,
-    ...facts,
-  };
+  const note = [...named, durationOf(results)].join("; ");
+  if (peer.length === 0) return { what, unit: "/s", ...medianOf(own), note };
+  return { what: `${what} ÷ BullMQ`, ...ratioOf(own, peer), ...(goal && { goal }), note };
 }
 
 export function ratesOf(result: Turn[] | Absent): number[] {
@@ -123,11 +114,10 @@ export function ratioOf(own: readonly number[], other: readonly number[]) {
   return { value: median(samples), unit: "×", samples };
 }
 
-export function durationOf(results: readonly (Turn[] | Absent)[]) {
+export function durationOf(results: readonly (Turn[] | Absent)[]): string {
   const ran = results.filter((one) => Array.isArray(one));
   const seconds = Math.min(...ran.flat().map((turn) => turn.seconds));
-  const words = `${plural(ran[0]?.length ?? 0, "round")} of at least ${figure(seconds)} s`;
-  return { seconds, words };
+  return `${plural(ran[0]?.length ?? 0, "round")} of at least ${figure(seconds)} s`;
 }
 
 function summaryOf(result: Turn[] | Absent): string {

@@ -17,9 +17,11 @@ const methods = {
 
   async start(
     cluster: { url: string; token: string },
-    work: Work,
+    load: Work,
     concurrency: number,
   ): Promise<void> {
+    // These loads differ from the plain one only in their callers.
+    const work = load === "answer" || load === "delayed" ? "plain" : load;
     const [run, prefix] = [runs[work], work === "plain" ? "" : `${work}-`];
     if (!run) throw new Error(`the hosted worker has no tasks for ${work} work`);
     const { createWorker, defineTask } = await import("skein/worker");

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- hosted [--only rate-10,rate-200,backlog-10,backlog-200,cost] [--quick] [--no-peers] [--save]`
+ * `npm run bench -- hosted [--only rate-10,rate-200,backlog-10,backlog-200,cost] [--quick] [--no-peers]`
  *
  * A worker inside the application's process, beside a BullMQ worker with the same concurrency. Both sync every
  * commit to disk. `--quick` only shows that it all runs.
@@ -33,13 +33,13 @@ export function runHosted(args: readonly string[]): Promise<void> {
   });
 }
 
-function shapeOf(atOnce: number): Shape {
+export function shapeOf(atOnce: number): Shape {
   const what = `64 callers, fire-and-forget, concurrency ${atOnce}`;
   const goal = { atLeast: 1 };
   return { what, work: "plain", callers: 64, atOnce, named: "plain", isHosted: true, goal };
 }
 
-function backlogOf(atOnce: number): Shape {
+export function backlogOf(atOnce: number): Shape {
   const what = `a backlog of ${figure(backlogJobs)} jobs, concurrency ${atOnce}`;
   return { ...shapeOf(atOnce), what, isBacklog: true, jobs: backlogJobs };
 }

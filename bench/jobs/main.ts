@@ -1,13 +1,12 @@
 /**
- * `npm run bench -- jobs [--main | --only NAMES] [--seconds 20] [--warm 5] [--rounds 5] [--no-peers | --no-graphile] [--save]`
+ * `npm run bench -- jobs [--main | --only NAMES] [--seconds 20] [--warm 5] [--rounds 5] [--no-peers | --no-graphile]`
  *
  * Many small jobs as a web application sends them, beside BullMQ and graphile-worker. All sync every commit to disk.
  * A peer is left out if its server is not installed.
  *
  * - `--main --seconds 6` measures the six main rows in about 15 minutes.
  * - `--only archive` first fills an archive with ten million jobs, so it runs only when it is named.
- * - `--named` enqueues the jobs by name and with ids, for a worker with `--app`. It leaves out graphile-worker, and
- *   has results of its own.
+ * - `--named` enqueues the jobs by name and with ids, for a worker with `--app`. It leaves out graphile-worker.
  * - `--quick` only shows that it all runs.
  *
  * `npm run bench -- jobs --cpu [--only stream] [--seconds 3] [--warm 2] [--profile DIR]`
@@ -67,8 +66,7 @@ export async function runJobs(args: readonly string[]): Promise<void> {
     archive: () => fullArchive(plan),
   };
   const wanted = chosen ?? Object.keys(all).filter((name) => quick || name !== "archive");
-  const isSaved = args.every((arg) => arg === "--named") || (values.save && !quick);
-  await runMeasures(values.named ? "named-jobs" : "jobs", all, wanted, isSaved);
+  await runMeasures(values.named ? "named-jobs" : "jobs", all, wanted);
 }
 
 async function printCpu(wanted: readonly string[], plan: Plan, profile: string | undefined) {

@@ -33,7 +33,7 @@ const jobsEach: Partial<Record<app.Work, number>> = {
 
 /** `dir` is an existing data directory to resume from. It is deleted with the cluster. */
 export async function startSkein(open: Closer, setup: Setup, dir?: string): Promise<SkeinServers> {
-  const { work, atOnce, named, isHosted, release, database, env = {} } = setup;
+  const { work, atOnce, named, isHosted, release, database, masters = 1, env = {} } = setup;
   const schema = newSchema();
   // With one cpu there is one shared slot, so that as many concurrently waiting jobs as in a peer's worker.
   const cpus = atOnce === undefined ? 2 : 1;
@@ -45,6 +45,7 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
   const cluster = open.use(
     await ProcessCluster.start({
       workers: isHosted ? 0 : 1,
+      masters,
       cpus,
       workerArgs,
       env: () => env,
@@ -62,7 +63,7 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
   const before = await count();
   return {
     cluster,
-    address: { url: cluster.url, token: cluster.token, schema },
+    address: { url: cluster.urls.join(), token: cluster.token, schema },
     host: hosted?.cost,
     pids: () =>
       [cluster.master, hosted ?? cluster.worker("w1"), database].flatMap((one) => one?.pid ?? []),
@@ -76,7 +77,7 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
 }
 
 async function startHost(open: Closer, cluster: ProcessCluster, setup: Setup) {
-  const access = { url: cluster.url, token: await cluster.appToken("bench") };
+  const access = { url: cluster.urls.join(), token: await cluster.appToken("bench") };
   const file = builtProgram(new URL("./host-program.ts", import.meta.url), setup.release?.folder);
   const host = open.use(startProgram<HostProgram>(file, setup.env));
   const cost = await costOf(host, () =>

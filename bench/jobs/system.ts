@@ -14,6 +14,8 @@ export interface Setup {
   readonly named?: "plain" | "varied" | undefined;
   /** Skein's worker runs inside an application's process, with `atOnce` as its concurrency. */
   readonly isHosted?: boolean;
+  /** The number of Skein's masters. The default is 1. */
+  readonly masters?: number;
   /** Skein's servers, app and producer are of this release, instead of this checkout. */
   readonly release?: Pick<Installed, "folder" | "cli">;
   /** Leaves out the keys, of which a cluster of Skein remembers only so many. Named jobs get random ids. */

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- restore [--only tenth,million,burst] [--rounds 3] [--filled FOLDER] [--memory 512MiB] [--save]`
+ * `npm run bench -- restore [--only tenth,million,burst] [--rounds 3] [--filled FOLDER] [--memory 512MiB]`
  *
  * Measures a new `skein master --database` on an empty disk, after its predecessor was killed during a checkpoint.
  * `--filled` keeps the filled databases in a folder, and reuses those that are already there. `--memory` tells the new
@@ -26,12 +26,17 @@ interface Plan {
 
 type Start = Awaited<ReturnType<typeof measureStart>>;
 
+interface Starts {
+  readonly title: string;
+  readonly starts: readonly Start[];
+}
+
 const mb = (bytes = 0) => `${figure(bytes / 1e6)} MB`;
 
 export async function runRestore(args: readonly string[]): Promise<void> {
-  const { only, save } = suiteOptions;
+  const { only } = suiteOptions;
   const text = { type: "string" } as const;
-  const options = { only, save, rounds: text, filled: text, memory: text };
+  const options = { only, rounds: text, filled: text, memory: text };
   const { values } = parseArgs({ args: [...args], options });
   if (!hasPostgres()) throw new Error("PostgreSQL is not installed (Debian: postgresql).");
   await using open = new Closer();
@@ -41,15 +46,15 @@ export async function runRestore(args: readonly string[]): Promise<void> {
     values.memory === undefined ? {} : { SKEIN_MASTER_MEMORY: values.memory };
   const plan = { folder, env, rounds: positive("rounds", values.rounds ?? 3) };
   const all = {
-    tenth: () => beforeCheckpoint(plan, 100_000),
-    million: () => beforeCheckpoint(plan, 1_000_000),
-    burst: () => afterBurst(plan, 1_000_000),
+    tenth: () => beforeCheckpoint(plan, 100_000).then(rowsOf),
+    million: () => beforeCheckpoint(plan, 1_000_000).then(rowsOf),
+    burst: () => afterBurst(plan, 1_000_000).then(rowsOf),
   };
   const wanted = values.only?.split(",") ?? Object.keys(all);
-  await runMeasures("restore", all, wanted, args.length === 0 || values.save);
+  await runMeasures("restore", all, wanted);
 }
 
-async function beforeCheckpoint(plan: Plan, jobsMin: number): Promise<Row[]> {
+export async function beforeCheckpoint(plan: Plan, jobsMin: number): Promise<Starts> {
   const { saved, jobs } = await filled(plan, String(jobsMin), (to) => fillUntilDue(to, jobsMin));
   const starts: Start[] = [];
   while (starts.length < plan.rounds) {
@@ -58,14 +63,17 @@ async function beforeCheckpoint(plan: Plan, jobsMin: number): Promise<Row[]> {
       throw new Error(`No checkpoint is due in ${saved}. Delete it, and run this again.`);
     starts.push(await measureStart(plan, postgres, jobs));
   }
-  return rowsOf(`${jobs.toLocaleString("en-US")} finished jobs`, starts);
+  return { title: `${jobs.toLocaleString("en-US")} finished jobs`, starts };
 }
 
-async function afterBurst(plan: Plan, jobsMin: number): Promise<Row[]> {
+export async function afterBurst(plan: Plan, jobsMin: number): Promise<Starts> {
   const { saved, jobs } = await filled(plan, "burst", (to) => fillAtFullSpeed(to, jobsMin));
   await using postgres = await Postgres.load(saved);
   const start = await measureStart(plan, postgres, jobs);
-  return rowsOf(`right after ${jobs.toLocaleString("en-US")} jobs at full speed`, [start]);
+  return {
+    title: `right after ${jobs.toLocaleString("en-US")} jobs at full speed`,
+    starts: [start],
+  };
 }
 
 async function filled({ folder }: Plan, name: string, fill: (to: Postgres) => Promise<number>) {
@@ -109,11 +117,10 @@ async function checkJobs(service: Service, jobs: number): Promise<void> {
   if (found !== jobs + 1) throw new Error(`the new master has ${found} jobs, not ${jobs + 1}`);
 }
 
-function rowsOf(title: string, starts: readonly Start[]): Row[] {
+function rowsOf({ title, starts }: Starts): Row[] {
   const row = (what: string, field: Exclude<keyof Start, "source">, unit: string): Row => {
     const worst = worstOf(starts.map((start) => start[field]));
-    const cells = { Skein: `${figure(worst.value)} ${unit}` };
-    return { what: `${title}: ${what}`, ...worst, unit, cells };
+    return { what: `${title}: ${what}`, ...worst, unit };
   };
   const ready = row("until ready", "readySeconds", "s");
   return [

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- waiting [--only delayed-100k,suspended-100k,delayed-1m,suspended-1m] [--quick] [--no-peers] [--save]`
+ * `npm run bench -- waiting [--only delayed-100k,suspended-100k,delayed-1m,suspended-1m] [--quick] [--no-peers]`
  *
  * What very many waiting jobs cost a master. They are real jobs with their rows in the archive, so filling a
  * cluster takes most of the time. The last release gets a cluster of its own with the same jobs, unless
@@ -20,10 +20,10 @@ import { boundMs, flows, Pile, type Contents } from "./pile.ts";
 
 interface Plan {
   readonly rounds: number;
-  /** The length of a round of new flows. */
+  /** The length of a round of new workflows. */
   readonly seconds: number;
   readonly restMs: number;
-  /** The snapshot period under new flows, if it is not the default. */
+  /** The snapshot period under new workflows, if it is not the default. */
   readonly batches?: number;
 }
 
@@ -57,29 +57,26 @@ async function measure(
   const own = await measureToday(contents, plan, isMillion);
   const old = withPeers ? await measureRelease(contents, plan) : undefined;
   const atMost = (bound: number) => isMillion && { goal: { atMost: bound } };
-  const cellsOf = (unit: string, value: number, before: number | undefined) => {
-    const cells = { Skein: `${figure(value)} ${unit}` };
-    if (before === undefined) return { cells };
-    const text = `${figure(before)} ${unit}`;
-    return { cells: { ...cells, [lastRelease]: text }, note: `${lastRelease}: ${text}` };
-  };
   const rowIn =
     (unit: string) =>
     (what: string, all: number[], before: number | undefined): Row => ({
       what,
       unit,
       ...medianOf(all),
-      ...cellsOf(unit, median(all), before),
+      ...(before !== undefined && { note: `${lastRelease}: ${figure(before)} ${unit}` }),
     });
   const [mibRow, secondsRow] = [rowIn("MiB"), rowIn("s")];
   const oldStart = old && median(old.starts);
-  // The master that accepted the jobs may keep more memory at rest than a restarted one.
-  const growth = medianOf(own.peaks.map((peak) => peak / Math.min(own.restMib, own.idleMib)));
+  const growth = medianOf(own.peaks.map((peak) => peak / own.idleMib));
   const rows: Row[] = [
-    { ...mibRow("master memory at rest", [own.restMib], old?.restMib), ...atMost(700) },
+    { ...mibRow("memory at rest after the enqueues", [own.restMib], old?.restMib), ...atMost(700) },
     mibRow("peak memory while they were enqueued", [own.fillMib], old?.fillMib),
-    { ...mibRow("peak memory during a snapshot", own.peaks, old?.peaks[0]), ...atMost(1.5 * 700) },
-    { what: "peak memory during a snapshot ÷ at rest", unit: "×", ...growth, ...atMost(1.5) },
+    mibRow("restarted, memory at rest", [own.idleMib], old?.idleMib),
+    {
+      ...mibRow("restarted, peak during a snapshot", own.peaks, old?.peaks[0]),
+      ...atMost(1.5 * 700),
+    },
+    { what: "restarted, peak during a snapshot ÷ at rest", unit: "×", ...growth, ...atMost(1.5) },
     secondsRow(
       "first master startup, replaying the enqueues",
       [own.replaySeconds],
@@ -117,7 +114,11 @@ async function measureRelease(contents: Contents, plan: Plan) {
   return await costsOf(pile, plan, { snapshots: 1, starts: Math.ceil(plan.rounds / 2) });
 }
 
-async function costsOf(pile: Pile, plan: Plan, counts: { snapshots: number; starts: number }) {
+export async function costsOf(
+  pile: Pile,
+  plan: Pick<Plan, "restMs" | "batches">,
+  counts: { snapshots: number; starts: number },
+) {
   const memory = await pile.memory(plan.restMs);
   console.error(`${figure(memory.restMib)} MiB at rest; taking snapshots …`);
   const snapshots = await pile.snapshots(counts.snapshots);
@@ -144,7 +145,7 @@ async function flowRates(
     return jobs / seconds;
   };
   for (const side of [full, empty]) await side.runFor(2 * plan.seconds);
-  const what = "rate of new flows ÷ in an empty cluster";
+  const what = "rate of new workflows ÷ in an empty cluster";
   const goal = { atLeast: 0.8 };
   const pairs = await ratioOfRates(plan.rounds, rateOf(full), rateOf(empty));
   if (!spansSnapshot) return [{ what, goal, ...pairs }];
@@ -156,7 +157,7 @@ async function flowRates(
     return servers.lastSnapshot() !== last;
   }, 2 * boundMs);
   const value = (full.sent - before) / seconds / (pairs.sides?.[1] ?? Number.NaN);
-  const note = `${figure(full.sent - before)} flows in ${figure(seconds)} s`;
+  const note = `${figure(full.sent - before)} workflows in ${figure(seconds)} s`;
   return [
     { what, goal, ...pairs },
     { what: `${what}, up to the next snapshot`, value, unit: "×", goal, note, samples: [value] },

@@ -1,4 +1,4 @@
-// npm run incidents -- [--held-out] [--only name,name] [--seed S] [--parallel N] [--dry] [--keep DIR] [--save]
+// npm run incidents -- [--held-out] [--only name,name] [--seed S] [--parallel N] [--dry] [--keep DIR]
 //
 // Injects faults into real clusters, and scores the incident reports (docs/internals/fault-tests.md).
 
@@ -6,7 +6,6 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { writeSection } from "../../bench/document.ts";
 import { describeMachine } from "../../bench/machine.ts";
 import { Random } from "../simulator/random.ts";
 import { development, heldOut } from "./halves.ts";
@@ -21,10 +20,9 @@ const { values } = parseArgs({
     parallel: { type: "string", default: "8" },
     dry: { type: "boolean", default: false },
     keep: { type: "string" },
-    save: { type: "boolean", default: false },
   },
 });
-const { dry, keep, save } = values;
+const { dry, keep } = values;
 const half = values["held-out"] ? "held-out" : "development";
 const all = values["held-out"] ? heldOut : development;
 const only = values.only?.split(",");
@@ -37,7 +35,6 @@ if (unknown !== undefined) {
   refuse(`This half has no round "${unknown}". It has ${all.map(({ name }) => name).join(", ")}.`);
 }
 if (!Number.isInteger(parallel) || parallel < 1) refuse("--parallel takes a number from 1 up.");
-if (save && (dry || only)) refuse("--save publishes a whole half. Leave out --dry and --only.");
 if (dry && keep !== undefined) refuse("--dry reads no reports, so there is nothing to --keep.");
 
 const interrupted = new AbortController();
@@ -52,7 +49,7 @@ const rounds = await runAll(
     ended: (round) => console.log(progress(round)),
   },
 );
-if (!dry) publish();
+if (!dry) report();
 if (keep !== undefined) keepBlind(keep);
 const isFlawed = (round: Round) =>
   round.kind === "void" || (round.kind === "played" && !dry && flaws(round).length > 0);
@@ -70,8 +67,7 @@ function progress(round: Round): string {
   return `${name} ${round.seconds} s, load ${round.load}: ${verdict}`;
 }
 
-function publish(): void {
-  const isSaved = save && !interrupted.signal.aborted;
+function report(): void {
   const date = new Date().toISOString().slice(0, 10);
   const minutes = ((performance.now() - began) / 60_000).toFixed(1);
   const flags = `${values["held-out"] ? "--held-out " : ""}--seed ${values.seed} --parallel ${parallel}`;
@@ -79,12 +75,11 @@ function publish(): void {
   const load = Math.max(0, ...rounds.map((round) => (round.kind === "played" ? round.load : 0)));
   const head = `Measured by \`npm run incidents -- ${flags}\` on ${date} in ${minutes} minutes.`;
   const text = `${head} Machine: ${machine}, with a load of at most ${load}.\n\n${summary(rounds)}`;
-  const folder = new URL(isSaved ? "../../bench/results/" : "../../out/", import.meta.url);
+  const folder = new URL("../../out/", import.meta.url);
   const file = new URL(`incidents-${half}.json`, folder);
   mkdirSync(folder, { recursive: true });
   writeFileSync(file, `${JSON.stringify({ date, machine, seed, parallel, rounds }, null, 1)}\n`);
   console.log(`\n${text}\n\nThe reports are in ${fileURLToPath(file)}.`);
-  if (isSaved) writeSection(`incidents-${half}`, text);
 }
 
 /** Writes what the command line showed under names that tell nothing, and the answers into another folder. */

@@ -1,4 +1,4 @@
-/** The results of a run in Markdown, for the terminal and for bench/results/README.md. */
+/** The results of a run in Markdown. */
 import type { Expected } from "./expected.ts";
 import { isFound, score, total, type Observed } from "./score.ts";
 import type { Round } from "./side-by-side.ts";

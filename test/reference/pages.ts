@@ -1,7 +1,5 @@
 // The generated pages, by their paths in docs.
 
-import { readFileSync } from "node:fs";
-import { withFigures, withSpeed } from "../../bench/summary.ts";
 import { cliPage } from "./cli.ts";
 import { errorsPage } from "./errors.ts";
 import { allLimitsPage, limitsPage, readLimits } from "./limits.ts";
@@ -15,6 +13,4 @@ export const pages: Readonly<Record<string, () => string | Promise<string>>> = {
   "reference/errors.md": errorsPage,
   "reference/limits.md": () => limitsPage(readLimits()),
   "reference/all-limits.md": () => allLimitsPage(readLimits()),
-  "performance.md": () => withFigures(readFileSync(new URL("performance.md", folder), "utf8")),
-  "../README.md": () => withSpeed(readFileSync(new URL("../README.md", folder), "utf8")),
 };
