@@ -1,4 +1,4 @@
-// Someone who follows the README sees their first job in the dashboard within a minute.
+// Someone who follows docs/app-processes.md sees their job in the dashboard within a minute.
 
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { spawn } from "node:child_process";
@@ -13,10 +13,10 @@ import { commandsIn } from "../tools/document-programs.ts";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 test.skipIf(chromiumFound === undefined)(
-  "the README's commands for an app, typed as they stand there, end in a dashboard that lists the job (skipped without Chromium)",
+  "the manual's commands for an app, typed as they stand there, end in a dashboard that lists the job (skipped without Chromium)",
   async () => {
-    const readme = await readFile(join(root, "README.md"), "utf8");
-    const [up = "", ...typed] = commandsIn(readme, "Run jobs in separate processes");
+    const manual = await readFile(join(root, "docs/app-processes.md"), "utf8");
+    const [up = "", ...typed] = commandsIn(manual, "Run jobs in separate processes");
     const upTo = typed.findIndex((line) => /\bskein ui\b/.test(line)) + 1;
     expect(up).toMatch(/\bskein up\b/);
     expect(upTo).toBeGreaterThan(1);
@@ -50,10 +50,10 @@ test.skipIf(chromiumFound === undefined)(
   },
 );
 
-/** Runs a command line in the clean environment of a first-time user. */
+/** Runs a command line in this checkout, with the clean environment of a first-time user. */
 function type(line: string, home: string) {
   const { PATH, TEST_RUN } = process.env;
-  const child = spawn("sh", ["-c", line], {
+  const child = spawn("sh", ["-c", `npx ${line}`], {
     cwd: root,
     env: { PATH, TEST_RUN, HOME: home },
     stdio: ["ignore", "pipe", "pipe"],
