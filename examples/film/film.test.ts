@@ -26,7 +26,7 @@ describe("a tile", () => {
   });
 
   test("survives packing, and the busiest of the default film stays below 16 KiB", () => {
-    const tile = { ...DEFAULT_FILM, frame: 12, tile: 5 };
+    const tile = { ...DEFAULT_FILM, frame: 9, tile: 5 };
     const pixels = renderTile(scene, tile);
     const packed = packPixels(pixels, tile.size);
     expect(unpackPixels(packed)).toEqual(pixels);

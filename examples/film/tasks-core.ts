@@ -26,7 +26,7 @@ export interface AssembledFilm {
   readonly file: string;
 }
 
-export const DEFAULT_FILM: FilmSettings = { frames: 48, size: 208, samples: 8, tiles: 8 };
+export const DEFAULT_FILM: FilmSettings = { frames: 36, size: 208, samples: 8, tiles: 8 };
 /** The bunny turns once in this time, however many frames show it. */
 const TURN_MS = 3840;
 
