@@ -83,10 +83,10 @@ async function shareOfEmpty(plan: Plan, jobs: number, named: Plan["named"]) {
     plan,
   );
   const [own = [], empty = []] = results.map(ratesOf);
-  const { seconds, words } = durationOf(results);
+  const words = durationOf(results);
   return {
     ...ratioOf(own, empty),
-    seconds,
+
     note: `${figure(median(own))} and ${figure(median(empty))} per second; ${words}`,
   };
 }
