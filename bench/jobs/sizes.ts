@@ -86,7 +86,6 @@ async function shareOfEmpty(plan: Plan, jobs: number, named: Plan["named"]) {
   const words = durationOf(results);
   return {
     ...ratioOf(own, empty),
-
     note: `${figure(median(own))} and ${figure(median(empty))} per second; ${words}`,
   };
 }
