@@ -1,7 +1,7 @@
 // The app of docs/app-processes.md: `skein up --app examples/welcome.ts`
 import { defineApp, defineTask } from "skein";
 
-export default defineApp({ name: "shop" }); // as in createWorker, because a task belongs to one app
+export const app = defineApp({ name: "shop" }); // as in createWorker, because a task belongs to one app
 
 export const welcome = defineTask({
   name: "welcome",
