@@ -31,7 +31,7 @@ export function readContents(): Section[] {
     const [heading, first, second] = [tokens[at + 1], tokens[at + 2], tokens[at + 5]];
     if (token.type === "heading_open") sections.push({ title: textOf(heading), entries: [] });
     if (token.type === "tr_open") entries?.push(...entriesIn(first, textOf(second)));
-    if (token.type === "list_item_open") entries?.push(...entriesIn(first, ""));
+    if (token.type === "list_item_open") entries?.push(...entriesIn(first));
   }
   return sections.filter(({ entries }) => entries.length > 0);
 }
@@ -61,7 +61,7 @@ export function readSummary(): string {
   return firstText("README.md", "p");
 }
 
-function entriesIn(inline: Token | undefined, description: string): Entry[] {
+function entriesIn(inline?: Token, description = ""): Entry[] {
   const tokens = inline?.children ?? [];
   return tokens.flatMap((token, at) => {
     const path = targetOf(index, token);
@@ -80,7 +80,7 @@ function firstText(path: string, tag: string): string {
   return textOf(tokens[tokens.findIndex((token) => token.tag === tag) + 1]);
 }
 
-function textOf(inline: Token | undefined): string {
+function textOf(inline?: Token): string {
   const tokens = inline?.children ?? [];
   return tokens.map(({ type, content }) => (type === "softbreak" ? " " : content)).join("");
 }
