@@ -8,7 +8,7 @@
 
 import { isBuffer, toBase64 } from "./binary.ts";
 import { JsonNumber } from "./exact-json.ts";
-import { redactError } from "./redact.ts";
+import { redactError, redactResponse } from "./redact.ts";
 import {
   BadValue,
   binaryTypes,
@@ -17,6 +17,7 @@ import {
   hasToJson,
   ignoreFailure,
   isError,
+  isHttpResponse,
   isMarked,
   isNodeStream,
   isTooDeep,
@@ -223,7 +224,14 @@ function converted(value: { toJSON(key: string): unknown }, key: string): unknow
   if (isError(value)) return redactError(value, key);
   const json = value.toJSON(key);
   if (typeOf(value) === "Object" && typeOf(json) === "Object") warnOfGetters(value, Object(json));
-  return json;
+  if (typeof value !== "object" || !isHttpResponse(value)) return json;
+  warnOnce(
+    "SKEIN_UNSENT",
+    "an HTTP response",
+    () =>
+      "An HTTP response is serialized without its request, which may hold credentials. Pass only the fields that you need.",
+  );
+  return redactResponse(json);
 }
 
 function tag(type: string, json: string): string {

@@ -2,7 +2,15 @@
 // emitted values. A value's `toJSON` is honored, and whatever JSON would destroy or expose is rejected (Y6).
 
 import { SkeinError } from "../errors.ts";
-import { hasToJson, isError, referenceMark, typeOf, warnOfGetters, warnOnce } from "./values.ts";
+import {
+  hasToJson,
+  isError,
+  isHttpResponse,
+  referenceMark,
+  typeOf,
+  warnOfGetters,
+  warnOnce,
+} from "./values.ts";
 
 /** A value that contains itself reaches this depth quickly. */
 const depthMax = 200;
@@ -99,11 +107,17 @@ function converted(value: { toJSON(key: string): unknown }, walk: Walk): unknown
 }
 
 /**
- * The JSON of an HTTP client's error contains credentials, and that of a Buffer is no longer binary. That of a
- * promise, or of a reference to a job's output, is not the value that it stands for.
+ * The JSON of an HTTP client's error or response contains credentials, and that of a Buffer is no longer binary.
+ * That of a promise, or of a reference to a job's output, is not the value that it stands for.
  */
 function hasMisleadingJson(value: object): boolean {
-  return isError(value) || "readUInt8" in value || "then" in value || referenceMark in value;
+  return (
+    isError(value) ||
+    isHttpResponse(value) ||
+    "readUInt8" in value ||
+    "then" in value ||
+    referenceMark in value
+  );
 }
 
 function checkRecord(value: object, walk: Walk): void {

@@ -67,6 +67,11 @@ export function isError(value: unknown): value is Error {
   return value instanceof Error || typeOf(value) === "Error";
 }
 
+/** For an object with a `toJSON`: whether it is a stream that refers to its request, as superagent's response is. */
+export function isHttpResponse(value: object): boolean {
+  return "req" in value && "pipe" in value;
+}
+
 export function hasToJson(value: unknown): value is { toJSON(key: string): unknown } {
   return typeof (value as { toJSON?: unknown } | null | undefined)?.toJSON === "function";
 }

@@ -32,7 +32,7 @@ function ownFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> {
     // A getter is not called, because it may throw.
     const value: unknown = Object.getOwnPropertyDescriptor(thrown, name)?.value;
     if (elsewhere.has(name) || !isPlain(value)) continue;
-    if (!mayKeep(name, value)) continue;
+    if (!mayKeep(thrown, name, value)) continue;
     const isShort = String(value).length <= limits.errorFieldCharsMax;
     const size = isShort ? Buffer.byteLength(JSON.stringify([name, value])) : Infinity;
     if (kept.length === limits.errorFieldsMax || bytes + size > bytesMax) cut = true;

@@ -3,7 +3,7 @@
 
 import { inspect } from "node:util";
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import { mayKeep } from "../../../protocol/data/redact.ts";
+import { mayKeep, redacted, redactText } from "../../../protocol/data/redact.ts";
 import { isError } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { TaskError } from "../../../protocol/model.ts";
@@ -101,7 +101,7 @@ const ownFrame =
   /^\s+at .*[\\/]worker[\\/](?:slots[\\/](?:child[\\/])?slot-[a-z]+\.m?[jt]s|replicas[\\/]replica-main\.mjs)/;
 
 function textOf(thrown: unknown, field: string): string | undefined {
-  const value = fieldOf(thrown, field);
+  const value = orElse(() => redactText(Object(thrown), field, fieldOf(thrown, field)), undefined);
   return typeof value === "string" ? value.slice(0, textCharsMax) : undefined;
 }
 
@@ -115,9 +115,18 @@ function shortInspect(value: unknown): string {
 function withoutSecrets(value: unknown, depth: number): unknown {
   if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return value;
   if (isError(value)) return `${textOf(value, "name")}: ${textOf(value, "message")}`;
+  if (depth >= 0 && value instanceof Set)
+    return new Set(Array.from(value, (item) => withoutSecrets(item, depth - 1)));
+  if (depth >= 0 && value instanceof Map) {
+    const pairs = [...value].filter(
+      ([key, part]) => typeof key !== "string" || mayKeep(value, key, part),
+    );
+    return new Map(pairs.map(([key, part]) => [key, withoutSecrets(part, depth - 1)]));
+  }
+  if (value instanceof URL) return redacted;
   if (depth < 0 || Object.keys(value).length === 0) return value;
   if (Array.isArray(value)) return value.map((item) => withoutSecrets(item, depth - 1));
-  const kept = Object.entries(value).filter(([name, part]) => mayKeep(name, part));
+  const kept = Object.entries(value).filter(([name, part]) => mayKeep(value, name, part));
   const fields = kept.map(([name, part]) => [name, withoutSecrets(part, depth - 1)]);
   return Object.setPrototypeOf(Object.fromEntries(fields), Reflect.getPrototypeOf(value));
 }

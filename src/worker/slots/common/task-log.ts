@@ -3,8 +3,20 @@
 
 import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import { mayKeep, redacted, redactError } from "../../../protocol/data/redact.ts";
-import { hasToJson, ignoreFailure, isError, isNodeStream } from "../../../protocol/data/values.ts";
+import {
+  mayKeep,
+  redacted,
+  redactError,
+  redactResponse,
+  redactText,
+} from "../../../protocol/data/redact.ts";
+import {
+  hasToJson,
+  ignoreFailure,
+  isError,
+  isHttpResponse,
+  isNodeStream,
+} from "../../../protocol/data/values.ts";
 import { whyNotStored } from "./returned-value.ts";
 import { toTaskError } from "./task-errors.ts";
 
@@ -76,7 +88,8 @@ class LogLine {
     if (ArrayBuffer.isView(value) && value.byteLength * valueChars > this.#charsLeft)
       return `[${value.byteLength} bytes]`;
     const json = hasToJson(value) ? value.toJSON("") : value;
-    if (json !== value) return this.#plain(json, depth);
+    if (json !== value)
+      return this.#plain(isHttpResponse(value) ? redactResponse(json) : json, depth);
     const isList = Array.isArray(value) || value instanceof Set || value instanceof Map;
     return isList ? this.#items(value, depth) : this.#entries(value, depth);
   }
@@ -97,10 +110,11 @@ class LogLine {
     const kept: [string, unknown][] = [];
     for (const name of Object.keys(value)) {
       if (this.#charsLeft <= 0) return { ...Object.fromEntries(kept), [truncated]: true };
-      if (isResponse && !mayKeep(name, fieldOf(value, name))) continue;
+      if (isResponse && !mayKeep(value, name, fieldOf(value, name))) continue;
       const get = (): unknown => {
         const part: unknown = Reflect.get(value, name);
-        return isInError && part !== undefined && !mayKeep(name, part) ? redacted : part;
+        if (!isInError) return part;
+        return mayKeep(value, name, part) ? redactText(value, name, part) : redacted;
       };
       kept.push([this.#text(name), this.#read(get, depth + 1)]);
     }
@@ -121,7 +135,10 @@ function isSerializedError(value: object): boolean {
 
 /** An error that is itself a field of the line is written as its stack. */
 function errorData(error: Error, depth: number): unknown {
-  const data = orElse(() => (depth === 1 ? error.stack : redactError(error)), undefined);
+  const data = orElse(
+    () => (depth === 1 ? redactText(error, "stack", error.stack) : redactError(error)),
+    undefined,
+  );
   return data ?? toTaskError(error).message;
 }
 

@@ -5,7 +5,7 @@
 // into a gap may take another branch than the first run did, so the rebuilt error reports that.
 
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import { mayKeep } from "../../../protocol/data/redact.ts";
+import { mayKeep, redactText } from "../../../protocol/data/redact.ts";
 import { ignoreFailure } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
@@ -25,6 +25,8 @@ interface ObjectShape {
   readonly classes: readonly string[];
   readonly own: readonly (readonly [name: string, value: Shape, isEnumerable: boolean])[];
   readonly dropped: readonly string[];
+  /** The message differs from the thrown one, because it repeated a secret. */
+  readonly isRedacted?: true;
   /** Its own `Symbol.for` keys with the value true. Some libraries recognize their errors by these. */
   readonly marks?: readonly string[];
 }
@@ -110,16 +112,19 @@ function copyObject(value: object, depth: number, room: ByteBudget): ObjectShape
   if (ArrayBuffer.isView(value) || (names.size > fieldsMax && !isError)) return undefined;
   const own: [string, Shape, boolean][] = [];
   const dropped: string[] = [];
-  // An instance's objects are its insides, such as the socket of a response.
-  const below = isError || classes.length === 0 ? depth - 1 : 0;
+  let isRedacted = false;
   const copyField = (name: string) => {
     const field = inherited.includes(name)
       ? { value: Reflect.get(value, name) }
       : Object.getOwnPropertyDescriptor(value, name);
-    if (field && "value" in field)
-      return mayKeep(name, field.value) ? copy(field.value, below, room) : undefined;
+    if (field && "value" in field) {
+      if (!mayKeep(value, name, field.value)) return undefined;
+      const kept = redactText(value, name, field.value);
+      isRedacted ||= !Object.is(kept, field.value);
+      return copy(kept, depth - 1, room);
+    }
     // The getter of any other object than an error may have an effect, such as locking the body of a response.
-    return isError && room.getters ? copyGetter(value, name, below, room.getters) : undefined;
+    return isError && room.getters ? copyGetter(value, name, depth - 1, room.getters) : undefined;
   };
   for (const name of names) {
     room.bytes -= name.length + 8;
@@ -130,7 +135,14 @@ function copyObject(value: object, depth: number, room: ByteBudget): ObjectShape
   const marks = marksOf(value);
   room.bytes -= [...classes, ...marks].join().length + 48;
   const is = isError ? "error" : "object";
-  return { is, classes, own, dropped, ...(marks.length > 0 && { marks }) };
+  return {
+    is,
+    classes,
+    own,
+    dropped,
+    ...(isRedacted ? { isRedacted } : {}),
+    ...(marks.length > 0 && { marks }),
+  };
 }
 
 /** The getters that an error inherits. Those of the built-in classes work on a rebuilt error. */
@@ -152,7 +164,7 @@ function copyGetter(
   const value: unknown = Reflect.get(error, name);
   ignoreFailure(value);
   const left = { bytes: room.bytes };
-  const shape = mayKeep(name, value) ? copy(value, depth, left) : undefined;
+  const shape = mayKeep(error, name, value) ? copy(value, depth, left) : undefined;
   if (left.bytes < 0 || hasGaps(shape)) return undefined;
   room.bytes = left.bytes;
   return shape;
@@ -231,6 +243,8 @@ function rebuildObject(shape: ObjectShape, how: RebuildOptions): object {
   }
   for (const mark of shape.marks ?? [])
     Object.defineProperty(made, Symbol.for(mark), { value: true });
+  if (how.onGap && shape.isRedacted && fields.has("message"))
+    watchMessage(made, fields.get("message"), how.onGap);
   const lost = lostClass(shape, how.declared);
   if (how.onGap && (lost !== undefined || shape.dropped.length > 0))
     watchGaps(made, { lost, dropped: shape.dropped }, how.onGap);
@@ -244,6 +258,18 @@ function instanceOf(kind: ErrorClass | undefined, fields: ReadonlyMap<string, un
   const base = kind === Error || kind?.prototype instanceof Error ? Error : Object;
   // Both return an object.
   return Reflect.construct(base, [], kind ?? Object) as object;
+}
+
+function watchMessage(made: object, message: unknown, onGap: (what: string) => void): void {
+  Object.defineProperty(made, "message", {
+    get() {
+      onGap("the complete message");
+      return message;
+    },
+    set(value: unknown) {
+      Object.defineProperty(made, "message", { value, writable: true });
+    },
+  });
 }
 
 /** `instanceof` and a lookup that misses both reach the prototype. So the error itself can remain a real one. */

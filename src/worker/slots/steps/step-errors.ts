@@ -135,13 +135,19 @@ function errorLine(thrown: unknown, wasLive: boolean): string {
 export function thrownOfLine(line: string, how: RebuildOptions): unknown {
   const recorded = recordedIn(line);
   if (recorded.thrown === undefined) return finalErrorOf(recorded);
-  const thrown = rebuild(recorded.thrown, how);
+  const thrown = rebuild(withMessage(recorded.thrown, recorded.message), how);
   if (!types.isNativeError(thrown)) return thrown;
-  // A long message is not part of the shape.
-  const long = Object.hasOwn(thrown, "message") ? {} : { message: recorded.message };
-  for (const [name, value] of Object.entries({ ...long, stack: recorded.stack }))
-    Object.defineProperty(thrown, name, { value, writable: true, configurable: true });
-  return thrown;
+  // Node 20 formats the old stack before it is redefined, which would count as a read of the message.
+  delete thrown.stack;
+  const stack = { value: recorded.stack, writable: true, configurable: true };
+  return Object.defineProperty(thrown, "stack", stack);
+}
+
+/** A long message is not part of the shape. */
+function withMessage(shape: Shape, message: string): Shape {
+  if (typeof shape !== "object" || shape?.is !== "error") return shape;
+  if (shape.own.some(([name]) => name === "message")) return shape;
+  return { ...shape, own: [...shape.own, ["message", message, false]] };
 }
 
 function finalErrorOf({ name, message, stack, hint, fields, cause }: RecordedError): Error {
