@@ -1,5 +1,5 @@
-// Builds `dist` if it is missing. npm runs this script after `npm ci` in a checkout and when it installs
-// Skein from a git URL. The demo runs it too, so that it does not build a second time.
+// Builds `dist` after `npm ci`, and otherwise only if it is missing, as when npm installs Skein from a git URL.
+// The demo runs this script too, so that it does not build a second time.
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -7,13 +7,15 @@ import { join } from "node:path";
 const root = join(import.meta.dirname, "..");
 const has = (path) => existsSync(join(root, path));
 
-if (!has("dist/cli/main.js") || !has("dist/dashboard/index.html")) {
+const isBuilt = has("dist/cli/main.js") && has("dist/dashboard/index.html");
+
+if (!isBuilt || process.env.npm_command === "ci") {
   if (has("node_modules/typescript") && has("node_modules/vite")) {
     // On Windows, npm is a batch file, which only a shell can run.
     const { status, error } = spawnSync("npm run build", { cwd: root, stdio: "inherit", shell: true });
     if (error) throw error;
     process.exitCode = status ?? 1;
-  } else {
+  } else if (!isBuilt) {
     // This is `npm ci --omit=dev` in a checkout. Do not fail, because `dist` may be copied in later.
     console.error("Skein is not built: that takes its development dependencies. Run `npm ci`.");
   }

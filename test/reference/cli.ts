@@ -76,7 +76,7 @@ function commandSection(command: Command): string {
   const aliases = command.aliases().map(code).join(", ");
   return blocks(
     `${command.parent?.parent ? "####" : "###"} ${pathOf(command)}`,
-    code(`${pathOf(command)} ${command.usage()}`.trim()),
+    ...`${pathOf(command)} ${command.usage()}`.split("\n").map((line) => code(line.trim())),
     ...command.description().split("\n\n").map(paragraph),
     aliases && `Other names: ${aliases}.`,
     table(

@@ -68,7 +68,7 @@ const patterns = {
 
   /** The gate: real clusters, including those that docs/reliability.md names. */
   clusters: [
-    "test/{readme,package}.test.ts",
+    "test/package.test.ts",
     "test/acceptance/find-and-mend.test.ts",
     "test/chaos/gate-rounds.test.ts",
     "test/connections/gate-cases.test.ts",

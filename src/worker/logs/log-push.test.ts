@@ -20,7 +20,7 @@ test.for([
   ["a router's 413 is final, and names its limit", 413, ofRouter, refused(proxyBodyLimit.hint)],
 ] as const)("%s", async ([, status, type, expected]) => {
   const server = createServer((_, response) =>
-    response.writeHead(status, { "content-type": type, "retry-after": 7 }).end("{}"),
+    response.writeHead(status, { "content-type": type, "retry-after": "7" }).end("{}"),
   );
   onTestFinished(() => server.close().closeAllConnections());
   await once(server.listen(0, "127.0.0.1"), "listening");
