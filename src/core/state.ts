@@ -140,8 +140,8 @@ export interface State {
   readonly outstanding: Map<string, Set<Job>>;
   /** Derived: the unsuccessful jobs that are outstanding, by each name that a successor may share. */
   readonly predecessors: Map<string, Set<Job>>;
-  /** Derived: the line of each held key (see settling/held-keys.ts). */
-  readonly heldKeys: Map<string, HeldKey>;
+  /** Derived: the line of each held key, and by a holder's number that of its descendants (see settling/held-keys.ts). */
+  readonly heldKeys: Map<string | number, HeldKey>;
   /** Derived: the unfinished jobs of each unique name (see flows/unique.ts). */
   readonly unique: Map<string, Set<Job>>;
   /** Derived: the tasks of all kept versions of apps, by their names. */

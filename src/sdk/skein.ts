@@ -39,11 +39,12 @@ import type { Servable, Served, ServeOptions } from "./services/serve.ts";
 import type { Receipt } from "./multiplexing/registry.ts";
 import { checkNames } from "../protocol/policy/policy-spec.ts";
 import { toNamedSpec, toSpec, type SubmitOptions } from "./spec.ts";
-import { Cancels } from "./submit/cancels.ts";
+import { cancelAborted, Cancels } from "./submit/cancels.ts";
 import { eachOutput } from "./submit/each-output.ts";
 import { feed, watchPromises, type InputFeed } from "./submit/feed.ts";
 import { noInputFor, PartBuilder, type InputRules } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
+import { heldKeyFor, KeyOrder } from "./submit/key-order.ts";
 import { inherited, traced } from "./submit/trace-submit.ts";
 import { Uploads } from "./submit/uploads.ts";
 import { wholeIds } from "./submit/whole-ids.ts";
@@ -72,8 +73,9 @@ export class Skein implements AsyncDisposable {
   /** The low-level client, which has a method for every API route. */
   readonly client: WholeClient;
   readonly #uploads: Uploads;
+  readonly #keyOrder = new KeyOrder();
   readonly #close: () => Promise<void>;
-  readonly #cancels = new Cancels((job) => this.#cancel(job));
+  readonly #cancels = new Cancels((job) => cancelAborted(this.client, job));
   readonly #isOwnCluster: boolean;
   readonly #onLater: Setting["onLater"];
   readonly #parent: Parent | undefined;
@@ -125,7 +127,7 @@ export class Skein implements AsyncDisposable {
     try {
       return await resultOfRun<Output>(this.client, job, signal);
     } catch (error) {
-      if (signal?.aborted && !job.skipped) await this.#cancel(job.id);
+      if (signal?.aborted && !job.skipped) await cancelAborted(this.client, job.id);
       return deferUnusable(error) as Output;
     }
   }
@@ -148,10 +150,12 @@ export class Skein implements AsyncDisposable {
   ): Promise<JobHandle<Output>> {
     const rejected = watchPromises(inputs);
     options.signal?.throwIfAborted();
-    const mapping = traced(task.name, options.queue, (traceparent) =>
-      this.#map(task, captureInputs(inputs), capture(options), { traceparent, rejected }),
-    );
-    return this.#tracked(mapping);
+    const [items, given] = [captureInputs(inputs), capture(options)];
+    const send = () =>
+      traced(task.name, given.queue, (traceparent) =>
+        this.#map(task, items, given, { traceparent, rejected }),
+      );
+    return this.#tracked(this.#keyOrder.send(heldKeyFor(task.policy, given), given.signal, send));
   }
 
   async #map<Input, Output>(
@@ -422,7 +426,15 @@ export class Skein implements AsyncDisposable {
   }
 
   #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions<Cores>, waitMs?: number) {
-    const submitting = traced(task.name, options.queue, async (traceparent) => {
+    const key = heldKeyFor(task.policy, options);
+    if (key !== undefined) input = capture(input);
+    // Under a held key, a response that waited for the job's end would delay the next submit.
+    const send = () => this.#sendOne(task, input, options, key === undefined ? waitMs : undefined);
+    return this.#tracked(this.#keyOrder.send(key, options.signal, send));
+  }
+
+  #sendOne(task: AnyTask, input: unknown, options: SubmitOptions<Cores>, waitMs?: number) {
+    return traced(task.name, options.queue, async (traceparent) => {
       const planning = this.#plan(task, options, { traceparent });
       if (planning instanceof Promise) input = capture(input);
       const plan = planning instanceof Promise ? await planning : planning;
@@ -432,7 +444,6 @@ export class Skein implements AsyncDisposable {
       const writer = new JobWriter(this.client, this.#uploads, plan);
       return writer.whole(builder.take(), builder.jobs, waitMs);
     });
-    return this.#tracked(submitting);
   }
 
   #builder(task: InputRules, { signal }: Pick<CallOptions, "signal">): PartBuilder {
@@ -485,11 +496,5 @@ export class Skein implements AsyncDisposable {
     return import("./submit/job-environment.ts").then(({ withEnvironment }) =>
       withEnvironment(plan, { client: this.client, task, layers, parent }),
     );
-  }
-
-  async #cancel(id: string): Promise<void> {
-    const reason = "its client aborted it";
-    // Best effort: the caller gets the abort error whether or not the cluster is reachable.
-    await this.client.cancelJob(id, { reason }, { retryMs: 5_000 }).catch(() => {});
   }
 }

@@ -124,3 +124,14 @@ describe("an option of the wrong shape, from a program without types,", () => {
     expect(() => toSpec(task, { kind: "command", argv: ["true"] }, options)).toThrow(message);
   });
 });
+
+it("an override keeps the hold and the rate of a held definition, unless it has hold: false", () => {
+  const concurrency = { key: "a", hold: true, rate: "1/1s" };
+  const task = defineTask({ name: "deposit", concurrency, run() {} });
+  const withOwn = (own: SubmitOptions["concurrency"]) =>
+    toSpec(task, { kind: "function", bundle: "b" }, { concurrency: own }).concurrency;
+  expect(withOwn({ key: "a", rate: "9/1s" })).toMatchObject({ hold: true, rate: { count: 9 } });
+  expect(withOwn({ key: "b", limit: 1 })).toMatchObject({ hold: true, rate: { count: 1 } });
+  expect(withOwn({ key: "a", limit: 5, hold: false })).toEqual({ key: "a", limit: 5 });
+  expect(() => withOwn({ key: "a", limit: 5 })).toThrow("defined with a held key");
+});

@@ -32,11 +32,13 @@ export function recountSettling(state: State): Settling {
     .filter(({ number, overtakenBy }) => (overtakenBy ? unsettled : outstanding).has(number));
   const indexed = new Set([...state.predecessors.values()].flatMap((named) => [...named]));
   sameJobs(indexed, predecessors, "predecessors");
-  const ownerOf = (job: Job) => lineOf(job).findLast(({ spec }) => spec.concurrency?.hold);
+  const isOwner = (job: Job) =>
+    isHeld(job) && !(job.spec.undoOf && lineOf(job).slice(1).some(isHeld));
+  const ownersOf = (job: Job) => lineOf(job).filter(isOwner);
   const blocked = checkHeldKeys(
     state,
     jobs.filter(({ number }) => unsettled.has(number)),
-    ownerOf,
+    ownersOf,
   );
   for (const { number, waitsFor } of jobs) {
     const mayUndo = (one: Job) => waitsFor.has(one.number) && unsettled.has(one.number);
@@ -49,13 +51,14 @@ export function recountSettling(state: State): Settling {
 function checkHeldKeys(
   { heldKeys }: State,
   unsettled: readonly Job[],
-  ownerOf: (job: Job) => Job | undefined,
+  ownersOf: (job: Job) => Job[],
 ): Set<number> {
-  const owners = unsettled.filter((job) => ownerOf(job) === job);
-  same(heldKeys.size, new Set(owners.map(keyOf)).size, "heldKeys");
+  const owners = unsettled.filter((job) => ownersOf(job)[0] === job);
+  const lineNameOf = (job: Job) => ownersOf(job)[1]?.number ?? keyOf(job);
+  same(heldKeys.size, new Set(owners.map(lineNameOf)).size, "heldKeys");
   const turns = new Set<Job | undefined>();
   for (const [key, line] of heldKeys) {
-    const own = owners.filter((job) => keyOf(job) === key);
+    const own = owners.filter((job) => lineNameOf(job) === key);
     sameJobs(jobsIn(line), own, `the line of key ${key}`);
     const holders = own.filter(({ holdsKey }) => holdsKey);
     sameJobs(line.holder ? [line.holder] : [], holders, `the holder of key ${key}`);
@@ -66,15 +69,20 @@ function checkHeldKeys(
   }
   const blocked = new Set<number>();
   for (const job of unsettled) {
-    const owner = ownerOf(job);
-    if (!owner || owner.holdsKey) continue;
+    const waiting = ownersOf(job).filter(({ holdsKey }) => !holdsKey);
+    const [owner] = waiting;
+    if (!owner) continue;
     const { counts, held } = job.tasks;
     const isActive = held > 0 || counts.slice(taskState.ready, taskState.succeeded).some(Boolean);
     holds(!isActive, `F13: job ${job.number} runs without holding the key ${keyOf(owner)}`);
     const awaitsPaired = unsettled.some((one) => !one.ended && job.pairedWith.includes(one.number));
-    if (!turns.has(owner) || awaitsPaired) blocked.add(job.number);
+    if (waiting.some((one) => !turns.has(one)) || awaitsPaired) blocked.add(job.number);
   }
   return blocked;
+}
+
+function isHeld({ spec }: Job): boolean {
+  return spec.concurrency?.hold === true;
 }
 
 function hasAttempts({ tasks }: Job): boolean {

@@ -4,6 +4,7 @@ import type { AppCode, JobSpec } from "../../protocol/model.ts";
 import type { GivenOptions, ManifestTask } from "../../protocol/model/apps.ts";
 import type { Needs, Retry } from "../../protocol/model.ts";
 import { appOfOwner } from "../../protocol/model/cluster.ts";
+import { overrideConcurrency } from "../../protocol/model/concurrency.ts";
 import { listed, nearest } from "../../protocol/text.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
@@ -55,6 +56,11 @@ export function namedSpec(
     group: null,
   };
   assignSet(spec, plain);
+  if (given.concurrency) {
+    const own = overrideConcurrency(task.concurrency, given.concurrency);
+    if ("message" in own) return refuse("invalid", own.message, { hint: own.hint });
+    spec.concurrency = own;
+  }
   // Otherwise any number of its tasks could run on one worker.
   if (needs && !Object.values(spec.needs.amounts).some((amount) => amount > 0)) {
     const hint = "Request some CPU, such as 0.1.";

@@ -28,7 +28,7 @@ import { checkSpecLevel } from "../masters/feature-level.ts";
 import { mayWrite, specVersion } from "../masters/level-table.ts";
 import { ensureKind } from "./kind-table.ts";
 import { labelsText, rareOf } from "./kinds.ts";
-import { ensureQueue } from "./queue.ts";
+import { ensureQueue, isQueueFull } from "./queue.ts";
 import { refuseVersion, stopJob } from "./stop.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { noteUnderway } from "./underway.ts";
@@ -39,6 +39,7 @@ import { awaitsInputs } from "../flows/children.ts";
 import { checkRetry } from "../undos/retries.ts";
 import { onlyWaitsForTime } from "../wall-waits.ts";
 import { keyBlockerOf, takeKey } from "../settling/held-keys.ts";
+import { checkHeldSize } from "../settling/key-checks.ts";
 import { blockSuccessors } from "../settling/retried-undos.ts";
 import { idAbove } from "../settling/settled.ts";
 import { undoingPredecessorsOf } from "../settling/successors.ts";
@@ -88,7 +89,7 @@ export function checkJob(turn: Turn, request: SubmitRequest): Refusal | undefine
     // A child's retry was checked with that of its parent, which could now mistake a refusal for the child's failure.
     (spec.childOf ? undefined : checkRetry(state, spec, request.unlessSuperseded));
   return (
-    invalid ?? checkGang(request) ?? checkRoom(turn, request) ?? checkDependencies(state, request)
+    invalid ?? checkSize(request) ?? checkRoom(turn, request) ?? checkDependencies(state, request)
   );
 }
 
@@ -132,18 +133,14 @@ function recordUndo(turn: Turn, { job, task }: NonNullable<JobSpec["undoOf"]>, i
   addRecords(turn, { job: number, task, records: [{ type: "undo", name: "", value: id }] });
 }
 
-function checkGang({ spec, parts, open }: SubmitRequest): Refusal | undefined {
-  if (!spec.gang) return undefined;
-  return checkGangSize(
-    spec,
-    parts.reduce((sum, { count }) => sum + count, 0),
-    open,
-  );
+function checkSize({ spec, parts, open }: SubmitRequest): Refusal | undefined {
+  const size = parts.reduce((sum, { count }) => sum + count, 0);
+  return spec.gang ? checkGangSize(spec, size, open) : checkHeldSize(spec, size);
 }
 
-/** A gang that turns out too large or too small can never start, so it does not stay open. */
-function refuseGang(turn: Turn, job: Job, size: number, isOpen: boolean): Refusal | undefined {
-  const refusal = checkGangSize(job.spec, size, isOpen);
+/** A job that turns out too large or too small can never be completed, so it does not stay open. */
+function refuseSize(turn: Turn, job: Job, size: number, isOpen: boolean): Refusal | undefined {
+  const refusal = job.gang ? checkGangSize(job.spec, size, isOpen) : checkHeldSize(job.spec, size);
   if (refusal) stopJob(turn, job.number, "cancelled", refusal.message);
   return refusal;
 }
@@ -213,12 +210,10 @@ function roomInQueue(
   parts: readonly PartInput[],
 ): Refusal | undefined {
   const queue = state.queues.get(name);
-  const most = queue?.settings.queuedMax ?? 0;
-  const waiting = queue ? queue.waiting - queue.suspended : 0;
-  if (most > 0 && waiting >= most && parts.some(({ count }) => count > 0)) {
+  if (queue && isQueueFull(queue) && parts.some(({ count }) => count > 0)) {
     return refuse(
       "queue_full",
-      `Queue "${name}" allows at most ${most} waiting tasks and already has ${waiting}.`,
+      `Queue "${name}" allows at most ${queue.settings.queuedMax} waiting tasks and already has ${queue.waiting - queue.suspended}.`,
       { retryAfter: 5 },
     );
   }
@@ -291,7 +286,7 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
   if (job.tasks.count + request.input.count > limits.tasksPerJobMax) {
     return refuse("too_large", `A job can have at most ${limits.tasksPerJobMax} tasks.`);
   }
-  const unfit = job.gang && refuseGang(turn, job, job.tasks.count + request.input.count, true);
+  const unfit = refuseSize(turn, job, job.tasks.count + request.input.count, true);
   const full = unfit ?? roomForPart(turn, job, request.input);
   if (full) return full;
   addPart(turn, job.number, request.part, request.input, request);
@@ -411,7 +406,7 @@ export function close(turn: Turn, request: CloseRequest): Answer {
       `Job ${job.id} has ${job.parts.length} parts, more than ${request.parts}.`,
     );
   }
-  const unfit = job.gang && job.open && refuseGang(turn, job, job.tasks.count, false);
+  const unfit = job.gang && job.open && refuseSize(turn, job, job.tasks.count, false);
   if (unfit) return unfit;
   if (job.open) emit(turn, { kind: "jobClosed", v: 1, job: job.number });
   return { ok: true };

@@ -120,3 +120,7 @@ export function applyQueueSet(state: State, entry: QueueSet, effects: Effect[]):
 function factsOf({ settings, paused, pausedReason }: Queue | QueueSet): QueueFacts {
   return { ...settings, paused, pausedReason };
 }
+
+export function isQueueFull({ settings: { queuedMax }, waiting, suspended }: Queue): boolean {
+  return queuedMax > 0 && waiting - suspended >= queuedMax;
+}

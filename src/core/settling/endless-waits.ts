@@ -2,7 +2,7 @@
 
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
-import { heldKeyOf, keyBlockerOf, keyOwnerOf } from "./held-keys.ts";
+import { heldKeyOf, keyBlockerOf, keyOwnersOf } from "./held-keys.ts";
 import { holderAheadOf } from "./key-sharing.ts";
 import { isLeftRunning, jobsAbove } from "./settled.ts";
 import { awaitedUndoIn } from "./successors.ts";
@@ -14,7 +14,7 @@ export function checkEndlessWait(state: State, waiter: Job, awaited: Job): Refus
     return refuse("cannot_wait", message, { hint: "Enqueue the job, and do not wait for it." });
   }
   const holder = keyBlockerOf(state, awaited) ?? holderAheadOf(state, awaited);
-  if (!holder || holder !== keyOwnerOf(state, waiter)) return undefined;
+  if (!holder || !keyOwnersOf(state, waiter).includes(holder)) return undefined;
   const message = `Job ${awaited.id} needs the key ${JSON.stringify(heldKeyOf(holder.spec))}, which is held until this task has ended, so the wait would never end.`;
   return refuse("cannot_wait", message, {
     hint: "Run it as a child with `ctx.invoke`, or do not wait for it.",

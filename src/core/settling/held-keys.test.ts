@@ -3,6 +3,7 @@ import { Random } from "../../../test/simulator/random.ts";
 import { taskState, type JobSpec } from "../../protocol/model.ts";
 import { manifestOf } from "../apps/apps.fixture.ts";
 import { armTimers } from "../arm-timers.ts";
+import { lines } from "../cluster.fixture.ts";
 import { stateOf } from "../columns.ts";
 import { command } from "../flows/flows.fixture.ts";
 import type { Job } from "../state.ts";
@@ -81,6 +82,22 @@ test("the children of a parent without a key line up like any other job", () => 
   expect(cluster.phases(...children)).toBe("running blocked");
 });
 
+test("descendants that ask for their holder's key run one at a time, each until it is settled", () => {
+  const [holder, next] = [submit(), submit()];
+  const keyless = cluster.child(holder);
+  const first = cluster.child(holder, { spec: { ...held(), ...undoable } });
+  const second = cluster.child(keyless, { spec: held() });
+  const inner = cluster.child(first, { spec: held() });
+  expect(cluster.phases(first, inner, second)).toBe("running running blocked");
+  expect(cluster.why(second)).toContain(`is held by job ${first.id}`);
+  cluster.end(inner);
+  cluster.fail(first);
+  cluster.reload();
+  expect(cluster.phases(cluster.undoOf(first), second)).toBe("running blocked");
+  cluster.end(cluster.undoOf(first));
+  expect(cluster.phases(second, next)).toBe("running blocked");
+});
+
 describe("a key that is also used without hold", () => {
   test("the jobs of a rolling deploy are all accepted, and run one at a time", () => {
     const jobs = [plain, plain, held(), plain, held()].map((spec) => submit(spec));
@@ -146,6 +163,29 @@ describe("refusals", () => {
     expect(cluster.tryChild(parent, { spec: held() }).ok).toBe(true);
     submit(after(submit(held("other"))));
     expect(cluster.tryChild(parent, { spec: held() })).toMatchObject(cannotWait);
+  });
+
+  test("nor may it do so among the descendants of a holder", () => {
+    const holder = submit();
+    const parent = cluster.child(holder);
+    cluster.child(holder, { spec: { ...held(), ...after(parent) } });
+    expect(cluster.tryChild(parent, { spec: held() })).toMatchObject(cannotWait);
+  });
+
+  test("an undo whose child would wait behind the successor is told which job needs the key", () => {
+    const original = cluster.submit({ spec: { ...undoable, unique: "u" } });
+    cluster.fail(original);
+    submit({ unique: "u" });
+    const refusal = cluster.tryChild(cluster.undoOf(original), { spec: held() });
+    expect(JSON.stringify(refusal)).toMatch(/cannot_wait.*the job that it reverses/);
+  });
+
+  test("a job with a held key has only one task, even if its inputs come in parts", () => {
+    expect(cluster.trySubmit({ spec: held(), tasks: 2 })).toMatchObject({ code: "invalid" });
+    const job = cluster.submit({ spec: held(), open: true });
+    const add = (part: number) =>
+      cluster.ask({ kind: "part", job: job.number, part, input: lines(1) });
+    expect([add(0).ok, add(1).ok, job.ended]).toEqual([true, false, "cancelled"]);
   });
 
   test("no parent may sleep on a plain key, which the holder may need, while its child lines up", () => {

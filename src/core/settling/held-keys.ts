@@ -5,6 +5,9 @@
 //
 // The holder is usually the oldest job. It is recorded in `Job.holdsKey` nevertheless, because the retry of a failed
 // undo brings an older job back into the line, which must not interrupt a holder that has started.
+//
+// Descendants of a holder that ask for its key would wait forever in the key's line. They form an inner line, which
+// is stored under that holder's number and follows the same rules.
 
 import { present } from "../invariants.ts";
 import { byAge, frontOf, hasJob, insertJob, removeJob } from "../job-line.ts";
@@ -17,20 +20,24 @@ export function heldKeyOf({ concurrency }: JobSettings): string | undefined {
   return concurrency?.hold ? concurrency.key : undefined;
 }
 
-/** The job in whose turn this one runs: the topmost one with a held key, among itself and those above it. */
-export function keyOwnerOf(state: State, job: Job): Job | undefined {
-  return [job, ...jobsAbove(state, job.spec)].findLast(({ spec }) => spec.concurrency?.hold);
+/** The jobs in whose turns this one runs, among itself and those above it, nearest first. */
+export function keyOwnersOf(state: State, job: Job): Job[] {
+  const held = [job, ...jobsAbove(state, job.spec)].filter(({ spec }) => spec.concurrency?.hold);
+  // An undo shares the turn of its original.
+  return held.filter((one) => !one.spec.undoOf || one === held.at(-1));
 }
 
-/** The key in whose line the job has a place of its own. */
-export function ownKeyOf(state: State, job: Job): string | undefined {
+/** The name of the line in which the job has a place of its own. */
+export function lineNameOf(state: State, job: Job): string | number | undefined {
   const key = heldKeyOf(job.spec);
-  return key !== undefined && keyOwnerOf(state, job) === job ? key : undefined;
+  if (key === undefined) return undefined;
+  const [nearest, outer] = keyOwnersOf(state, job);
+  return nearest === job ? (outer?.number ?? key) : undefined;
 }
 
-export function lineOf({ heldKeys }: State, { spec }: Job): HeldKey | undefined {
-  const key = heldKeyOf(spec);
-  return key === undefined ? undefined : heldKeys.get(key);
+export function lineOf(state: State, job: Job): HeldKey | undefined {
+  const name = lineNameOf(state, job);
+  return name === undefined ? undefined : state.heldKeys.get(name);
 }
 
 /** The job that holds the key, or that takes it as soon as its delay and its dependencies allow. */
@@ -40,9 +47,12 @@ export function turnOf(line: HeldKey | undefined): Job | undefined {
 
 /** Returns the job whose turn it is, if this one must wait for it. */
 export function keyBlockerOf(state: State, job: Job): Job | undefined {
-  const owner = mayNeedTurn(job) ? keyOwnerOf(state, job) : undefined;
-  const current = owner && turnOf(lineOf(state, owner));
-  return current === owner ? undefined : current;
+  if (!mayNeedTurn(job)) return undefined;
+  for (const owner of keyOwnersOf(state, job).toReversed()) {
+    const current = turnOf(lineOf(state, owner));
+    if (current && current !== owner) return current;
+  }
+  return undefined;
 }
 
 /** A child without the key needs no check, because its parent had the turn when it submitted the child. */
@@ -52,7 +62,7 @@ function mayNeedTurn({ spec }: Job): boolean {
 
 /** The job that it follows task by task may still need the key, so this one does not take it before that has ended. */
 export function awaitsPairedEnd(state: State, job: Job): boolean {
-  if (job.pairedWith.length === 0 || ownKeyOf(state, job) === undefined) return false;
+  if (job.pairedWith.length === 0 || !lineOf(state, job)) return false;
   return job.pairedWith.some((number) => state.jobs.get(number)?.ended === "");
 }
 
@@ -62,20 +72,22 @@ export function childConcurrency(
   { concurrency }: JobSettings,
   parent: Job,
 ): JobSettings["concurrency"] {
-  const owner = concurrency && keyOwnerOf(state, parent);
+  const owner = concurrency && keyOwnersOf(state, parent)[0];
   if (!owner || heldKeyOf(owner.spec) !== concurrency.key) return concurrency;
   return { ...concurrency, limit: 1, hold: true };
 }
 
 /** Called when waiting or new tasks of the job become ready. */
 export function takeKey(state: State, job: Job): void {
-  const owner = mayNeedTurn(job) ? keyOwnerOf(state, job) : undefined;
-  const line = owner && lineOf(state, owner);
-  if (!line || line.holder) return;
-  line.holder = owner;
-  owner.holdsKey = true;
-  state.touched.jobs.add(owner.number);
-  keyChanged(state, present(heldKeyOf(owner.spec), "held key"));
+  if (!mayNeedTurn(job)) return;
+  for (const owner of keyOwnersOf(state, job)) {
+    const line = lineOf(state, owner);
+    if (!line || line.holder) continue;
+    line.holder = owner;
+    owner.holdsKey = true;
+    state.touched.jobs.add(owner.number);
+    keyChanged(state, present(heldKeyOf(owner.spec), "held key"));
+  }
 }
 
 export function releaseKey(state: State, job: Job): void {
@@ -85,28 +97,29 @@ export function releaseKey(state: State, job: Job): void {
   job.holdsKey = undefined;
   state.touched.jobs.add(job.number);
   const key = present(heldKeyOf(job.spec), "held key");
+  if (line !== state.heldKeys.get(key)) return;
   endExclusiveUse(state, key);
   keyChanged(state, key);
 }
 
 /** Keeps the job in its key's line for exactly as long as it is unsettled. */
 export function updateLine(state: State, job: Job): void {
-  const key = ownKeyOf(state, job);
-  if (key === undefined) return;
-  const line = state.heldKeys.get(key) ?? { blocks: [], size: 0, holder: undefined };
+  const name = lineNameOf(state, job);
+  if (name === undefined) return;
+  const line = state.heldKeys.get(name) ?? { blocks: [], size: 0, holder: undefined };
   const belongs = !isSettled(state, job);
   if (belongs === hasJob(line, job, byAge)) return;
   if (belongs) {
     insertJob(line, job, byAge);
-    state.heldKeys.set(key, line);
+    state.heldKeys.set(name, line);
     // Only a job from a snapshot enters the line as its holder.
     if (job.holdsKey) {
       line.holder = job;
-      keyChanged(state, key);
+      keyChanged(state, present(heldKeyOf(job.spec), "held key"));
     }
     return;
   }
   releaseKey(state, job);
   removeJob(line, job, byAge);
-  if (line.size === 0) state.heldKeys.delete(key);
+  if (line.size === 0) state.heldKeys.delete(name);
 }

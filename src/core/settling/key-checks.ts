@@ -1,4 +1,4 @@
-// Refuses the uses of a held key that could deadlock (F14).
+// Refuses the uses of a held key that could deadlock, or that would not run one at a time (F14).
 //
 // A new job waits only for older ones: its dependencies, its predecessors, and those ahead of it in its key's line.
 // That alone cannot form a cycle. The exception is a child, which an older job waits for, so children are checked.
@@ -7,8 +7,8 @@ import { jobNumbered } from "../invariants.ts";
 import { lastToFirst } from "../job-line.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { HeldKey, Job, JobSettings, State } from "../state.ts";
-import { heldKeyOf, keyOwnerOf, lineOf } from "./held-keys.ts";
-import { jobAbove } from "./settled.ts";
+import { heldKeyOf, keyOwnersOf, lineOf } from "./held-keys.ts";
+import { jobAbove, jobsAbove } from "./settled.ts";
 
 /** The key for whose holder a new job may have to wait. */
 export function awaitedKeyOf(
@@ -19,24 +19,36 @@ export function awaitedKeyOf(
   return concurrency.hold || heldKeys.has(concurrency.key) ? concurrency.key : undefined;
 }
 
+/** A line orders jobs, not their tasks. The members of a gang are meant to run together. */
+export function checkHeldSize(spec: JobSettings, tasks: number): Refusal | undefined {
+  const key = heldKeyOf(spec);
+  if (key === undefined || tasks <= 1 || spec.gang) return undefined;
+  const message = `A job with the held key ${JSON.stringify(key)} can have only one input, because the tasks of one job run concurrently.`;
+  return refuse("invalid", message, {
+    hint: "Create one job per input, as with ctx.invoke or enqueueMany. To hold the key for an entire map, give it only to the map's parent.",
+  });
+}
+
 export function checkChildKey(state: State, child: JobSettings, parent: Job): Refusal | undefined {
   const key = awaitedKeyOf(state, child);
   if (key === undefined) return undefined;
-  const owner = keyOwnerOf(state, parent);
-  if (owner) {
-    const held = heldKeyOf(owner.spec);
-    if (held === key) return undefined;
+  const [owner] = keyOwnersOf(state, parent);
+  const held = owner && heldKeyOf(owner.spec);
+  if (owner && held !== key) {
     const message = `Job ${owner.id} holds the key ${JSON.stringify(held)} until its children have finished, and this child needs the held key ${JSON.stringify(key)}. Two such jobs could wait for each other forever.`;
     return refuse("cannot_wait", message, {
       hint: "Use one key for both, or enqueue the job and do not wait for it.",
     });
   }
-  const line = child.concurrency?.hold ? state.heldKeys.get(key) : undefined;
+  const line = child.concurrency?.hold ? state.heldKeys.get(owner?.number ?? key) : undefined;
   const waiter = line && waiterIn(state, line, parent);
   if (!waiter) return undefined;
   const message = `This child would wait for the held key ${JSON.stringify(key)} behind job ${waiter.id}, which is waiting for job ${parent.id}.`;
+  const isInUndo = jobsAbove(state, child).some(({ spec }) => spec.undoOf);
   return refuse("cannot_wait", message, {
-    hint: "Give the parent the same held key, or enqueue the job and do not wait for it.",
+    hint: isInUndo
+      ? "An undo runs under the key of the job that it reverses, so enqueue such jobs with this held key. To finish this undo, retry it by its id once the waiting job has ended."
+      : "Give the parent the same held key, or enqueue the job and do not wait for it.",
   });
 }
 

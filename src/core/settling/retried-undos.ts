@@ -16,7 +16,7 @@ import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, JobSettings, State } from "../state.ts";
 import { freeTask } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
-import { lineOf, ownKeyOf, releaseKey } from "./held-keys.ts";
+import { lineOf, releaseKey } from "./held-keys.ts";
 import { jobsAbove } from "./settled.ts";
 import { changeLine } from "./track.ts";
 
@@ -51,7 +51,7 @@ export function blockSuccessors(turn: Turn, undo: JobSettings): void {
 function successorsOf(state: State, job: Job): Job[] {
   const { spec, callerId, ended } = job;
   const found = new Set<Job | undefined>();
-  if (ownKeyOf(state, job) !== undefined) found.add(lineOf(state, job)?.holder);
+  found.add(lineOf(state, job)?.holder);
   if (ended === "failed" || ended === "cancelled") {
     if (callerId !== "") found.add(jobOfCaller(state, spec.task, callerId));
     if (spec.unique !== undefined) for (const one of namesakesOf(state, spec)) found.add(one);

@@ -9,7 +9,7 @@ import { setMember } from "../lean.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import type { Job, State } from "../state.ts";
 import { nothing } from "../steps/steps.ts";
-import { ownKeyOf } from "./held-keys.ts";
+import { lineNameOf } from "./held-keys.ts";
 import { isOutstanding, isSettled, undoingIn } from "./settled.ts";
 
 type Named = Pick<Job, "id" | "spec" | "callerId">;
@@ -82,6 +82,6 @@ function namesOf({ id, spec, callerId }: Named): string[] {
 
 /** The next holder of a key overtakes too. It needs no dependency, because it waits in the key's line. */
 function namesAndKeyOf(state: State, job: Job): string[] {
-  const key = ownKeyOf(state, job);
-  return key === undefined ? namesOf(job) : [...namesOf(job), `key ${key}`];
+  const line = lineNameOf(state, job);
+  return line === undefined ? namesOf(job) : [...namesOf(job), `line ${JSON.stringify(line)}`];
 }

@@ -69,6 +69,7 @@ function enqueueFunction(schema: Sql): Sql {
 
 export interface OutboxRow {
   readonly row: string;
+  readonly place: number;
   readonly task: string;
   readonly id: string;
   /** These two are JSON, as the caller wrote it. */
@@ -84,6 +85,18 @@ export interface RefusedRows extends Pick<OutboxRow, "task" | "ageMs"> {
   readonly error: string;
 }
 
+/** The refused rows that have the same task and the same concurrency option. */
+export interface RefusedGroup {
+  readonly task: string;
+  /** The JSON of their options, with only `concurrency`. */
+  readonly options: string;
+  readonly firstPlace: number;
+  /** The row that is retried last. */
+  readonly lastRow: string;
+}
+
+/** The JSON operators would fail for the entire query if one row had an escaped zero character. */
+const concurrencyPattern = String.raw`"concurrency"\s*:\s*\{(?:[^"{}]|"(?:[^"\\]|\\.)*")*\}`;
 const ageMs = sql`greatest(0, floor(1000 * extract(epoch from now() - made))) as "ageMs"`;
 const errorCharsMax = 1_000;
 
@@ -120,7 +133,7 @@ export class OutboxTable {
   async read(): Promise<{ readonly rows: readonly OutboxRow[]; readonly isFull: boolean }> {
     const { roundRowsMax, roundBytesMax } = outboxLimits;
     const rows = await this.#database.bulk<OutboxRow & { total: number }>(sql`
-      select replace(row_id::text, '-', '') as row, task, id, input::text, options::text, total, ${ageMs}
+      select replace(row_id::text, '-', '') as row, place, task, id, input::text, options::text, total, ${ageMs}
       from (select *, sum(bytes) over (order by retry, place) as total from
         (select * ${this.#due} limit ${roundRowsMax}) due) summed
       where total - bytes < ${roundBytesMax} order by retry, place`);
@@ -134,19 +147,30 @@ export class OutboxTable {
     await this.#database.write(sql`delete from ${this.#table} where row_id = any (${ids})`);
   }
 
+  /** A row in `behind` is retried together with the row that it maps to, and any other after a minute. */
   async refuse(
     rows: ReadonlyMap<string, { code: string; message: string; hint: string }>,
+    behind?: ReadonlyMap<string, string>,
   ): Promise<void> {
     if (rows.size === 0) return;
     const values = [...rows].map(([row, { code, message, hint }]) => {
       // A message may quote the caller, and not every database can store every character.
       const error = `${message} ${hint}`.slice(0, errorCharsMax).replaceAll(/[^ -~]/g, "?");
-      return { id: row, code, error };
+      return { id: row, code, error, ahead: behind?.get(row) };
     });
     await this.#database.write(sql`
-      update ${this.#table} set retry = now() + interval '1 minute', code = refused.code, error = refused.error
-      from json_to_recordset(${unlogged(JSON.stringify(values))}::json) refused (id uuid, code text, error text)
+      update ${this.#table} set code = refused.code, error = refused.error, retry = coalesce(
+        (select retry from ${this.#table} other where other.row_id = refused.ahead), now() + interval '1 minute')
+      from json_to_recordset(${unlogged(JSON.stringify(values))}::json) refused (id uuid, code text, error text, ahead uuid)
       where row_id = refused.id`);
+  }
+
+  async refusedGroups(except: readonly string[]): Promise<readonly RefusedGroup[]> {
+    return this.#database.bulk<RefusedGroup>(sql`
+      select task, concat('{', substring(options::text from ${concurrencyPattern}), '}') as options,
+        min(place) as "firstPlace", (array_agg(row_id::text order by retry desc))[1] as "lastRow"
+      from ${this.#table}
+      where retry > '-infinity' and row_id not in (select unnest(array[${except}])::uuid) group by 1, 2`);
   }
 
   async refused(): Promise<RefusedRows | undefined> {

@@ -6,6 +6,7 @@ import { SkeinError } from "../errors.ts";
 import type { JobSpecInput } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import type { Concurrency, JobSpec, Labels } from "../model.ts";
+import { anyNumber, overrideConcurrency } from "../model/concurrency.ts";
 import { plainNames, type FieldName } from "../model/job-fields.ts";
 import type { TaskConcurrency, TaskNeeds, TaskPolicy } from "./policy.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
@@ -43,7 +44,7 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   const needs = merged(policy.needs, options.needs);
   checkNames("timeouts.", timeouts, ["queued", "run", "idle"], ["silence"]);
   checkNames("retry.", retry, ["attempts", "backoff", "backoffMax", "finalErrors", "memoryMax"]);
-  const concurrency = options.concurrency ?? policy.concurrency;
+  const concurrency = concurrencyOf(policy, options);
   const onFailure = options.onFailure ?? policy.onFailure;
   const fenced = options.fenced ?? policy.fenced;
   const queue = options.queue ?? policy.queue;
@@ -70,7 +71,7 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
         retry.memoryMax === undefined ? undefined : memory(retry.memoryMax, "retry.memoryMax"),
     });
   }
-  if (concurrency !== undefined) spec.concurrency = toConcurrency(concurrency);
+  if (concurrency !== undefined) spec.concurrency = concurrency;
   if (onFailure !== undefined) spec.onFailure = onFailure;
   if (fenced !== undefined) spec.fenced = fenced;
   // Older masters would reject the field.
@@ -98,6 +99,7 @@ export function givenSpec(options: Options & PlainOptions): PolicySpec {
   const spec = policySpec({}, options);
   const { needs, scratch, gang, perSlot } = options;
   if (spec.needs && needs) spec.needs = { ...spec.needs, amounts: amountsOf(needs) };
+  if (options.concurrency) spec.concurrency = toConcurrency(options.concurrency);
   return Object.assign(spec, defined({ scratch, gang, perSlot }), plainOptions(options));
 }
 
@@ -178,23 +180,30 @@ export function checkObject(what: string, given: unknown, example: string): void
   });
 }
 
-/** The highest limit that masters accept. */
-const anyNumber = 1_000_000;
+function concurrencyOf(policy: Policy, options: Options): Concurrency | null | undefined {
+  const given = options.concurrency ?? policy.concurrency;
+  if (given === undefined || given === null) return given;
+  const held = policy.concurrency?.hold ? toConcurrency(policy.concurrency) : null;
+  const concurrency = overrideConcurrency(held, toConcurrency(given));
+  if ("key" in concurrency) return concurrency;
+  throw new SkeinError("invalid", concurrency.message, { hint: concurrency.hint });
+}
 
-function toConcurrency(concurrency: TaskConcurrency | null): Concurrency | null {
-  if (concurrency === null) return null;
+/** Keeps `hold: false`, which `overrideConcurrency` removes. */
+function toConcurrency(concurrency: TaskConcurrency): Concurrency {
   checkNames("concurrency.", concurrency, ["key", "limit", "rate", "hold"]);
   const { key, limit, rate, hold } = concurrency;
   if ((hold ?? false) !== false) return toHeldKey(concurrency);
+  const unheld = hold === false && { hold };
   if (rate !== undefined) {
-    return { key, limit: limit ?? anyNumber, rate: parseRate(rate, "concurrency.rate") };
+    return { key, limit: limit ?? anyNumber, rate: parseRate(rate, "concurrency.rate"), ...unheld };
   }
-  if (limit !== undefined) return { key, limit };
+  if (limit !== undefined) return { key, limit, ...unheld };
   throw new SkeinError(
     "invalid",
     `The concurrency key ${JSON.stringify(key)} has neither a limit nor a rate.`,
     {
-      hint: 'Add one, as in limit: 20 or rate: "500/1m".',
+      hint: 'Add one, as in limit: 20 or rate: "500/1m", or add hold: true to run its jobs in order.',
     },
   );
 }

@@ -1,6 +1,8 @@
 // Cancels a job when the signal of its submit is aborted, however much later. One signal may last for a whole
 // program, so it gets a single listener, and a job is forgotten once it is known to have ended.
 
+import type { Client } from "../../client/index.ts";
+
 export class Cancels {
   readonly #cancel: (job: string) => Promise<void>;
   readonly #jobs = new WeakMap<AbortSignal, Set<string>>();
@@ -45,4 +47,10 @@ export class Cancels {
     const cancelling = this.#cancel(job).finally(() => this.#underWay.delete(cancelling));
     this.#underWay.add(cancelling);
   }
+}
+
+export async function cancelAborted(client: Client, id: string): Promise<void> {
+  const reason = "its client aborted it";
+  // Best effort: the caller gets the abort error whether or not the cluster is reachable.
+  await client.cancelJob(id, { reason }, { retryMs: 5_000 }).catch(() => {});
 }

@@ -6,6 +6,7 @@ import { isInstance } from "../../lib/untrusted.ts";
 import { errorOf } from "../../protocol/errors.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import { isLastAttempt, type RunnerAttempt } from "../slots/child/slot-attempt.ts";
+import { errorJson } from "../slots/common/task-errors.ts";
 import type { FunctionEnd } from "../slots/steps/step-run.ts";
 import type { Listeners } from "./listeners.ts";
 import type { RunnerWatcher } from "./hosted-runner.ts";
@@ -16,6 +17,7 @@ interface Ended {
   readonly event: JobEvent;
   readonly end: FunctionEnd | undefined;
   readonly isLastAttempt: boolean;
+  readonly abort: RunnerAttempt["abort"];
 }
 
 const { error, finalError, retryLater } = endReasons;
@@ -71,6 +73,7 @@ export class AttemptEvents implements RunnerWatcher {
         event: this.#eventOf(attempt),
         end: this.#running.get(attempt)?.end,
         isLastAttempt: isLastAttempt(attempt),
+        abort: attempt.abort,
       });
     }
     this.#running.delete(attempt);
@@ -82,8 +85,10 @@ export class AttemptEvents implements RunnerWatcher {
       const ended = this.#ended.get(key);
       this.#ended.delete(key);
       if (!ended || silentCodes.includes(code)) continue;
-      const { event, end } = ended;
+      const { event, end, abort } = ended;
       if (code !== endReasons.succeeded.code) this.#failed(ended, code, json);
+      else if (abort && isCancellation(abort.code))
+        this.#failed(ended, abort.code, errorJson({ name: "Cancelled", message: abort.reason }));
       else
         this.#listeners.emit("succeeded", {
           ...event,
@@ -106,6 +111,11 @@ export class AttemptEvents implements RunnerWatcher {
     const { input } = this.#running.get(attempt) ?? { input: plainInput(attempt.input) };
     return { id: callerId || job, jobId: job, task: name, queue, attempt: attempt.attempt, input };
   }
+}
+
+/** The leader has already ended such a task, and drops whatever its function returns. */
+function isCancellation(code: number): boolean {
+  return !endReason(code).retry && !silentCodes.includes(code);
 }
 
 function keyOf(job: string, task: number, attempt: number): string {

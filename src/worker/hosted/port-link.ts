@@ -90,7 +90,7 @@ export class PortLink implements SlotLink {
     const { id, task } = entry.job;
     const when = verdict.graceMs === 0 ? "" : ` ${duration(limits.retireMs)}`;
     this.#main.onAbortIgnored(
-      `Job ${id} of task ${task} is still running${when} after it was aborted (${verdict.reason}). Its result will be dropped, and a retry may run beside it. Pass ctx.signal to what it awaits.`,
+      `Job ${id} of task ${task} is still running${when} after it was aborted (${verdict.reason}). Its result will be dropped, and a retry may run beside it, as may the next job with its concurrency key. Pass ctx.signal to what it awaits.`,
     );
     this.#giveUp(entry, verdict);
     this.#slot.flush();

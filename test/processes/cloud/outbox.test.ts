@@ -142,6 +142,28 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await resultOf("behind")).toBe(1);
   });
 
+  test("rows with a held key stay behind a refused row with that key, and are retried with it", async () => {
+    const concurrency = { key: 'a"}\\é', hold: true };
+    await settled();
+    const client = await session();
+    await client.query("begin");
+    await run(jobs.sql("undeployed", 1, { id: "k1", concurrency, delay: "1h" }), client);
+    await run(jobs.sql("echo", 2, { id: "k2", concurrency }), client);
+    await client.query("commit");
+    const codes = async () => (await rows()).map(({ code }) => code).join();
+    await expect.poll(codes).toBe("unknown_task,conflict");
+    await db.query(`update "user".outbox set retry = now() + interval '1 hour'`);
+    await run(jobs.sql("echo", 3, { id: "k3", concurrency }));
+    await resultOf(await run(jobs.sql("echo", 4, { concurrency: { key: "b", hold: true } })));
+    await expect.poll(codes).toBe("unknown_task,conflict,conflict");
+    expect((await db.query('select distinct retry from "user".outbox')).rows).toHaveLength(1);
+    await db.query(`update "user".outbox set task = 'echo', retry = now()`);
+    await expect.poll(rows).toEqual([]);
+    expect(await jobOf("k3").view(patient)).toMatchObject({ phase: "blocked" });
+    await jobOf("k1").change({ at: "now" }, patient);
+    expect(await resultOf("k3")).toBe(3);
+  });
+
   test("a job with a held key cannot wait for a job that it has enqueued with that key", async () => {
     const options = { concurrency: { key: "8", hold: true } };
     const id = await run(jobs.sql("awaitEcho", options, options));

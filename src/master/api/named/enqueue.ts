@@ -15,6 +15,7 @@ import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { isEndState, type JobSpec } from "../../../protocol/model.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
+import { overrideConcurrency } from "../../../protocol/model/concurrency.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
 import type { ApiContext, LinkedCall, RouteResponse } from "../http/handler.ts";
@@ -339,13 +340,14 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   const { master } = context;
   const { member, jobId, upstream } = wanted;
   const common = specOf(context, member, sender.actor.name, sending.specs);
-  if (common instanceof SkeinError) {
-    wanted.answer = common;
+  const own = common instanceof SkeinError ? common : withOwnOptions(common, member);
+  if (own instanceof SkeinError) {
+    wanted.answer = own;
     return sending.done();
   }
   const after = upstream && { after: upstream.after };
   const reuse = member.reusesId ? { callKey: member.callKey ?? jobId } : undefined;
-  const whole = member.own || reuse ? Object.assign({}, common, member.own, after, reuse) : common;
+  const whole = after || reuse ? Object.assign({}, own, after, reuse) : own;
   const trace = member.traceparent ?? sender.traceparent;
   const { spec, span } = traceSubmit(trace, whole, jobId);
   const isByTask = sender.actor.pass !== undefined;
@@ -379,6 +381,14 @@ function specOf({ master }: ApiContext, { task, policy }: Member, by: string, sp
   const spec = named.ok ? named.spec : toError(named);
   specs.set(policy, ofPolicy.set(task, spec));
   return spec;
+}
+
+function withOwnOptions(common: JobSpec, { own }: Member): JobSpec | SkeinError {
+  if (!own) return common;
+  const concurrency = own.concurrency && overrideConcurrency(common.concurrency, own.concurrency);
+  if (concurrency && "message" in concurrency)
+    return new SkeinError("invalid", concurrency.message, { hint: concurrency.hint });
+  return Object.assign({}, common, own, concurrency && { concurrency });
 }
 
 /** Call this inside the callback of the batch, while the state is durable. */

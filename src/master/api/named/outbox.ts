@@ -11,15 +11,18 @@ import { isOfCluster } from "../jobs/submit-group.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { enqueueMembers } from "./enqueue.ts";
 import { readRow } from "./members.ts";
+import { asksForHeldKey, inKeyOrder } from "./row-order.ts";
 
 /** Only a journal on PostgreSQL has an outbox. */
 export function drainOutbox(context: ApiContext): OutboxDrain | undefined {
   const { journal, loop, log } = context.master;
   const database = databaseOf(journal);
   if (!database) return undefined;
-  const enqueue = (rows: readonly OutboxRow[], term: number) => enqueueRows(context, rows, term);
+  const table = new OutboxTable(database);
+  const enqueue = (rows: readonly OutboxRow[], term: number) =>
+    enqueueRows(context, table, rows, term);
   return new OutboxDrain({
-    table: new OutboxTable(database),
+    table,
     clock: context.clock,
     loop,
     log,
@@ -29,15 +32,26 @@ export function drainOutbox(context: ApiContext): OutboxDrain | undefined {
 
 async function enqueueRows(
   context: ApiContext,
+  table: OutboxTable,
   rows: readonly OutboxRow[],
   term: number,
 ): Promise<Drained> {
   const { master, clock } = context;
   checkCapacity(master);
   const policies = new Map();
-  const members = rows.map((row, place) => {
+  const read = rows.map((row) => {
     // A delay counts from the call. The database measures the row's age, so its clock need not agree with ours.
     const member = readRow(row, { wall: Math.floor(clock.wall()) - row.ageMs, policies });
+    return { row, member };
+  });
+  const hasHeld = master.loop.peek((state) => read.some((one) => asksForHeldKey(state, one)));
+  const began = clock.now();
+  const groups = hasHeld && (await table.refusedGroups(rows.map(({ row }) => row)));
+  const lookupMs = clock.now() - began;
+  const { ordered, behind } = groups
+    ? master.loop.peek((state) => inKeyOrder(state, read, groups))
+    : { ordered: read, behind: new Map<string, string>() };
+  const members = ordered.map(({ row, member }, place) => {
     if (member instanceof SkeinError) return member;
     return { ...member, key: master.loop.peek((state) => receiptFor(state, row.row, place)) };
   });
@@ -45,11 +59,11 @@ async function enqueueRows(
   const done: string[] = [];
   const refused = new Map<string, SkeinError>();
   let failure: SkeinError | undefined;
-  for (const [place, { row }] of rows.entries()) {
+  for (const [place, { row }] of ordered.entries()) {
     const answer = answers[place];
-    if (!(answer instanceof SkeinError)) done.push(row);
+    if (!(answer instanceof SkeinError)) done.push(row.row);
     else if (isOfCluster(answer)) failure = answer;
-    else refused.set(row, answer);
+    else refused.set(row.row, answer);
   }
-  return { done, refused, failure };
+  return { done, refused, behind, lookupMs, failure };
 }

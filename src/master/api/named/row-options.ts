@@ -2,7 +2,7 @@
 // values that `json_build_object` produces from ordinary columns must be accepted.
 
 import { durationUnits } from "../../../protocol/data/duration.ts";
-import { JsonNumber } from "../../../protocol/data/exact-json.ts";
+import { JsonNumber, parseExact } from "../../../protocol/data/exact-json.ts";
 import { isObject } from "../http/validation.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -25,6 +25,19 @@ export function withSqlValues(options: Fields, exact: Fields, wall: number): Fie
   const { delay } = options;
   if (typeof delay === "string") converted["delay"] = intervalMs(delay, wall) ?? delay;
   return converted;
+}
+
+/** The key that a row's options name, even if they are otherwise invalid. */
+export function concurrencyKeyIn(json: string): string | undefined {
+  try {
+    const options = parseExact(json);
+    const concurrency = isObject(options) && options["concurrency"];
+    const key = isObject(concurrency) && textOf(concurrency["key"]);
+    return typeof key === "string" ? key : undefined;
+  } catch {
+    // PostgreSQL takes JSON that is too deep for the exact parser. Such a row is refused when it is read.
+    return undefined;
+  }
 }
 
 /** Numbers and booleans are written as a cast to `text` would write them. */

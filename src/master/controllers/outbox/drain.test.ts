@@ -62,7 +62,7 @@ test("reads that stay slow get a tenth of the time, and one that fails is a trou
 test("an outbox is polled ten times per second while it is in use, and once per second otherwise", async () => {
   await using world = await ApiWorld.open();
   const clock = new HandClock();
-  const row = { row: "1", task: "t", id: "1", input: "1", options: "{}", ageMs: 0 };
+  const row = { row: "1", place: 1, task: "t", id: "1", input: "1", options: "{}", ageMs: 0 };
   const rows: (typeof row)[] = [];
   const calls = { hasRows: 0, read: 0 };
   const nothing = async () => undefined;

@@ -19,12 +19,16 @@ export interface Drained {
   /** The rows whose jobs are durable. */
   readonly done: readonly string[];
   readonly refused: ReadonlyMap<string, SkeinError>;
+  /** For a row that was refused only to keep the order of its held key, the row that it is retried with. */
+  readonly behind?: ReadonlyMap<string, string>;
+  /** How long it took to look for such rows. */
+  readonly lookupMs?: number;
   /** Why the fate of the other rows is not known. */
   readonly failure: SkeinError | undefined;
 }
 
 export interface DrainPorts {
-  readonly table: Pick<OutboxTable, keyof OutboxTable>;
+  readonly table: Omit<OutboxTable, "refusedGroups">;
   readonly loop: Loop;
   readonly clock: Clock;
   readonly log: Log;
@@ -147,12 +151,13 @@ export class OutboxDrain {
     this.#lastReadMs = readMs;
     if (rows.length === 0) return isIdle ? Math.max(restMs, restTickMs) : restMs;
     this.#usedAt = began;
-    const { done, refused, failure } = await enqueue(rows, term);
+    const { done, refused, behind, lookupMs = 0, failure } = await enqueue(rows, term);
     await table.remove(done);
-    await table.refuse(refused);
+    await table.refuse(refused, behind);
     if (failure) throw failure;
     if (refused.size > 0 && !this.#refused) this.#countAt = 0;
-    return isFull ? 0 : restMs;
+    if (isFull) return 0;
+    return this.#refused ? Math.max(restMs, restFactor * lookupMs) : restMs;
   }
 
   /** Operators repair and delete refused rows, so only the table knows how many there are. */

@@ -164,3 +164,12 @@ test("workers that all take nothing new, a paused queue and a full disk are no h
   world.usage.share = 0.95;
   expect(await verdict()).toContain("95 % full: submits are rejected, and no tasks start");
 });
+
+test("a queue that refuses new jobs is reported", async () => {
+  await world.register("w1");
+  await world.submit([1], {}, { delayMs: 3_600_000 });
+  await world.call("PATCH", "/v1/queues/default", { body: '{"queuedMax":2}' });
+  expect((await overview()).attention).toEqual([]);
+  await world.submit([2], {}, { delayMs: 3_600_000 });
+  expect(await verdict()).toContain('Queue "default" has reached its limit of 2 waiting tasks');
+});

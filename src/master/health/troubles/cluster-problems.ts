@@ -20,7 +20,7 @@ import { ofSchedules } from "./of-schedules.ts";
 import { ofSelf } from "./of-self.ts";
 import { ofStandbys, ofUnreachable } from "./of-standbys.ts";
 import { ofStore } from "./of-store.ts";
-import { ofQueues, ofStuck, ofBuilds } from "./of-tasks.ts";
+import { ofFullQueues, ofQueues, ofStuck, ofBuilds } from "./of-tasks.ts";
 import { ofUndos } from "./of-undos.ts";
 import { ofAiling, ofWorkers } from "./of-workers.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
@@ -80,6 +80,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     undos: found.undos.slice(0, eachMax),
     lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),
     queues: found.queues.slice(0, eachMax),
+    fullQueues: ofFullQueues(state).slice(0, eachMax),
     floods: floodProblems(state, master.clock.wall()).slice(0, eachMax),
     retention: found.retention,
     tokens: found.tokens.slice(0, eachMax),
@@ -97,6 +98,7 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
     ...ofStuck(state, time, new Map()).slice(0, eachMax),
     ...ofUndos(state).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),
+    ...ofFullQueues(state).slice(0, eachMax),
     ...ofAsking(state),
   ];
 }

@@ -1,10 +1,11 @@
 // Finds tasks that wait for something other than a busy worker: for a worker that does not exist, or in a paused
-// queue. Waiting for busy workers is normal, however long it takes (X13).
+// or full queue. Waiting for busy workers is normal, however long it takes (X13).
 
 import { isPausedFor } from "../../../core/environments/failed-builds.ts";
 import { explain } from "../../../core/explain/explain.ts";
 import { isStuck, stuckTasks, type StuckTasks } from "../../../core/explain/stuck.ts";
 import { frontOf } from "../../../core/job-line.ts";
+import { isQueueFull } from "../../../core/jobs/queue.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Queue, State } from "../../../core/state.ts";
@@ -76,6 +77,14 @@ function waitsText({ job, jobs, tasks }: StuckTasks): string {
   const count = plural(tasks, "task");
   const more = jobs === 1 ? "" : ` and ${jobs - 1} more`;
   return `${count} of ${name}${more} cannot start`;
+}
+
+/** This is not a trouble, because a large map is meant to keep its queue at the limit. */
+export function ofFullQueues(state: State): Problem[] {
+  return [...state.queues.values()].filter(isQueueFull).map(({ name, settings }) => {
+    const text = `Queue "${name}" has reached its limit of ${plural(settings.queuedMax, "waiting task")}, and refuses new jobs.`;
+    return warn(text, `skein queue get ${name}`, "/queues");
+  });
 }
 
 /** The state does not say when a queue was paused, or by whom. `by` is empty in a cluster without an audit. */

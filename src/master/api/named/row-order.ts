@@ -1,0 +1,64 @@
+// Keeps an outbox row with a held key behind the refused rows with that key (I9). Their transactions have committed,
+// so no caller could notice that they were overtaken.
+
+import { namedSpec } from "../../../core/apps/named-spec.ts";
+import type { State } from "../../../core/state.ts";
+import type { OutboxRow, RefusedGroup } from "../../../journal/postgres/outbox.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { outboxName } from "../../../protocol/model/cluster.ts";
+import type { Member } from "./members.ts";
+import { concurrencyKeyIn } from "./row-options.ts";
+
+interface ReadRow {
+  readonly row: OutboxRow;
+  readonly member: Member | SkeinError;
+}
+
+export function asksForHeldKey({ definitions }: State, { member }: ReadRow): boolean {
+  if (member instanceof SkeinError) return false;
+  const defined = definitions.get(member.task)?.task.concurrency;
+  return member.own?.concurrency?.hold ?? defined?.hold ?? false;
+}
+
+/**
+ * Sorts a round by age, and refuses the rows that must wait. `groups` has the refused rows outside the round.
+ * A waiting row is retried together with the one in `behind`. With a minute of its own, a busy key would never catch up.
+ */
+export function inKeyOrder(
+  state: State,
+  round: readonly ReadRow[],
+  groups: readonly RefusedGroup[],
+) {
+  const oldest = new Map<string | undefined, RefusedGroup>();
+  for (const group of groups.toSorted((a, b) => b.firstPlace - a.firstPlace))
+    oldest.set(keyOf(state, group), group);
+  const refusedNow = new Set<string>();
+  const behind = new Map<string, string>();
+  const byAge = round.toSorted((a, b) => a.row.place - b.row.place);
+  const ordered = byAge.map((one): ReadRow => {
+    const { row } = one;
+    const key = keyOf(state, row);
+    if (key === undefined) return one;
+    if (!isValid(state, one)) {
+      refusedNow.add(key);
+      return one;
+    }
+    if (!asksForHeldKey(state, one)) return one;
+    const ahead = oldest.get(key);
+    if (ahead && ahead.firstPlace < row.place) behind.set(row.row, ahead.lastRow);
+    else if (!refusedNow.has(key)) return one;
+    const message = `An earlier row with the held key ${JSON.stringify(key)} has not become a job yet.`;
+    const hint = "This row follows once that one is accepted or deleted.";
+    return { row, member: new SkeinError("conflict", message, { hint }) };
+  });
+  return { ordered, behind };
+}
+
+function keyOf({ definitions }: State, { task, options }: OutboxRow | RefusedGroup) {
+  return concurrencyKeyIn(options) ?? definitions.get(task)?.task.concurrency?.key;
+}
+
+function isValid(state: State, { member }: ReadRow): boolean {
+  if (member instanceof SkeinError) return false;
+  return namedSpec(state, member.task, { ...member.policy, ...member.own }, outboxName).ok;
+}
