@@ -22,6 +22,7 @@ interface FakeJob {
   readonly lines: string[];
   readonly parts: string[];
   open: boolean;
+  incomplete?: true;
   cancelled: boolean;
 }
 
@@ -112,6 +113,7 @@ export class FakeMaster {
     if (!job) throw new SkeinError("not_found", `no job ${id}`);
     if (action === "parts") return json(response, this.#part(job, Number(part), seen, url));
     if (action === "close") this.#close(job, seen);
+    if (action === "cancel" && job.open) job.incomplete = true;
     if (action === "cancel") Object.assign(job, { cancelled: true, open: false });
     if (action === "outcomes") return this.#outcomes(job, url, response);
     if (action === "results") return void response.end(this.#resultLines(job, url));
@@ -189,7 +191,7 @@ export class FakeMaster {
       records.push({ at: `${at.index}.${at.n}`, record });
     }
     const end = { index: 11 + job.lines.length, n: 0 };
-    const state = failed.any ? 5 : 4;
+    const state = failed.any ? 5 : job.incomplete ? 6 : 4;
     records.push({
       at: `${end.index}.${end.n}`,
       record: encodeRecord({ kind: "end", at: end, state }),
@@ -225,6 +227,8 @@ export class FakeMaster {
       id: job.id,
       state,
       open: state === "open",
+      incomplete: job.incomplete,
+      retryOf: null,
       tasks,
       counts: { succeeded: tasks, failed: 0, cancelled: 0 },
     };

@@ -291,7 +291,7 @@ function versionFor(state: State): number {
     if (job.laterRetries) needs(levelOf("keyPaused"));
     if (job.outgrown ?? job.raisedMemory) needs(levelOf("memoryRaised"));
     if (job.steps) needs(levelOfSteps(job));
-    if (job.versionRank ?? job.retries) needs(ninthLevel);
+    if (job.versionRank ?? job.retries ?? job.stopping?.incomplete) needs(ninthLevel);
     if (job.waivesUndos) needs(levelOf("undosWaived"));
     for (const one of job.suspects?.values() ?? []) if (one.hostLosses) needs(hostedLevel);
     if (job.idReusedBy) needs(levelOf("idReused"));

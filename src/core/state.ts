@@ -569,6 +569,8 @@ export interface Stopped {
   readonly reason: number;
   /** The reason that the user gave, if any. */
   readonly said?: string;
+  /** The job was still open, so it may lack inputs (K1). */
+  readonly incomplete?: true;
 }
 
 export interface KeyUse {

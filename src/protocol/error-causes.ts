@@ -31,7 +31,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   count_differs:
     "A bulk change specifies how many jobs its filter should match. The actual count differs, so nothing was changed.",
   job_closed:
-    "The job accepts no more inputs, because its client closed it or was inactive for too long.",
+    "The job accepts no more inputs, because it was closed or stopped. If it was stopped before all its inputs were sent, reading its results also fails with this error.",
   part_differs:
     "The inputs of an open job are sent in numbered parts. A part with this number and different content is already stored.",
   part_gap:

@@ -374,7 +374,7 @@ const remedies: Readonly<Partial<Record<ErrorCode, string>>> = {
   attempt_over: "No action is needed. The task has ended, or another attempt has taken over.",
   foreign_journal: "Use a new data directory, or correct the address.",
   worker_id_in_use: "Start one of them with a different --id.",
-  job_closed: "Inputs can only be added to an open job.",
+  job_closed: "Inputs can only be added to an open job. Submit a new job.",
 };
 
 export function remedyOf(code: ErrorCode): string {
@@ -451,4 +451,16 @@ export function isAttemptOver(error: unknown): boolean {
     // A task may throw a proxy.
     return false;
   }
+}
+
+/** The error for reading or continuing a job that was stopped while it was open (K1). */
+export function incompleteJob(
+  code: "job_closed" | "conflict",
+  { id, tasks, retryOf }: { id: string; tasks: number; retryOf: string | null },
+): SkeinError {
+  const message = `Job ${id} is incomplete: it was stopped before all its inputs were sent, and has only ${tasks} of them.`;
+  const hint = retryOf
+    ? `Retry job ${retryOf} again, because it has the missing inputs.`
+    : "A retry cannot recover the missing inputs. Submit a new job, with a new key if this one has a key.";
+  return new SkeinError(code, message, { hint });
 }

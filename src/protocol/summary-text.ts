@@ -7,8 +7,8 @@ import { visibleText, withoutColours } from "./visible-text.ts";
 import { placeholderText } from "./data/command-input.ts";
 
 /** A job of one task has no progress to show. Its labels, input and error tell it from others. */
-export function isSingle(job: Pick<JobView, "tasks" | "open" | "gang">): boolean {
-  return job.tasks === 1 && !job.open && job.gang === undefined;
+export function isSingle(job: Pick<JobView, "tasks" | "open" | "incomplete" | "gang">): boolean {
+  return job.tasks === 1 && !job.open && !job.incomplete && job.gang === undefined;
 }
 
 /** The id that a job was enqueued with. The API repeats the job's own id if the caller gave none. */

@@ -70,6 +70,8 @@ export const jobSchema = z.object({
   tasks: z.int(),
   /** Whether the job accepts more inputs. This is independent of `state`. */
   open: z.boolean(),
+  /** The job was stopped before all its inputs were sent, so its results are partial and it cannot be retried. */
+  incomplete: z.literal(true).optional(),
   counts,
   /** Attempts started, and those that ended without an outcome because their worker was lost. */
   attempts: z.int(),

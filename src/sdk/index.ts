@@ -42,18 +42,17 @@ export type { SubmitOptions } from "./spec.ts";
 export type { Enqueued, EnqueueOptions, JobToEnqueue, NamedJob } from "../client/named/types.ts";
 export type { SqlOptions, SqlStatement } from "../client/named/types.ts";
 export type { NamedQueue, QueuedJob, QueuedState } from "../client/named/queue-types.ts";
+export type { JobHandle, TaskHandle } from "./job-handle.ts";
 export type {
-  JobHandle,
   JobProgress,
   JobRetryOptions,
   JobStreamOptions,
   LogOptions,
   MomentOptions,
   ResultsOptions,
-  TaskHandle,
   WaitOptions,
   WhyOptions,
-} from "./job-handle.ts";
+} from "./handle-types.ts";
 export type { Outcome } from "./results/outcomes.ts";
 export type { OutputsRef, Ref, WithRefs } from "./refs.ts";
 export type { FunctionCallOptions } from "./services/call.ts";

@@ -4,7 +4,6 @@
 import { wholeWhy } from "../client/from-leader.ts";
 import type {
   AnyView,
-  At,
   Client,
   JobView,
   LogRecord,
@@ -17,12 +16,21 @@ import type {
 } from "../client/index.ts";
 import { closable } from "../client/resume.ts";
 import { onAbort } from "../client/wait.ts";
-import type { NamedRetryOptions } from "../client/named/types.ts";
 import type { Given } from "../client/past-types.ts";
 import { handledIf } from "../lib/handled.ts";
-import { isAttemptOver, remedyOf, SkeinError } from "../protocol/errors.ts";
+import { incompleteJob, isAttemptOver, remedyOf, SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import { isEndState } from "../protocol/model.ts";
+import { isEndState, taskState } from "../protocol/model.ts";
+import type {
+  JobProgress,
+  JobRetryOptions,
+  JobStreamOptions,
+  LogOptions,
+  MomentOptions,
+  ResultsOptions,
+  WaitOptions,
+  WhyOptions,
+} from "./handle-types.ts";
 import { allOutputs, oneOutput, type OutputsRef, type Ref } from "./refs.ts";
 import { collectResults } from "./results/collect.ts";
 import {
@@ -38,68 +46,6 @@ import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
 import { multiplexed, type Receipt } from "./multiplexing/registry.ts";
 import { parseDuration, type Duration } from "../protocol/policy/units.ts";
 import type { JobUseView } from "../protocol/compute/use-view.ts";
-
-export interface WaitOptions {
-  /** Aborts this call. The job keeps running. */
-  readonly signal?: AbortSignal | undefined;
-}
-
-export interface MomentOptions extends WaitOptions {
-  /** The past time to query: a Date, an ISO 8601 time with an offset, or an event id. */
-  readonly at: At;
-}
-
-export interface WhyOptions extends WaitOptions {
-  /** Also report what the task waited for before it started, even if it finished long ago. */
-  readonly waited?: boolean | undefined;
-}
-
-export interface ResultsOptions extends WaitOptions {
-  /**
-   * For a job created by `retry()`: also include the tasks that succeeded before the retry, in the order of
-   * the original inputs. It has no effect on other jobs.
-   */
-  readonly whole?: boolean | undefined;
-}
-
-/** The options of `job.retry()`. `from` needs a job in which exactly one task did not succeed. */
-export interface JobRetryOptions
-  extends WaitOptions, Pick<NamedRetryOptions, "fromStart" | "from" | "later"> {}
-
-/** What `job.progress()` yields. */
-export interface JobProgress {
-  readonly state: JobView["state"];
-  /** The number of tasks so far. */
-  readonly tasks: number;
-  /** The number of tasks in each state. */
-  readonly counts: JobView["counts"];
-  /** Tasks that have succeeded, failed, or been cancelled. */
-  readonly done: number;
-  /** For a running single-task job: the last value passed to `ctx.progress`. */
-  readonly percent?: number;
-  readonly message?: string | undefined;
-}
-
-export interface LogOptions extends WaitOptions {
-  /** Defaults to the latest attempt. */
-  readonly attempt?: number | undefined;
-  /** Defaults to "both". */
-  readonly stream?: "stdout" | "stderr" | "both" | undefined;
-  /** Keep streaming until the attempt has ended. */
-  readonly follow?: boolean | undefined;
-  /** Only lines that contain this text. */
-  readonly grep?: string | undefined;
-  /** Only the last lines. */
-  readonly tail?: number | undefined;
-  /** Only what this step printed in the attempt, without its nested steps. */
-  readonly step?: string | undefined;
-}
-
-/** The options of `stream()` on a job that may have several tasks. */
-export interface JobStreamOptions extends StreamOptions {
-  /** Each task has its own stream. Defaults to 0. */
-  readonly task?: number | undefined;
-}
 
 /** What the submit that made a handle knows about its job. */
 export interface Submitted {
@@ -138,6 +84,8 @@ export class JobHandle<out Output> {
   readonly #client: Client;
   readonly #onEnd: () => void;
   readonly #tasks: number;
+  /** Whether a stream of outcomes has ended with the job's success. */
+  #hasSucceeded = false;
 
   constructor(client: Client, id: string, submitted?: Submitted) {
     this.#client = client;
@@ -148,21 +96,31 @@ export class JobHandle<out Output> {
     this.outputs = allOutputs(id);
   }
 
-  /** Yields every outcome in the order recorded, until the job finishes. */
+  /**
+   * Yields every outcome in the order recorded, until the job finishes.
+   *
+   * @throws SkeinError `job_closed` after the last outcome, if the job was stopped before all its inputs were sent
+   */
   outcomes(options: ResultsOptions = {}): AsyncGenerator<Outcome<Output>, void, undefined> {
-    return closable(options, (own) => this.#outcomes(own));
+    return closable(options, (own) => this.#outcomes(own, true));
   }
 
   static {
     readToEnd = (job, options) => job.#outcomes(options);
   }
 
-  async *#outcomes(options: ResultsOptions): AsyncGenerator<Outcome<Output>, void, undefined> {
+  async *#outcomes(
+    options: ResultsOptions,
+    checksInputs = false,
+  ): AsyncGenerator<Outcome<Output>, void, undefined> {
     const { whole, ...rest } = options;
     if (whole) {
       const lineage = await lineageOf(this.#client, this.id, rest);
-      const outcomesOf = (id: string) => (id === this.id ? this : this.#other(id)).#outcomes(rest);
-      return yield* wholeOutcomes(lineage, outcomesOf);
+      const outcomesOf = (id: string) =>
+        (id === lineage.at(-1) ? this : this.#other(id)).#outcomes(rest);
+      yield* wholeOutcomes(lineage, outcomesOf);
+      if (checksInputs) await this.#checkInputs(rest);
+      return;
     }
     for await (const event of this.#events(options, this.#tasks <= 1)) {
       if (event.kind === "end") continue;
@@ -176,20 +134,35 @@ export class JobHandle<out Output> {
         yield* outcomes as Outcome<Output>[];
       }
     }
+    if (checksInputs) await this.#checkInputs(rest);
+  }
+
+  /** An input that was never sent has no outcome, so only the job's view shows that it is missing (K1). */
+  async #checkInputs({ signal }: WaitOptions): Promise<void> {
+    if (this.#hasSucceeded || this.#tasks !== Infinity) return;
+    const job = await this.#client.job(this.id, { signal });
+    if (job.incomplete) throw incompleteJob("job_closed", job);
   }
 
   /**
    * Waits for the job to finish and returns all results in input order.
    *
    * @throws SkeinError `task_failed` for the first task that did not succeed, with that task's error as the
-   * cause.
+   * cause. Otherwise `job_closed` if the job was stopped before all its inputs were sent.
    */
   results(options: ResultsOptions = {}): Promise<Output[]> {
     return endingWithAttempt(this.#results(options));
   }
 
   async #results(options: ResultsOptions): Promise<Output[]> {
-    if (options.whole) return resultsFrom(this.id, this.#outcomes(options));
+    const results = options.whole
+      ? await resultsFrom(this.id, this.#outcomes(options))
+      : await this.#ownResults(options);
+    await this.#checkInputs(options);
+    return results;
+  }
+
+  async #ownResults(options: WaitOptions): Promise<Output[]> {
     const source = sourceOf(this.#client, options);
     const events = this.#events(options, this.#tasks <= limits.smallJobTasksMax);
     return (await collectResults(this.id, events, source)) as Output[];
@@ -203,7 +176,7 @@ export class JobHandle<out Output> {
   async *#resultsInOrder(options: ResultsOptions): AsyncGenerator<Output, void, undefined> {
     const early = new Map<number, Outcome<Output>>();
     let next = 0;
-    for await (const outcome of this.#outcomes(options)) {
+    for await (const outcome of this.#outcomes(options, true)) {
       early.set(outcome.task, outcome);
       for (let ready = early.get(next); ready; ready = early.get(next)) {
         if (ready.state !== "succeeded") {
@@ -383,7 +356,10 @@ export class JobHandle<out Output> {
       return yield* recordsIn(ended.outcome);
     }
     for await (const event of this.#client.outcomes(this.id, { follow: true, signal })) {
-      if (event.kind === "end") this.#onEnd();
+      if (event.kind === "end") {
+        this.#hasSucceeded = event.state === taskState.succeeded;
+        this.#onEnd();
+      }
       yield event;
     }
   }

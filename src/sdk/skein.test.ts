@@ -8,6 +8,8 @@ import { FakeMaster } from "../client/fake-master.fixture.ts";
 import { encodeStored } from "../protocol/outcome-block.ts";
 import { bundleFile } from "./bundling/bundle.ts";
 import { withoutClassNames } from "./bundling/class-names.ts";
+import { defer } from "./deferred.ts";
+import type { JobHandle } from "./job-handle.ts";
 import { connect, defineCommand, defineTask, SkeinError, type Skein, type Task } from "./index.ts";
 
 const open: AsyncDisposable[] = [];
@@ -35,6 +37,29 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 const job = (master: FakeMaster) => [...master.jobs.values()].at(-1);
 
 describe("map", () => {
+  it("never reads as complete after its iterator has thrown", async () => {
+    const { skein } = await connected();
+    const opened = defer<JobHandle<unknown>>();
+    async function* inputs() {
+      yield 1;
+      await opened.promise;
+      throw new Error("no more rows");
+    }
+    await expect(skein.map(echo, inputs(), { onJob: opened.resolve })).rejects.toThrow(
+      "no more rows",
+    );
+    const own = await opened.promise;
+    const said = "before all its inputs were sent";
+    for (const handle of [own, skein.job(own.id)]) {
+      for (const whole of [false, true]) {
+        await expect(handle.results({ whole })).rejects.toThrow(said);
+        await expect(all(handle.resultsInOrder({ whole }))).rejects.toThrow(said);
+        await expect(all(handle.outcomes({ whole }))).rejects.toThrow(said);
+      }
+    }
+    await expect(skein.map(echo, own.outputs)).rejects.toThrow(said);
+  });
+
   it("sends few inputs in one request", async () => {
     const { master, skein } = await connected();
     const handle = await skein.map(echo, numbers(5), { queue: "film", priority: 3 });

@@ -32,3 +32,15 @@ test("an enqueue at now leaves the time to the leader's clock", async () => {
   const { code } = await run("enqueue square 12 --at now", { env });
   expect([code, sent]).toEqual([0, expect.stringContaining('"at":"now"')]);
 });
+
+test("the results of a job that lacks inputs are no success, although no task has failed", async () => {
+  const counts = { ...fakeJob({}).counts, failed: 0, cancelled: 0 };
+  const job = fakeJob({ state: "cancelled", incomplete: true, counts });
+  await using cluster = await fakeCluster({
+    [`GET /v1/jobs/${job.id}`]: () => job,
+    [`GET /v1/jobs/${job.id}/results`]: () => "1\n",
+  });
+  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
+  const { code, stderr } = await run(`results ${job.id}`, { env });
+  expect([code, stderr]).toEqual([1, expect.stringContaining("is incomplete")]);
+});

@@ -10,7 +10,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { plural, shortId } from "../../protocol/text.ts";
 import { clusterOptions, described, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
+import { failedSteps, hasEnded, incompleteText, lostTasks } from "../text/job-text.ts";
 import { wholeLines } from "../task-output/whole-lines.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 
@@ -67,9 +67,14 @@ export function defineResults(results: Command, cli: Cli): void {
       const text = `${cli.err.symbols.fail} Job ${short} has ${plural(gone, "result")} whose data was freed or lost.`;
       cli.sayNext(text, ["what happened", `skein events --job ${short}`]);
     }
+    if (job.incomplete) {
+      cli.exitCode = exitCodes.failed;
+      cli.say(incompleteText(job, cli.err));
+    }
     if (!hasEnded(job)) {
       const left = job.tasks - job.counts.succeeded - lostTasks(job);
-      const text = `Job ${short} is ${shownState(job)}: ${plural(left, "result")} pending.`;
+      const more = job.open ? ", and not all inputs have been sent" : "";
+      const text = `Job ${short} is ${shownState(job)}: ${plural(left, "result")} pending${more}.`;
       cli.sayNext(text, ["all of them", `skein results ${short} -f${whole ? " --whole" : ""}`]);
     } else if (lostTasks(job) > 0) {
       cli.exitCode = exitCodes.failed;

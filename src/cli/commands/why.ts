@@ -13,7 +13,7 @@ import { readOptions, described, jsonOption } from "../invocation/options.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
-import { fromStartStep, jobCountsText, retryStep } from "../text/job-text.ts";
+import { fromStartStep, incompleteText, jobCountsText, retryStep } from "../text/job-text.ts";
 import { adviceText, linesOf, type Suggestion } from "../text/wrap.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 
@@ -56,16 +56,11 @@ export function defineWhy(why: Command, cli: Cli): void {
     let head = "";
     if (number === undefined) {
       const job = await client.job(name.job, { signal });
+      if (job.incomplete) cli.say(incompleteText(job, cli.err));
       const telling = await mostRelevantTask(client, job, { signal });
       if (!telling) {
         if (options.json) return cli.json({ job: job.id, state: job.state, reasons: [] });
-        const more =
-          job.state === "open"
-            ? "its client is still sending inputs"
-            : "it was submitted without inputs";
-        return void cli.print(
-          `Job ${shortId(job.id)} is ${shownState(job)} and has no tasks: ${more}.\n`,
-        );
+        return void cli.print(noTasksText(job));
       }
       number = telling.task.task;
       if (job.tasks > 1) {
@@ -93,6 +88,14 @@ export function defineWhy(why: Command, cli: Cli): void {
       : undefined;
     cli.print(head + whyPage(said, failed ? failureAdvice(failed, cli) : "", cli));
   });
+}
+
+function noTasksText(job: AnyView<"job">): string {
+  const head = `Job ${shortId(job.id)} is ${shownState(job)} and has no tasks`;
+  if (job.incomplete) return `${head}.\n`;
+  const why =
+    job.state === "open" ? "its client is still sending inputs" : "it was submitted without inputs";
+  return `${head}: ${why}.\n`;
 }
 
 /** People also ask why a schedule does not run. An answer about services would mislead them. */

@@ -8,7 +8,7 @@ import { pathBelow, saveFile } from "../../files/save.ts";
 import { parseForView, plainParsed, toPlain } from "../../protocol/data/decode.ts";
 import { unusableResult } from "../../protocol/data/unusable.ts";
 import { fileOf, fileTag, type FileRef, parseTags } from "../../protocol/data/values.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { incompleteJob, SkeinError } from "../../protocol/errors.ts";
 import { parseTaskName } from "../../protocol/ids.ts";
 import type { StoredPayload } from "../../protocol/model.ts";
 import { keptJson } from "../../sdk/data/names.ts";
@@ -19,7 +19,7 @@ import { oneTask } from "../invocation/pick-task.ts";
 import { usageError } from "../text/errors.ts";
 import { plural, shortId } from "../../protocol/text.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
+import { failedSteps, hasEnded, incompleteText, lostTasks } from "../text/job-text.ts";
 import { JobFiles } from "./job-files.ts";
 import { addValue, isFolder, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
@@ -45,8 +45,8 @@ export async function getData(
   if (path === "-" && options.json)
     throw usageError('"-" and --json both write to stdout.', "Specify only one of them.");
   const named = parseTaskName(what);
-  const isJob = named !== undefined && named.task === undefined && path !== "-";
-  if (options.follow && !isJob)
+  const isJob = named !== undefined && named.task === undefined;
+  if (options.follow && (!isJob || path === "-"))
     throw usageError(
       "--follow saves an entire job's files to a directory.",
       "Omit it, or run: skein data get JOB DIR -f",
@@ -55,8 +55,13 @@ export async function getData(
   using transfer = new Transfer(cli, client);
   const { signal } = transfer;
   const job = isJob && (await client.job(named.job, { signal }));
-  // The id of a job with one task also names that task.
-  if (job && (job.tasks !== 1 || options.follow || path?.includes("{#}")))
+  if (job && job.incomplete && path === "-") throw incompleteJob("job_closed", job);
+  // The id of a job with one task also names that task, unless it was meant to have more.
+  if (
+    job &&
+    path !== "-" &&
+    (job.tasks !== 1 || job.open || job.incomplete || options.follow || path?.includes("{#}"))
+  )
     return getJob(cli, client, job, { ...options, folder: path ?? shortId(job.id), signal });
   const isTask = named !== undefined;
   const { json, place } = await (isTask ? findResult : findKept)(client, what, signal);
@@ -104,8 +109,12 @@ async function getJob(
   });
   // Without --follow, a job that has ended meanwhile may have more files than were saved.
   const job = follow ? await client.job(id, { signal }) : before;
-  if (json) cli.json({ job: id, state: job.state, files: files.saved });
+  if (json) cli.json({ job: id, state: job.state, incomplete: job.incomplete, files: files.saved });
   files.conclude(id, { isQuiet: json });
+  if (job.incomplete) {
+    cli.exitCode = exitCodes.failed;
+    cli.say(incompleteText(job, cli.err));
+  }
   if (!hasEnded(job))
     return cli.sayNext(
       `Job ${shortId(id)} has not finished, so more files may follow.`,

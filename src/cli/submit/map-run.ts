@@ -2,6 +2,7 @@
 
 import { delay } from "../../lib/abort.ts";
 import { commandArguments } from "../../protocol/data/command-input.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Task } from "../../sdk/task.ts";
@@ -155,7 +156,12 @@ export class MapRun {
     const both = AbortSignal.any([signal, over.signal]);
     // Files have their own stream of outcomes, so that neither they nor the output wait for the other.
     const saving = out?.save(job.id, { follow: true, signal: both });
-    const watching = watch.follow(job, both).then(() => {
+    const following = watch.follow(job, both).catch((error: unknown) => {
+      // The submit reports its own unsent inputs, and the files of the others are still worth saving.
+      const isIncomplete = error instanceof SkeinError && error.code === "job_closed";
+      if (!isIncomplete || this.#isSkipped) throw error;
+    });
+    const watching = following.then(() => {
       if (out) out.showsProgress = true;
     });
     try {

@@ -2,6 +2,7 @@
 
 import { shellWord } from "../../protocol/command-line.ts";
 import type { JobView, QueueView, TaskView } from "../../client/index.ts";
+import { incompleteJob } from "../../protocol/errors.ts";
 import { isEndState } from "../../protocol/model.ts";
 import { plural, shortId, count } from "../../protocol/text.ts";
 import { state } from "./render.ts";
@@ -25,6 +26,14 @@ export function doneTasks({ counts }: Pick<JobView, "counts">): number {
 /** Tasks that cannot succeed any more. */
 export function lostTasks({ counts }: Pick<JobView, "counts">): number {
   return counts.failed + counts.cancelled;
+}
+
+export function incompleteText(
+  job: Pick<JobView, "id" | "tasks" | "retryOf">,
+  { symbols }: Style,
+): string {
+  const { message, hint } = incompleteJob("job_closed", { ...job, id: shortId(job.id) });
+  return `${symbols.fail} ${message} ${hint}`;
 }
 
 /** Formats the nonzero counts: "2 running, 3 ready, 995 succeeded". */

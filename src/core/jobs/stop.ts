@@ -20,6 +20,7 @@ import { wholeIfGang } from "../gangs/gang.ts";
 import { dropDependent, endJobIfDone } from "./end-job.ts";
 import { noteUnderway } from "./underway.ts";
 import { isBlockedByJob, setWaitsFor } from "./phases.ts";
+import { ninthLevel } from "../masters/feature-level.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { awaitsPairedEnd, takeKey } from "../settling/held-keys.ts";
 
@@ -85,7 +86,9 @@ export function stopJob(
 export function applyJobStopping(state: State, entry: JobStopping, effects: Effect[]): void {
   const job = jobNumbered(state, entry.job);
   const why = { reason: entry.reason, ...saying(entry.said) };
-  job.stopping = { ...why, next: 0 };
+  // The job of a service's version is always open, and has no inputs to lack.
+  const incomplete = job.open && !job.spec.serves && state.featureLevel >= ninthLevel;
+  job.stopping = { ...why, ...(incomplete && { incomplete }), next: 0 };
   job.open = false;
   noteUnderway(state, job);
   state.sweeping.add(job.number);

@@ -9,13 +9,13 @@
 // - The same holds for a child that an earlier attempt submitted (F2). Its results are for inputs that may
 //   differ, so `onJob` is called only after the last part has been confirmed.
 // - With `overlap: "skip"` the answer may be somebody else's job. Nothing more is sent, and it is never cancelled.
-// - An open job is polled while it waits for inputs. That keeps the master from closing it as abandoned, and
+// - An open job is polled while it waits for inputs. That keeps the master from cancelling it as abandoned, and
 //   detects a cancellation without waiting for the next input.
 
 import { setTimeout } from "node:timers/promises";
 import type { Client, JobSpecInput, JobView, SubmittedView } from "../../client/index.ts";
 import { systemClock, type Clock } from "../../lib/clock.ts";
-import { remedyOf, SkeinError, type ErrorCode } from "../../protocol/errors.ts";
+import { incompleteJob, remedyOf, SkeinError, type ErrorCode } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Dependency } from "../../protocol/model.ts";
 import { isDetached } from "../aliases.ts";
@@ -305,10 +305,14 @@ export class JobWriter {
     return this.#plan.mayBeClaimed === true && job.isNew === false;
   }
 
-  #cancelled({ id }: Receipt): SkeinError {
+  #cancelled(job: Receipt | JobView): SkeinError {
+    const { id } = job;
     const { key } = this.#plan.options;
     const which = key === undefined ? "" : `, which has the key ${JSON.stringify(key)},`;
-    return new SkeinError("conflict", `Job ${id}${which} was cancelled.`, {
+    const message = `Job ${id}${which} was cancelled.`;
+    if ("incomplete" in job)
+      return new SkeinError("conflict", message, { hint: incompleteJob("conflict", job).hint });
+    return new SkeinError("conflict", message, {
       hint: `\`skein job retry ${id}\`, or \`skein.job("${id}").retry()\`, reruns the tasks that did not succeed, and \`results({ whole: true })\` on the new job returns all results. Use a new key to submit everything again.`,
     });
   }
@@ -318,7 +322,8 @@ export class JobWriter {
     if (!(error instanceof SkeinError && refusals.has(error.code))) return error;
     const now = await this.#client.job(job.id, this.#call()).catch(() => job);
     if (now.state === "cancelled") return this.#cancelled(now);
-    return this.#wasThere(job) ? this.#keyReused(job, error) : error;
+    if (this.#wasThere(job)) return this.#keyReused(job, error);
+    return now.incomplete && error.code === "job_closed" ? incompleteJob(error.code, now) : error;
   }
 
   #keyReused({ id }: JobView, cause?: unknown): SkeinError {

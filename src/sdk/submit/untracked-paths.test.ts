@@ -22,6 +22,8 @@ test("programs, devices, URLs, patterns and relative paths are not local paths",
     "https://example.com/tmp",
     "/needle/d",
     "{out}/tmp",
+    "{out}/{/.}.png",
+    "/.",
     "$SKEIN_OUT/tmp",
     "/a\0b",
   ];

@@ -17,6 +17,8 @@ const pathsInText =
   /(?:^|[\s=,;|&<>()'"`@]|file:\/\/|(?:^|\s)-\w)((?:[A-Za-z]:)?\/[^\s,;|&<>()'"`]+)/g;
 /** Devices and the worker's own programs. */
 const systemPath = /^\/(?:dev|proc|sys|(?:usr\/(?:local\/)?)?s?bin)(?:\/|$)/;
+/** The field in which `skein map` sends the value of `{/.}`. */
+const placeholderField = "/.";
 
 export function warnOfUntrackedPaths({ task, code, cache }: JobSpecInput, part: InputPart): void {
   if (!cache || warned.has(task)) return;
@@ -38,6 +40,7 @@ export function localPathIn(texts: readonly string[]): string | undefined {
       if (
         !/^(?:[A-Za-z]:)?\/[^\s/]/.test(path) ||
         systemPath.test(path) ||
+        path === placeholderField ||
         path === withSlashes(process.execPath)
       )
         return false;

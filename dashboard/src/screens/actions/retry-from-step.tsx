@@ -41,7 +41,8 @@ export function RetryFromAnyStep({ job }: { readonly job: JobView }) {
   return isOffered && task !== undefined ? <StepsOfTask job={job} task={task} /> : null;
 }
 
-function hasOneTaskToRetry({ ended, retriedBy, kind, gang, counts }: JobView): boolean {
+function hasOneTaskToRetry({ ended, retriedBy, kind, gang, counts, incomplete }: JobView): boolean {
+  if (incomplete) return false;
   if (ended === null || retriedBy !== undefined || kind !== "function" || gang) return false;
   return counts.failed + counts.cancelled === 1;
 }

@@ -186,6 +186,7 @@ function sentence(job: JobView, now: number): string {
   const took = tookMs(job, now);
   if (job.ended !== null) {
     const time = took === null ? "without starting" : `after ${duration(took)}`;
+    if (job.incomplete) return `${time}, before all its inputs were sent`;
     return failed > 0 && !isSingle(job)
       ? `${plural(failed, "task")} of ${count(job.tasks)}, ${time}`
       : time;

@@ -33,10 +33,10 @@ describe("the client of an open job", () => {
   }
   const stateOf = async (job: string) => (await world.get(`/v1/jobs/${job}`)).json["state"];
 
-  test("that falls silent has its job closed, or cancelled if it asked for that", async () => {
+  test("that falls silent has its job cancelled, or closed if it asked for that", async () => {
     const { pass } = watch();
-    const closing = await world.submit([], { open: true });
-    const cancelling = await world.submit([], { open: true }, { ifClientGone: "cancel" });
+    const closing = await world.submit([], { open: true }, { ifClientGone: "close" });
+    const cancelling = await world.submit([], { open: true });
     await pass(100);
     await pass(900);
     expect([await stateOf(closing), await stateOf(cancelling)]).toEqual(["open", "open"]);
@@ -72,6 +72,6 @@ describe("the client of an open job", () => {
     await pass(900);
     expect(await stateOf(job)).toBe("open");
     await pass(200);
-    expect(await stateOf(job)).toBe("succeeded");
+    expect(await stateOf(job)).toBe("cancelled");
   });
 });

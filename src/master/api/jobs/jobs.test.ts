@@ -225,6 +225,31 @@ describe("a retry", () => {
     expect((await world.post(`/v1/jobs/${job}/retry`)).json).toMatchObject({ code: "conflict" });
   });
 
+  test.each(["cancelled", "failed"])(
+    "is refused for a job that was %s while open, even after it retires",
+    async (state) => {
+      const worker = await world.register();
+      const job = await world.submit([1], { open: true }, { onFailure: "stop" });
+      await settled();
+      await world.work(worker, job, state === "failed" ? () => failing : undefined);
+      await world.post(`/v1/jobs/${job}/cancel`);
+      const said = expect.stringContaining("before all its inputs were sent");
+      for (const retired of [false, true]) {
+        if (retired) await retire(job);
+        expect((await world.get(`/v1/jobs/${job}`)).json).toMatchObject({
+          state,
+          retired,
+          incomplete: true,
+          retryWarning: said,
+        });
+        expect((await world.post(`/v1/jobs/${job}/retry`)).json).toMatchObject({
+          code: "conflict",
+          detail: said,
+        });
+      }
+    },
+  );
+
   test("works for a job that was retired", async () => {
     const worker = await world.register();
     const job = await world.submit([1]);

@@ -9,7 +9,7 @@ import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { RequestKey } from "../../../core/entry.ts";
 import type { RetryMode } from "../../../core/steps/retry-plan.ts";
 import { checkRetry } from "../../../core/undos/retries.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
+import { incompleteJob, SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import { count, listed } from "../../../protocol/text.ts";
@@ -239,6 +239,7 @@ async function checkedPlan(
 ) {
   const { master } = context;
   const { isRepeat, unlessSuperseded } = request;
+  if (old.incomplete) throw incompleteJob("conflict", old);
   const tasks = await tasksToRetry(context, source, old, request);
   const ancestors = await ancestorsOf(master.archive, source.spec);
   if (!isRepeat) await checkNotReversed(master, source, ancestors);

@@ -61,7 +61,7 @@ test("a hit names its origin, and is no measured run", async () => {
 test("a miss names the job that had other code", async () => {
   const { id } = await ended();
   const why = await (await begin({ code: "d" })).end();
-  expect(why).toMatch(RegExp(`job ${id.slice(0, 4)}\\w* had the same input but different code`));
+  expect(why).toMatch(RegExp(`job ${id.slice(0, 4)}\\w* used different ones`));
 });
 
 test("a hit does not make a result younger", async () => {

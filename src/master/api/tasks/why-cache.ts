@@ -9,7 +9,7 @@ import type { WhyView } from "../../../protocol/views.ts";
 const misses: Record<CacheMiss["why"], (job: string) => string> = {
   input: () => "the cache had no result for this input",
   code: (job) =>
-    `job ${job} had the same input but different code, uploaded files or settings. If only the modification times of files differ, use --ignore-mtimes`,
+    `the cache had no result for this input with the same code, uploaded files and settings (job ${job} used different ones). Modification times count unless files are sent with --ignore-mtimes`,
   age: (job) => `the result of job ${job} was older than --cache-age allows`,
   asked: () => "its job requested fresh results with --cache-age 0",
   files: (job) => `job ${job}'s result files were lost, freed or unreachable`,

@@ -35,7 +35,7 @@ type Progress = readonly [
   succeeded: number, failed: number, cancelled: number,
   attempts: number, attemptsLost: number, runMs: number, started: number | null, ended: number | null,
   rare?: { readonly reason: string | null; readonly round?: number | undefined; readonly children: number;
-    readonly memory?: number | undefined; readonly cached?: Job["cached"] },
+    readonly memory?: number | undefined; readonly cached?: Job["cached"]; readonly incomplete?: true | undefined },
 ];
 
 export interface JobRecord {
@@ -56,6 +56,7 @@ export interface JobRecord {
   readonly after: Dependency[];
   readonly tasks: number;
   readonly open: boolean;
+  readonly incomplete?: true;
   readonly counts: TaskCounts;
   readonly attempts: number;
   readonly attemptsLost: number;
@@ -161,7 +162,8 @@ function progressOf(job: Job): Progress {
   const { raisedMemory: memory, cached } = job;
   if (!job.stopping && !job.gang && children === 0 && !memory && !cached) return usual;
   const reason = job.stopping && stoppedText(job.stopping);
-  return [...usual, { reason, round: job.gang?.round, children, memory, cached }];
+  const incomplete = job.stopping?.incomplete;
+  return [...usual, { reason, round: job.gang?.round, children, memory, cached, incomplete }];
 }
 
 interface Recorded extends Pick<Job, "id" | "number" | "spec" | "createdWall" | "callerId"> {
@@ -208,6 +210,7 @@ function recordOf(
   if (callerId !== "") Object.assign(record, { callerId });
   if (retriedBy !== undefined) Object.assign(record, { retriedBy });
   if (idReusedBy !== undefined) Object.assign(record, { idReusedBy });
+  if (rare?.incomplete) Object.assign(record, { incomplete: true });
   if (rare?.memory) Object.assign(record, { memoryRaisedMiB: rare.memory / 1_000 });
   if (spec.cache) {
     const [reused, unstored] = rare?.cached ?? [0, 0];

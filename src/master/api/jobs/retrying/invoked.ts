@@ -95,6 +95,7 @@ async function retryChild(
 
 /** Such a child is replaced, because it may lack inputs, or come after a job that was cancelled with it. */
 async function hasNoProgress({ archive }: Master, run: Run): Promise<boolean> {
+  if (run.incomplete) return true;
   if (run.ended === null || run.attempts > 0 || run.counts.succeeded > 0) return false;
   // Without an attempt, its records are events.
   const cameInParts = run.spec.ifClientGone === "cancel";

@@ -53,7 +53,9 @@ export async function submitRetry(
     () => false,
   );
   if (isDeleted) throw jobIsGone();
-  const spec = { ...plannedSpec(request.spec, plan), after };
+  // If this master fails between two parts, the retry must not succeed without the rest.
+  const ifClientGone = first.done ? request.spec.ifClientGone : "cancel";
+  const spec = { ...plannedSpec(request.spec, plan), after, ifClientGone };
   const decision = { ...request, spec, open: !first.done, parts: first.items, archived };
   const bytes = first.items.reduce((sum, { size }) => sum + size, JSON.stringify(spec).length);
   if (place) await place.reached;

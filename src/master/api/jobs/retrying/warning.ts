@@ -4,7 +4,7 @@
 import { wholeSpec } from "../../../../core/jobs/kinds.ts";
 import { checkRetry } from "../../../../core/undos/retries.ts";
 import { asError } from "../../../../lib/as-error.ts";
-import { SkeinError } from "../../../../protocol/errors.ts";
+import { incompleteJob, SkeinError } from "../../../../protocol/errors.ts";
 import type { JobView } from "../../../../protocol/views.ts";
 import { readState } from "../../../deciding/loop/propose.ts";
 import { ancestorsOf } from "../../../storage/archive/job-ancestors.ts";
@@ -16,10 +16,12 @@ import { checkNotReversed, refusalIfSuperseded } from "./superseded.ts";
 
 export async function retryWarningOf(
   context: ApiContext,
-  { number, id, state, retriedBy }: JobView,
+  job: JobView,
 ): Promise<string | undefined> {
+  const { number, id, state, retriedBy } = job;
   if (state !== "failed" && state !== "cancelled") return undefined;
   if (retriedBy !== undefined) return `Job ${id} has already been retried by job ${retriedBy}.`;
+  if (job.incomplete) return incompleteJob("conflict", job).message;
   const { master } = context;
   try {
     const source = { number, id, spec: await seeJob(context, number, wholeSpec, specOfRow) };
