@@ -282,7 +282,7 @@ export const storageLimits = {
    */
   databaseLogsBytesMax: 256 * mib,
   /**
-   * How long the leader buffers logs before writing them to PostgreSQL.
+   * How often a master retries the logs that it has not yet written to PostgreSQL.
    * @reached The logs are flushed.
    */
   logFlushMs: 2_000,

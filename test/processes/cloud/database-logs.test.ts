@@ -88,6 +88,17 @@ describe.skipIf(!hasPostgres())("logs in the database (needs PostgreSQL)", () =>
     expect(next.tasks()).toEqual([0]);
   });
 
+  test("a confirmed push outlasts a leader that dies with its disk, and concurrent ones share a row", async () => {
+    const leader = master(true);
+    const confirmed = [0, 1, 2].map((task) => {
+      leader.push(task);
+      return leader.logs.settle();
+    });
+    await Promise.all(confirmed);
+    expect(await onEmptyDisk()).toEqual([0, 1, 2]);
+    expect((await logTable(database, "").after(0)).rows).toHaveLength(1);
+  });
+
   test("a new master says that lines may be missing until it has read every row", async () => {
     const [leader, fresh] = [master(true), master(false)];
     for (const task of [0, 1, 2, 3]) leader.push(task, randomBytes(600_000).toString("base64"));

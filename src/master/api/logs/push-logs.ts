@@ -34,6 +34,7 @@ export async function handlePushLogs(
   if (master.database?.logs.isSealed) {
     throw new SkeinError("not_leading", "This master is handing over. Push to the next leader.");
   }
+  await master.database?.logs.settle();
   return { pieces, afterMs: pushPauseMs(master) };
 }
 

@@ -1,7 +1,9 @@
-// Keeps the newest logs in PostgreSQL, so that they outlast every disk (O18). The leader writes the pushes of two
-// seconds as one row, and every master replays the rows of others into its own segments.
+// Keeps the newest logs in PostgreSQL, so that they outlast every disk (O18). The leader writes concurrent pushes
+// as one row, and every master replays the rows of others into its own segments.
 //
-// - A push never waits for the database. While that is away, a bounded buffer keeps the newest pushes.
+// - A worker never repeats a confirmed push, so the leader confirms it only after writing it.
+// - The exception is a database that fails or is slow, because a hosted worker has little room to keep its output.
+//   Then a bounded buffer keeps the newest pushes.
 //   If it has overflowed, a row with only the time tells the other masters of the gap.
 // - A standby keeps the pushes of the last seconds too, and writes them if the leader goes. Workers count a push as
 //   delivered when any master has it.
@@ -57,7 +59,7 @@ const rowBytes = 1024 * 1024;
 const gapBytes = 8;
 const pruneMs = 10 * 60_000;
 const stopMs = 3_000;
-/** How long a hand-over or a reader waits for the database. */
+/** How long a push, a hand-over or a reader waits for the database. */
 const patienceMs = 1_500;
 /** The longest pause between replays while no task prints anything. */
 const idleReplayMs = 20_000;
@@ -80,6 +82,9 @@ export class DatabaseLogs {
   readonly #gapWall = { own: 0, written: 0, read: 0 };
   #pruned = { at: -Infinity, bytesMax: Infinity };
   #writing = Promise.resolve();
+  /** The write that new pushes wait for, and the time of the previous one. */
+  #nextWrite: Promise<void> | undefined;
+  #lastWriteAt = -Infinity;
   readonly #replays: IdleBackoff;
   #replaying: Promise<void> | undefined;
   readonly #warned = new Set<string>();
@@ -136,9 +141,31 @@ export class DatabaseLogs {
     }
   }
 
+  /** Resolves when the pushes so far may be confirmed to their workers. It never rejects. */
+  async settle(): Promise<void> {
+    if (this.#ports.isCovered()) return;
+    await this.#within(patienceMs, (this.#nextWrite ??= this.#writeSoon()));
+  }
+
+  /** Small pushes share one write per `logPushMs`, so the database's load does not grow with the number of workers. */
+  async #writeSoon(): Promise<void> {
+    const { clock } = this.#ports;
+    await this.#writing;
+    const waitMs = this.#lastWriteAt + limits.logPushMs - clock.now();
+    if (waitMs > 0 && this.#bytes < rowBytes / 2)
+      await new Promise<void>((resolve) => clock.after(waitMs, resolve));
+    this.#nextWrite = undefined;
+    this.#lastWriteAt = clock.now();
+    if (this.#ports.bytesMax() > 0) await this.#inTurn(() => this.#writeOwed());
+  }
+
   /** Writes what is owed, and drops old rows. It never rejects. */
   flush(): Promise<void> {
-    const write = () => this.#tried("failed to write logs to the database", this.#write());
+    return this.#inTurn(() => this.#write());
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const write = () => this.#tried("failed to write logs to the database", work());
     return (this.#writing = this.#writing.then(write));
   }
 
@@ -211,6 +238,11 @@ export class DatabaseLogs {
       await table.prune({ before: retentionClock.wall() - limits.logsMs, bytesMax });
       this.#pruned = { at: now, bytesMax };
     }
+    await this.#writeOwed();
+  }
+
+  async #writeOwed(): Promise<void> {
+    const { table, retentionClock } = this.#ports;
     const { own, written } = this.#gapWall;
     if (own !== written) {
       const row = Buffer.alloc(gapBytes);
