@@ -72,6 +72,11 @@ test("rows of a table are columns of a command", async () => {
   expect(ran).toMatchObject({ code: 0, stdout: "Ann is 3\nBo is 4\n" });
 });
 
+test("a map exits with 1 if only some of its programs are missing", async () => {
+  const script = 'test "$0" = 1 || no-such-tool';
+  expect((await skein(["map", "--input", "1..2", "--", "sh", "-c", script, "{}"])).code).toBe(1);
+});
+
 test("a program that nowhere exists gives 127 for a map as well", async () => {
   expect((await skein(["map", "--input", "1..3", "--", "no-such-tool"])).code).toBe(127);
 });

@@ -260,7 +260,7 @@ export class MapRun {
       if (!cli.io.stderr.isTTY || cli.exitCode !== 0) return;
       return cli.say(dim(`${symbols.ok} ${plural(watch.done, "task")} succeeded ${took}`));
     }
-    cli.exitCode = this.#exitCode();
+    cli.exitCode = failed + cancelled < watch.done ? exitCodes.failed : this.#exitCode();
     if (watch.isReplaced) return cli.say(`${symbols.fail} ${replacedText(id)}`);
     const parts = [
       failed && `${count(failed)} failed`,
@@ -285,7 +285,7 @@ export class MapRun {
     (await import("./unsent-files.ts")).sayUnsent(argv, this.#options, this.#cli, view?.input);
   }
 
-  /** Returns 126 or 127, like `skein run`, if every failure had that code. */
+  /** For a map without a success. Returns 126 or 127, like `skein run`, if every task had that code. */
   #exitCode(): number {
     const [only, ...others] = this.#failures;
     const isStart = only === exitCodes.noProgram || only === exitCodes.notExecutable;
