@@ -69,7 +69,8 @@ export function sumSteps(job: Job, steps: TaskSteps, sign: Sign): void {
 }
 
 export function sumRetry(job: Job, task: number, retry: TaskRetry, sign: Sign): void {
-  const { failedOn, repeats, readyTime } = retry;
+  const { failedOn, repeats, readyTime, unableOn } = retry;
+  if (unableOn) sumPayload(job, `${task} unable on ${unableOn.join()}`, readyTime, sign);
   sumPayload(job, `${task} failed on ${failedOn.join()}/${repeats}`, readyTime, sign);
 }
 

@@ -386,7 +386,7 @@ export const endReasons = {
   outOfMemory: end(5, "out_of_memory", "failed", true, true, "it ran out of memory"),
   crashed: end(6, "crashed", "failed", true, true, "its process died"),
   exit: end(7, "exit", "failed", true, true, "its command exited with a nonzero code"),
-  load: end(8, "load_error", "failed", false, true, "its module could not be loaded"),
+  load: end(8, "load_error", "failed", false, true, "its module or program failed to load"),
   badInput: end(9, "bad_input", "failed", false, true, "its input is too large or invalid"),
   badResult: end(10, "bad_result", "failed", false, true, "its result cannot be serialized"),
   tooLarge: end(11, "result_too_large", "failed", false, true, "its result is too large"),

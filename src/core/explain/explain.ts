@@ -190,7 +190,8 @@ function chosen(state: State, job: Job, task: number): Reason | undefined {
   const { id } = worker.info;
   if (others.length === 0)
     return reason("placed", `${id} is the only worker that can run it.`, [id]);
-  if (retryOf(job, task)?.failedOn.includes(worker.number) === false)
+  const retry = retryOf(job, task);
+  if (retry && ![...retry.failedOn, ...(retry.unableOn ?? [])].includes(worker.number))
     return reason("placed", `It is a retry, and ${id} has not failed it before.`, [id]);
   const all = others.length + 1;
   const own = preferredOf(job, worker);

@@ -73,6 +73,7 @@ import { hasUndo } from "../undos/status.ts";
 import { mayReportOn } from "../apps/scope.ts";
 import { pinByAttempt } from "../apps/pins.ts";
 import { noteAttemptEnd } from "../retries/history.ts";
+import { mayLoadElsewhere } from "../retries/load-errors.ts";
 import { affectsStreaks, noteOutcome } from "../retries/streaks.ts";
 
 export interface ReportedBlock {
@@ -258,6 +259,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
       memberEnded(turn, job, verdict === "startsOver" ? startingOver(item) : item, named);
     else if (verdict === "startsOver") tryAgain(turn, worker, job, startingOver(item));
     else if (verdict === "retry") tryAgain(turn, worker, job, item);
+    else if (verdict === "elsewhere") tryAgain(turn, worker, job, item, true);
     else if (verdict === "ask") {
       tryAgain(turn, worker, job, item);
       askTasks(turn, job, item.task, 1, item.code & ~storedBit);
@@ -290,7 +292,7 @@ function judge(
   job: Job,
   worker: Worker,
   item: OutcomeItem,
-): "final" | "retry" | "startsOver" | "ask" | "release" | "nothing" {
+): "final" | "retry" | "elsewhere" | "startsOver" | "ask" | "release" | "nothing" {
   const { task, attempt } = item;
   const reason = endReason(item.code & ~storedBit);
   if (isHolding(job, task, attempt, worker.number)) return "release";
@@ -299,6 +301,7 @@ function judge(
     if (reason.state === "succeeded") return "final";
     if (earnsRaise(turn.state, job, reason, worker)) return "retry";
     if (mayRetry(turn, job, task, reason)) return "retry";
+    if (mayLoadElsewhere(turn, job, item, worker)) return "elsewhere";
     return reason.state === "failed" && mayAsk(job) ? "ask" : "final";
   }
   // This attempt runs on another worker. The state does not say who ran the earlier ones.
@@ -325,10 +328,11 @@ function mayRetry(turn: Turn, job: Job, task: number, reason: EndReason): boolea
   return (job.tasks.run?.failures[task] ?? 0) + 1 < policyOf(turn.state, job.spec).retry.attempts;
 }
 
-function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem): void {
+function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem, isFree = false): void {
   const reason = endReason(item.code & ~storedBit);
   const isDeploying = mayFitOtherVersion(turn, job, reason.code);
-  const charged = reason.charged && !isDeploying && !earnsRaise(turn.state, job, reason, worker);
+  const charged =
+    reason.charged && !isFree && !isDeploying && !earnsRaise(turn.state, job, reason, worker);
   const failures = (job.tasks.run?.failures[item.task] ?? 0) + (charged ? 1 : 0);
   const { retry } = policyOf(turn.state, job.spec);
   const usual =

@@ -163,6 +163,8 @@ export const workerFilters: readonly WorkerFilter[] = [
     refuses(state, job, _own, worker, time = state.time, task = -1) {
       const bar = barOf(state, job, task, worker, time);
       if (!bar) return undefined;
+      if (bar.until === Infinity)
+        return "could not start this task, so it waits for another worker";
       const left = lasting(Math.max(1_000, bar.until - time));
       if (bar.streak)
         return `has failed ${bar.streak.failures} similar tasks in a row, so retries wait for another worker. Its next probe is in ${left} at the earliest`;
@@ -289,8 +291,10 @@ export function barOf(
   time: number,
 ): Avoided | undefined {
   const retry = retryOf(job, task);
-  const hasStreak = retry && state.streaks.get(job.parentKey)?.byWorker.has(number);
-  if (!hasStreak && !retry?.failedOn.includes(number)) return undefined;
+  if (!retry) return undefined;
+  const hasStreak = state.streaks.get(job.parentKey)?.byWorker.has(number);
+  if (!hasStreak && !retry.failedOn.includes(number) && !retry.unableOn?.includes(number))
+    return undefined;
   const avoided = avoidedBy(state, job, task, eligibleForRetry(state, job, time));
   return avoided.find(({ worker, until }) => worker === number && until > time);
 }

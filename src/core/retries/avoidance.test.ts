@@ -174,6 +174,76 @@ describe("a retry", () => {
   });
 });
 
+describe("a task that cannot start on a worker", () => {
+  const { code: load } = endReasons.load;
+  const refuseAll = (cluster: RetryCluster, ...workers: number[]) => {
+    while (workers.filter((worker) => cluster.finish(worker, load)).length > 0);
+  };
+
+  it.each([1, 2, 6].flatMap((broken) => [1, 20].map((jobs) => ({ broken, jobs }))))(
+    "runs on another without using an attempt: $broken broken, $jobs jobs",
+    ({ broken, jobs }) => {
+      const cluster = new RetryCluster();
+      const healthy = cluster.join("healthy");
+      const others = Array.from({ length: broken }, (_, i) => cluster.join(`broken${i}`));
+      for (let i = 0; i < jobs; i++) cluster.submit({ tasks: 20 / jobs });
+      for (let i = 0; i < 20; i++) {
+        refuseAll(cluster, ...others);
+        cluster.wait(hour);
+        refuseAll(cluster, ...others);
+        cluster.finish(healthy);
+      }
+      expect(cluster.state.totals).toMatchObject({ succeeded: 20, failed: 0 });
+    },
+  );
+
+  it.each([1, 2, 3, 20])("fails without a wait if none of %i workers can start it", (count) => {
+    for (const tasks of [1, 100]) {
+      const cluster = new RetryCluster();
+      const workers = Array.from({ length: count }, (_, i) => cluster.join(`w${i}`));
+      const job = cluster.submit({ spec: attempts(25), tasks });
+      refuseAll(cluster, ...workers);
+      expect(job.ended).toBe("failed");
+      expect(job.attempts).toBeLessThanOrEqual(count + 4 * tasks);
+    }
+  });
+
+  it("waits only 30 s for a worker that is busy with something else", () => {
+    const { cluster, free } = pair();
+    const job = cluster.submit({ spec: attempts(3), tasks: 20 });
+    refuseAll(cluster, free);
+    expect(cluster.why(job)).toContain("waits up to 30");
+    cluster.wait(bound);
+    refuseAll(cluster, free);
+    expect(job.ended).toBe("failed");
+  });
+
+  it("keeps its remaining attempts for the worker that has started it", () => {
+    const cluster = new RetryCluster();
+    const able = cluster.join("able");
+    const job = cluster.submit({ spec: attempts(3) });
+    const unable = cluster.join("unable");
+    cluster.finish(able, error);
+    cluster.submit({ spec: { task: "other" } });
+    refuseAll(cluster, unable);
+    const before = digestOf(cluster.state);
+    cluster.state = decodeState(structuredClone(encodeState(cluster.state)));
+    expect(digestOf(cluster.state)).toBe(before);
+    cluster.wait(hour);
+    expect(cluster.why(cluster.job(job.number))).toContain("could not start this task");
+    for (const code of [0, error, 0]) cluster.finish(able, code);
+    expect(cluster.state.totals).toMatchObject({ succeeded: 2, failed: 0 });
+  });
+
+  it("fails immediately below feature level 9", () => {
+    const { cluster, free } = pair();
+    cluster.state.featureLevel = 8;
+    const job = cluster.submit();
+    cluster.finish(free, load);
+    expect(job.ended).toBe("failed");
+  });
+});
+
 describe("a broken worker", () => {
   const backlogs = ["map", "jobs"].flatMap((shape) =>
     [1, 2].flatMap((broken) => [2, 3].map((tries) => ({ shape, broken, tries }))),

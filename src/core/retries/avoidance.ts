@@ -16,8 +16,8 @@ import { limits } from "../../protocol/limits.ts";
 import { policyOf } from "../apps/policy.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { retryOf } from "./groups.ts";
-import type { Streak } from "./records.ts";
-import { isFailing } from "./streaks.ts";
+import type { Streak, TaskRetry } from "./records.ts";
+import { isFailing, progressTimeOf, runsSimilar } from "./streaks.ts";
 
 export interface Avoided {
   readonly worker: WorkerNumber;
@@ -29,6 +29,38 @@ export interface Avoided {
 
 /** `eligible` are the workers that could run the task once they have room. Not all of them are ever avoided. */
 export function avoidedBy(
+  state: State,
+  job: Job,
+  task: number,
+  eligible: readonly Worker[],
+): Avoided[] {
+  const retry = retryOf(job, task);
+  const unableOn = retry?.unableOn;
+  if (!unableOn) return avoidedAmong(state, job, task, eligible);
+  const others = eligible.filter(({ number }) => !unableOn.includes(number));
+  if (others.length === 0) return [];
+  const streaks = state.streaks.get(job.parentKey)?.byWorker;
+  const end = loadWaitEnd(state, job, retry, others);
+  // A worker without a streak has restarted or succeeded since, so it may have been repaired.
+  const soon = limits.retryElsewhereMs + retry.readyTime;
+  const unable = unableOn.map((worker) => ({ worker, until: streaks?.has(worker) ? end : soon }));
+  return [...unable, ...avoidedAmong(state, job, task, others)];
+}
+
+/** The cluster time until which a task waits for the `others`, which have not reported a load error for it. */
+export function loadWaitEnd(
+  state: State,
+  job: Job,
+  { failedOn, readyTime }: TaskRetry,
+  others: readonly Worker[],
+): number {
+  const isAble = (one: Worker) => failedOn.includes(one.number) || runsSimilar(state, job, one);
+  if (others.some(isAble)) return Infinity;
+  return Math.max(readyTime, progressTimeOf(state, job)) + limits.retryElsewhereMs;
+}
+
+/** Chooses among workers that can start the task, as far as is known. */
+function avoidedAmong(
   state: State,
   job: Job,
   task: number,
@@ -69,20 +101,11 @@ function longestStall(state: State, job: Job, streak: Streak, others: readonly W
   return others.some((one) => runsSimilar(state, job, one)) ? Infinity : limits.brokenWaitMs;
 }
 
-function runsSimilar({ jobs }: State, { parentKey }: Job, { active }: Worker): boolean {
-  for (const number of active.keys()) if (jobs.get(number)?.parentKey === parentKey) return true;
-  return false;
-}
-
 function nextProbe(state: State, job: Job, task: number, { probes, probeTime }: Streak): number {
   const failures = job.tasks.run?.failures[task] ?? 0;
   const isLast = failures + 1 >= policyOf(state, job.spec).retry.attempts;
   if (isLast) return Math.max(probeTime, progressTimeOf(state, job)) + intervalAfter(probes);
   return probeTime + Math.min(intervalAfter(probes), limits.probeIntervalMaxMs);
-}
-
-function progressTimeOf({ streaks }: State, { parentKey }: Job): number {
-  return streaks.get(parentKey)?.progressTime ?? 0;
 }
 
 /** The longest interval is more than a day, so that a backlog of tasks that take hours is still protected. */

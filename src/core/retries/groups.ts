@@ -33,7 +33,9 @@ function groupOf(job: Job, task: number): string {
   const retry = retryOf(job, task);
   if (!retry) return "";
   const workers = retry.failedOn.toSorted((a, b) => a - b);
-  return `${workers.join()}/${retry.repeats % groupsPerSet}${isSuspect(job, task) ? "?" : ""}`;
+  // Only the latest counts, which bounds the number of groups. A task that returns early to another loses no attempt.
+  const unable = retry.unableOn ? `!${retry.unableOn.at(-1)}` : "";
+  return `${workers.join()}${unable}/${retry.repeats % groupsPerSet}${isSuspect(job, task) ? "?" : ""}`;
 }
 
 /** The first ready task of each group, in ascending order. Suspects are left out while there are others (H7). */

@@ -8,11 +8,9 @@ import { pairs } from "../plain.ts";
 import type { Job, State } from "../state.ts";
 import { sumRetry } from "../sums.ts";
 import { enterGroup, groupHeads, retryOf } from "./groups.ts";
-import { bytesOfRetries, type JobRetries, type TaskRetry } from "./records.ts";
-import { blamesWorker, endStreak, extendStreak } from "./streaks.ts";
+import { bytesOfRetries, workersMax, type JobRetries, type TaskRetry } from "./records.ts";
+import { blamesWorker, endStreak, extendStreak, isMovableLoadError } from "./streaks.ts";
 
-/** A task remembers this many workers. */
-const workersMax = 16;
 /** Each set of workers needs a class or a group. Beyond these numbers, a task remembers only its last worker. */
 const classesPerQueueMax = 256;
 const groupsPerJobMax = 32;
@@ -24,6 +22,8 @@ export function noteAttemptEnd(state: State, job: Job, entry: AttemptFailed): vo
     forgetRetry(state, job, task);
     endStreak(state, job, worker);
   }
+  if (!entry.charged && isMovableLoadError(state, job, reason))
+    return noteLoadError(state, job, entry);
   if (!entry.charged || !blamesWorker(reason) || job.gang || job.spec.serves) return;
   if (!mayWrite(state, "workerProbed")) return;
   // Each step has its own attempts, and so its own history.
@@ -32,7 +32,16 @@ export function noteAttemptEnd(state: State, job: Job, entry: AttemptFailed): vo
   const others = before?.failedOn.filter((one) => one !== worker) ?? [];
   const failedOn = [...others, worker].slice(-workersMax);
   const repeats = before ? before.repeats + Number(before.failedOn.includes(worker)) : 0;
-  setRetry(state, job, task, { failedOn, repeats, readyTime: state.time });
+  const unableOn = retryOf(job, task)?.unableOn?.filter((one) => one !== worker) ?? [];
+  const retry = { failedOn, repeats, readyTime: state.time };
+  setRetry(state, job, task, unableOn.length > 0 ? { ...retry, unableOn } : retry);
+  extendStreak(state, job, task, worker);
+}
+
+function noteLoadError(state: State, job: Job, { task, worker }: AttemptFailed): void {
+  const { failedOn = [], repeats = 0, unableOn: before = [] } = retryOf(job, task) ?? {};
+  const unableOn = [...before.filter((one) => one !== worker), worker];
+  setRetry(state, job, task, { failedOn, repeats, readyTime: state.time, unableOn });
   extendStreak(state, job, task, worker);
 }
 

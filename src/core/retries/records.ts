@@ -12,11 +12,16 @@ export interface JobRetries {
   othersFrom: number;
 }
 
+/** A task remembers this many workers. */
+export const workersMax = 16;
+
 export interface TaskRetry {
   /** The workers that have failed the task, the latest last. */
   readonly failedOn: readonly WorkerNumber[];
   /** How often it has failed again on one of them. */
   readonly repeats: number;
+  /** The workers on which it could not start, the latest last (see load-errors.ts). */
+  readonly unableOn?: readonly WorkerNumber[];
   /** The cluster time at which it became ready after its backoff. A recall does not restart its wait. */
   readonly readyTime: number;
 }

@@ -2,11 +2,12 @@
 
 import type { WorkerNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import { endReason, isFailedBuild } from "../../protocol/model.ts";
+import { endReason, endReasons, isFailedBuild } from "../../protocol/model.ts";
 import { workerOf } from "../columns.ts";
 import { jobNumbered } from "../invariants.ts";
+import { mayWrite } from "../masters/level-table.ts";
 import { pairs, type Loose } from "../plain.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, State, Worker } from "../state.ts";
 import { retryOf } from "./groups.ts";
 import type { Streak, Streaks, WorkerProbed } from "./records.ts";
 
@@ -17,6 +18,12 @@ const kindsMax = 256;
 export function blamesWorker(code: number): boolean {
   const { retry, charged } = endReason(code);
   return retry && charged && !isFailedBuild(code);
+}
+
+/** Whether load-errors.ts applies to an attempt that ended with this code. Gangs and services have their own rules. */
+export function isMovableLoadError(state: State, job: Job, code: number): boolean {
+  if (code !== endReasons.load.code || job.gang || job.spec.serves) return false;
+  return mayWrite(state, "workerProbed");
 }
 
 /** Whether the job's outcomes can change a streak. */
@@ -64,6 +71,15 @@ export function endStreak({ streaks, time }: State, job: Job, worker: WorkerNumb
 
 export function isFailing(streak: Streak | undefined): boolean {
   return streak !== undefined && streak.failures >= limits.failingStreak;
+}
+
+export function progressTimeOf({ streaks }: State, { parentKey }: Job): number {
+  return streaks.get(parentKey)?.progressTime ?? 0;
+}
+
+export function runsSimilar({ jobs }: State, { parentKey }: Job, { active }: Worker): boolean {
+  for (const number of active.keys()) if (jobs.get(number)?.parentKey === parentKey) return true;
+  return false;
 }
 
 /** A worker that restarts or loads another version may have been repaired. */

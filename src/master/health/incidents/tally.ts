@@ -6,6 +6,7 @@
 import type { Effect } from "../../../core/effect.ts";
 import type { Entry } from "../../../core/entry.ts";
 import type { Job, State } from "../../../core/state.ts";
+import { isFailure } from "../../../core/retries/load-errors.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
@@ -154,7 +155,7 @@ class Tally implements Visitor {
     if (effect.kind === "jobCreated") return void (this.#counts.submitted += Number(this.hasBegun));
     const worker = state.workers.get(effect.worker)?.info.id ?? "";
     if (effect.kind === "outcomes") this.#outcomes(job, worker, effect.block);
-    else if (effect.charged) {
+    else if (isFailure(effect)) {
       this.#failed(job, worker, { code: effect.reason, error: effect.error, isLast: false });
     } else if (effect.reason === endReasons.workerLost.code && this.hasBegun) {
       this.#lost.set(worker, (this.#lost.get(worker) ?? 0) + 1);

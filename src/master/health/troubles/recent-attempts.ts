@@ -8,6 +8,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Effect } from "../../../core/effect.ts";
 import type { Job, State } from "../../../core/state.ts";
+import { isFailure } from "../../../core/retries/load-errors.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { JobNumber, WorkerNumber } from "../../../protocol/ids.ts";
 import { endReason, type Code } from "../../../protocol/model.ts";
@@ -82,7 +83,8 @@ export class RecentAttempts {
     if (effect.kind === "jobEnded") {
       if (job.ended === "succeeded") this.#worked(job);
     } else if (effect.kind === "attempt") {
-      if (effect.charged && tellsOfWorker(effect.reason)) this.#failed(state, { ...effect, job });
+      if (isFailure(effect) && tellsOfWorker(effect.reason))
+        this.#failed(state, { ...effect, job });
     } else if (effect.worker !== 0) this.#outcomes(state, job, effect.worker, effect.block);
   }
 

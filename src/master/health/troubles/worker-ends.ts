@@ -6,6 +6,7 @@
 
 import type { Effect } from "../../../core/effect.ts";
 import type { State } from "../../../core/state.ts";
+import { isFailure } from "../../../core/retries/load-errors.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { JobNumber, WorkerNumber } from "../../../protocol/ids.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
@@ -58,7 +59,7 @@ export class WorkerEnds {
   /** Counts the attempts that a durable batch ended, except canceled and returned ones. */
   performed(state: State, effects: readonly Effect[]): void {
     for (const effect of effects) {
-      if (effect.kind === "attempt" && effect.charged && tellsOfWorker(effect.reason)) {
+      if (effect.kind === "attempt" && isFailure(effect) && tellsOfWorker(effect.reason)) {
         const ends = this.#endsOf(state, effect.job, effect.worker);
         ends.ended++;
         ends.failed++;
