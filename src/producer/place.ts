@@ -1,7 +1,7 @@
 // Finds the addresses and the token of a producer, and rejects those with which `fetch` would expose the token.
 
 import { passUrlName, tokenTraits } from "../protocol/access/token.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import { invalid } from "../protocol/errors.ts";
 
 export interface ClusterAddress {
   readonly origins: readonly string[];
@@ -18,18 +18,20 @@ export function findPlace(given: {
   const origins = [...new Set(urls.match(/[^\s,]+/g)?.map(originOf))];
   if (origins.length === 0 || token === "") {
     const missing = origins.length === 0 ? "address" : "token";
-    const hint =
-      "Set SKEIN_URL and SKEIN_TOKEN, which `skein token create NAME --role producer` prints, or pass url and token.";
-    throw invalid(`The producer has no ${missing}.`, hint);
+    throw invalid(
+      `The producer has no ${missing}.`,
+      "Set SKEIN_URL and SKEIN_TOKEN, which `skein token create NAME --role producer` prints, or pass url and token.",
+    );
   }
   if (!/^[!-~]+$/.test(token)) throw invalid("The token is malformed.", "Copy it again.");
   const { hasPin, isPass } = tokenTraits(token);
   // The address of a command's pass is a tunnel of its worker, which checks the pin.
   const isTunnelled = isPass && urls === variable(passUrlName);
   if (hasPin && !isTunnelled) {
-    const hint =
-      "Use createWorker().jobs or connect(), which accept any token. Or create one with --via URL or --role producer.";
-    throw invalid("This token has a pin, which fetch cannot verify. The token was not sent.", hint);
+    throw invalid(
+      "This token has a pin, which fetch cannot verify. The token was not sent.",
+      "Use createWorker().jobs or connect(), which accept any token. Or create one with --via URL or --role producer.",
+    );
   }
   const exposed = origins.find((origin) => origin.startsWith("http:") && !isPlainLoopback(origin));
   if (exposed !== undefined && variable("SKEIN_ALLOW_PLAIN_HTTP") !== "1") {
@@ -70,8 +72,4 @@ function originOf(address: string): string {
     "The producer's address is not valid.",
     "Set SKEIN_URL to https://HOST:PORT, without a path or a password. Separate addresses with commas.",
   );
-}
-
-function invalid(message: string, hint: string): SkeinError {
-  return new SkeinError("invalid", message, { hint });
 }

@@ -464,3 +464,7 @@ export function incompleteJob(
     : "A retry cannot recover the missing inputs. Submit a new job, with a new key if this one has a key.";
   return new SkeinError(code, message, { hint });
 }
+
+export function invalid(message: string, hint: string): SkeinError {
+  return new SkeinError("invalid", message, { hint });
+}

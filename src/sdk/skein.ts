@@ -41,7 +41,7 @@ import { checkNames } from "../protocol/policy/policy-spec.ts";
 import { toNamedSpec, toSpec, type SubmitOptions } from "./spec.ts";
 import { cancelAborted, Cancels } from "./submit/cancels.ts";
 import { eachOutput } from "./submit/each-output.ts";
-import { feed, watchPromises, type InputFeed } from "./submit/feed.ts";
+import { checkInputList, feed, watchPromises, type InputFeed } from "./submit/feed.ts";
 import { noInputFor, PartBuilder, type InputRules } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
 import { heldKeyFor, KeyOrder } from "./submit/key-order.ts";
@@ -177,8 +177,7 @@ export class Skein implements AsyncDisposable {
     const builder = this.#builder(task, options);
     const writer = new JobWriter(this.client, this.#uploads, plan);
     try {
-      // An `outputs` reference was expanded into an array above.
-      await feed(items as Iterable<unknown> | AsyncIterable<unknown>, {
+      await feed(checkInputList(items, task.name), {
         builder,
         writer,
         signal,

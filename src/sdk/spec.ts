@@ -18,6 +18,7 @@ import type { Task } from "./task.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
 import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
 import { checkCache } from "../protocol/compute/cache.ts";
+import { checkList } from "../protocol/data/plain-json.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
 export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
@@ -111,7 +112,7 @@ export function allDependencies(
   dependencies: readonly Dependency[],
 ): Dependency[] {
   const all = new Map<string, Dependency>();
-  for (const job of options.after ?? []) {
+  for (const job of checkList(options.after ?? [], "The option after")) {
     const { id, on } = typeof job === "string" ? { id: job, on: undefined } : job;
     all.set(id, { job: id, mode: "all", ...(on !== undefined && { on }) });
   }

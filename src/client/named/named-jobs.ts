@@ -3,6 +3,7 @@
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
+import { checkList } from "../../protocol/data/plain-json.ts";
 import { sendNamed } from "../../protocol/data/slot-mark.ts";
 import { abortReason } from "../wait.ts";
 import { EnqueueSender, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
@@ -76,7 +77,9 @@ export class NamedJobs {
 
   async #many(jobs: Iterable<JobToEnqueue>, options: NamedCallOptions): Promise<Enqueued[]> {
     // A mistake in the last job must not leave the others half sent.
-    const all = Array.from(jobs, (job, index) => encode(job, this.#traceparent, ` (job ${index})`));
+    const all = Array.from(checkList(jobs), (job, index) =>
+      encode(job, this.#traceparent, ` (job ${index})`),
+    );
     const answers = await this.#sendInParts(all, options);
     const enqueued = answers.filter((one): one is Enqueued => !(one instanceof Error));
     if (enqueued.length === all.length) return enqueued;
@@ -123,9 +126,8 @@ function partly(
   answers: readonly (Enqueued | Error)[],
   { signal }: NamedCallOptions,
 ): Error {
-  const errors = answers.filter((one) => one instanceof Error);
   // The jobs that were not sent share the error that ended the call.
-  const end = signal?.aborted ? abortReason(signal) : errors.findLast((one) => isRetried(one));
+  const end = signal?.aborted ? abortReason(signal) : answers.findLast((one) => isRetried(one));
   const failed = all.flatMap(({ id }, index) => {
     const error = answers[index] ?? end;
     return error instanceof Error ? [{ index, id, error }] : [];

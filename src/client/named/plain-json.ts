@@ -2,7 +2,7 @@
 // a value that JSON would destroy is rejected.
 
 import { checkPlain, toPlain } from "../../protocol/data/plain-json.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { invalid } from "../../protocol/errors.ts";
 import { activeTraceparent } from "./active-trace.ts";
 import type { JobToEnqueue } from "./types.ts";
 
@@ -42,9 +42,10 @@ export function timeText(at: Date | string | undefined, option = "at"): string |
   if (typeof at !== "object" || at === null) return at;
   // JSON would write an invalid Date as null.
   if (Number.isFinite(at.getTime?.())) return at.toISOString();
-  throw new SkeinError("invalid", `The option ${option} is not a valid Date.`, {
-    hint: 'Pass a valid Date, or a string with a time zone: "2027-03-01T09:00:00Z".',
-  });
+  throw invalid(
+    `The option ${option} is not a valid Date.`,
+    'Pass a valid Date, or a string with a time zone: "2027-03-01T09:00:00Z".',
+  );
 }
 
 /** Checks a name or an id that must fit into a URL. @throws SkeinError `invalid` */
@@ -52,7 +53,8 @@ export function checkSegment(text: string, what: string): string {
   // A URL drops "." and "..", however they are written, and cannot hold half of a character.
   if (typeof text === "string" && !/^\.{0,2}$|\p{Cs}/u.test(text)) return text;
   const shown = typeof text === "string" ? JSON.stringify(text) : `of type ${typeof text}`;
-  throw new SkeinError("invalid", `${what} cannot be ${shown}.`, {
-    hint: 'Pass a well-formed string of 1 to 255 characters, other than "." and "..".',
-  });
+  throw invalid(
+    `${what} cannot be ${shown}.`,
+    'Pass a well-formed string of 1 to 255 characters, other than "." and "..".',
+  );
 }

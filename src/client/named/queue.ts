@@ -1,7 +1,7 @@
 // The calls about one queue. They use the routes that take a filter on jobs, with a term for the queue.
 
 import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { invalid } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { JobCountsView } from "../../protocol/summary-views.ts";
 import type { JobView, QueueView } from "../../protocol/views.ts";
@@ -113,8 +113,4 @@ function msOf(time: Duration | null | undefined, what: string): number | null | 
 
 function oneOf(words: readonly string[]): string {
   return `Use one of ${words.join(", ")}.`;
-}
-
-function invalid(message: string, hint: string): SkeinError {
-  return new SkeinError("invalid", message, { hint });
 }

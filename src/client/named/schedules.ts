@@ -1,7 +1,7 @@
 // The calls that declare, remove and list the schedules of tasks by name.
 
 import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { invalid } from "../../protocol/errors.ts";
 import type { Overlap } from "../../protocol/model.ts";
 import type {
   ScheduleChangedView,
@@ -63,8 +63,10 @@ export function scheduleCalls(send: SendNamed) {
       { callTimeout, signal, ...enqueueOptions }: NamedScheduleOptions = {},
     ) => {
       if (typeof timing !== "object" || timing === null) {
-        const hint = 'Pass { cron: "30 2 * * *" } or { every: "1h" }.';
-        throw new SkeinError("invalid", "The timing must be an object.", { hint });
+        throw invalid(
+          "The timing must be an object.",
+          'Pass { cron: "30 2 * * *" } or { every: "1h" }.',
+        );
       }
       const inputs = [toPlain(input, `The input of ${task}`)];
       const json = { ...timingFields(timing), task, inputs, enqueueOptions };

@@ -1,7 +1,7 @@
 // Writes an enqueue as a call of the outbox's SQL function, in the forms that database libraries take.
 
 import { checkInputSize } from "../../protocol/apps/input-size.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { invalid } from "../../protocol/errors.ts";
 import { checkedJob } from "./plain-json.ts";
 import type { SqlOptions, SqlStatement } from "./types.ts";
 
@@ -9,9 +9,10 @@ export function enqueueSql(task: string, input?: unknown, options: SqlOptions = 
   const { schema = "skein", ...given } = options;
   // The name becomes part of the statement.
   if (typeof schema !== "string" || !/^[a-z_][a-z\d_]{0,62}$/.test(schema)) {
-    throw new SkeinError("invalid", "The schema option is not a valid schema name.", {
-      hint: "Pass the value of skein_schema from the journal's URL.",
-    });
+    throw invalid(
+      "The schema option is not a valid schema name.",
+      "Pass the value of skein_schema from the journal's URL.",
+    );
   }
   const { task: _task, input: plain, id, ...settings } = checkedJob({ ...given, task, input });
   const json = JSON.stringify(plain ?? null);

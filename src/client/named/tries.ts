@@ -1,7 +1,7 @@
 // The common parts of all calls about named jobs: one try of a request, and the time limit of a call.
 
 import { parseDuration } from "../../protocol/data/duration.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { invalid, SkeinError } from "../../protocol/errors.ts";
 import { isRetryable } from "../retry.ts";
 import type { RequestOrder } from "../transport.ts";
 import type { TimeLimit } from "../wait.ts";
@@ -46,9 +46,7 @@ export function limitOf({ callTimeout = 5_000, signal }: NamedCallOptions): Limi
   signal?.throwIfAborted();
   const ms = parseDuration(callTimeout, "callTimeout");
   if (ms > 0) return { ms, signal };
-  throw new SkeinError("invalid", "callTimeout must be greater than 0.", {
-    hint: 'Pass a duration such as "2s".',
-  });
+  throw invalid("callTimeout must be greater than 0.", 'Pass a duration such as "2s".');
 }
 
 export function isRetried(error: unknown, limit?: Limit): error is SkeinError {

@@ -1,7 +1,7 @@
 // The rule for values that programs in any language must be able to read: the inputs of named jobs, events and
 // emitted values. A value's `toJSON` is honored, and whatever JSON would destroy or expose is rejected (Y6).
 
-import { SkeinError } from "../errors.ts";
+import { invalid, SkeinError } from "../errors.ts";
 import {
   hasToJson,
   isError,
@@ -147,4 +147,10 @@ function refuse(walk: Walk, why: string, cause?: unknown): never {
   const message = `${walk.what} is not plain JSON: ${placeOf(walk)} ${why}.`;
   const hint = "Send a bigint, bytes or an error as a string, and a Map or a Set as an array.";
   throw Object.assign(new SkeinError("bad_input", message, { hint, cause }), { final: true });
+}
+
+/** `Array.from` would turn a promise, a number or a single job into an empty list. @throws SkeinError `invalid` */
+export function checkList<T>(list: Iterable<T>, what = "The jobs"): Iterable<T> {
+  if (typeof list !== "string" && list?.[Symbol.iterator]) return list;
+  throw invalid(`${what} must be an array.`, "Check for a missing await.");
 }

@@ -5,6 +5,8 @@ import { listLabel, stepLabel } from "../../protocol/model/steps.ts";
 import type { Skein } from "../skein.ts";
 import type { SubmitOptions } from "../spec.ts";
 import { isTask, type Task } from "../task.ts";
+import { checkInputList } from "../submit/feed.ts";
+import { isOutputs } from "../refs.ts";
 
 interface Invocation {
   readonly name: string;
@@ -45,13 +47,15 @@ export async function submitInvoked(skein: Skein, invocation: Invocation): Promi
 }
 
 /** @throws SkeinError `invalid` */
-export function invokedTask({ name, task, options }: Invocation): Task<unknown, unknown> {
+export function invokedTask(invocation: Invocation): Task<unknown, unknown> {
+  const { name, task, input, options, isMany } = invocation;
   const step = JSON.stringify(name);
   if (!isTask(task)) {
     throw new SkeinError("invalid", `The step ${step} invokes something that is not a task.`, {
       hint: "Use ctx.invoke(name, task, input), with a task from defineTask.",
     });
   }
+  if (isMany && !isOutputs(input)) checkInputList(input, task.name);
   const option = refused.find((one) => Reflect.get(Object(options), one) !== undefined);
   // The task's schema checks the input.
   if (option === undefined) return task as Task<unknown, unknown>;

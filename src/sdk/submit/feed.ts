@@ -5,6 +5,7 @@ import { setImmediate } from "node:timers/promises";
 import { isThenable } from "../values/task-codec.ts";
 import type { PartBuilder } from "./inputs.ts";
 import type { JobWriter } from "./job-writer.ts";
+import { checkList } from "../../protocol/data/plain-json.ts";
 
 /** How long to wait for a slow source before sending an incomplete part. */
 const lingerMs = 20;
@@ -35,6 +36,16 @@ export function watchPromises(inputs: unknown): AbortSignal | undefined {
   const reject = (error: unknown) => rejected.abort(error);
   for (const promise of promises) promise.catch(reject);
   return rejected.signal;
+}
+
+/** Checks the inputs of a `map` or an `invokeAll`. @throws SkeinError `invalid` */
+export function checkInputList(
+  inputs: unknown,
+  task: string,
+): Iterable<unknown> | AsyncIterable<unknown> {
+  // Each cast is checked on its own line.
+  if (Symbol.asyncIterator in Object(inputs)) return inputs as AsyncIterable<unknown>;
+  return checkList(inputs as Iterable<unknown>, `The inputs of ${task}`);
 }
 
 /** Feeds all inputs. The last, incomplete part stays in the builder. */

@@ -11,6 +11,7 @@ import { isRetryable } from "../../client/retry.ts";
 import { SkeinError, toProblem, type Problem } from "../../protocol/errors.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
+import { checkList } from "../../protocol/data/plain-json.ts";
 
 /** Makes one try. */
 type Send = (request: NamedRequest) => Promise<unknown>;
@@ -42,7 +43,7 @@ export class Declarations {
 
   /** It passes the jobs on one at a time, because they may come from a generator that reuses one object. */
   *useEach(jobs: Iterable<JobToEnqueue>): Iterable<JobToEnqueue> {
-    for (const job of jobs) {
+    for (const job of checkList(jobs)) {
       this.use(job.task);
       yield job;
     }

@@ -12,6 +12,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import { type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
 import { type NamedCalls, namedStandIn, openForApp } from "./slot-skein.ts";
+import { checkList } from "../../../protocol/data/plain-json.ts";
 
 interface ProducerHost extends AttemptHost {
   readonly isInSetup: boolean;
@@ -62,7 +63,7 @@ export class AppProducer {
         return asFirstTry(result, options);
       },
       enqueueMany: async (all, options) => {
-        const given = Array.from(all, capture);
+        const given = Array.from(checkList(all), capture);
         const own = given.map(withId);
         const results = await this.#change(token, (jobs) => jobs.enqueueMany(own, options));
         return results.map((result, i) => asFirstTry(result, given[i]));

@@ -12,6 +12,7 @@ import type { TaskDefinition } from "./slot-scope.ts";
 import type { NamedCalls } from "./slot-skein.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { codeDigest } from "../steps/code-digest.ts";
+import { checkList } from "../../../protocol/data/plain-json.ts";
 
 const appMark = Symbol.for("skein.app");
 const stackLinesMax = 12;
@@ -65,7 +66,7 @@ function dryRunCalls(token: string | undefined, onEnqueue: () => void): NamedCal
   };
   return {
     enqueue: async (_task, _input, options) => skip(options),
-    enqueueMany: async (jobs) => Array.from(jobs, (job) => skip(job)),
+    enqueueMany: async (jobs) => Array.from(checkList(jobs), (job) => skip(job)),
     job: refuseWhileLoading,
     // These methods declare a schedule, remove one, and set a queue.
     [sendNamed]: async ({ method }) => {

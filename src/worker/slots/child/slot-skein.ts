@@ -33,6 +33,7 @@ import type { Parent } from "../../../sdk/submit/parent.ts";
 import type { StepLink } from "../../../sdk/flows/step-link.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
 import { never, type StepPort } from "../steps/step-port.ts";
+import { checkList } from "../../../protocol/data/plain-json.ts";
 
 /** The part of a `SlotScope` that calls to the cluster need. */
 export interface SkeinScope {
@@ -100,7 +101,7 @@ export function namedCallsOver(open: () => Promise<NamedCalls>): NamedCalls {
 
 /** The jobs may come from a generator that reuses one object. */
 async function enqueueCopies(use: UseCalls, ...[jobs, given]: Parameters<Skein["enqueueMany"]>) {
-  const [copies, options] = [Array.from(jobs, capture), capture(given)];
+  const [copies, options] = [Array.from(checkList(jobs), capture), capture(given)];
   return use((calls) => calls.enqueueMany(copies, options));
 }
 
