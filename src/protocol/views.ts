@@ -94,6 +94,8 @@ export const jobSchema = z.object({
   undos: z.object({ total: z.int(), items: z.array(undoSchema) }).optional(),
   /** For a failed or cancelled job: why a retry would be refused, or could harm a later job. Absent in lists. */
   retryWarning: z.string().optional(),
+  /** Set if `retryWarning` rules out a retry for now, even by id. */
+  retryRefused: z.boolean().optional(),
   /** The held tasks, and when they will be marked as failed. `counts` includes them under `backoff`. */
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
   /** The tasks that wait for children or for the store. `counts` includes them under `assigned`. Absent if there are none. */

@@ -128,6 +128,8 @@ function ended(job: Job, task: number): Reason {
   const code = job.tasks.run?.reason[task] ?? 0;
   const isReplaced = code === endReasons.replaced.code && job.stopping?.said !== undefined;
   if (isReplaced) return reason("ended", `It was replaced by job ${job.stopping?.said}.`);
+  const obstacle = code === endReasons.upstream.code && job.stopping?.said;
+  if (obstacle) return reason("ended", `It was cancelled, because ${obstacle}.`);
   return reason("ended", `It has finished: ${endReason(code).text}.`);
 }
 

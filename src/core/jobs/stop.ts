@@ -23,6 +23,7 @@ import { isBlockedByJob, setWaitsFor } from "./phases.ts";
 import { ninthLevel } from "../masters/feature-level.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { awaitsPairedEnd, takeKey } from "../settling/held-keys.ts";
+import { whyNotReplace } from "../settling/replacements.ts";
 
 const noValue = new Uint8Array(0);
 
@@ -199,6 +200,8 @@ export function wakePaired(turn: Turn, job: Job, first: number, count: number): 
 export function wakeOrEnd(turn: Turn, job: Job, first: number, count: number): void {
   // The waiting tasks of a version are free numbers, and only its service wakes them.
   if (job.stopping !== null || job.ended !== "" || job.spec.serves) return;
+  const obstacle = whyNotReplace(turn.state, job);
+  if (obstacle !== undefined) return stopJob(turn, job.number, "upstream", obstacle);
   const verdict = waitsForJobs(turn.state, job);
   if (verdict === "failed") return stopJob(turn, job.number, "upstream");
   if (verdict === "waits" || job.wakeTime > turn.time || awaitsInputs(job)) return;

@@ -30,6 +30,7 @@ import { enqueue } from "../ids/enqueue.ts";
 import { isAwaited } from "../undos/status.ts";
 import { awaitedKeyOf } from "../settling/key-checks.ts";
 import { checkOwnTask } from "../apps/scope.ts";
+import { blocksReplacement, replacedChild } from "../settling/replacements.ts";
 
 export type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
 
@@ -105,7 +106,7 @@ function addChild(turn: Turn, request: SubmitRequest, job: Job, parent: Parent):
   makeRoom(turn, job, parent);
   const refusal = checkChild(state, spec, job, parent) ?? checkJob(turn, asChild);
   if (refusal) return refusal;
-  const child = createJob(turn, asChild);
+  const child = createJob(turn, asChild, replacedChild(state, job, parent));
   emit(turn, { kind: "childAdded", v: 1, job: job.number, task, attempt, child, body, inParts });
   // The attempt may end before it records its wait, and a retry of the parent must still find the child (Q14).
   if (step !== undefined && spec.retryOf === null) {
@@ -123,7 +124,7 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent): void {
   for (const [number, record] of all) {
     const child = present(turn.state.jobs.get(number), `child ${number}`);
     const isInvoked = record.body.startsWith(stepBody(""));
-    if (isInvoked || isAwaited(turn.state, child)) continue;
+    if (isInvoked || isAwaited(turn.state, child) || blocksReplacement(turn.state, child)) continue;
     if (record.attempt < attempt && isUnsuccessful(child)) children.push(number);
   }
   if (children.length > 0)

@@ -6,6 +6,7 @@ import { undoable } from "../undos/undos.fixture.ts";
 import { checkEndlessWait } from "./endless-waits.ts";
 import { held, SettlingCluster } from "./settling.fixture.ts";
 import { assertState } from "../../../test/simulator/check-state.ts";
+import { attempts } from "../flows/flows.fixture.ts";
 
 let cluster: SettlingCluster;
 beforeEach(() => void (cluster = new SettlingCluster(assertState)));
@@ -121,7 +122,7 @@ test("a job is not retried while the undo of its child is due, running or failed
     expect(cluster.tryRetry(job)).toMatchObject({ message: expect.stringContaining(text) });
   };
   cluster.fail(job);
-  expectRefused(`${child.id} (trip) has not run yet`);
+  expectRefused(`${child.id} (trip) has not finished`);
   cluster.fail(child);
   expectRefused("has not finished");
   cluster.fail(cluster.undoOf(child));
@@ -203,5 +204,45 @@ describe("a successful job with an unfinished grandchild", () => {
     expect(cluster.has(job)).toBe(false);
     cluster.end(leaf);
     expect(cluster.state.outstanding.size).toBe(0);
+  });
+});
+
+describe("the replacement of a failed child", () => {
+  const charge = { spec: undoable, body: "charge", waits: false };
+  const failedOnce = () => {
+    const parent = submit(attempts(5));
+    const first = cluster.child(parent, charge);
+    for (const one of [first, parent]) cluster.fail(one);
+    cluster.wait(1);
+    return { parent, first };
+  };
+
+  test("waits for its undo, even after the parent has succeeded, and other children do not", () => {
+    const { parent, first } = failedOnce();
+    const other = cluster.child(parent, { ...charge, body: "other" });
+    const [second, twin] = [cluster.child(parent, charge), cluster.child(parent, charge)];
+    expect(cluster.why(second)).toContain(first.id);
+    cluster.end(parent);
+    cluster.reload();
+    expect(cluster.phases(other, second, twin)).toBe("running blocked running");
+    cluster.end(cluster.undoOf(first));
+    expect(cluster.phases(second)).toBe("running");
+  });
+
+  test("is cancelled in each attempt until a failed undo has been retried", () => {
+    const { parent, first } = failedOnce();
+    const second = cluster.child(parent, charge);
+    cluster.fail(cluster.undoOf(first));
+    cluster.fail(parent);
+    cluster.wait(1);
+    const third = cluster.child(parent, charge);
+    expect(cluster.phases(second, third)).toBe("cancelled cancelled");
+    expect(cluster.why(third)).toContain(first.id);
+    expect(cluster.undosOf(second)).toEqual([]);
+    cluster.tryRetry(cluster.undoOf(first));
+    const last = cluster.child(parent, charge);
+    expect(cluster.phases(last)).toBe("blocked");
+    cluster.end(cluster.undoOf(first));
+    expect(cluster.phases(last)).toBe("running");
   });
 });

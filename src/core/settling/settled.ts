@@ -7,7 +7,7 @@
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import type { Job, JobSettings, State } from "../state.ts";
-import { nothing } from "../steps/steps.ts";
+import { nothing, undosIn } from "../steps/steps.ts";
 import { hasPendingUndo, hasUndo, owesUndo } from "../undos/status.ts";
 
 export function isSettled(state: State, job: Job): boolean {
@@ -33,6 +33,11 @@ export function unfinishedIn(state: State, job: Job): Job | undefined {
 /** Returns a job, this one or one below it, with an undo that has not succeeded. That rules out a retry (Q19). */
 export function owingIn(state: State, job: Job): Job | undefined {
   return firstIn(state, job, owesUndo);
+}
+
+/** Returns a job, this one or one below it, whose undo has failed or was cancelled. */
+export function failedUndoIn(state: State, job: Job): Job | undefined {
+  return firstIn(state, job, (one) => undosIn(one, "failed") > 0);
 }
 
 function firstIn(state: State, job: Job, fits: (job: Job) => boolean): Job | undefined {

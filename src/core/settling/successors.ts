@@ -1,5 +1,5 @@
 // Relates a job to its predecessors, whose undos it must wait for (F12). A successor is a later job with the same
-// unique name or caller's id, or a second retry of one job. An undo in the original itself rules out the retry (Q19).
+// unique name or caller's id, a second retry of one job, or the replacement of a child.
 //
 // Predecessors are found by name, and not through the job that the new one replaces. That job may have been cancelled
 // or deleted while it was itself waiting for an earlier undo.
@@ -29,8 +29,19 @@ export function awaitedUndoIn(state: State, job: Job, upstream: Job): Job | unde
   if (upstream.ended === "succeeded") return undefined;
   // The names come first, because the search visits all children, and this is called whenever one of them ends.
   const names = namesOf(job);
-  const isSuccessor = namesOf(upstream).some((name) => names.includes(name));
+  const isSuccessor =
+    replaces(job, upstream) || namesOf(upstream).some((name) => names.includes(name));
   return isSuccessor ? undoingIn(state, upstream) : undefined;
+}
+
+/**
+ * For a job in `job.waitsFor`: whether it is a sibling with the same task, and not a dependency. This reads no family,
+ * because a replacement may outlive its parent.
+ */
+export function replaces({ spec }: Job, upstream: Job): boolean {
+  const [own, other] = [spec.childOf, upstream.spec.childOf];
+  if (!own || own.job !== other?.job || own.task !== other.task) return false;
+  return spec.task === upstream.spec.task && !spec.after.some(({ job }) => job === upstream.id);
 }
 
 /**

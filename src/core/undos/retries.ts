@@ -7,7 +7,8 @@ import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { allSteps, stepsOf } from "../steps/steps.ts";
 import { overtakerOf, refuseOvertaken } from "../settling/retried-undos.ts";
-import { owingIn, undoingIn } from "../settling/settled.ts";
+import { failedUndoIn, owingIn, undoingIn } from "../settling/settled.ts";
+import { owesUndo } from "./status.ts";
 
 export function checkRetry(
   state: State,
@@ -26,15 +27,20 @@ export function checkRetry(
 /**
  * Refuses to run a job again while an undo in or below it has not succeeded, because the retry would repeat an effect
  * that still stands. `part` is where to look, if that is a job which belongs to this one without being below it.
+ *
+ * The pending undo of another job gives `stalled`, so that the request waits. Programs for 0.8.0 may cancel a parent
+ * and retry it immediately.
  */
 export function checkUndone(state: State, id: string, part = id): Refusal | undefined {
   const job = jobWithId(state, part);
   if (!job) return undefined;
-  const owing = owingIn(state, job);
+  const owing = part === id && owesUndo(job) ? job : failedUndoIn(state, job);
   if (owing) return refuseOwed(state, id, owing);
   // A child that is still being cancelled gets its undo in a later turn.
-  const stopping = job.ended === "" ? undefined : undoingIn(state, job);
-  return stopping && refuseDue(id, stopping);
+  const pending = owingIn(state, job) ?? (job.ended === "" ? undefined : undoingIn(state, job));
+  if (!pending) return undefined;
+  const message = `Job ${id} cannot be retried yet, because ${undoText(id, pending)} has not finished.`;
+  return refuse("stalled", message, { hint: pendingHint(pending.id), retryAfter: 1 });
 }
 
 /** Unlike `checkUndone`, this cannot begin to fail once it has passed for a job that has ended. */
@@ -46,7 +52,8 @@ export function checkOwnUndos(state: State, id: string): Refusal | undefined {
 function refuseOwed(state: State, id: string, owing: Job): Refusal | undefined {
   for (const { undo } of allSteps(owing)) {
     if (!undo) continue;
-    if (undo.kind === "due") return refuseDue(id, owing);
+    if (owing.id !== id && undo.kind !== "failed") continue;
+    if (undo.kind === "due") return refuseDue(id);
     const other = jobNumbered(state, undo.job);
     const [has, hint] =
       undo.kind === "running"
@@ -61,17 +68,19 @@ function refuseOwed(state: State, id: string, owing: Job): Refusal | undefined {
   return undefined;
 }
 
-function refuseDue(id: string, owing: Job): Refusal {
-  const message = `Job ${id} cannot be retried, because ${undoText(id, owing)} has not run yet.`;
-  return refuse("conflict", message, {
-    hint: `Retry it once the undo has succeeded. \`skein why ${shortId(owing.id)}\` shows what the undo is waiting for.`,
-  });
+function refuseDue(id: string): Refusal {
+  const message = `Job ${id} cannot be retried, because its undo has not run yet.`;
+  return refuse("conflict", message, { hint: pendingHint(id) });
+}
+
+function pendingHint(owing: string): string {
+  return `Retry it once the undo has succeeded. \`skein why ${shortId(owing)}\` shows what the undo is waiting for.`;
 }
 
 function undoText(id: string, owing: Job): string {
   return owing.id === id
     ? "its undo"
-    : `the undo of its descendant ${owing.id} (${owing.spec.task})`;
+    : `the undo of the related job ${owing.id} (${owing.spec.task})`;
 }
 
 function failedUndoHint(state: State, { id, spec }: Job): string {

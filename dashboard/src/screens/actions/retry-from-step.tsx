@@ -102,7 +102,7 @@ function RetryForm(props: {
   return (
     <ActionForm
       verb={undo ? "Retry from the start" : "Retry"}
-      request={isComplete ? request : undefined}
+      request={isComplete && (!job.retryRefused || sending.isInDoubt) ? request : undefined}
       sending={laterStepsIn(sending.error) ? { ...sending, error: undefined } : sending}
       doubt="The retry may exist. It is safe to send the same request again, because it creates only one job."
     >

@@ -23,7 +23,8 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
   const left = job.tasks - again - job.counts.succeeded;
   // An undo that has not succeeded comes first, and rules out a retry.
   const undo = job.ended === null ? undefined : job.undos?.items[0];
-  const isBarred = job.retriedBy ?? job.incomplete ?? (undo && undo.state !== "succeeded");
+  const isBarred =
+    job.retriedBy ?? job.incomplete ?? job.retryRefused ?? (undo && undo.state !== "succeeded");
   const retried = job.ended === null ? (job.asks?.tasks ?? 0) : isBarred ? 0 : again;
   const retry = async () => {
     const next = await client.retryJob(job.id, { ...untilDone, ...(undo && { fromStart: true }) });

@@ -100,7 +100,8 @@ export async function jobsToCheck(
       .catch(() => undefined);
     if (!job) continue;
     const obstacle =
-      (await retryWarningOf(context, job)) ?? (await undosOfJob(context.master, job)).undos;
+      (await retryWarningOf(context, job)).retryWarning ??
+      (await undosOfJob(context.master, job)).undos;
     if (obstacle) found.set(shortId(id), "needsCheck");
   }
   return found;

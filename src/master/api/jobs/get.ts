@@ -15,8 +15,7 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
   const ms = call.query.wait ?? 0;
   const see = async () => {
     const view = await seeJob(context, number, (job) => liveView(context, job), wholeViewOfRow);
-    const retryWarning = await retryWarningOf(context, view);
-    if (retryWarning !== undefined) Object.assign(view, { retryWarning });
+    Object.assign(view, await retryWarningOf(context, view));
     return Object.assign(view, await undosOfJob(context.master, view));
   };
   if (ms === 0) return see();

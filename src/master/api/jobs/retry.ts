@@ -27,14 +27,9 @@ import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { checkCapacity, newJobId } from "./submit.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 import { locksOfLine, onlyRetryOf } from "./retry-named.ts";
+import { refusalIfUndoOwed } from "./retrying/owed-undos.ts";
 import { failedTasks, planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
-import {
-  checkChildren,
-  checkParents,
-  checkRunsUndone,
-  isIncomplete,
-  isInvoked,
-} from "./retrying/runs.ts";
+import { checkChildren, checkParents, isIncomplete, isInvoked } from "./retrying/runs.ts";
 import { StillStopping, whenStopped } from "./retrying/stopping.ts";
 import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
 import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
@@ -128,7 +123,7 @@ export async function checkBulkRetry(
   });
   const spec = { ...source.spec, retryOf: source.id };
   const refusal = await readState(context.master, (state) => checkRetry(state, spec, true));
-  if (refusal) throw toError(refusal);
+  if (refusal && refusal.code !== "stalled") throw toError(refusal);
 }
 
 async function sourceOf(context: ApiContext, number: number): Promise<RetrySource> {
@@ -251,7 +246,8 @@ async function checkedPlan(
   // The job that a repeat resumes may have begun to retry the children.
   if (!isRepeat) await checkParents(master, source);
   const restarting = isRepeat ? [] : await checkChildren(master, plan);
-  if (!isRepeat) await checkRunsUndone(master, plan);
+  const owed = isRepeat ? undefined : await refusalIfUndoOwed(master, source);
+  if (owed) throw owed.code === "stalled" ? new StillStopping(source.id, owed) : toError(owed);
   return { plan, mode, restarting, superseded };
 }
 

@@ -15,7 +15,7 @@ export async function withRetryAdvice(
 ): Promise<WhyView> {
   if (view.state !== "failed" && view.state !== "cancelled") return view;
   const own = await seeJob(context, job, jobView, viewOfRow);
-  const warning = await retryWarningOf(context, own);
+  const { retryWarning: warning } = await retryWarningOf(context, own);
   if (warning !== undefined) {
     const reasons = [...view.reasons, { rule: "retry", text: warning, workers: [] }];
     return { ...view, reasons, retry: "none" };

@@ -28,7 +28,7 @@ export async function withUndo(
   const told = adding(view, "undo", undoText(undo));
   if (job === null || (state !== "failed" && state !== "cancelled")) return told;
   const own = await seeJob(context, await findJob(context, job), jobView, viewOfRow);
-  const warning = await retryWarningOf(context, own);
+  const { retryWarning: warning } = await retryWarningOf(context, own);
   if (warning !== undefined) return adding(told, "undoRetry", warning);
   const command = `skein job retry ${shortId(job)}`;
   return { ...told, change: [{ text: "Retry the undo.", command }] };

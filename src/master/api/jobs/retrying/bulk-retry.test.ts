@@ -3,10 +3,12 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { setImmediate } from "node:timers/promises";
 import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
+import { endReasons } from "../../../../protocol/model.ts";
 import { stepLabel } from "../../../../protocol/model/steps.ts";
 import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
-import { fail, jobsThat, running, succeed, viewOf } from "../flow-world.fixture.ts";
+import { fail, jobsThat, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
+import { firstPauseMs } from "./stopping.ts";
 
 let world: ApiWorld;
 beforeEach(async () => {
@@ -207,6 +209,15 @@ const retry = (id: string, body = {}) => world.post(`/v1/jobs/${id}/retry`, body
 const retried = async (id: string, body = {}) => String((await retry(id, body)).json["id"]);
 const refusalNaming = (id: string) => ({ status: 409, text: expect.stringContaining(id) });
 
+/** Asks for a retry from the start, and acts once that request is waiting. */
+async function retryDuring(id: string, act: () => Promise<void>) {
+  const response = retry(id, { fromStart: true });
+  await world.clock.timerSet(firstPauseMs);
+  await act();
+  await world.pass(firstPauseMs);
+  return response;
+}
+
 test.each(["order", "mail"])(
   "a failed %s is retried only when the undo of its grandchild has succeeded",
   async (task) => {
@@ -223,9 +234,7 @@ test.each(["order", "mail"])(
     const { items } = await bulk("retry", { fromStart: true });
     expect(items.filter(({ ok }) => ok)).toMatchObject([{ id: undo }]);
     const again = await undoOf(leaf);
-    expect(await retry(id, { fromStart: true })).toMatchObject(refusalNaming(again));
-    await succeed(world, again);
-    expect((await retry(id, { fromStart: true })).status).toBe(201);
+    expect((await retryDuring(id, () => succeed(world, again))).status).toBe(201);
   },
 );
 
@@ -246,8 +255,8 @@ test("an undo is retried only when the undo of its child has succeeded", async (
   const child = await invoked(undo, "order");
   for (const one of [child, undo]) await fail(world, one);
   const inner = await undoOf(child);
-  expect(await retry(undo, { fromStart: true })).toMatchObject(refusalNaming(inner));
-  await succeed(world, inner);
+  expect(await retryDuring(undo, () => fail(world, inner))).toMatchObject(refusalNaming(inner));
+  await succeed(world, await retried(inner));
   expect((await retry(undo, { fromStart: true })).status).toBe(201);
 });
 
@@ -264,6 +273,40 @@ test("the undo of a grandchild's manual retry also prevents the retry of a retry
   const undo = await undoOf(manual);
   await fail(world, undo);
   expect(await retry(second, { fromStart: true })).toMatchObject(refusalNaming(undo));
+  expect(await why(second)).toMatchObject({ retry: "none" });
+  const retryWarning = expect.stringContaining(undo);
+  expect(await viewOf(world, second)).toMatchObject({ retryWarning, retryRefused: true });
   await succeed(world, await retried(undo));
   expect((await retry(second, { fromStart: true })).status).toBe(201);
+});
+
+test("the retry of a parent that was just cancelled waits for the undo of its child", async () => {
+  const id = await enqueue("mail");
+  const child = await invoked(id, "order");
+  await running(world, child);
+  await world.post(`/v1/jobs/${id}/cancel`, {});
+  const response = await retryDuring(id, async () => {
+    await world.report(w1, child, [{ task: 0, attempt: 1, code: endReasons.cancelled.code }]);
+    await succeed(world, await undoOf(child));
+  });
+  expect(response.status).toBe(201);
+});
+
+test("a job with several retries is not retried while the undo of one of them has failed", async () => {
+  const spec = { task: "order", code: { kind: "app" } };
+  const first = String((await world.post("/v1/jobs", { spec, inputs: [1, 2] })).json["id"]);
+  const failAll = async (id: string) => {
+    for (const task of [0, 1]) await fail(world, id, task);
+    return (await jobsThat(world, `undoOf:${id}`)).map(String);
+  };
+  for (const undo of await failAll(first)) await succeed(world, undo);
+  const second = await retried(first, { fromStart: true });
+  for (const undo of await failAll(second)) await succeed(world, undo);
+  const [undo = "", other = ""] = await failAll(await retried(first, { fromStart: true }));
+  await succeed(world, other);
+  await fail(world, undo);
+  for (const id of [first, second])
+    expect(await retry(id, { fromStart: true })).toMatchObject(refusalNaming(undo));
+  await succeed(world, await retried(undo));
+  expect((await retry(first, { fromStart: true })).status).toBe(201);
 });

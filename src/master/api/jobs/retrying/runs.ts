@@ -1,11 +1,9 @@
 // Follows an invoked child through its retries (Q14). It has at most one, and so has a parent that needs it. So
 // the runs of both form chains, and no two jobs can continue the same child.
 
-import { recordsForRetry } from "../../../../core/steps/copy.ts";
-import { checkUndone } from "../../../../core/undos/retries.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
-import { readState, toError } from "../../../deciding/loop/propose.ts";
+import { readState } from "../../../deciding/loop/propose.ts";
 import { decodeJob, type JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { fromStartHint } from "../../records/retry-copy.ts";
@@ -77,39 +75,6 @@ export async function checkChildren(master: Master, plan: RetryPlan): Promise<st
   return [...restarting];
 }
 
-/**
- * Applies Q19 to the runs of unfinished invokes, at any depth, even if the retry discards them. The core cannot find
- * them all, because a manual retry has no parent, and an inherited child is below an earlier job.
- */
-export async function checkRunsUndone(master: Master, { source, tasks }: RetryPlan): Promise<void> {
-  // An ended job with a pending undo is always among the predecessors.
-  const mayOwe = master.loop.peek((state) => state.failedUndos.size + state.predecessors.size > 0);
-  if (!mayOwe) return;
-  for await (const { id } of lastRunsBelow(master, source.number, tasks)) {
-    const refusal = master.loop.peek((state) => checkUndone(state, source.id, id));
-    if (refusal) throw toError(refusal);
-  }
-}
-
-/** Skips what is no longer retained, because a retry from the start is the way out of that. */
-async function* lastRunsBelow(
-  master: Master,
-  job: number,
-  tasks: Uint32Array,
-): AsyncGenerator<Run> {
-  const { archive } = master;
-  const stepped = new Set(await archive.steppedTasks(job));
-  for (const task of tasks.filter((one) => stepped.has(one))) {
-    for (const { type, value } of recordsForRetry(await archive.steps(job, task, 0))) {
-      let run = type === "invoked" ? await runWithId(master, value) : undefined;
-      while (run?.retriedBy !== undefined) run = await runWithId(master, run.retriedBy);
-      if (!run) continue;
-      yield run;
-      yield* lastRunsBelow(master, run.number, await failedTasks(archive, run.number));
-    }
-  }
-}
-
 /** Refuses the manual retry of a child that the retry of a job above it may still invoke. */
 export async function checkParents(master: Master, source: Source): Promise<void> {
   let job: Source | undefined = source;
@@ -138,7 +103,10 @@ async function unfinishedRetryOf(master: Master, job: Run): Promise<Run | undefi
   return retry;
 }
 
-async function runWithId({ archive }: Master, id: string | undefined): Promise<Run | undefined> {
+export async function runWithId(
+  { archive }: Master,
+  id: string | undefined,
+): Promise<Run | undefined> {
   const [row] = id === undefined ? [] : await archive.job(id);
   return row && decodeJob(row.json);
 }

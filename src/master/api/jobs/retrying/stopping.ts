@@ -1,13 +1,25 @@
-// Lets a retry wait for attempts and children that are still being cancelled.
+// Lets a retry wait for attempts and children that are still being cancelled, and for the undos of related jobs.
 
+import { refuse, type Refusal } from "../../../../core/refusal.ts";
 import type { Clock } from "../../../../lib/clock.ts";
-import { SkeinError } from "../../../../protocol/errors.ts";
 import { limits } from "../../../../protocol/limits.ts";
+import { toError } from "../../../deciding/loop/propose.ts";
 
 export class StillStopping extends Error {
-  constructor(job: string) {
-    super(`Job ${job} is still stopping, and may still finish a step.`);
+  /** What the request gets if it cannot wait any longer. */
+  readonly refusal: Refusal;
+
+  constructor(job: string, refusal = refuseStopping(job)) {
+    super(refusal.message);
+    this.refusal = refusal;
   }
+}
+
+function refuseStopping(job: string): Refusal {
+  return refuse("stalled", `Job ${job} is still stopping, and may still finish a step.`, {
+    hint: "Retry once its worker has stopped the attempt, or has been declared lost.",
+    retryAfter: 1,
+  });
 }
 
 export const firstPauseMs = 20;
@@ -21,10 +33,7 @@ export async function whenStopped<T>(clock: Clock, retry: () => Promise<T>): Pro
       return await retry();
     } catch (error) {
       if (!(error instanceof StillStopping)) throw error;
-      if (clock.now() >= endAt) {
-        const hint = "Retry once its worker has stopped the attempt, or has been declared lost.";
-        throw new SkeinError("stalled", error.message, { hint, retryAfter: 1 });
-      }
+      if (clock.now() >= endAt) throw toError(error.refusal);
     }
     await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
   }
