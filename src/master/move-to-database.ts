@@ -66,6 +66,8 @@ async function moveEverything(options: CompleteMoveOptions): Promise<number> {
   await holdMasters(url);
   const own = { dataDir, id, journalUrl: url, log, objects, databaseBytes };
   const valuesLeft = await leadUnserved(own, async (master) => {
+    // A resumed move has not loaded the state before.
+    options.onLevel?.(master.loop.peek((state) => state.featureLevel));
     const left = await storeValues(master);
     if (left > 0 && !options.force) throw valuesMissing(left, "has not finished");
     await storeLogs(master, join(mastersDir(dataDir), id, "logs"));

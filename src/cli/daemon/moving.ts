@@ -1,7 +1,7 @@
 // What `skein journal move` and `skein restore` share: the move of a journal out of SQLite, and its messages.
 
 import { engineName, isPostgresUrl } from "../../lib/journal-file.ts";
-import type { MoveStep } from "../../master/storage/moving/move-journal.ts";
+import type { MoveOptions, MoveStep } from "../../master/storage/moving/move-journal.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { secretVariable } from "../../sdk/locate.ts";
 import { givenKey } from "../connection/given-key.ts";
@@ -20,11 +20,18 @@ const progressAfter: Readonly<Record<MoveStep, string>> = {
   noted: "",
 };
 
-export async function moveOutOfSqlite(dataDir: string, url: string, cli: Cli) {
+export async function moveOutOfSqlite(
+  dataDir: string,
+  url: string,
+  cli: Cli,
+  onLevel?: MoveOptions["onLevel"],
+) {
   const { moveJournal } = await import("../../master/storage/moving/move-journal.ts");
-  return await moveJournal(prepareMove(dataDir, url, cli)).catch((error: unknown) => {
-    throw explained(error, url);
-  });
+  return await moveJournal({ ...prepareMove(dataDir, url, cli), onLevel }).catch(
+    (error: unknown) => {
+      throw explained(error, url);
+    },
+  );
 }
 
 export function prepareMove(dataDir: string, url: string, cli: Cli) {

@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { readJoinedMaster } from "../../../lib/joined-master.ts";
 import { engineName, isPostgresUrl, shownUrl, withoutMajority } from "../../../lib/journal-file.ts";
+import { holdable } from "../../../master/installation.ts";
 import type { MoveBackStep } from "../../../master/storage/moving/move-back.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { defaultDataDir, secretVariable } from "../../../sdk/locate.ts";
@@ -102,7 +103,14 @@ async function runCompleteMove(url: string, flags: MoveFlags, cli: Cli): Promise
     );
   const dataDir = resolve(data);
   const { databaseBytes } = spaceBytes({}, env);
-  const settings = { ...(await storeSettings({}, env)), databaseBytes, force: flags.force };
+  let level = 0;
+  const onLevel = (found: number) => (level = found);
+  const settings = {
+    ...(await storeSettings({}, env)),
+    databaseBytes,
+    force: flags.force,
+    onLevel,
+  };
   const { moveToDatabase } = await import("../../../master/move-to-database.ts");
   using _launcher = await stopUnusedMaster(dataDir, cli);
   const moved = await moveToDatabase({ ...prepareMove(dataDir, url, cli), ...settings }).catch(
@@ -110,6 +118,7 @@ async function runCompleteMove(url: string, flags: MoveFlags, cli: Cli): Promise
       throw explained(error, url);
     },
   );
+  const hold = warnOfHold(level, cli);
   if (flags.json) return cli.json({ data: dataDir, url: shownUrl(url), ...moved });
   const { ok, warn } = cli.err.symbols;
   const place = homePath(dataDir, env["HOME"]);
@@ -123,7 +132,7 @@ async function runCompleteMove(url: string, flags: MoveFlags, cli: Cli): Promise
       : "Then delete the directory, which has the cluster's secrets.";
   cli.sayNext(
     `In createWorker, replace \`data\` with \`database: process.env.DATABASE_URL\`. ${cleanUp}`,
-    ["start", "skein master --database"],
+    ["start", `skein master --database${hold}`],
   );
 }
 
@@ -133,9 +142,12 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
   const { moveBack } = await import("../../../master/storage/moving/move-back.ts");
   const log = makeLog({ logLevel: "warn", logFormat: "text" }, cli);
   const onStep = (step: MoveBackStep) => cli.progress(progressBackAfter[step]);
-  const moved = await moveBack({ dataDir, force, log, onStep }).catch((error: unknown) => {
+  let level = 0;
+  const onLevel = (found: number) => (level = found);
+  const moved = await moveBack({ dataDir, force, log, onStep, onLevel }).catch((error: unknown) => {
     throw explained(error, "etcd://", ` ${withoutMajority}`);
   });
+  const hold = warnOfHold(level, cli);
   const { master, watched, blobsElsewhere } = moved;
   if (json) return cli.json({ data: dataDir, url: "sqlite", ...moved, wasDone: master === null });
   const { ok, warn } = cli.err.symbols;
@@ -161,7 +173,7 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
   const where = data === undefined ? "" : ` --data ${shellWord(data)}`;
   cli.sayNext(
     "etcd is no longer needed. If this disk fails, the cluster is lost.",
-    ["start", `skein ${start}${where}`],
+    ["start", `skein ${start}${where}${start === "join" ? "" : hold}`],
     ["back up", "skein backup FILE"],
   );
 }
@@ -183,7 +195,9 @@ async function runMove(url: string, { data, json }: MoveFlags, cli: Cli): Promis
       hint: "Stop the application, run `skein master stop`, and then rerun this command.",
     });
   }
-  const moved = await moveOutOfSqlite(dataDir, url, cli);
+  let level = 0;
+  const moved = await moveOutOfSqlite(dataDir, url, cli, (found) => (level = found));
+  const hold = warnOfHold(level, cli);
   if (json) return cli.json({ data: dataDir, url: shownUrl(url), ...moved });
   if (moved.wasDone)
     return cli.say(
@@ -193,10 +207,19 @@ async function runMove(url: string, { data, json }: MoveFlags, cli: Cli): Promis
   const what = moved.isNew ? `${place} had no cluster. A new journal` : `The journal for ${place}`;
   cli.say(`${cli.err.symbols.ok} ${what} is now in ${engineName(url)}: ${shownUrl(url)}`);
   const where = data === undefined ? "" : ` --data ${data}`;
-  if (isPostgresUrl(url)) return cli.sayNext(keepFolder, ["start", `skein up${where}`]);
+  if (isPostgresUrl(url)) return cli.sayNext(keepFolder, ["start", `skein up${where}${hold}`]);
   cli.sayNext(
     "The snapshot is on this machine only, until other masters have joined.",
-    ["start", `skein up --listen${where}`],
+    ["start", `skein up --listen${where}${hold}`],
     ["invite", `skein invite --role master --uses 2${where}`],
   );
+}
+
+/** A hold is a setting of each master, so it does not move with the journal. Returns the option that keeps it. */
+function warnOfHold(level: number, cli: Cli): string {
+  if (level !== holdable.min) return "";
+  const what = `The feature level is ${level}, which allows a rollback to Skein ${holdable.release}.`;
+  const todo = `To hold it, start every master with SKEIN_FEATURE_LEVEL=${level} or --feature-level ${level}.`;
+  cli.say(`${cli.err.symbols.warn} ${what} ${todo} Otherwise it rises permanently.`);
+  return ` --feature-level ${level}`;
 }

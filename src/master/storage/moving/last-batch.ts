@@ -38,6 +38,8 @@ export interface LastBatchOptions {
   readonly to?: { readonly cluster: string; readonly prefix: string };
   /** May refuse the move before its election. `id` is the master that will remain on record. */
   readonly check?: ((state: State, id: string) => Promise<void>) | undefined;
+  /** Reports the feature level that the cluster has before the move. */
+  readonly onLevel?: ((level: number) => void) | undefined;
   readonly log: Log;
 }
 
@@ -53,6 +55,7 @@ export async function prepareLastBatch(options: LastBatchOptions): Promise<Encod
   const [first] = usable;
   const machine = await catchUpFolder(first, journal, log);
   await options.check?.(machine.state, basename(first));
+  options.onLevel?.(machine.state.featureLevel);
   await elect(machine, basename(first), journal);
   for (const dir of usable) await keepSnapshot(dir, await catchUpFolder(dir, journal, log));
   return lastBatch(machine, basename(first), options.to);

@@ -29,13 +29,13 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { certificateFile } from "../disk/key-files.ts";
 import { knownMasters, writeKnownMasters } from "../disk/known-masters.ts";
 import { whoAnswers } from "../../masters/peers/who-answers.ts";
-import { checkAppended, prepareLastBatch } from "./last-batch.ts";
+import { checkAppended, prepareLastBatch, type LastBatchOptions } from "./last-batch.ts";
 import { lockMasters, movedAlready } from "./move-journal.ts";
 import { checkStored } from "./stored-elsewhere.ts";
 
 export type MoveBackStep = "prepared" | "closed" | "begun" | "noted";
 
-export interface MoveBackOptions {
+export interface MoveBackOptions extends Pick<LastBatchOptions, "onLevel"> {
   readonly dataDir: string;
   /** Moves although this machine lacks stored values. */
   readonly force?: boolean | undefined;
@@ -106,7 +106,7 @@ async function closeEtcd(etcd: EtcdClient, closing: Closing): Promise<Closed> {
     await checkOthersStopped(dataDir, state.journalId, others);
     blobsElsewhere = await checkStored(state, { ...closing, master });
   };
-  const first = await prepareLastBatch({ dataDir, url, ids, log, check });
+  const first = await prepareLastBatch({ dataDir, url, ids, log, check, onLevel: closing.onLevel });
   // The election has fenced the close of an earlier try, so that try's file is no longer needed.
   removeDatabase(draft);
   await beginSqliteJournal(draft, first);

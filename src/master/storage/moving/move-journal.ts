@@ -26,7 +26,8 @@ import { checkAppended, prepareLastBatch, type LastBatchOptions } from "./last-b
 
 export type MoveStep = "checked" | "prepared" | "closed" | "begun" | "stored" | "noted";
 
-export interface MoveOptions extends DestinationOptions, Pick<LastBatchOptions, "check"> {
+export interface MoveOptions
+  extends DestinationOptions, Pick<LastBatchOptions, "check" | "onLevel"> {
   /** Called after each step, once the step is durable. */
   readonly onStep?: (step: MoveStep) => void;
 }
@@ -84,7 +85,7 @@ export async function lockMasters(dataDir: string, locks: Closer): Promise<reado
 }
 
 async function closeSqlite(
-  { dataDir, log, check, onStep }: MoveOptions,
+  { dataDir, log, check, onLevel, onStep }: MoveOptions,
   destination: Destination,
   { path, ids }: { readonly path: string; readonly ids: readonly string[] },
 ): Promise<StoredBatch> {
@@ -94,7 +95,15 @@ async function closeSqlite(
     return journal.journalId;
   });
   onStep?.("checked");
-  const last = await prepareLastBatch({ dataDir, url, ids, to: destination.to, check, log });
+  const last = await prepareLastBatch({
+    dataDir,
+    url,
+    ids,
+    to: destination.to,
+    check,
+    onLevel,
+    log,
+  });
   onStep?.("prepared");
   checkAppended(endSqliteJournal(path, last), "SQLite");
   onStep?.("closed");
