@@ -353,6 +353,7 @@ function describeRest(state: State): string {
     ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),
     ...[...state.apps.values()].map(describeApp),
+    ...state.removedUndos,
     ...[...state.hooks.values()].map(describeHook),
     ...[...state.troubles].map(([key, { since }]) => [key, since]),
   ]);

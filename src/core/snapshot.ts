@@ -129,6 +129,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     streaks,
     deleting,
     apps,
+    removedUndos,
     tokens,
     pin,
     moved,
@@ -148,6 +149,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     ...(version >= 3 && { names }),
     ...(version >= 4 && { services: encodeServices(state) }),
     ...(apps.size > 0 && { apps: storedApps(state) }),
+    ...(removedUndos.size > 0 && { removedUndos }),
     ...(schedules.size > 0 && { schedules }),
     ...(hooks.size > 0 && { hooks }),
     ...(isStoreUsed(store) && { store }),
@@ -254,6 +256,7 @@ function versionFor(state: State): number {
   for (const { role, shared } of state.tokens.values())
     needs(shared ? levelOf("tokenMade", 2) : roleLevel(role));
   for (const app of state.apps.values()) needs(levelOfApp(app));
+  if (state.removedUndos.size > 0) needs(ninthLevel);
   if (state.pin !== null) needs(levelOf("keyed"));
   if (state.moved !== null) needs(levelOf("moved"));
   if (state.names.size > 0) needs(levelOf("nameSet"));
@@ -356,6 +359,7 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): Sta
   fill(state.services, loose["services"] ?? [], decodeService);
   restoreSchedules(state, (loose["schedules"] ?? []) as [string, Schedule][]);
   restoreApps(state, (loose["apps"] ?? []) as StoredApp[]);
+  fill(state.removedUndos, loose["removedUndos"] ?? []);
   fill(state.hooks, loose["hooks"] ?? []);
   fill(state.troubles, loose["troubles"] ?? []);
   fill(state.kept, loose["kept"]);

@@ -78,6 +78,8 @@ export interface State {
   /** Kept values. Use `findName`, which leaves out those that have just expired. */
   readonly names: Map<string, KeptValue>;
   readonly apps: Map<string, App>;
+  /** By task name: the last wall-clock time at which a dropped version with its undo had a worker. */
+  readonly removedUndos: Map<string, number>;
   readonly services: Map<string, Service>;
   readonly schedules: Map<string, Schedule>;
   readonly hooks: Map<string, Hook>;
@@ -332,7 +334,7 @@ export interface Job {
   saves?: JobSaves;
   /** Set while one of its unfinished tasks has steps or events, or an ended one has an undo that has not succeeded. */
   steps?: JobSteps | undefined;
-  /** The rank of the newest version of its app that has run it with steps (see apps/pins.ts). */
+  /** The rank of the newest version of its app that has run it with steps, or run its parent (see apps/pins.ts). */
   versionRank?: number;
   /** It is being deleted, so its tasks get no undo. */
   waivesUndos?: true;
@@ -778,6 +780,7 @@ export function createState(journalId: string): State {
     kept: new Map(),
     names: new Map(),
     apps: new Map(),
+    removedUndos: new Map(),
     services: new Map(),
     schedules: new Map(),
     hooks: new Map(),

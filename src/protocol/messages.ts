@@ -354,7 +354,7 @@ export interface StartRange extends AttemptRange {
   readonly round?: Round;
   /** Set if the tasks have died with a shared slot. They share only with other such tasks, this many in a slot. */
   readonly suspectPerSlot?: number;
-  /** Set if the job has steps from a newer version of the app than the worker's. It names that version. */
+  /** Set if the job has steps or a parent from a newer version of the app than the worker's. It names that version. */
   readonly fallbackFrom?: string;
   /** The failures that count against `attemptsMax` so far. Absent for a first attempt, and from older masters. */
   readonly failures?: number;

@@ -269,6 +269,8 @@ export interface JobSpec {
   readonly origin?: Origin | undefined;
   /** For a job that was enqueued with `reuseId`: the key by which a resend of that call recognizes it. */
   readonly callKey?: string | undefined;
+  /** The rank of the version that wrote a child's input (U11). It is in the spec so that every retry keeps it. */
+  readonly parentRank?: number | undefined;
 }
 
 /** What a job's `ctx.stepKey` is derived from (Q13). */

@@ -1,12 +1,13 @@
 // Decides which versions may run a pinned job (U11). The wait for a version counts from the moment that its last
 // worker left, and not from the moment that a job became ready. So a rollback costs one minute in total.
 
+import { undoneName } from "../../protocol/apps/undos.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Effect } from "../effect.ts";
 import { ninthLevel } from "../masters/feature-level.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { hasOlderVersion, isOlderThanJob, ownVersionText } from "./ranks.ts";
-import { rankOn, versionOf, versionsWith } from "./ranks.ts";
+import { rankOn, versionOf, versionsRanked, versionsWith } from "./ranks.ts";
 
 export interface VersionFloor {
   /** The lowest rank that may run the job. */
@@ -32,6 +33,8 @@ export function versionFloor(
     if (rank > floor.rank && isAble(state, job, worker)) floor = { rank, until: Infinity };
     if (floor.rank === own) return floor;
   }
+  const arrival = arrivalDeadline(state, job);
+  if (arrival > time) floor = { rank: own, until: arrival };
   for (const one of versionsWith(state, job.spec.task)) {
     const until = (one.version.servedTime ?? -Infinity) + limits.versionWaitMs;
     const rank = Math.min(own, one.rank);
@@ -39,6 +42,14 @@ export function versionFloor(
     if (until > time && isHigher) floor = { rank, until };
   }
   return floor;
+}
+
+/** The processes of a release start at different times, so a parent may run before any of them has its child's task. */
+function arrivalDeadline(state: State, { versionRank, spec }: Job): number {
+  const name = undoneName(spec.task) ?? spec.task;
+  const own = versionsRanked(state, versionRank);
+  if (!own[0] || own.some(({ byName }) => byName.has(name))) return 0;
+  return own[0].seenTime + limits.versionWaitMs;
 }
 
 /**

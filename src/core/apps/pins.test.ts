@@ -4,6 +4,7 @@ import { expect, it } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { GivenOptions } from "../../protocol/model/apps.ts";
+import { withoutVersionRank } from "../../protocol/model/steps.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { lines } from "../cluster.fixture.ts";
 import { workerOf } from "../columns.ts";
@@ -15,6 +16,7 @@ import type { Job } from "../state.ts";
 import { recordsForRetry } from "../steps/copy.ts";
 import { UndoCluster } from "../undos/undos.fixture.ts";
 import { appWorker, enqueue, manifestOf, type TaskSketch } from "./apps.fixture.ts";
+import { namedSpec } from "./named-spec.ts";
 
 const order: TaskSketch = { name: "order", undo: true };
 const charge = { type: "value", name: "charge", value: "1", call: { code: "", after: 0 } } as const;
@@ -42,6 +44,13 @@ class Rollout extends UndoCluster {
     // A short job would be sent ahead to its busy worker.
     job.runMicros = 1_000_000;
     return job;
+  }
+
+  /** A child that its running parent does not wait for. */
+  childNamed(parent: Job, task = "order", tasks = 1): Job {
+    const named = namedSpec(this.state, task, {}, "test");
+    if (!named.ok) throw new Error(named.message);
+    return this.child(parent, { spec: named.spec, tasks, waits: false });
   }
 
   resume(job: Job): string | undefined {
@@ -266,4 +275,85 @@ it("a failed step is retried on the same worker rather than on an older version"
   shop.record(job, charge);
   shop.end(job, endReasons.error.code);
   expect([shop.letters(job), shop.versionOf(job)]).toEqual(["a", "v2"]);
+});
+
+it("children and grandchildren wait for their parent's version while an older one is idle", () => {
+  const { shop, v2 } = rollout();
+  const child = shop.childNamed(shop.begin(v2), "order", 2);
+  shop.restore();
+  expect(shop.why(shop.job(child.number))).toContain("the job has a parent from version v2");
+  shop.start("v2");
+  expect([shop.versionOf(child), shop.letters(shop.job(child.number))]).toEqual(["v2", "ar"]);
+  expect(shop.letters(shop.childNamed(shop.job(child.number)))).toBe("r");
+});
+
+it("the child of an old parent may run on a newer version", () => {
+  const { shop, v1 } = rollout();
+  expect(shop.versionOf(shop.childNamed(shop.begin(v1)))).toBe("v2");
+});
+
+it("the child of an undo inherits its version", () => {
+  const { shop, v2 } = rollout();
+  const job = shop.begin(v2);
+  shop.end(job, endReasons.finalError.code);
+  expect(shop.letters(shop.childNamed(shop.undoOf(job)))).toBe("r");
+});
+
+it("a parent without steps and its child both fall back only after a minute", () => {
+  const { shop, v2 } = rollout();
+  shop.start("v1");
+  const parent = shop.begin(v2);
+  const both = [parent, shop.childNamed(parent)];
+  shop.lose(v2);
+  expect(both.map((job) => shop.letters(job))).toEqual(["r", "r"]);
+  shop.wait(limits.versionWaitMs);
+  expect(both.map((job) => shop.versionOf(job))).toEqual(["v1", "v1"]);
+});
+
+it("the retry of a child without steps keeps its parent's version", () => {
+  const shop = new Rollout();
+  shop.start("v1", {}, ["order"]);
+  const child = shop.childNamed(shop.begin(shop.start("v2", {}, ["order"])));
+  shop.start("v2", {}, ["order"]);
+  shop.end(child, endReasons.finalError.code);
+  shop.tryRetry(child);
+  expect(shop.versionOf(shop.job(child.number + 1))).toBe("v2");
+});
+
+it("an unfinished invoke keeps its rank through retries, and workers do not see it", () => {
+  const invoked = { type: "invoked", name: "ship", value: "4f2a" } as const;
+  const began = { ...invoked, type: "child", call: { ...charge.call, versionRank: 7 } } as const;
+  const inherited = recordsForRetry(recordsForRetry([invoked, began]));
+  expect(inherited.map(({ call }) => call?.versionRank)).toEqual([7]);
+  expect(inherited.map(withoutVersionRank)).toEqual([invoked]);
+});
+
+it.each(["v1", "v2"])(
+  "a child waits a minute for the rest of a release, and runs on %s",
+  (version) => {
+    const { shop, v2 } = rollout();
+    shop.start("v1", {}, ["mail"]);
+    const child = shop.childNamed(shop.begin(v2), "mail");
+    expect(shop.why(child)).toContain("a parent from version v2. It falls back in");
+    if (version === "v2") shop.start("v2", {}, ["mail"]);
+    else shop.wait(limits.versionWaitMs);
+    expect(shop.versionOf(child)).toBe(`${version}+2`);
+  },
+);
+
+it("a child whose workers have their own version names is not pinned, but passes the pin on", () => {
+  const shop = new Rollout();
+  shop.start("mailer-1", {}, ["mail"]);
+  shop.start("v1");
+  const child = shop.childNamed(shop.begin(shop.start("v2")), "mail");
+  expect([shop.versionOf(child), child.versionRank]).toEqual(["mailer-1", undefined]);
+  expect(shop.why(shop.childNamed(child))).toContain("a parent from version v2");
+});
+
+it("the fallback of an undo names the version of its job, although that has no undo", () => {
+  const shop = new Rollout();
+  shop.start("v1");
+  shop.end(shop.begin(shop.start("v2", {}, ["order"])), endReasons.finalError.code);
+  const note = expect.objectContaining({ from: "version v2", version: "v1" });
+  expect(shop.effects).toContainEqual({ kind: "note", note });
 });

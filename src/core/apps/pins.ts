@@ -1,15 +1,17 @@
-// Pins a job with steps to the newest version that has run it (U11). Only `apply` may call these functions.
+// Pins a job with steps or children to the newest version that has run it, and a child to that of its parent (U11).
+// Only `apply` may call the functions that change the state.
 
-import { endReasons } from "../../protocol/model.ts";
+import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import type { StepRecord } from "../../protocol/model/steps.ts";
 import { regroup } from "../classes.ts";
 import { workerOf } from "../columns.ts";
+import { parentOf } from "../flows/families.ts";
 import { frontOf, jobsIn } from "../job-line.ts";
 import { ninthLevel } from "../masters/feature-level.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type StepsAdded } from "../steps/steps.ts";
 import { sumVersionRank } from "../sums.ts";
-import { rankOn, versionOf, versionsWith } from "./ranks.ts";
+import { areDeployedTogether, rankOn, versionOf, versionsWith } from "./ranks.ts";
 
 /**
  * Pins the job by new records, and returns them as the archive stores them. Each carries its version's rank, so a
@@ -33,6 +35,22 @@ export function pinByRecords(state: State, job: Job, entry: StepsAdded): readonl
 export function pinByAttempt(state: State, job: Job, task: number, reason: number): void {
   if (mayPin(state, job) && mayHaveRunSteps(state, job, task, reason))
     pin(state, job, rankOfAttempt(state, job, task));
+}
+
+/** A later attempt of the parent takes over its children, as it does its steps. */
+export function pinByChild(state: State, job: Job, task: number): void {
+  if (mayPin(state, job)) pin(state, job, rankOfAttempt(state, job, task));
+}
+
+/** The rank that a new child of this running task inherits, or 0. Ancestors with unrelated versions are skipped. */
+export function rankForChild(state: State, child: JobSpec, parent: Job, task: number): number {
+  if (child.code.kind !== "app" || child.gang) return 0;
+  for (let above: Job | undefined = parent; above; above = parentOf(state, above)) {
+    if (!mayPin(state, above) || !areDeployedTogether(state, above.spec.task, child.task)) continue;
+    const running = above === parent ? rankOfAttempt(state, parent, task) : 0;
+    return Math.max(running, above.versionRank ?? 0, child.parentRank ?? 0);
+  }
+  return 0;
 }
 
 function mayHaveRunSteps(state: State, job: Job, task: number, reason: number): boolean {

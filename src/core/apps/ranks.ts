@@ -7,6 +7,7 @@
 //
 // pins.ts gives jobs their ranks, and fallback.ts decides which versions they may use.
 
+import { undoneName } from "../../protocol/apps/undos.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { App, AppVersion } from "./app.ts";
 
@@ -47,6 +48,27 @@ export function versionsWith({ apps }: State, task: string) {
   );
 }
 
+/**
+ * Whether one version name of an app has had both tasks, possibly in different processes. Otherwise their workers are
+ * deployed independently, and the order of their ranks says nothing about their code.
+ */
+export function areDeployedTogether({ definitions }: State, task: string, other: string): boolean {
+  const name = undoneName(task) ?? task;
+  const definition = definitions.get(name);
+  if (!definition) return false;
+  if (definition.version.byName.has(other)) return true;
+  const versions = [...definition.app.versions.values()];
+  const names = versions.filter(({ byName }) => byName.has(name)).map((one) => one.announced);
+  return versions.some(({ byName, announced }) => byName.has(other) && names.includes(announced));
+}
+
+/** The kept manifests of one rank. The task of an undo or a child may be in none of those of its own rank. */
+export function versionsRanked({ apps }: State, rank: number | undefined): AppVersion[] {
+  return [...apps.values()].flatMap((app) =>
+    [...app.versions.values()].filter((version) => rankOf(app, version) === rank),
+  );
+}
+
 /** Whether a live version that offers the job's task is older than the job's own. */
 export function hasOlderVersion({ definitions }: State, { versionRank, spec }: Job): boolean {
   if (versionRank === undefined) return false;
@@ -59,6 +81,17 @@ export function isOlderThanJob(state: State, { versionRank }: Job, worker: Worke
 
 /** Names the version to which the job is pinned, as in "version v2". */
 export function ownVersionText(state: State, job: Job): string {
-  const own = versionsWith(state, job.spec.task).find(({ rank }) => rank === job.versionRank);
-  return own ? `version ${own.version.announced}` : "a removed version";
+  const [own] = versionsRanked(state, job.versionRank);
+  return own ? `version ${own.announced}` : "a removed version";
+}
+
+/** Says why the job is pinned, as in "has steps from version v2". */
+export function pinText(state: State, job: Job): string {
+  const cause =
+    job.versionRank === job.spec.parentRank
+      ? "a parent"
+      : job.flow && !job.steps
+        ? "children"
+        : "steps";
+  return `has ${cause} from ${ownVersionText(state, job)}`;
 }

@@ -11,6 +11,7 @@ import { ninthLevel } from "../masters/feature-level.ts";
 import { regroupPinned } from "./pins.ts";
 import { rankOf, rankOfNew } from "./ranks.ts";
 import { levelOf } from "../masters/level-table.ts";
+import { noteRemovedUndos } from "../undos/removed.ts";
 
 type StoredVersion = Omit<AppVersion, "byName" | "exported">;
 export type StoredApp = Omit<App, "versions"> & { readonly versions: readonly StoredVersion[] };
@@ -21,7 +22,9 @@ export function applyAppSet(state: State, entry: AppSet, effects: Effect[]): voi
   const hasRanks = state.featureLevel >= ninthLevel;
   const rank = added && hasRanks && { rank: rankOfNew(state, app, added.announced) };
   for (const dropped of entry.dropped) {
-    state.bytes -= bytesOf(app.versions.get(dropped));
+    const version = app.versions.get(dropped);
+    if (version && state.featureLevel >= ninthLevel) noteRemovedUndos(state, version);
+    state.bytes -= bytesOf(version);
     app.versions.delete(dropped);
   }
   if (added) {

@@ -4,7 +4,7 @@ import { undoneName } from "../../protocol/apps/undos.ts";
 import { age } from "../../protocol/text.ts";
 import { isDeclared, isLive } from "../apps/app.ts";
 import type { Job, State, Worker } from "../state.ts";
-import { isOlderThanJob, ownVersionText } from "../apps/ranks.ts";
+import { isOlderThanJob, pinText } from "../apps/ranks.ts";
 
 /** Undefined unless the job is named, and no worker that is here has its name. */
 export function unofferedText(state: State, job: Job, wall = state.wall): string | undefined {
@@ -14,8 +14,8 @@ export function unofferedText(state: State, job: Job, wall = state.wall): string
 }
 
 function isRemovedUndo({ definitions }: State, { spec }: Job): boolean {
-  const original = definitions.get(undoneName(spec.task) ?? "");
-  return original !== undefined && !original.task.undo;
+  const original = undoneName(spec.task);
+  return original !== undefined && !definitions.get(original)?.task.undo;
 }
 
 function absenceText(state: State, { spec }: Job, wall: number): string | undefined {
@@ -35,5 +35,5 @@ function absenceText(state: State, { spec }: Job, wall: number): string | undefi
 /** Undefined unless the job runs on a version that is older than its steps. */
 export function fallbackText(state: State, job: Job, worker: Worker): string | undefined {
   if (!isOlderThanJob(state, job, worker)) return undefined;
-  return `The job has steps from ${ownVersionText(state, job)}, but runs on the older version ${worker.info.app?.version}.`;
+  return `The job ${pinText(state, job)}, but runs on the older version ${worker.info.app?.version}.`;
 }

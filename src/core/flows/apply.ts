@@ -2,6 +2,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
+import { pinByChild } from "../apps/pins.ts";
 import { bytesPerChild, isEnded, workerOf } from "../columns.ts";
 import { noteRetirable } from "../jobs/end-job.ts";
 import { rememberKey } from "../jobs/keys.ts";
@@ -59,6 +60,7 @@ function applyChildAdded(state: State, job: Job, family: Family, entry: ChildAdd
   const { child, body, inParts, attempt } = entry;
   setChild(job, family, child, { body, inParts, born: attempt, attempt });
   flowOf(job).children++;
+  pinByChild(state, job, family.task);
   state.bytes += bytesPerChild;
   // A child without tasks has ended already.
   noteRetirable(state, state.jobs.get(child));

@@ -5,6 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
 import { isLendable } from "../accounting.ts";
+import { rankForChild } from "../apps/pins.ts";
 import { sortedAmounts } from "../classes.ts";
 import { isEnded, workerOf } from "../columns.ts";
 import { parentOf } from "./families.ts";
@@ -33,12 +34,14 @@ export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent)
   const { task, inherits } = parent;
   const depth = depthOf(state, job) + 1;
   const tenant = spec.tenant ?? job.spec.tenant;
+  const parentRank = rankForChild(state, spec, job, task);
   return Object.assign({}, spec, tenant !== undefined && { tenant }, {
     queue: inherits.queue ? job.spec.queue : spec.queue,
     priority: inherits.priority ? job.spec.priority : spec.priority,
     concurrency: childConcurrency(state, spec, job),
     labels: { flow: labelsOf(job)["flow"] ?? job.id, ...spec.labels },
     childOf: { job: job.id, task, depth, keeps: keeperFor(state, spec, job, task) !== undefined },
+    ...(parentRank > 0 && { parentRank }),
   });
 }
 

@@ -76,6 +76,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, eff
   if (spec.after.length > 0 || job.waitsFor.size > 0) followUpstream(state, job);
   trackNew(state, job);
   noteUpstream(state, job);
+  if (spec.parentRank !== undefined) pin(state, job, spec.parentRank);
   if (spec.undoOf) takeOverUndo(state, job, spec.undoOf);
   if (spec.unique !== undefined) addUnique(state, job);
   if (spec.concurrency !== null) addKeyUse(state, spec.concurrency);

@@ -28,7 +28,7 @@ import { isTaken, notTakenText } from "./takes.ts";
 import { freePlaces, notHostedText, placesOf, runningSuspect } from "../hosted/places.ts";
 import { probationLeft, waitsAsSuspect } from "../hosted/suspects.ts";
 import { versionFloor } from "../apps/fallback.ts";
-import { isOlderThanJob, ownVersionText, rankOn } from "../apps/ranks.ts";
+import { isOlderThanJob, pinText, rankOn } from "../apps/ranks.ts";
 import { avoidedBy, type Avoided } from "../retries/avoidance.ts";
 import { groupHeads, retryOf } from "../retries/groups.ts";
 
@@ -141,7 +141,7 @@ export const workerFilters: readonly WorkerFilter[] = [
     passing: true,
     refuses(state, job, _own, worker, time = state.time) {
       if (isNewEnough(state, job, worker, time)) return undefined;
-      const older = `runs the older version ${worker.info.app?.version}, and the job has steps from ${ownVersionText(state, job)}`;
+      const older = `runs the older version ${worker.info.app?.version}, and the job ${pinText(state, job)}`;
       const { until } = versionFloor(state, job, time, couldEverRun);
       if (until === Infinity) return older;
       return `${older}. It falls back in ${lasting(Math.max(1_000, until - time))}, unless a worker with a newer version joins`;

@@ -22,18 +22,25 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
   // Jobs from before 0.8.0 have no `invoked` records.
   const children = new Map([...began, ...lastByName(all.filter(({ type }) => type === "invoked"))]);
   const kept = rewritten(all, (record) => {
-    const { type, name, value } = record;
+    const { type, name } = record;
     const outcome = outcomes.get(name) ?? [];
     if (isChildsEnd(record)) return outcome.map((one) => withCallOf(began.get(name), one));
     if (type === "child" || type === "invoked") {
       const isNeeded = children.get(name) === record && outcome[0]?.type !== "value";
-      return isNeeded ? [{ type: "invoked", name, value }] : [];
+      return isNeeded ? [invokedRecord(record, began.get(name))] : [];
     }
     if (type === "value" || type === "exhausted" || type === "error")
       return outcome.includes(record) && !ended.has(name) ? [record] : [];
     return type === "failed" || type === "reset" || type === "woken" ? [] : [record];
   });
   return kept.map(withoutAttempt);
+}
+
+/** An unfinished invoke may be all that the retry inherits, so it must keep the rank that pins the retry (U11). */
+function invokedRecord(record: StepRecord, began = record): StepRecord {
+  const invoked = { type: "invoked", name: record.name, value: record.value } as const;
+  const versionRank = began.call?.versionRank;
+  return versionRank ? { ...invoked, call: { code: "", after: 0, versionRank } } : invoked;
 }
 
 /** The retry numbers its own attempts from 1. */

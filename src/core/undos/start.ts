@@ -36,6 +36,7 @@ function specOf(job: Job, task: number): JobSpec {
     cache: _cache,
     origin: _origin,
     childOf: _childOf,
+    parentRank: _parentRank,
     scheduled: _scheduled,
     unique: _unique,
     uniqueScope: _uniqueScope,

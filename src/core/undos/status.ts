@@ -4,9 +4,8 @@
 import { parentOf } from "../flows/families.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, undosIn } from "../steps/steps.ts";
-import { undoName } from "../../protocol/apps/undos.ts";
-import { isLive } from "../apps/app.ts";
 import { ninthLevel } from "../masters/feature-level.ts";
+import { hasOverlappedUndo } from "./removed.ts";
 
 /** Whether a task of this job gets an undo if it ends now. A named job follows the deploys of its app. */
 export function hasUndo(state: State, job: Job): boolean {
@@ -16,12 +15,9 @@ export function hasUndo(state: State, job: Job): boolean {
 }
 
 /** A deploy that removes an undo may be a rollback, so it does not cancel what the earlier code may owe. */
-function isUndoDefined({ definitions, featureLevel }: State, job: Job): boolean {
-  const { spec, startedWall, createdWall } = job;
-  if ((definitions.get(spec.task)?.task ?? spec).undo) return true;
-  const earlier = featureLevel >= ninthLevel && definitions.get(undoName(spec.task))?.version;
-  if (!earlier) return false;
-  return isLive(earlier) || earlier.leftWall >= (startedWall || createdWall);
+function isUndoDefined(state: State, job: Job): boolean {
+  if ((state.definitions.get(job.spec.task)?.task ?? job.spec).undo) return true;
+  return state.featureLevel >= ninthLevel && hasOverlappedUndo(state, job);
 }
 
 /** Whether one of its tasks has an undo that has not succeeded. */

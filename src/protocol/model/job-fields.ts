@@ -98,6 +98,7 @@ export const jobFields = {
   scheduled: { scope: "job", source: "master", level: 5 },
   origin: { scope: "job", source: "master", level: 8 },
   callKey: { scope: "job", source: "master", level: 8 },
+  parentRank: { scope: "job", source: "master", level: 9 },
   parent: { scope: "job", source: "body", level: 1 },
   retryOf: { scope: "job", source: "master", level: 1 },
 } as const satisfies Record<keyof JobSpec, Field>;

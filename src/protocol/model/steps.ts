@@ -199,6 +199,9 @@ export const stepLabel = "skein.step";
 /** A worker may send a record's call back, and a request cannot have a rank. */
 export function withoutVersionRank(record: StepRecord): StepRecord {
   if (record.call?.versionRank === undefined) return record;
+  // The call of such a record holds nothing but the rank.
+  if (record.type === "invoked")
+    return { type: record.type, name: record.name, value: record.value };
   const { versionRank: _rank, ...call } = record.call;
   return { ...record, call };
 }

@@ -132,9 +132,9 @@ export class WorkerAttempts {
     const refusal = this.#refusal(job, range);
     if (refusal !== undefined) return this.#decline(job, range, refusal);
     if (range.fallbackFrom !== undefined) {
-      this.#o.log.warn("resuming a job on an older version, because no newer one has a worker", {
+      this.#o.log.warn("running a job on an older version, because no newer one has a worker", {
         job: job.descriptor.id,
-        stepsFrom: range.fallbackFrom,
+        pinnedTo: range.fallbackFrom,
       });
     }
     const known = this.#jobs.known(job.number);

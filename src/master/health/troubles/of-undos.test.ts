@@ -1,8 +1,11 @@
 import { expect, test } from "vitest";
+import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import type { Job } from "../../../core/state.ts";
 import { undoable, UndoCluster } from "../../../core/undos/undos.fixture.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
+import { ofStuck } from "./of-tasks.ts";
 import { ofUndos } from "./of-undos.ts";
 
 function open() {
@@ -53,3 +56,39 @@ test("an undo is no problem while it runs, but it is one once it is cancelled", 
     { text: expect.stringContaining("was cancelled") },
   ]);
 });
+
+test.each(["deploys", "app remove"])(
+  "an undo is still owed and reported when its version is gone after %s",
+  (how) => {
+    const cluster = new UndoCluster();
+    const withUndo = manifestOf([
+      { name: "trip", undo: true },
+      { name: "unused", undo: true },
+    ]);
+    const first = appWorker(cluster, "first", withUndo);
+    const job = enqueue(cluster, "trip");
+    cluster.record(job, { type: "wait", name: "paid", ms: 86_400_000 });
+    cluster.suspend(job);
+    cluster.lose(first);
+    cluster.wait(1);
+    if (how === "app remove")
+      cluster.ask({ kind: "removeApp", app: "shop", actor: { name: "ops" } });
+    const deploys = how === "deploys" ? limits.oldAppVersionsMax + 2 : 1;
+    for (let n = 0; n < deploys; n++) appWorker(cluster, "w", manifestOf(["trip"], `next${n}`));
+    cluster.state = decodeState(structuredClone(encodeState(cluster.state)));
+    expect([...cluster.state.removedUndos.keys()]).toEqual(["trip"]);
+
+    const later = enqueue(cluster, "trip");
+    cluster.end(later, endReasons.error.code);
+    expect(cluster.undosOf(later)).toEqual([]);
+    cluster.cancel(job);
+    expect(ofStuck(cluster.state, cluster.state.time, new Map())).toMatchObject([
+      {
+        text: expect.stringContaining("Deploy a version with an undo"),
+        troubles: [{ name: "NothingFits", about: "trip/undo" }],
+      },
+    ]);
+    appWorker(cluster, "back", withUndo);
+    expect(cluster.letters(cluster.undoOf(job))).toBe("a");
+  },
+);

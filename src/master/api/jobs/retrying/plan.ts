@@ -107,6 +107,8 @@ export async function planRetry(
 export function plannedSpec(given: JobSpec, { source, origin, invokes }: RetryPlan): JobSpec {
   const { origin: _origin, childOf: _childOf, ...spec } = given;
   const { [stepsLabel.name]: _label, ...others } = spec.needs.required;
+  // The retry has the old inputs, even if another version of the parent asks for it.
+  const { parentRank } = source.spec;
   const required =
     invokes.length > 0 || isBoundToNew(spec)
       ? { ...others, [stepsLabel.name]: stepsLabel.value }
@@ -116,6 +118,7 @@ export function plannedSpec(given: JobSpec, { source, origin, invokes }: RetryPl
     needs: { ...spec.needs, required },
     retryOf: source.id,
     ...(origin && { origin }),
+    ...(parentRank !== undefined && { parentRank }),
   };
 }
 

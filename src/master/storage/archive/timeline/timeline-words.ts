@@ -246,7 +246,7 @@ function appWords(note: AppNote, job: string): TimelineEvent {
     return { ...row, facts: { version } };
   }
   if ("from" in note) {
-    const text = `Jobs with steps from ${note.from} of ${app} fall back to the older version ${version}, because no newer one has a worker. The first is ${job}`;
+    const text = `Jobs with steps or a parent from ${note.from} of ${app} fall back to the older version ${version}, because no newer one has a worker. The first is ${job}`;
     return { ...nobody, kind, level: "warn", text, job };
   }
   const what = note.isNew ? `was deployed with ${plural(note.tasks, "task")}` : "is current again";
