@@ -107,6 +107,14 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await expectResult(restored);
   });
 
+  test("the start command that a move suggests keeps a held feature level", async () => {
+    await using held = await start({ env: () => ({ SKEIN_FEATURE_LEVEL: "8" }) });
+    await held.killAll();
+    const env = { DATABASE_URL: postgres.journalUrl() };
+    const { stderr } = await skein(["journal", "move", "--database", "--data", held.dir], env);
+    expect(stderr).toContain("skein master --database --feature-level 8");
+  });
+
   test.skipIf(!weed.path)(
     "a backup has the blobs of a bucket, and is restored without it (needs SeaweedFS)",
     async () => {
