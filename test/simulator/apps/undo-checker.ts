@@ -1,6 +1,7 @@
 // Checks who gets an undo and when (Q16 to Q19), and that successors and held keys wait for it (F12, F13), by its own
 // record of starts, ends and families. Named jobs have one task here.
 
+import type { AppSet, AppVersion } from "../../../src/core/apps/app.ts";
 import type { Effect } from "../../../src/core/effect.ts";
 import type { Entry } from "../../../src/core/entry.ts";
 import type { Job } from "../../../src/core/state.ts";
@@ -38,6 +39,9 @@ export class UndoChecker {
   readonly #jobs = new Map<string, Seen>();
   /** The jobs of each held key and of each caller's id, oldest first. */
   readonly #lines = new Map<string, Seen[]>();
+  /** The app's versions after its last change, and those that it has dropped. A job may owe the undo of any. */
+  #kept: AppVersion[] = [];
+  readonly #dropped: AppVersion[] = [];
 
   constructor(apps: SimApps) {
     this.#apps = apps;
@@ -54,6 +58,7 @@ export class UndoChecker {
   after(entry: Entry): void {
     if (entry.kind === "assigned" && entry.attempt === 1) this.#checkStart(this.#live(entry.job));
     if (entry.kind === "jobAdded") this.#added(this.#live(entry.job));
+    else if (entry.kind === "appSet") this.#noteVersions(entry);
     else if (entry.kind === "attemptFailed" || (entry.kind === "released" && entry.v === 1))
       this.#seen(entry.job).isInDoubt = true;
     else if (entry.kind === "jobStopping" && entry.said === "it was deleted")
@@ -77,7 +82,7 @@ export class UndoChecker {
     const { spec, ended, startedWall, createdWall } = this.#live(effect.job);
     const { definitions } = this.#apps.world.checker.shadow;
     const { app, task } = definitions.get(spec.task) ?? {};
-    const wasOffered = [...(app?.versions.values() ?? [])]
+    const wasOffered = [...(app?.versions.values() ?? []), ...this.#dropped]
       .filter(({ leftWall }) => leftWall === 0 || leftWall >= (startedWall || createdWall))
       .some(({ byName }) => byName.get(spec.task)?.undo);
     const hadUndo =
@@ -87,6 +92,15 @@ export class UndoChecker {
 
   get #hasLevel(): boolean {
     return this.#apps.world.checker.shadow.featureLevel >= ninthLevel;
+  }
+
+  #noteVersions({ app, dropped }: AppSet): void {
+    const { apps, wall } = this.#apps.world.checker.shadow;
+    for (const one of this.#kept) {
+      if (this.#hasLevel && dropped.includes(one.name))
+        this.#dropped.push({ ...one, leftWall: one.leftWall || wall });
+    }
+    this.#kept = [...(apps.get(app)?.versions.values() ?? [])];
   }
 
   #checkStart(job: Job): void {
