@@ -165,11 +165,18 @@ test("workers that all take nothing new, a paused queue and a full disk are no h
   expect(await verdict()).toContain("95 % full: submits are rejected, and no tasks start");
 });
 
-test("a queue that refuses new jobs is reported", async () => {
+test("a full queue in which nothing can run is reported", async () => {
   await world.register("w1");
   await world.submit([1], {}, { delayMs: 3_600_000 });
   await world.call("PATCH", "/v1/queues/default", { body: '{"queuedMax":2}' });
   expect((await overview()).attention).toEqual([]);
   await world.submit([2], {}, { delayMs: 3_600_000 });
   expect(await verdict()).toContain('Queue "default" has reached its limit of 2 waiting tasks');
+});
+
+test("a queue that a large map keeps full is healthy", async () => {
+  await world.register("w1");
+  await world.submit(Array.from({ length: 500 }, (_, i) => i));
+  await world.call("PATCH", "/v1/queues/default", { body: '{"queuedMax":2}' });
+  expect((await overview()).attention).toEqual([]);
 });

@@ -79,10 +79,14 @@ function waitsText({ job, jobs, tasks }: StuckTasks): string {
   return `${count} of ${name}${more} cannot start`;
 }
 
-/** This is not a trouble, because a large map is meant to keep its queue at the limit. */
+/** A full queue that is draining is healthy, because a large map is meant to keep it at its limit. */
 export function ofFullQueues(state: State): Problem[] {
-  return [...state.queues.values()].filter(isQueueFull).map(({ name, settings }) => {
-    const text = `Queue "${name}" has reached its limit of ${plural(settings.queuedMax, "waiting task")}, and refuses new jobs.`;
+  const stalled = [...state.queues.values()].filter(isQueueFull).filter(({ name }) => {
+    const { ready, running } = workInQueue(state, name).tasks;
+    return ready + running === 0;
+  });
+  return stalled.map(({ name, settings }) => {
+    const text = `Queue "${name}" has reached its limit of ${plural(settings.queuedMax, "waiting task")} and refuses new jobs, but none of its tasks can start yet.`;
     return warn(text, `skein queue get ${name}`, "/queues");
   });
 }
