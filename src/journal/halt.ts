@@ -38,17 +38,12 @@ export interface HaltReason {
 export class JournalHalt extends Error {
   override readonly name = "JournalHalt";
   readonly kind: HaltKind;
-  readonly #reason: HaltReason;
 
   constructor(kind: HaltKind, { what, why, todo, cause }: HaltReason) {
     super(`${what}: ${why}. ${todo}.`, cause === undefined ? undefined : { cause });
     this.kind = kind;
-    this.#reason = { what, why, todo };
-  }
-
-  /** The parts of the message. They are empty if the halt has crossed a thread. */
-  get reason(): HaltReason {
-    return this.#reason;
+    // The CLI shows the remedy as a hint. This class is public, so the property is not part of its type.
+    Object.defineProperty(this, "reason", { value: { what, why, todo } });
   }
 }
 
