@@ -33,8 +33,9 @@ function master(leads: boolean, dir = mkdtempSync(join(tmpdir(), "skein-rows-"))
     rmSync(dir, { recursive: true, force: true });
   });
   const now = { leads, bytesMax: Number(limits.databaseLogsBytesMax), replayed: 0 };
+  const table = logTable(database, randomBytes(8).toString("hex"));
   const logs = new DatabaseLogs({
-    table: logTable(database, randomBytes(8).toString("hex")),
+    table,
     store: { add: async (body) => ({ pieces: segments.add(body, ++now.replayed) }) },
     cursorFile: join(dir, "replayed"),
     clock,
@@ -51,7 +52,7 @@ function master(leads: boolean, dir = mkdtempSync(join(tmpdir(), "skein-rows-"))
     segments.add(bodyOf(task, text), 1);
     logs.add(bodyOf(task, text));
   };
-  return { logs, now, dir, push, tasks };
+  return { logs, table, now, dir, push, tasks };
 }
 
 function bodyOf(task: number, text = "hello"): Uint8Array {
@@ -97,6 +98,19 @@ describe.skipIf(!hasPostgres())("logs in the database (needs PostgreSQL)", () =>
     await Promise.all(confirmed);
     expect(await onEmptyDisk()).toEqual([0, 1, 2]);
     expect((await logTable(database, "").after(0)).rows).toHaveLength(1);
+  });
+
+  test("once a write is overdue, further pushes are confirmed without a wait", async () => {
+    const { logs, table, push } = master(true);
+    table.add = () => new Promise(() => {});
+    push(0);
+    void logs.flush();
+    const first = logs.settle();
+    clock.pass(1_500);
+    await first;
+    push(1);
+    const later = new Promise((resolve) => setImmediate(resolve, "waits"));
+    expect(await Promise.race([logs.settle(), later])).toBeUndefined();
   });
 
   test("a new master says that lines may be missing until it has read every row", async () => {

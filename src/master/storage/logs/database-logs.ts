@@ -144,7 +144,8 @@ export class DatabaseLogs {
   /** Resolves when the pushes so far may be confirmed to their workers. It never rejects. */
   async settle(): Promise<void> {
     if (this.#ports.isCovered()) return;
-    await this.#within(patienceMs, (this.#nextWrite ??= this.#writeSoon()));
+    // Pushes share the deadline too. Otherwise a hung database would limit each worker to one push per `patienceMs`.
+    await (this.#nextWrite ??= this.#within(patienceMs, this.#writeSoon()));
   }
 
   /** Small pushes share one write per `logPushMs`, so the database's load does not grow with the number of workers. */
