@@ -165,12 +165,14 @@ export class OutboxTable {
       where row_id = refused.id`);
   }
 
-  async refusedGroups(except: readonly string[]): Promise<readonly RefusedGroup[]> {
+  /** Parses the options of every refused row before that place, so it is slow if there are many. */
+  async refusedGroups(place: number, except: readonly string[]): Promise<readonly RefusedGroup[]> {
     return this.#database.bulk<RefusedGroup>(sql`
       select task, concat('{', substring(options::text from ${concurrencyPattern}), '}') as options,
         min(place) as "firstPlace", (array_agg(row_id::text order by retry desc))[1] as "lastRow"
       from ${this.#table}
-      where retry > '-infinity' and row_id not in (select unnest(array[${except}])::uuid) group by 1, 2`);
+      where retry > '-infinity' and place < ${place}
+        and row_id not in (select unnest(array[${except}])::uuid) group by 1, 2`);
   }
 
   async refused(): Promise<RefusedRows | undefined> {

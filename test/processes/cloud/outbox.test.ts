@@ -164,6 +164,17 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await resultOf("k3")).toBe(3);
   });
 
+  test("a row that is refused anyway causes no search for earlier rows with its key", async () => {
+    await settled();
+    let searches = 0;
+    trap = (text) => void (searches += Number(text.includes("firstPlace")));
+    await run(jobs.sql("undeployed", 1, { concurrency: { key: "c", hold: true } }));
+    await expect.poll(rows).toMatchObject([{ code: "unknown_task" }]);
+    trap = undefined;
+    await db.query('delete from "user".outbox');
+    expect(searches).toBe(0);
+  });
+
   test("a job with a held key cannot wait for a job that it has enqueued with that key", async () => {
     const options = { concurrency: { key: "8", hold: true } };
     const id = await run(jobs.sql("awaitEcho", options, options));

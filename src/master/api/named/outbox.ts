@@ -11,7 +11,7 @@ import { isOfCluster } from "../jobs/submit-group.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { enqueueMembers } from "./enqueue.ts";
 import { readRow } from "./members.ts";
-import { asksForHeldKey, inKeyOrder } from "./row-order.ts";
+import { inKeyOrder, lastHeldPlace } from "./row-order.ts";
 
 /** Only a journal on PostgreSQL has an outbox. */
 export function drainOutbox(context: ApiContext): OutboxDrain | undefined {
@@ -44,9 +44,10 @@ async function enqueueRows(
     const member = readRow(row, { wall: Math.floor(clock.wall()) - row.ageMs, policies });
     return { row, member };
   });
-  const hasHeld = master.loop.peek((state) => read.some((one) => asksForHeldKey(state, one)));
+  const lastPlace = master.loop.peek((state) => lastHeldPlace(state, read));
+  const ids = rows.map(({ row }) => row);
   const began = clock.now();
-  const groups = hasHeld && (await table.refusedGroups(rows.map(({ row }) => row)));
+  const groups = lastPlace > 0 && (await table.refusedGroups(lastPlace, ids));
   const lookupMs = clock.now() - began;
   const { ordered, behind } = groups
     ? master.loop.peek((state) => inKeyOrder(state, read, groups))

@@ -14,7 +14,13 @@ interface ReadRow {
   readonly member: Member | SkeinError;
 }
 
-export function asksForHeldKey({ definitions }: State, { member }: ReadRow): boolean {
+/** The place of the youngest row that may have to wait, or 0. Only the refused rows before it matter. */
+export function lastHeldPlace(state: State, round: readonly ReadRow[]): number {
+  const held = round.filter((one) => asksForHeldKey(state, one) && isValid(state, one));
+  return Math.max(0, ...held.map(({ row }) => row.place));
+}
+
+function asksForHeldKey({ definitions }: State, { member }: ReadRow): boolean {
   if (member instanceof SkeinError) return false;
   const defined = definitions.get(member.task)?.task.concurrency;
   return member.own?.concurrency?.hold ?? defined?.hold ?? false;
