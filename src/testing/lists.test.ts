@@ -43,3 +43,17 @@ test("enqueueMany refuses an async iterator", async () => {
   const all = defineTask({ name: "all", run: (_input, ctx) => ctx.skein.enqueueMany(jobs) });
   await expect(runTask(all, null)).rejects.toThrow(refusal);
 });
+
+test("as in a cluster, invokeAll gives a job with a held key only one input", async () => {
+  const put = defineTask({ name: "put", concurrency: { key: "a", hold: true }, run: () => 1 });
+  const run = (inputs: unknown[], options = {}) =>
+    runTask(
+      defineTask({ name: "all", run: (_, ctx) => ctx.invokeAll("a", put, inputs, options) }),
+      null,
+    );
+  const wide = { key: "a", limit: 5 };
+  await expect(run([1, 2])).rejects.toThrow("only one input");
+  await expect(run([1], { concurrency: wide })).rejects.toThrow("defined with a held key");
+  expect((await run([1])).result).toEqual([1]);
+  expect((await run([1, 2], { concurrency: { ...wide, hold: false } })).result).toEqual([1, 1]);
+});

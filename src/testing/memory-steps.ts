@@ -1,8 +1,13 @@
 // The leader's part of steps for `runTask`: the records of one task in memory, under a virtual clock.
 
 import { SkeinError } from "../protocol/errors.ts";
+import { tooManyInputs } from "../protocol/model/concurrency.ts";
 import { isWaitType, type StepAsk, type StepRecord } from "../protocol/model/steps.ts";
+import { policySpec } from "../protocol/policy/policy-spec.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
+import type { SubmitOptions } from "../sdk/spec.ts";
+import { heldKeyFor } from "../sdk/submit/key-order.ts";
+import type { Task } from "../sdk/task.ts";
 import { toTaskError } from "../worker/slots/common/task-errors.ts";
 import { never, type Invocation, type StepAnswer } from "../worker/slots/steps/step-port.ts";
 import type { StepPort, StepRequest } from "../worker/slots/steps/step-port.ts";
@@ -120,8 +125,9 @@ export class MemorySteps implements StepPort {
 
   async submit(invocation: Invocation): Promise<string> {
     const task = invokedTask(invocation);
+    const checked = checkHeldKey(task, invocation);
     this.#childrenStarted++;
-    const results = this.#around.runChild(invocation).catch((cause: unknown) => {
+    const results = this.#around.runChild(checked).catch((cause: unknown) => {
       const { name, message } = toTaskError(cause);
       throw new SkeinError("task_failed", `task ${task.name} failed: ${name}: ${message}`, {
         cause,
@@ -142,4 +148,18 @@ export class MemorySteps implements StepPort {
   async results(child: string): Promise<readonly unknown[]> {
     return this.#children.get(child) ?? [];
   }
+}
+
+/** Refuses what a cluster would. Counting may consume an iterator, so use the returned invocation. */
+function checkHeldKey({ policy }: Task<unknown, unknown>, invocation: Invocation): Invocation {
+  // `policySpec` checks the options, and `invokedTask` has checked the list.
+  const options = (invocation.options ?? {}) as SubmitOptions;
+  const key = heldKeyFor(policy, options);
+  if (key === undefined) return invocation;
+  const { gang } = policySpec(policy, options);
+  if (gang || !invocation.isMany) return invocation;
+  const input = [...(invocation.input as Iterable<unknown>)];
+  if (input.length <= 1) return { ...invocation, input };
+  const { message, hint } = tooManyInputs(key);
+  throw new SkeinError("invalid", message, { hint });
 }

@@ -3,6 +3,7 @@
 // A new job waits only for older ones: its dependencies, its predecessors, and those ahead of it in its key's line.
 // That alone cannot form a cycle. The exception is a child, which an older job waits for, so children are checked.
 
+import { tooManyInputs } from "../../protocol/model/concurrency.ts";
 import { jobNumbered } from "../invariants.ts";
 import { lastToFirst } from "../job-line.ts";
 import { refuse, type Refusal } from "../refusal.ts";
@@ -23,10 +24,8 @@ export function awaitedKeyOf(
 export function checkHeldSize(spec: JobSettings, tasks: number): Refusal | undefined {
   const key = heldKeyOf(spec);
   if (key === undefined || tasks <= 1 || spec.gang) return undefined;
-  const message = `A job with the held key ${JSON.stringify(key)} can have only one input, because the tasks of one job run concurrently.`;
-  return refuse("invalid", message, {
-    hint: "Create one job per input, as with ctx.invoke or enqueueMany. To hold the key for an entire map, give it only to the map's parent.",
-  });
+  const { message, hint } = tooManyInputs(key);
+  return refuse("invalid", message, { hint });
 }
 
 export function checkChildKey(state: State, child: JobSettings, parent: Job): Refusal | undefined {

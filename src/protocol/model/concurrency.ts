@@ -1,4 +1,4 @@
-// Combines the concurrency option of a job with that of its task (U3).
+// The rules for concurrency options that clients and masters share (U3, F14).
 
 import type { Concurrency } from "../model.ts";
 
@@ -21,5 +21,13 @@ export function overrideConcurrency(
   return {
     message,
     hint: "Replace the limit with hold: true, or add hold: false if these jobs may run concurrently.",
+  };
+}
+
+/** The refusal of a job that has a held key and several inputs. */
+export function tooManyInputs(key: string): { readonly message: string; readonly hint: string } {
+  return {
+    message: `A job with the held key ${JSON.stringify(key)} can have only one input, because the tasks of one job run concurrently.`,
+    hint: "Create one job per input, as with ctx.invoke or enqueueMany. To hold the key for an entire map, give it only to the map's parent.",
   };
 }

@@ -3,6 +3,7 @@
 
 import { hash } from "node:crypto";
 import type { Bounds, ScheduleSettings, Timing } from "../../../core/schedules/schedule.ts";
+import { checkHeldSize } from "../../../core/settling/key-checks.ts";
 import { exactTime } from "../../../protocol/data/time.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashPattern } from "../../../protocol/ids.ts";
@@ -10,6 +11,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { ReferenceLine } from "../../../protocol/lines.ts";
 import { checkCron } from "../../controllers/schedules/calendar.ts";
 import { readCronLine } from "../../controllers/schedules/cron-line.ts";
+import { toError } from "../../deciding/loop/propose.ts";
 import type { Call } from "../http/handler.ts";
 import { parseJson, refuseTags } from "../http/validation.ts";
 import { toParts } from "../jobs/input-lines.ts";
@@ -158,6 +160,8 @@ function checkSpec(spec: JobSpec, overlap: Body["overlap"], tasks: number): void
     const message = `A gang must have 2 to ${limits.gangMax} tasks, and this schedule has ${tasks}.`;
     throw invalid(message, "Set its size with --gang, or with gangSize in the SDK.");
   }
+  const tooLarge = checkHeldSize(spec, tasks);
+  if (tooLarge) throw toError(tooLarge);
   if (Object.keys({ ...spec.labels, schedule: "", scheduled: "" }).length > limits.labelsMax) {
     const message = `A schedule can have at most ${limits.labelsMax - 2} labels, because each run adds two.`;
     throw invalid(message, "Remove some labels.");
