@@ -7,6 +7,8 @@ export interface SubmitOptions extends CallOptions {
   readonly waitMs?: number | undefined;
   /** On abort, cancel the job that may have been created, and then reject. */
   readonly cancelOnAbort?: boolean | undefined;
+  /** Overrides the field of the spec, without changing the body that a key compares. Masters before 0.9.0 ignore it. */
+  readonly ifClientGone?: "close" | "cancel" | undefined;
   /** The idempotency key, for a caller that repeats the submit itself. */
   readonly requestKey?: string | undefined;
   /** W3C trace context, which goes with the job to every attempt. */

@@ -172,21 +172,21 @@ const bulkMs = 24 * 3_600_000;
 export function submitCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups) {
   const calls: Pick<JobClient, "submit" | "submitJobs" | "part" | "close" | "cancelJob"> = {
     submit: async (submit, options = {}) => {
-      const { waitMs } = options;
+      const { waitMs, ifClientGone } = options;
       if (options.signal?.aborted) throw abortReason(options.signal);
       const { traceparent } = options;
       const headers = traceparent === undefined ? undefined : { traceparent };
       const { json, lines } = submitBody(submit);
       const send = async (key: string) => {
-        const keyed = { query: { wait: waitMs }, waitMs, headers, json, lines, key };
-        // A group cannot wait, retry or abort for one of its members.
-        const isPlain = (waitMs ?? options.retryMs ?? options.signal) === undefined;
+        const keyed = { query: { wait: waitMs, ifClientGone }, waitMs, headers, json, lines, key };
+        // A group cannot wait, retry, abort or send a query for one of its members.
+        const isPlain = (waitMs ?? ifClientGone ?? options.retryMs ?? options.signal) === undefined;
         if (groups && isPlain) return groups.submit(keyed);
         try {
           return await ask("submit", keyed, options);
         } catch (error) {
           if (options.cancelOnAbort && options.signal?.aborted)
-            await revoke(calls, submit, { requestKey: key, traceparent });
+            await revoke(calls, submit, { requestKey: key, traceparent, ifClientGone });
           throw error;
         }
       };
@@ -212,11 +212,11 @@ export function submitCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: Submi
 export async function revoke(
   client: Pick<JobClient, "submit" | "cancelJob">,
   submit: SubmitInput | LinesSubmit,
-  { requestKey, traceparent }: SubmitOptions,
+  { requestKey, traceparent, ifClientGone }: SubmitOptions,
 ): Promise<void> {
   const retryMs = 5_000;
   try {
-    const job = await client.submit(submit, { requestKey, traceparent, retryMs });
+    const job = await client.submit(submit, { requestKey, traceparent, ifClientGone, retryMs });
     if (job.skipped) return;
     await client.cancelJob(job.id, { reason: "its client aborted the submit" }, { retryMs });
   } catch {

@@ -63,7 +63,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   not_leading:
     "Standbys serve reads, but only the leader accepts changes. Either another master is the leader, or there is currently no leader.",
   stalled:
-    "The journal has stopped acknowledging writes. Its disk or engine is unresponsive, PostgreSQL is unreachable, or etcd has lost quorum. A read returns this error when it times out, which a busy master or archive can cause too. A retry also returns this error while a cancelled attempt is still running.",
+    "The journal has stopped acknowledging writes. Its disk or engine is unresponsive, PostgreSQL is unreachable, or etcd has lost quorum. A read returns this error when it times out, which a busy master or archive can cause too. A retry also returns this error while a cancelled attempt is still running, or while the undo of a related job is pending.",
   outcome_unknown:
     "The connection to the journal was lost during the write, so the request may or may not be stored. Resending it with the same key is safe, because it takes effect only once.",
   journal_full:

@@ -165,7 +165,7 @@ export const jobSpecSchema = z.strictObject({
     .max(limits.dependenciesMax)
     .default([]),
   encoding: z.literal("json").default("json"),
-  /** What happens to an open job whose client has stopped responding. With `open`, the default is "cancel". */
+  /** What happens to an open job whose client has stopped responding. */
   ifClientGone: z.enum(["close", "cancel"]).default("close"),
   namespace: name.default("default"),
   /** @deprecated It is free text that Skein only stores. Use a label. */

@@ -97,30 +97,24 @@ export class JobHandle<out Output> {
   }
 
   /**
-   * Yields every outcome in the order recorded, until the job finishes.
-   *
-   * @throws SkeinError `job_closed` after the last outcome, if the job was stopped before all its inputs were sent
+   * Yields every outcome in the order recorded, until the job finishes. An input that was never sent has no outcome,
+   * so check the job's state to know whether it succeeded.
    */
   outcomes(options: ResultsOptions = {}): AsyncGenerator<Outcome<Output>, void, undefined> {
-    return closable(options, (own) => this.#outcomes(own, true));
+    return closable(options, (own) => this.#outcomes(own));
   }
 
   static {
     readToEnd = (job, options) => job.#outcomes(options);
   }
 
-  async *#outcomes(
-    options: ResultsOptions,
-    checksInputs = false,
-  ): AsyncGenerator<Outcome<Output>, void, undefined> {
+  async *#outcomes(options: ResultsOptions): AsyncGenerator<Outcome<Output>, void, undefined> {
     const { whole, ...rest } = options;
     if (whole) {
       const lineage = await lineageOf(this.#client, this.id, rest);
       const outcomesOf = (id: string) =>
         (id === lineage.at(-1) ? this : this.#other(id)).#outcomes(rest);
-      yield* wholeOutcomes(lineage, outcomesOf);
-      if (checksInputs) await this.#checkInputs(rest);
-      return;
+      return yield* wholeOutcomes(lineage, outcomesOf);
     }
     for await (const event of this.#events(options, this.#tasks <= 1)) {
       if (event.kind === "end") continue;
@@ -134,7 +128,6 @@ export class JobHandle<out Output> {
         yield* outcomes as Outcome<Output>[];
       }
     }
-    if (checksInputs) await this.#checkInputs(rest);
   }
 
   /** An input that was never sent has no outcome, so only the job's view shows that it is missing (K1). */
@@ -176,7 +169,7 @@ export class JobHandle<out Output> {
   async *#resultsInOrder(options: ResultsOptions): AsyncGenerator<Output, void, undefined> {
     const early = new Map<number, Outcome<Output>>();
     let next = 0;
-    for await (const outcome of this.#outcomes(options, true)) {
+    for await (const outcome of this.#outcomes(options)) {
       early.set(outcome.task, outcome);
       for (let ready = early.get(next); ready; ready = early.get(next)) {
         if (ready.state !== "succeeded") {
@@ -187,6 +180,7 @@ export class JobHandle<out Output> {
         yield ready.value;
       }
     }
+    await this.#checkInputs(options);
   }
 
   /**

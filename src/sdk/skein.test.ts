@@ -54,10 +54,27 @@ describe("map", () => {
       for (const whole of [false, true]) {
         await expect(handle.results({ whole })).rejects.toThrow(said);
         await expect(all(handle.resultsInOrder({ whole }))).rejects.toThrow(said);
-        await expect(all(handle.outcomes({ whole }))).rejects.toThrow(said);
       }
     }
     await expect(skein.map(echo, own.outputs)).rejects.toThrow(said);
+  });
+
+  it("ends the outcomes of an endless source without an error when it is aborted", async () => {
+    const { master, skein } = await connected();
+    const opened = defer<JobHandle<unknown>>();
+    const enough = new AbortController();
+    async function* endless() {
+      yield 1;
+      await expect.poll(() => job(master)?.lines).toHaveLength(1);
+      enough.abort(new Error("enough"));
+      for (;;) yield 2;
+    }
+    const options = { onJob: opened.resolve, signal: enough.signal };
+    await expect(skein.map(echo, endless(), options)).rejects.toThrow("enough");
+    const handle = await opened.promise;
+    expect(await all(handle.outcomes())).toMatchObject([{ value: 1 }]);
+    // The undo of a parent reads its child in the same way.
+    expect(await all(handle.outcomes({ whole: true }))).toMatchObject([{ value: 1 }]);
   });
 
   it("sends few inputs in one request", async () => {
@@ -105,6 +122,7 @@ describe("map", () => {
     const handle = await skein.map(echo, slow(), { onJob: ({ id }) => opened.push(id) });
     expect(seenByThen).toBe(2);
     expect(opened).toEqual([handle.id]);
+    expect(master.paths()).toContain("POST /v1/jobs?ifClientGone=cancel");
     expect(await handle.results()).toEqual([1, 2, 3]);
   });
 
@@ -121,7 +139,7 @@ describe("map", () => {
     await using skein = await connect({ url: master.url, token: "secret", retryMs: 0 });
     const full = new SkeinError("queue_full", "full", { retryAfter: 0.01 });
     master.refuse(/PUT .*parts\/1/, full, 5);
-    master.refuse(/POST \/v1\/jobs$/, full, 2);
+    master.refuse(/POST \/v1\/jobs(\?|$)/, full, 2);
     const handle = await skein.map(echo, numbers(100_000));
     expect(await handle.results()).toHaveLength(100_000);
   });
@@ -312,14 +330,14 @@ describe("a map with a key", () => {
     const one = defineTask({ name: "one", run: () => 1, module: file });
     const refusal = new SkeinError("key_reused", "other code", { bundle: "b4" });
     for (const many of [1, 100_000]) {
-      master.refuse(/POST \/v1\/jobs$/, refusal);
+      master.refuse(/POST \/v1\/jobs(\?|$)/, refusal);
       await skein.map(one, numbers(many), { key: `key-${many}` });
       expect(job(master)?.head.spec).toMatchObject({ code: { kind: "function", bundle: "b4" } });
     }
     await writeFile(file, source(2));
     await utimes(file, 1, 1);
     const edited = defineTask({ name: "one", run: () => 2, module: file });
-    master.refuse(/POST \/v1\/jobs$/, refusal);
+    master.refuse(/POST \/v1\/jobs(\?|$)/, refusal);
     await expect(skein.map(edited, [1], { key: "edited" })).rejects.toThrow("other code");
   });
 

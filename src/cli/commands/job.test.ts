@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { taskState } from "../../protocol/model.ts";
+import { encodeRecord } from "../../protocol/outcome-stream.ts";
 import { fakeCluster, fakeJob, problem, run } from "../fakes.fixture.ts";
 
 test("a failed job is shown even if its task cannot be read", async () => {
@@ -42,5 +44,18 @@ test("the results of a job that lacks inputs are no success, although no task ha
   });
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
   const { code, stderr } = await run(`results ${job.id}`, { env });
+  expect([code, stderr]).toEqual([1, expect.stringContaining("is incomplete")]);
+});
+
+test("a map that skips to a job that lacks inputs is no success", async () => {
+  const job = fakeJob({ state: "cancelled", incomplete: true });
+  const end = encodeRecord({ kind: "end", at: { index: 9, n: 0 }, state: taskState.cancelled });
+  await using cluster = await fakeCluster({
+    "POST /v1/jobs": () => ({ ...job, isNew: false, skipped: true }),
+    [`GET /v1/jobs/${job.id}`]: () => job,
+    [`GET /v1/jobs/${job.id}/outcomes`]: () => Buffer.from(end),
+  });
+  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
+  const { code, stderr } = await run("map --input 1..3 --unique a --overlap skip -- echo", { env });
   expect([code, stderr]).toEqual([1, expect.stringContaining("is incomplete")]);
 });

@@ -2,7 +2,6 @@
 
 import { delay } from "../../lib/abort.ts";
 import { commandArguments } from "../../protocol/data/command-input.ts";
-import { SkeinError } from "../../protocol/errors.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Task } from "../../sdk/task.ts";
@@ -25,7 +24,7 @@ import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { MapWatch } from "./map-watch.ts";
 import { discardedAdvice } from "./out-advice.ts";
 import { isOwnExit } from "../text/task-error.ts";
-import { failedSteps } from "../text/job-text.ts";
+import { failedSteps, incompleteText } from "../text/job-text.ts";
 import { sayRaised } from "./say-raised.ts";
 import { warnIfStuck, warnIfStuckLater } from "./warn-stuck.ts";
 import { stepsText, type Suggestion } from "../text/wrap.ts";
@@ -116,6 +115,7 @@ export class MapRun {
       if (this.#options.cache ?? task.policy.cache) await this.#sayCached(job, signal);
       if (this.#options.memoryMax ?? task.policy.retry?.memoryMax)
         await sayRaised(job, cli, signal);
+      if (this.#isSkipped) await this.#checkComplete(job, signal);
       this.#conclude(job, watch, performance.now() - begin);
       await this.#sayUnsent(task, job.id, signal);
     } catch (error) {
@@ -156,12 +156,7 @@ export class MapRun {
     const both = AbortSignal.any([signal, over.signal]);
     // Files have their own stream of outcomes, so that neither they nor the output wait for the other.
     const saving = out?.save(job.id, { follow: true, signal: both });
-    const following = watch.follow(job, both).catch((error: unknown) => {
-      // The submit reports its own unsent inputs, and the files of the others are still worth saving.
-      const isIncomplete = error instanceof SkeinError && error.code === "job_closed";
-      if (!isIncomplete || this.#isSkipped) throw error;
-    });
-    const watching = following.then(() => {
+    const watching = watch.follow(job, both).then(() => {
       if (out) out.showsProgress = true;
     });
     try {
@@ -247,6 +242,14 @@ export class MapRun {
     const cache = (await job.view({ signal }).catch(() => undefined))?.cache;
     const why = cache?.unstored ? ` To see why: skein why ${shortId(job.id)}/TASK` : "";
     if (cache) this.#cli.say(`${cacheText(cache)}.${why}`);
+  }
+
+  /** For the job of another client. If this map cannot send its own inputs, its submit fails. */
+  async #checkComplete(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
+    const view = await job.view({ signal });
+    if (!view.incomplete) return;
+    this.#cli.exitCode = exitCodes.failed;
+    this.#cli.say(incompleteText(view, this.#cli.err));
   }
 
   #conclude(job: JobHandle<unknown>, watch: MapWatch, spentMs: number): void {

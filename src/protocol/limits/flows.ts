@@ -53,8 +53,8 @@ export const flowLimits = {
    */
   retryGapsMax: 10_000,
   /**
-   * How long a retry waits for cancelled attempts to stop, since they can record steps until then.
-   * @reached `stalled`; clients retry the request.
+   * How long a retry waits for cancelled attempts to stop, since they can record steps until then, and for the undos of related jobs.
+   * @reached `stalled`; clients retry the request. A task that waits for an undo gets `conflict`.
    */
   retryWaitMs: 8_000,
   /**

@@ -66,7 +66,13 @@ export const submitRoutes = {
     may: may.createJobs,
     status: 201,
     summary: "Submit a complete job, or open one for parts. ?wait=MS waits for the job to finish.",
-    query: z.object({ wait: waitQuery.optional() }),
+    query: z.object({
+      wait: waitQuery.optional(),
+      ifClientGone: z.enum(["close", "cancel"]).optional().meta({
+        description:
+          "Overrides the field of the spec. Unlike the body, it may differ when a key is reused.",
+      }),
+    }),
     body: submitSchema,
     takes: ["application/json", "application/x-ndjson"],
     answer: submittedSchema,

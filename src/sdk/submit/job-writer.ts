@@ -193,7 +193,8 @@ export class JobWriter {
     const open = () =>
       this.#client.submit(
         { head: this.#head(jobs, more), lines: first?.body ?? "" },
-        { ...this.#call(), cancelOnAbort: true, traceparent },
+        // If this were in the spec, keys and claims would not match the jobs of earlier releases.
+        { ...this.#call(), cancelOnAbort: true, ifClientGone: "cancel", traceparent },
       );
     const job = await this.#submitted(() =>
       this.#uploads.sendWith(

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { ApiWorld, settled } from "../api-world.fixture.ts";
+import { ApiWorld, commandSpec, settled } from "../api-world.fixture.ts";
 import { ClientWatch } from "./client-watch.ts";
 
 let world: ApiWorld;
@@ -33,15 +33,25 @@ describe("the client of an open job", () => {
   }
   const stateOf = async (job: string) => (await world.get(`/v1/jobs/${job}`)).json["state"];
 
-  test("that falls silent has its job cancelled, or closed if it asked for that", async () => {
+  test("that falls silent has its job closed, or cancelled if it asked for that", async () => {
     const { pass } = watch();
-    const closing = await world.submit([], { open: true }, { ifClientGone: "close" });
-    const cancelling = await world.submit([], { open: true });
+    const closing = await world.submit([], { open: true });
+    const cancelling = await world.submit([], { open: true }, { ifClientGone: "cancel" });
     await pass(100);
     await pass(900);
     expect([await stateOf(closing), await stateOf(cancelling)]).toEqual(["open", "open"]);
     await pass(100);
     expect([await stateOf(closing), await stateOf(cancelling)]).toEqual(["succeeded", "cancelled"]);
+  });
+
+  test("may ask for the cancellation in the query, which its key does not compare", async () => {
+    const { pass } = watch();
+    const body = { spec: commandSpec, open: true, key: "night" };
+    const id = String((await world.post("/v1/jobs?ifClientGone=cancel", body)).json["id"]);
+    expect((await world.post("/v1/jobs", body)).json).toMatchObject({ id, isNew: false });
+    await pass(100);
+    await pass(1_000);
+    expect(await stateOf(id)).toBe("cancelled");
   });
 
   test("that was a drill has its tokens ended, too", async () => {
@@ -72,6 +82,6 @@ describe("the client of an open job", () => {
     await pass(900);
     expect(await stateOf(job)).toBe("open");
     await pass(200);
-    expect(await stateOf(job)).toBe("cancelled");
+    expect(await stateOf(job)).toBe("succeeded");
   });
 });

@@ -7,6 +7,7 @@ import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import { stepsLevel } from "../../../core/masters/feature-level.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { RequestKey } from "../../../core/entry.ts";
+import type { Refusal } from "../../../core/refusal.ts";
 import type { RetryMode } from "../../../core/steps/retry-plan.ts";
 import { checkRetry } from "../../../core/undos/retries.ts";
 import { incompleteJob, SkeinError } from "../../../protocol/errors.ts";
@@ -224,6 +225,7 @@ interface RetryChecks extends Pick<RetryRequest, "again" | "unlessSuperseded"> {
   readonly mode: RetryMode;
   readonly isRepeat: boolean;
   readonly isBulk: boolean;
+  readonly actor?: Bearer;
 }
 
 async function checkedPlan(
@@ -247,8 +249,14 @@ async function checkedPlan(
   if (!isRepeat) await checkParents(master, source);
   const restarting = isRepeat ? [] : await checkChildren(master, plan);
   const owed = isRepeat ? undefined : await refusalIfUndoOwed(master, source);
-  if (owed) throw owed.code === "stalled" ? new StillStopping(source.id, owed) : toError(owed);
+  if (owed) throw errorOfOwedUndo(source, owed, request.actor);
   return { plan, mode, restarting, superseded };
+}
+
+/** A task would repeat a `stalled` request forever (T6), although it may be the undo itself, or occupy its slot. */
+function errorOfOwedUndo({ id }: Source, owed: Refusal, actor: Bearer | undefined): Error {
+  if (owed.code !== "stalled") return toError(owed);
+  return new StillStopping(id, actor?.pass ? { ...owed, code: "conflict" } : owed);
 }
 
 async function tasksToRetry(

@@ -70,13 +70,7 @@ export function readSubmit(bytes: Uint8Array, isLines: boolean, by: string): Sub
 
 /** `head` is parsed JSON that is not validated yet. */
 export function toSubmitBody(head: unknown, lines: Uint8Array, by: string): SubmitBody {
-  return withLines(headOf(withOpenDefault(head), by), lines);
-}
-
-/** Closing an abandoned job would let it succeed without some of its inputs, so its client must ask for that (K1). */
-function withOpenDefault(head: unknown): unknown {
-  if (!isObject(head) || head["open"] !== true || !isObject(head["spec"])) return head;
-  return { ...head, spec: { ifClientGone: "cancel", ...head["spec"] } };
+  return withLines(headOf(head, by), lines);
 }
 
 /** Like `toSubmitBody`, for a head whose spec has only own fields. Returns undefined if it needs the whole check. */

@@ -48,6 +48,8 @@ export interface Submission extends SubmitBody {
   readonly traceparent: TraceHeader;
   /** Its caller waits for the job's end. */
   readonly waits: boolean;
+  /** Overrides the field of the spec, and is not part of what a repeat must match (K8). */
+  readonly ifClientGone?: JobSpec["ifClientGone"] | undefined;
 }
 
 export type AcceptedJob = Accepted<Submitted>;
@@ -56,8 +58,17 @@ export async function handleSubmit(context: ApiContext, call: Call<"submit">): P
   const { bearer, bytes, request, query, reply } = call;
   const { "content-type": type, "idempotency-key": idempotencyKey, traceparent } = request.headers;
   const { head, lines } = readSubmit(bytes, type?.includes("ndjson") ?? false, bearer.name);
-  const ms = query.wait ?? 0;
-  const submission = { head, lines, bearer, bytes, idempotencyKey, traceparent, waits: ms > 0 };
+  const { wait: ms = 0, ifClientGone } = query;
+  const submission = {
+    head,
+    lines,
+    bearer,
+    bytes,
+    idempotencyKey,
+    traceparent,
+    waits: ms > 0,
+    ifClientGone,
+  };
   return submit(context, submission, (accepted) =>
     answerOf(context, accepted, ms > 0 ? { ms, response: reply.raw } : undefined),
   );
@@ -96,11 +107,11 @@ async function decide<Answer>(
   onAccepted: (accepted: AcceptedJob) => Answer | Promise<Answer>,
 ): Promise<Answer> {
   const { master } = context;
-  const { lines, bearer, bytes } = submission;
+  const { lines, bearer, bytes, ifClientGone } = submission;
   checkCapacity(master, bearer);
   context.poisoned.check(bytes);
   const head = resolveHead(master, submission.head);
-  const { spec } = head;
+  const spec = ifClientGone ? { ...head.spec, ifClientGone } : head.spec;
   const { code } = spec;
   if (spec.environment) master.loop.peek((state) => requirePosixWorker(state, "environments"));
   const checking = requireNewInScope(context, bearer.scope, spec, lines);

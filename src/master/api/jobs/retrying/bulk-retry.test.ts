@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { setImmediate } from "node:timers/promises";
 import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
+import { limits } from "../../../../protocol/limits.ts";
 import { endReasons } from "../../../../protocol/model.ts";
 import { stepLabel } from "../../../../protocol/model/steps.ts";
 import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
@@ -290,6 +291,22 @@ test("the retry of a parent that was just cancelled waits for the undo of its ch
     await succeed(world, await undoOf(child));
   });
   expect(response.status).toBe(201);
+});
+
+test("a retry behind a slow undo names it, and a task is not told to keep asking", async () => {
+  const id = await enqueue("mail");
+  const child = await invoked(id, "order");
+  for (const one of [child, id]) await fail(world, one);
+  const ofUndo = await running(world, await undoOf(child));
+  const refusalOf = async (asked = {}) => {
+    const response = world.post(`/v1/jobs/${id}/retry`, { fromStart: true }, asked);
+    await world.clock.timerSet(firstPauseMs);
+    world.clock.jump(limits.retryWaitMs);
+    return (await response).json;
+  };
+  const detail = expect.stringContaining(`the undo of the related job ${child}`);
+  expect(await refusalOf(ofUndo)).toMatchObject({ code: "conflict", detail });
+  expect(await refusalOf()).toMatchObject({ code: "stalled", detail });
 });
 
 test("a job with several retries is not retried while the undo of one of them has failed", async () => {
