@@ -18,6 +18,7 @@ import { freeTask } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { lineOf, releaseKey } from "./held-keys.ts";
 import { jobsAbove } from "./settled.ts";
+import { sharesName } from "./successors.ts";
 import { changeLine } from "./track.ts";
 
 /** The id of a job whose work this undo could reverse if it ran now. */
@@ -71,8 +72,12 @@ export function applyJobBlocked(state: State, entry: JobBlocked): void {
   for (let task = 0; (job.tasks.counts[taskState.ready] ?? 0) > 0; task++) {
     if (stateOf(job.tasks, task) === taskState.ready) freeTask(state, job, task);
   }
-  addDependent(state, jobNumbered(state, entry.by), job);
-  setWaitsFor(state, job, [...job.waitsFor, entry.by]);
+  const predecessor = jobNumbered(state, entry.by);
+  // The next holder of a key waits in the key's line. A dependency would make a sibling look like a replacement.
+  if (sharesName(job, predecessor)) {
+    addDependent(state, predecessor, job);
+    setWaitsFor(state, job, [...job.waitsFor, entry.by]);
+  }
   changeLine(state, job, releaseKey);
   state.wakeChecks.set(job.number, 0);
 }

@@ -229,6 +229,22 @@ describe("the replacement of a failed child", () => {
     expect(cluster.phases(second)).toBe("running");
   });
 
+  test("is not confused with a sibling that only shares the held key", () => {
+    const parent = submit();
+    const spec = { ...undoable, ...held() };
+    const first = cluster.child(parent, { ...charge, spec });
+    cluster.fail(first);
+    cluster.fail(cluster.undoOf(first));
+    cluster.setQueue({}, true);
+    const other = cluster.child(parent, { ...charge, spec, body: "other" });
+    cluster.tryRetry(cluster.undoOf(first));
+    cluster.setQueue({}, false);
+    cluster.reload();
+    expect(cluster.phases(other)).toBe("blocked");
+    cluster.fail(cluster.undoOf(first));
+    expect(cluster.phases(other)).toBe("running");
+  });
+
   test("is cancelled in each attempt until a failed undo has been retried", () => {
     const { parent, first } = failedOnce();
     const second = cluster.child(parent, charge);

@@ -28,10 +28,13 @@ export function undoingPredecessorsOf(state: State, job: Named): readonly Job[] 
 export function awaitedUndoIn(state: State, job: Job, upstream: Job): Job | undefined {
   if (upstream.ended === "succeeded") return undefined;
   // The names come first, because the search visits all children, and this is called whenever one of them ends.
-  const names = namesOf(job);
-  const isSuccessor =
-    replaces(job, upstream) || namesOf(upstream).some((name) => names.includes(name));
+  const isSuccessor = replaces(job, upstream) || sharesName(job, upstream);
   return isSuccessor ? undoingIn(state, upstream) : undefined;
+}
+
+export function sharesName(job: Job, other: Job): boolean {
+  const names = namesOf(job);
+  return namesOf(other).some((name) => names.includes(name));
 }
 
 /**
