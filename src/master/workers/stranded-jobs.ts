@@ -5,6 +5,7 @@ import { isDeclared, isLive, type Definition } from "../../core/apps/app.ts";
 import { workersOf } from "../../core/apps/versions.ts";
 import { workOfNamedTask } from "../../core/jobs/phases.ts";
 import type { State } from "../../core/state.ts";
+import { undoneName } from "../../protocol/apps/undos.ts";
 import type { MasterWarning } from "../../protocol/messages.ts";
 import { plural } from "../../protocol/text.ts";
 
@@ -43,10 +44,16 @@ export class StrandedJobs {
   }
 }
 
-function warningOf({ task, version }: Definition, jobs: number): MasterWarning {
-  const remedy = isDeclared(version)
+function warningOf(definition: Definition, jobs: number): MasterWarning {
+  const message = `no worker handles the task ${definition.task.name}, which has ${plural(jobs, "unfinished job")}. ${remedyFor(definition)}`;
+  return { kind: "warning", message };
+}
+
+function remedyFor({ task, version }: Definition): string {
+  const undone = undoneName(task.name);
+  if (undone !== undefined)
+    return `Deploy a worker that handles ${undone} with its undo. Cancelling an undo leaves the work unreversed`;
+  return isDeclared(version)
     ? "The task is new, so deploy a worker that handles it"
     : "If it was renamed or removed, handle the old name until its jobs have finished, or cancel them. Ids are not shared between two names";
-  const message = `no worker handles the task ${task.name}, which has ${plural(jobs, "unfinished job")}. ${remedy}`;
-  return { kind: "warning", message };
 }

@@ -27,7 +27,7 @@ export interface JobHookEvent<Input = unknown> {
     /** The id that Skein has made. */
     readonly id: string;
     readonly task: string;
-    /** The `id` of its enqueue. */
+    /** The `id` of its enqueue. For an undo, it is that of the job being undone. */
     readonly callerId?: string | undefined;
     readonly queue?: string | undefined;
     readonly labels?: Labels | undefined;

@@ -100,6 +100,21 @@ test("a hook's task gets the input and the error of the first task that failed",
   expect((await world.get("/metrics")).text).toContain('skein_hook_jobs_total{hook="refund"} 1');
 });
 
+test("the event of a failed undo has the caller's id of the job being undone", async () => {
+  await world.register(
+    "w1",
+    { cpu: 4_000 },
+    manifestOf(["refund", { name: "order", undo: true }], "v2"),
+  );
+  await world.post("/v1/enqueue", { jobs: [{ task: "order", id: "7", retry: { attempts: 1 } }] });
+  const id = String((await jobsThat(world, "task:order"))[0]);
+  await fail(world, id);
+  await put("refund", { task: "refund" });
+  await fail(world, String((await jobsThat(world, `undoOf:${id}`))[0]));
+  const events = [{ job: { task: "order/undo", callerId: "7" } }];
+  expect((await workOf("refund")).json).toMatchObject({ events });
+});
+
 test("a producer cannot make a task read another job by imitating a hook's input", async () => {
   const job = await world.submit([{ card: "4242-4242" }]);
   await fail(world, job);

@@ -89,7 +89,10 @@ async function findEnded(archive: Archive, { job, type }: JobSeen) {
   const [row] = await archive.job(job);
   if (!row) return undefined;
   const { number } = row;
-  const { callerId, queue, labels } = viewOfRow(row);
+  const { callerId: ownId, queue, labels, undoOf } = viewOfRow(row);
+  // An undo has no id of its own, and an alert must say whose work was not reversed.
+  const [undone] = undoOf ? await archive.job(undoOf.job) : [];
+  const callerId = undone ? viewOfRow(undone).callerId : ownId;
   const facts: Partial<EndedJob> = { callerId, queue, labels };
   if (type === "job.succeeded") return { number, task: 0, facts };
   const states = [type === "job.failed" ? "failed" : "cancelled"] as const;
