@@ -93,7 +93,9 @@ export function defineMap(map: Command, cli: Cli): void {
       "like --send, and save the output files; 'DIR/{#}' separates them by task",
     );
   const all = clusterOptions(
-    jobOptions(jsonOption(commandFlags(map), "with --detach: print one JSON document")),
+    jobOptions(jsonOption(commandFlags(map), "with --detach: print one JSON document"), {
+      manyTasks: true,
+    }),
   );
   all.action(async (first: string | undefined, more: readonly string[], options: MapOptions) => {
     if (options.stop && (options.onFailure ?? "stop") !== "stop") {

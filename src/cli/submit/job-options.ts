@@ -48,7 +48,8 @@ export interface JobOptions extends PlainOptions, EnvironmentFlags {
 const group = "Job options:";
 const option = (flags: string, text: string) => new Option(flags, text).helpGroup(group);
 
-export function jobOptions(command: Command): Command {
+/** A held key is for a job of one task. With `manyTasks` its flag is hidden, but still parsed so that the error says why. */
+export function jobOptions(command: Command, { manyTasks = false } = {}): Command {
   command
     .addOption(option("--queue <name>", 'queue to submit to (default: "default")'))
     .addOption(
@@ -69,7 +70,11 @@ export function jobOptions(command: Command): Command {
         keyAndLimit,
       ),
     )
-    .addOption(option("--hold-key <key>", "run the jobs with this key one at a time, in order"))
+    .addOption(
+      option("--hold-key <key>", "run the jobs with this key one at a time, in order").hideHelp(
+        manyTasks,
+      ),
+    )
     .addOption(
       option("--rate <key=n/time>", "rate limit for tasks with this key: api=100/1m").argParser(
         keyAndRate,
