@@ -4,7 +4,7 @@ import { useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState, type ReactNode } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { count, plural, shortId } from "../../../../src/protocol/text.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
@@ -65,18 +65,34 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
       <EnqueueAgain job={job} />
       {job.ended === null ? (
         <Confirmed verb="Cancel" what={plural(left, "task")} act={cancel}>
-          {plural(left, "task")} of {count(job.tasks)} have not finished. Running tasks are stopped,
-          and waiting tasks never start.
+          {count(left)} of {plural(job.tasks, "task")} {left === 1 ? "has" : "have"} not finished.{" "}
+          {cancelText(job)}
         </Confirmed>
       ) : null}
       <Confirmed verb="Delete" what="permanently" act={remove}>
         {job.ended === null ? "The job is cancelled first. " : ""}Its inputs, results, steps and
         errors are deleted, and so are its children and retries. This cannot be undone.
+        {otherRunsText(job)}
         {job.undos ? " Its undo is deleted too, even if it has not run." : ""}
         {job.callerId === undefined ? "" : " Its caller’s id can then be reused for a new job."}
       </Confirmed>
     </span>
   );
+}
+
+function cancelText({ undoOf }: JobView): string {
+  const undo = undoOf
+    ? "This job is an undo, so cancelling it leaves the work unreversed."
+    : "If a started task has an undo, the undo then runs.";
+  return `Running tasks are stopped, and waiting tasks never start. ${undo}`;
+}
+
+function otherRunsText({ retriedBy, retryOf, callerId }: JobView): string {
+  const later = retriedBy
+    ? ` Its retry ${shortId(retriedBy)} is deleted even if it has succeeded.`
+    : "";
+  const earlier = retryOf && callerId ? ` Its original ${shortId(retryOf)} is deleted too.` : "";
+  return later + earlier;
 }
 
 /** Only the response has the warnings, so the retry's own page cannot show them. */

@@ -55,7 +55,7 @@ export function ConfirmFilter(props: {
               ? "Counting …"
               : verb === "retry"
                 ? retryQuestion(accepted, someAsk)
-                : `Cancel ${jobs}? Running tasks are stopped, and waiting tasks never start.`}
+                : `Cancel ${jobs}? Running tasks are stopped, and waiting tasks never start. If a started task has an undo, the undo then runs.`}
           </p>
           <p className="dim">
             All {mayOperate ? "" : "your "}jobs that match <code>{filter}</code>

@@ -127,7 +127,7 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
   const question =
     verb === "retry"
       ? retryQuestion(jobs.length, asking > 0)
-      : `Cancel ${plural(jobs.length, "job")}? Running tasks are stopped, and waiting tasks never start.`;
+      : `Cancel ${plural(jobs.length, "job")}? Running tasks are stopped, and waiting tasks never start. If a started task has an undo, the undo then runs.`;
   return (
     <Dialog title={verbNames[verb]} open onClose={close}>
       {outcomes ? (
