@@ -91,10 +91,13 @@ export interface JobClient {
   jobErrors(query?: Query<"jobErrors">, options?: CallOptions): Promise<JobErrorsView>;
   /** The CPU and memory that a job's attempts have used, with advice on its needs. */
   jobUse(job: string, options?: CallOptions): Promise<JobUseView>;
-  /** Gets one job. With `waitMs`, it first waits up to that long for the job to end. */
+  /**
+   * Gets one job. With `waitMs`, it first waits up to that long for the job to end. With `deletion`, it also reports
+   * what `deleteJob` would remove.
+   */
   job(
     job: string,
-    options?: CallOptions & { readonly waitMs?: number | undefined },
+    options?: CallOptions & { readonly waitMs?: number | undefined; readonly deletion?: boolean },
   ): Promise<JobView>;
   cancelJob(job: string, body?: RouteBody<"cancelJob">, options?: CallOptions): Promise<JobView>;
   /** Only a named job takes `again`. */
@@ -243,7 +246,8 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
     jobUse: (job, options) => ask("jobUse", { params: { job } }, options),
     job: (job, options = {}) => {
       const { waitMs } = options;
-      return ask("job", { params: { job }, query: { wait: waitMs }, waitMs }, options);
+      const deletion = options.deletion ? "true" : undefined;
+      return ask("job", { params: { job }, query: { wait: waitMs, deletion }, waitMs }, options);
     },
     retryJob: (job, { fromStart, again, from, later, unlessSuperseded, ...options } = {}) =>
       keys.use(options.signal, (key) =>

@@ -170,7 +170,13 @@ export const routes = {
     may: may.viewOwn,
     summary: "One job; ?wait=MS waits up to that long for it to finish",
     params: jobPath,
-    query: z.object({ wait: waitQuery.optional() }),
+    query: z.object({
+      wait: waitQuery.optional(),
+      deletion: z
+        .enum(["true", "false"])
+        .optional()
+        .meta({ description: "Also reports what deleting the job would remove." }),
+    }),
     answer: jobSchema,
   },
   cancelJob: {

@@ -9,6 +9,7 @@ import { attemptStates, jobPhases, jobStates, shownTaskStates } from "./model.ts
 import { workerStates } from "./model/workers.ts";
 import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema, workSchema } from "./summary-views.ts";
+import { deletionPreviewSchema } from "./apps/deleted-view.ts";
 import { undoSchema, waitSchema } from "./apps/step-views.ts";
 import { takesSchema } from "./job-spec.ts";
 import { databaseSchema, storeSchema } from "./data/store-views.ts";
@@ -92,6 +93,8 @@ export const jobSchema = z.object({
   undoOf: z.object({ job: z.string(), task: z.int() }).optional(),
   /** The undos of its tasks: up to 10, those that have not succeeded first. Absent if there are none, and in lists. */
   undos: z.object({ total: z.int(), items: z.array(undoSchema) }).optional(),
+  /** With `?deletion=true`: what deleting the job by its id would remove. */
+  deletion: deletionPreviewSchema.optional(),
   /** For a failed or cancelled job: why a retry would be refused, or could harm a later job. Absent in lists. */
   retryWarning: z.string().optional(),
   /** Set if `retryWarning` rules out a retry for now, even by id. */

@@ -229,7 +229,7 @@ function cut(text: string): string {
 export function defineDelete(remove: Command, cli: Cli): void {
   const about =
     "Cancel a job, and delete it with its children and retries. No undo is run, and existing undo jobs are deleted too.\n" +
-    "A filter spares a job whose undo has not succeeded yet, and an ended job whose children have not finished.\n" +
+    "A filter spares a job whose retry it does not match or whose undo has not succeeded yet, and an ended job whose children have not finished.\n" +
     "Its inputs, results, steps and errors are permanently deleted. They remain in backups, and in the history for 9 days.";
   described(remove, about, [
     "skein job delete 4f2a",
@@ -257,22 +257,38 @@ async function run(words: readonly string[], options: ClusterOptions & BulkOptio
   const refs = (await idsFrom(words, cli)).map(jobArgument);
   const items = await forEach(refs, cli, async (ref) => {
     // A mistyped id must be an error, and only a whole id is safe to send twice.
-    const job = await client.job(ref, { signal });
+    const job = await client.job(ref, { signal, deletion: true });
     if (dryRun) {
       const what = `job ${shortId(job.id)} (${job.task}, ${shownState(job)})`;
-      if (!json) cli.say(`Would delete ${what} with its children and retries.`);
+      // Masters before 0.9.0 send no preview.
+      const others = job.deletion
+        ? othersText(job.deletion.jobs)
+        : " with its children and retries";
+      if (!json) cli.say(`Would delete ${what}${others}.${takenAlongText(job)}`);
       return job;
     }
     const deleted = await client.deleteJob(job.id, { signal });
-    if (!json) cli.say(`${cli.err.symbols.ok} ${deletedText(deleted)}`);
+    if (!json) cli.say(`${cli.err.symbols.ok} ${deletedText(deleted, job)}`);
     return deleted;
   });
   if (json) cli.json({ dryRun, items });
 }
 
-function deletedText({ id, jobs, pending }: DeletedView): string {
-  const others =
-    jobs > 1 ? `, with ${plural(jobs - 1, "child or retry", "children and retries")}` : "";
+function deletedText({ id, jobs, pending }: DeletedView, job: JobView): string {
   const later = pending > 0 ? " Its data is removed as soon as its attempts have stopped." : "";
-  return `Job ${shortId(id)} was deleted${others}.${later}`;
+  return `Job ${shortId(id)} was deleted${othersText(jobs)}.${takenAlongText(job)}${later}`;
+}
+
+function othersText(jobs: number): string {
+  return jobs > 1 ? `, with ${plural(jobs - 1, "related job")}` : "";
+}
+
+function takenAlongText({ deletion }: JobView): string {
+  const { runs = [], callerId } = deletion ?? {};
+  const names = runs.map(
+    ({ id, relation, state }) => `the ${relation} ${shortId(id)} (${state ?? "unfinished"})`,
+  );
+  const included = names.length > 0 ? ` That includes ${names.join(", ")}.` : "";
+  if (callerId === undefined) return included;
+  return `${included} The deletion releases the id ${visibleText(JSON.stringify(callerId))}, so an enqueue with it runs the task again.`;
 }

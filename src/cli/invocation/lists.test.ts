@@ -136,6 +136,22 @@ test("a dry run lists and counts only the jobs that would change", async () => {
   });
 });
 
+test("a deletion by id names the other runs and the id that go with the job", async () => {
+  const runs = [{ id: "5eed000000000000", relation: "retry", state: "succeeded" }];
+  await using cluster = await fakeCluster({
+    [`GET /v1/jobs/${a}`]: () => ({
+      ...fakeJob({ id: a }),
+      deletion: { jobs: 3, runs, callerId: "7" },
+    }),
+    [`DELETE /v1/jobs/${a}`]: () => ({ id: a, jobs: 3, pending: 0 }),
+  });
+  for (const flag of [" --dry-run", ""]) {
+    const { stderr } = await cluster.run(`job delete ${a}${flag}`);
+    expect(stderr).toMatch(/2 related jobs.*retry 5eed0000 \(succeeded\).*the id "7"/);
+  }
+  expect(cluster.requests.filter(({ query }) => query.get("deletion") === "true")).toHaveLength(2);
+});
+
 test("ids or a filter, not both and not none", async () => {
   expect(await run("job cancel")).toMatchObject({ code: 2 });
   expect((await run(`job retry ${a} --filter state:failed`)).stderr).toContain(

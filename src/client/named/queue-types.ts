@@ -33,7 +33,8 @@ export interface NamedQueue {
   ): Promise<QueueBulkResult>;
   /**
    * Cancels and deletes the jobs that exist now and match. Deleting a retry also deletes its original. It refuses
-   * an ended job whose children have not finished, or whose undo has not succeeded.
+   * an ended job whose children have not finished, or whose undo has not succeeded. It also refuses an unsuccessful
+   * rerun of a job that has succeeded.
    * `callTimeout` applies to each request of up to 200 jobs.
    */
   delete(filter: QueueFilter, options?: NamedCallOptions): Promise<QueueBulkResult>;

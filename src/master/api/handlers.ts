@@ -32,7 +32,6 @@ import { handleIncidents, handleReport } from "./incidents/incidents.ts";
 import { handleCancelJobs, handleRetryJobs } from "./jobs/bulk.ts";
 import { handleCancelJob } from "./jobs/cancel.ts";
 import { handleFreeResults } from "./data/free-results.ts";
-import { handleJob } from "./jobs/get.ts";
 import { handleJobs } from "./jobs/list.ts";
 import { handleOutcomes } from "./jobs/outcomes.ts";
 import { handleClose, handlePart } from "./jobs/parts.ts";
@@ -82,7 +81,7 @@ import { handleJoin } from "./tokens/join.ts";
 import { handleLoginCode } from "./tokens/login-code.ts";
 import { handleEndTokens, handleLeave, handleMakeToken, handleTokens } from "./tokens/tokens.ts";
 import { handleWhoami } from "./tokens/whoami.ts";
-import { handleDeleteJob } from "./deletion/delete-job.ts";
+import { handleDeleteJob, handleJobWithPreview } from "./deletion/delete-job.ts";
 import { handleDeleteJobs } from "./deletion/delete-jobs.ts";
 import { handlePauseHook, handleRemoveHook, handleSetHook } from "./hooks/change.ts";
 import { handleHook, handleHooks } from "./hooks/get.ts";
@@ -106,7 +105,7 @@ const handlers = {
   jobs: handleJobs,
   jobCounts: handleJobCounts,
   jobErrors: handleJobErrors,
-  job: handleJob,
+  job: handleJobWithPreview,
   jobUse: handleJobUse,
   cancelJob: handleCancelJob,
   retryJob: handleRetryJob,

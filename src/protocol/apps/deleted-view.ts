@@ -1,6 +1,7 @@
-// The answer to the deletion of a job.
+// The response to the deletion of a job, and its preview.
 
 import { z } from "zod";
+import { endStates } from "../model.ts";
 
 export const deletedSchema = z.object({
   id: z.string(),
@@ -10,3 +11,19 @@ export const deletedSchema = z.object({
   pending: z.int(),
 });
 export type DeletedView = z.infer<typeof deletedSchema>;
+
+export const deletionPreviewSchema = z.object({
+  /** The job with its children, undos and other runs. */
+  jobs: z.int(),
+  /** The other runs. The state of an unfinished one is null. */
+  runs: z.array(
+    z.object({
+      id: z.string(),
+      relation: z.enum(["original", "retry"]),
+      state: z.enum(endStates).nullable(),
+    }),
+  ),
+  /** The caller-assigned id that would be released. */
+  callerId: z.string().optional(),
+});
+export type DeletionPreview = z.infer<typeof deletionPreviewSchema>;

@@ -9,20 +9,27 @@ import {
   type DeleteJobsRequest,
 } from "../../../core/deletion/delete.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
-import type { DeletedView } from "../../../protocol/apps/deleted-view.ts";
+import type { DeletedView, DeletionPreview } from "../../../protocol/apps/deleted-view.ts";
 import { mayRemain } from "../../../protocol/apps/may-remain.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { JobRow } from "../../storage/archive/archive.ts";
-import { kinOf, type Relative } from "../../storage/archive/job-kin.ts";
+import { kinOf, outranks, type Relative } from "../../storage/archive/job-kin.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { handleJob } from "../jobs/get.ts";
 import { wholeId } from "../jobs/list.ts";
 import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { specOfRow, viewOfRow } from "../jobs/view.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
+
+export interface FilteredCleanup extends Cleanup {
+  /** All jobs that the filter has matched. */
+  readonly matched: ReadonlySet<number>;
+}
 
 export async function handleDeleteJob(
   context: ApiContext,
@@ -51,7 +58,10 @@ export async function deleteWithKin(
   context: ApiContext,
   asked: number,
   actor: Bearer,
-  { phase, cleanup }: Pick<DeleteJobsRequest, "phase" | "cleanup"> = {},
+  {
+    phase,
+    cleanup,
+  }: Pick<DeleteJobsRequest, "phase"> & { readonly cleanup?: FilteredCleanup } = {},
 ): Promise<DeletedView> {
   const { master } = context;
   const ask = async (step: "cancel" | "remove", kin: readonly Relative[]) => {
@@ -78,8 +88,9 @@ export async function deleteWithKin(
   if (cleanup) await checkNotNeeded(master, asked);
   const noteId = (row: JobRow) => context.receipts.noteFormerJob(viewOfRow(row));
   let kin = await findKin(context, asked, noteId);
+  if (cleanup) checkOtherRuns(master, kin, cleanup);
   // Until a job was cancelled, it may have submitted children that the last search did not see.
-  for (let more = kin.some(({ hasEnded }) => !hasEnded); more;) {
+  for (let more = kin.some(({ state }) => state === null); more;) {
     const known = kin.length;
     await ask("cancel", kin);
     kin = await findKin(context, asked, noteId);
@@ -97,14 +108,54 @@ export async function deleteWithKin(
 export async function checkWithKin(
   context: ApiContext,
   asked: number,
-  cleanup: Cleanup,
+  cleanup: FilteredCleanup,
 ): Promise<ReadonlySet<number>> {
   await checkNotNeeded(context.master, asked);
   const kin = await findKin(context, asked);
+  checkOtherRuns(context.master, kin, cleanup);
   const own = new Set(kin.map(({ number }) => number));
   const among = { has: (job: number) => own.has(job) || cleanup.gone?.has(job) === true };
   await checkAll(context.master, kin, { among, cleanup });
   return own;
+}
+
+/** GET /v1/jobs/:job. The preview is part of a read, because an older master would ignore a dry-run flag on a DELETE. */
+export async function handleJobWithPreview(
+  context: ApiContext,
+  call: Call<"job">,
+): Promise<JobView> {
+  const view = await handleJob(context, call);
+  if (call.query.deletion !== "true") return view;
+  return { ...view, deletion: await previewDeletion(context, view.number) };
+}
+
+async function previewDeletion(context: ApiContext, asked: number): Promise<DeletionPreview> {
+  const kin = await findKin(context, asked);
+  const runs = kin.flatMap(({ id, relation, state }) =>
+    relation === "original" || relation === "retry" ? [{ id, relation, state }] : [],
+  );
+  const heldId = kin.find((one) => one.heldId)?.heldId;
+  // A job that was enqueued without an id holds its own, or that of its first run.
+  const callerId = kin.some(({ id }) => id === heldId) ? undefined : heldId;
+  return { jobs: kin.length, runs, callerId };
+}
+
+/** A cleanup removes a retry, or an original that outranks the job, only if the filter matches that run too. */
+function checkOtherRuns(
+  { loop }: Master,
+  [job, ...others]: readonly Relative[],
+  { matched, gone }: FilteredCleanup,
+): void {
+  for (const other of others) {
+    const { number, id, relation, state } = other;
+    const mustMatch =
+      relation === "retry" || (relation === "original" && job && outranks(other, job));
+    if (!mustMatch || matched.has(number) || gone?.has(number)) continue;
+    if (loop.peek(({ deleting }) => deleting.has(number))) continue;
+    const run = `the ${relation} ${id} (${state ?? "unfinished"})`;
+    const message = `The job was not deleted, because that would also delete ${run}, which the filter does not match. To delete both, delete the job by its id.`;
+    throw new SkeinError("conflict", message);
+  }
 }
 
 /** Without such a child, its parent could be retried only from the start, with new keys (Q14). */
@@ -129,7 +180,9 @@ async function findKin(
     return kinOf(archive, row);
   }
   // An archive that has skipped batches may lack a job of the state.
-  const see = ({ id }: { readonly id: string }) => [{ number, id, hasEnded: false }];
+  const see = ({ id }: { readonly id: string }): Relative[] => [
+    { number, id, state: null, relation: "self" },
+  ];
   return seeJob(context, number, see, see);
 }
 

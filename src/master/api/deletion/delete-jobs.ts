@@ -1,6 +1,7 @@
 // POST /v1/jobs:delete: deletes all jobs that match a filter, one by one, as ../jobs/bulk.ts describes.
 //
 // Such a deletion is a cleanup. It spares the ended jobs that are not settled, and abandons no undo that is owed (F11).
+// It also spares a job whose retry the filter does not match (A9).
 
 import { checkDeletion, type Cleanup } from "../../../core/deletion/delete.ts";
 import { endStates, jobPhases, jobStates } from "../../../protocol/model.ts";
@@ -35,13 +36,15 @@ export async function handleDeleteJobs(
   const { upTo, next } = selected;
   const fitting = selected.fitting.filter(({ retriedBy }) => !(body.onlyUnchanged && retriedBy));
   const note = joined(selected.note, lackingPart(master.archive));
-  if (body.dryRun) return { ...planned(await predicted(context, fitting)), note, upTo, next };
+  const matched = new Set(fitting.map(({ number }) => number));
+  if (body.dryRun)
+    return { ...planned(await predicted(context, fitting, matched)), note, upTo, next };
   const spared = new Set<string>();
   const deleteOne = async (job: Match) => {
     await holdingIdOf(context, job.number, async () => {
       // A job may start after this check. The core then refuses, and the next round spares it.
       const phase = body.onlyUnchanged ? jobPhases.find((one) => one === job.stage) : undefined;
-      const cleanup = await cleanupOf(context, job);
+      const cleanup = { ...(await cleanupOf(context, job)), matched };
       if (body.onlyUnchanged && (await hasChanged(context, job))) spared.add(job.id);
       else await deleteWithKin(context, job.number, bearer, { phase, cleanup });
     }).catch((error: unknown) => {
@@ -60,11 +63,12 @@ export async function handleDeleteJobs(
 async function predicted(
   context: ApiContext,
   fitting: readonly Match[],
+  matched: ReadonlySet<number>,
 ): Promise<BulkView["items"]> {
   const gone = new Set<number>();
   const items = await inRounds(fitting, async (job) => {
     if (gone.has(job.number)) return {};
-    const cleanup = { ...(await cleanupOf(context, job)), gone };
+    const cleanup = { ...(await cleanupOf(context, job)), matched, gone };
     for (const number of await checkWithKin(context, job.number, cleanup)) gone.add(number);
     return {};
   });

@@ -1,6 +1,6 @@
 // Deleting and keeping through the API.
 
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { expireByQueue } from "../../storage/disk/queue-retention.ts";
@@ -229,6 +229,67 @@ test("the failed run of a named job goes with its retry's retention, which frees
   await succeed(world, await retried(id));
   expect(await expireByQueue(world.master, world.clock.wall() + 2 * hour)).toBe(2);
   expect(await enqueue(web)).toMatchObject({ created: true });
+});
+
+const cleanUp = async (filter: string, more = {}) =>
+  (await world.post("/v1/jobs:delete", { filter, ...more })).json;
+
+describe.each([
+  ["retry", [fail, succeed]],
+  ["original", [succeed, fail]],
+] as const)("a failed job whose %s has succeeded", (which, [endFirst, endSecond]) => {
+  async function twoRuns() {
+    await world.register("w1", { cpu: 8_000 }, manifestOf(["order"]));
+    const web = await holder(world, "producer", "web");
+    const { id: first } = await enqueue(web);
+    await endFirst(world, first);
+    const second = await retried(first, which === "original" ? { again: true } : {});
+    await endSecond(world, second);
+    const [failed, succeeded] = which === "retry" ? [first, second] : [second, first];
+    return { web, failed, succeeded };
+  }
+
+  test("is spared by a cleanup, unless that matches both", async () => {
+    const { web, failed, succeeded } = await twoRuns();
+    const items = [{ id: failed, code: "conflict", message: expect.stringContaining(succeeded) }];
+    for (const dryRun of [true, false])
+      expect(await cleanUp("state:failed", { dryRun })).toMatchObject({ items });
+    expect(await cleanUp("state:failed retried:false", { onlyUnchanged: true })).toMatchObject({
+      done: 0,
+    });
+    expect(await enqueue(web)).toMatchObject({ created: false });
+    expect(await cleanUp("task:order")).toMatchObject({ matched: 2, done: 2 });
+  });
+
+  test("does not take that run or the id along when it expires", async () => {
+    const { web, succeeded } = await twoRuns();
+    const body = JSON.stringify({ keepMs: 24 * hour, keepFailedMs: hour });
+    await world.call("PATCH", "/v1/queues/default", { body });
+    await expireByQueue(world.master, world.clock.wall() + 2 * hour);
+    expect(await left()).toContain(succeeded);
+    expect(await enqueue(web)).toMatchObject({ created: false });
+    await expireByQueue(world.master, world.clock.wall() + 25 * hour);
+    expect(await left()).toEqual([]);
+  });
+
+  test("says what its deletion would take along", async () => {
+    const { failed, succeeded } = await twoRuns();
+    const { json } = await world.get(`/v1/jobs/${failed}?deletion=true`);
+    const runs = [{ id: succeeded, relation: which, state: "succeeded" }];
+    expect(json["deletion"]).toEqual({ jobs: 2, runs, callerId: "7" });
+  });
+});
+
+test.each(["a submitted job", "its child"])("a cleanup spares the retry of %s", async (which) => {
+  const id = await world.submit([1], {}, once);
+  const spec = { ...commandSpec, ...once };
+  const original =
+    which === "its child" ? await submitAs(world, await running(world, id), { spec }) : id;
+  for (const one of new Set([original, id])) await fail(world, one);
+  await succeed(world, await retried(original));
+  expect(await cleanUp("state:failed retried:false", { onlyUnchanged: true })).toMatchObject({
+    done: 0,
+  });
 });
 
 test("a job by name with several tasks keeps its results when its retry is deleted", async () => {

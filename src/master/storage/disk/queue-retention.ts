@@ -7,7 +7,7 @@ import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { Archive, JobsQuery } from "../archive/archive.ts";
-import { originalsOf, pagesOf } from "../archive/job-kin.ts";
+import { originalsOf, outranks, pagesOf } from "../archive/job-kin.ts";
 
 interface Parts {
   readonly loop: Loop;
@@ -49,8 +49,10 @@ async function expireSome(parts: Parts, queue: string, isFailed: boolean, wall: 
     const due: JobName[] = [];
     const needed = new Set(await archive.neededChildren(rows.map(({ number }) => number)));
     for (const row of rows.filter(({ number }) => !needed.has(number))) {
+      const originals = await originalsOf(archive, row);
+      if (isFailed && originals.some((one) => outranks(one, row))) continue;
       // An original that outlived its retry would get the caller's id back, and could be retried a second time.
-      due.push(...(await originalsOf(archive, row)).toReversed(), row);
+      due.push(...originals.toReversed(), row);
     }
     while (due.length > 0) {
       // Somebody who has set too short a time can still save the rest.
