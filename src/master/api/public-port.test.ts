@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import type { IncomingMessage } from "node:http";
+import { request, type IncomingMessage } from "node:http";
 import { decode, encode } from "@msgpack/msgpack";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
@@ -83,6 +83,19 @@ test("the public port admits only revocable tokens without a pin, and sessions o
   expect((await call("/v1/gateways", { at, headers })).json["key"]).toBe("");
   expect((await call("/v1/gateways", { headers })).json["key"]).toMatch(/./);
   expect((await call(sessionPath, { at, headers })).text).toContain("Enable WebSockets");
+});
+
+test("a request that outlasts its token gets a response, so that the router keeps using the master", async () => {
+  const { call, at, tokenOf } = await start(newFolder());
+  const token = await tokenOf("web", { role: "producer" });
+  const headers = { ...token, "content-type": "application/json", expect: "100-continue" };
+  const upload = request(`${at}/v1/enqueue`, { method: "POST", headers }).on("error", () => {});
+  await once(upload, "continue");
+  const [[response]] = await Promise.all([
+    once(upload, "response"),
+    call("/v1/tokens/web", { method: "DELETE" }),
+  ]);
+  expect(response.statusCode).toBe(502);
 });
 
 test("an app's session learns no address, and cannot register a general worker", async () => {

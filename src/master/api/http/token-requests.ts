@@ -11,6 +11,7 @@ import type { Bearer } from "../../access/bearer.ts";
 import type { DerivedTokens } from "../../access/derived-tokens.ts";
 import type { Passes } from "../../access/passes.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { isProxied } from "./proxied.ts";
 
 /** No entry records that an end date has passed, so dates and passes are checked this often. */
 export const checkMs = 250;
@@ -101,6 +102,17 @@ export class TokenRequests {
 function cut(all: readonly Open[]): void {
   for (const open of all) {
     if (typeof open === "function") open();
-    else if (!open.writableFinished) open.destroy();
+    else if (!open.writableFinished) cutResponse(open);
   }
+}
+
+/**
+ * A router avoids a server that closes a connection without responding, as nginx does for 10 s. So it gets the status
+ * that it would have given the client. That goes directly to the socket, because the handler still owns the response.
+ */
+function cutResponse(response: ServerResponse): void {
+  const { socket, headersSent, req } = response;
+  if (socket?.writable && !headersSent && isProxied(req))
+    socket.write("HTTP/1.1 502 Bad Gateway\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
+  response.destroy();
 }
