@@ -72,7 +72,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/steps/suspensions.ts",
     " || steps.lastEnd > (suspension?.seen ?? 0)",
     "",
-    6_000_005,
+    6_000_002,
   ),
   one(
     "retryAfter: the pause of a key ends at once",
@@ -157,7 +157,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/undos/status.ts",
     "return hasPendingUndo(job);",
     "return false;",
-    6_500_011,
+    6_500_002,
   ),
   one(
     "undo: a task that never started gets one",
@@ -193,6 +193,6 @@ export const appMutants: readonly Mutant[] = [
     "src/core/settling/successors.ts",
     "return isSuccessor ? undoingIn(state, upstream) : undefined;",
     "return undefined;",
-    6_600_006,
+    6_600_008,
   ),
 ];
