@@ -9,6 +9,7 @@ import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";
 import { asleepMaxOn } from "../flows/crowds.ts";
 import {
+  couldEverRun,
   isOnSameSide,
   keyLimitRoom,
   keyRoom,
@@ -75,7 +76,7 @@ export function smallestChange(
   // Only some workers would help, and the explanation says which.
   if (all.some(({ by }) => by.includes("version"))) return steps;
   const able = all.filter((one) => isAble(one) && !drains(one.worker));
-  if (able.length === 0) return [...steps, changeOfWorkers(state, job, all)];
+  if (able.length === 0) return [...steps, changeOfWorkers(state, job, all, ailing)];
   if (steps.length > 0 || queue.pace?.waits === true || keyRoom(state, job) === 0) return steps;
   const ordinary = able.filter(({ worker }) => !worker.hosted);
   if (ordinary.length === 0) return changeOfPlaces(job, able, line);
@@ -142,7 +143,12 @@ function changeOfLimit(job: Job, able: readonly Refused[], line: InLine): Change
 }
 
 /** The change that is needed if no worker would take the task, however long it waited. */
-function changeOfWorkers(state: State, job: Job, all: readonly Refused[]): Change {
+function changeOfWorkers(
+  state: State,
+  job: Job,
+  all: readonly Refused[],
+  ailing: UnhealthyWorkers,
+): Change {
   const idle = all.filter(({ worker }) => worker.activeCount === 0 && worker.aheadCount === 0);
   const drained = idle.find((one) => isAble(one) && drains(one.worker));
   if (drained) return { kind: "undrain", worker: drained.worker.info.id };
@@ -150,7 +156,11 @@ function changeOfWorkers(state: State, job: Job, all: readonly Refused[]): Chang
   const { task, needs } = job.spec;
   if (app !== undefined) return { kind: "host", app, task, labels: needs.required };
   const unlabelled = idle.find(({ by, worker }) => by.join() === "labels" && !worker.hosted);
-  if (unlabelled) {
+  // If the right worker exists but is unhealthy, the labels of the others are not the mistake.
+  const isRightOneAiling = [...state.workers.values()].some(
+    (worker) => ailing.has(worker.number) && couldEverRun(state, job, worker),
+  );
+  if (unlabelled && !isRightOneAiling) {
     const { info } = unlabelled.worker;
     // A worker finds its tools again by itself.
     const given = Object.entries(info.labels).filter((label) => !toolWords(...label));

@@ -95,6 +95,19 @@ describe("a task is not said to start at once", () => {
   });
 });
 
+test.each([
+  ["a", "worker"],
+  ["b", "label"],
+])("with a full disk in zone a, the advice for a job in zone %s is a new %s", (zone, kind) => {
+  const cluster = new Cluster();
+  const full = cluster.worker("w1", { cpu: 1_000 }, { labels: { zone: "a" } });
+  cluster.resting = new Set([full]);
+  cluster.worker("w2");
+  const wanted = { amounts: { cpu: 1_000 }, required: { zone }, preferred: {} };
+  const job = cluster.submit({ spec: { needs: wanted } });
+  expect(outlook(cluster.state, job, 0, cluster.time, { ailing }).change).toMatchObject([{ kind }]);
+});
+
 test("a run time is known although a flood of newer jobs has come since", () => {
   const cluster = new Cluster();
   const worker = cluster.worker("w1");
