@@ -4,7 +4,7 @@ import { access, constants, stat } from "node:fs/promises";
 import type { Client } from "../../client/index.ts";
 import { ageOn, timeline } from "../../lib/tar/ages.ts";
 import type { Listing } from "../../lib/tar/pack.ts";
-import { varyingVariables } from "../../protocol/compute/cache.ts";
+import { cpuVariables, varyingVariables } from "../../protocol/compute/cache.ts";
 import { type LaidOut, type SentFile, sentLayout } from "../../protocol/data/layout.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { CommandFile, StoredPayload } from "../../protocol/model.ts";
@@ -60,7 +60,7 @@ export async function sendFiles(
   const sent: Sent[] = [];
   let times: readonly number[] = [];
   const onListed = (listing: Listing) => void (times = listing.times);
-  const search = new WordSearch(cache ? varyingVariables : []);
+  const search = new WordSearch(cache ? [...varyingVariables, ...cpuVariables] : []);
   const reading = { onListed, ignoreMtimes, onRead: (bytes: Uint8Array) => search.push(bytes) };
   if (dir !== undefined) {
     const options = { ...reading, without: [".git", ...exclude], skipFolder: holdsTokens };

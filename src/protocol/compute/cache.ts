@@ -30,6 +30,9 @@ export function checkCache({ cache, gang, code }: Cacheable): void {
 export const varyingVariables = ["SKEIN_TASK", "SKEIN_SCHEDULED"] as const;
 export type VaryingVariable = (typeof varyingVariables)[number];
 
+/** The variables that hold the number of reserved CPUs, which is in the key on the same condition. */
+export const cpuVariables = ["SKEIN_CPUS", "OMP_NUM_THREADS"] as const;
+
 /** A variable that exists only to mention those, on behalf of a program that reads them. */
 export const keyedVariablesName = "SKEIN_CACHE_KEY";
 

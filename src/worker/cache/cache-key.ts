@@ -5,24 +5,39 @@
 // is newer, because tools such as make act on that. `skein map` puts the value of each placeholder into the input.
 
 import { createHash, hash } from "node:crypto";
-import { varyingVariables, type VaryingVariable } from "../../protocol/compute/cache.ts";
+import {
+  cpuVariables,
+  varyingVariables,
+  type VaryingVariable,
+} from "../../protocol/compute/cache.ts";
 import type { CacheKey } from "../../protocol/compute/facts.ts";
 import { environmentHash, type Labels } from "../../protocol/model.ts";
 import { fullCpus } from "../slots/common/kept-environment.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
 
-/** Raise this when a fix changes what tasks compute, so that the results of older workers are not reused. */
-const version = 2;
+/** Raise these when a fix changes what tasks compute, so that the results of older workers are not reused. */
+const versions = { function: 2, command: 3 };
 
 export function cacheKey(given: SlotAttempt): CacheKey {
+  return keyAt(given.job.code.kind === "command" ? versions.command : versions.function, given);
+}
+
+/**
+ * The key under which a 0.8.0 worker cached a command, even if it had killed processes that were still writing the
+ * output. Nearly all such results are complete, and may have taken hours, so they are reused with a warning.
+ */
+export function legacyKey(given: SlotAttempt): CacheKey {
+  return keyAt(2, given);
+}
+
+function keyAt(version: number, given: SlotAttempt): CacheKey {
   const { job, task, input } = given;
   const { code, needs, scratch } = job;
   const unkeyed = unkeyedVariables(given);
   const runs = code.kind === "command" ? { ...code, env: sorted(code.env, unkeyed) } : code;
   // A scratch result has too few copies for a lasting job.
   const settings = [version, runs, environmentHash(job), sorted(needs.required), scratch];
-  // As with `varyingVariables`, the number of CPUs is in the key only if the command mentions it.
-  if (textsOf(given).some((text) => /SKEIN_CPUS|OMP_NUM_THREADS/.test(text)))
+  if (textsOf(given).some((text) => cpuVariables.some((name) => text.includes(name))))
     settings.push(fullCpus(needs.amounts));
   // With the name here, a miss never points to the job of an unrelated task.
   const whose = JSON.stringify([job.task, unkeyed.includes("SKEIN_TASK") ? null : task]);

@@ -7,12 +7,15 @@ import { limits } from "../../protocol/limits.ts";
 import { storedBit, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
 import { unstartedItem } from "../slots/parent/outcome-items.ts";
-import { cacheKey } from "./cache-key.ts";
+import { cacheKey, legacyKey } from "./cache-key.ts";
 
 /** `take` prints a hit's output and holds its files, so its outcome must then be reported. */
 export type CacheLookup =
   | { readonly miss: CacheMiss }
-  | { readonly origin: CacheOrigin; readonly take: (given: SlotAttempt) => OutcomeItem };
+  | {
+      readonly origin: CacheOrigin;
+      readonly take: (given: SlotAttempt, isLegacy: boolean) => OutcomeItem;
+    };
 
 export interface CacheMeans {
   readonly start: (handlers: SlotHandlers) => Slot;
@@ -71,24 +74,35 @@ export class CacheSlot implements Slot {
       void this.#ask(attempts.slice(at, at + limits.cacheQuestionsMax));
   }
 
-  async #ask(attempts: readonly SlotAttempt[]): Promise<void> {
-    const keyed = attempts.map((given) => [given, cacheKey(given)] as const);
+  /** A legacy hit is reported under the legacy key, so that reuse never removes its warning. */
+  async #ask(attempts: readonly SlotAttempt[], isLegacy = false): Promise<void> {
+    const keyOf = isLegacy ? legacyKey : cacheKey;
+    const keyed = attempts.map((given) => [given, keyOf(given)] as const);
     const answers = await this.#find(
       keyed.map(([{ job, task, attempt }, key]) => ({ job: job.number, task, attempt, key })),
     );
     const hits: SlotOutcome[] = [];
     const misses: SlotAttempt[] = [];
+    const again: SlotAttempt[] = [];
     for (const [i, [given, key]] of keyed.entries()) {
-      if (!this.#asking.delete(given)) continue;
+      if (!this.#asking.has(given)) continue;
       const found = answers[i] ?? { miss: { why: "unanswered" } };
+      if (!isLegacy && mayHaveLegacyResult(given, found)) {
+        again.push(given);
+        continue;
+      }
+      this.#asking.delete(given);
       if ("miss" in found) {
-        this.#missed.set(given, { key, miss: found.miss });
+        this.#missed.set(given, { key: isLegacy ? cacheKey(given) : key, miss: found.miss });
         misses.push(given);
-      } else
-        hits.push({ ...found.take(given), given, facts: { cache: { key, origin: found.origin } } });
+      } else {
+        const facts = { cache: { key, origin: found.origin } };
+        hits.push({ ...found.take(given, isLegacy), given, facts });
+      }
     }
     if (misses.length > 0) this.#real.give(misses);
     if (hits.length > 0) this.#handlers.onOutcomes(hits);
+    if (again.length > 0) await this.#ask(again, true);
   }
 
   #keepOut(given: SlotAttempt, why: UnstoredReason): void {
@@ -125,4 +139,9 @@ export class CacheSlot implements Slot {
   stop(force: boolean): void {
     this.#real.stop(force);
   }
+}
+
+/** The two keys differ only in `code`. After any other miss, a legacy result is absent, unwanted or superseded. */
+function mayHaveLegacyResult({ job }: SlotAttempt, found: CacheLookup): boolean {
+  return job.code.kind === "command" && "miss" in found && found.miss.why === "code";
 }

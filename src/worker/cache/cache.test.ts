@@ -6,7 +6,6 @@ import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { endReasons, type CommandCode } from "../../protocol/model.ts";
 import { trialJob } from "../health.ts";
-import type { MasterRequest } from "../payloads/master-http.ts";
 import type { SlotHandlers } from "../slots/executor.ts";
 import { cacheKey } from "./cache-key.ts";
 import { withCache, type CacheParts } from "./cache.ts";
@@ -49,14 +48,22 @@ test("the CPUs are in the key of a command that mentions their number", () => {
   expect(one).not.toEqual(two);
 });
 
-/** A slot that has asked a leader, which has not answered yet. */
-function asking() {
+const found = { origin: { task: 0 }, code: 0, value: btoa("{}"), payloads: [] };
+
+/** A slot that has asked a leader. Without `lookUp`, the leader has not answered yet. */
+function asking(lookUp?: (question: string) => unknown) {
   let answer: (response: unknown) => void = () => {};
   const answered = new Promise((resolve) => (answer = resolve));
   const after = vi.fn((_ms: number, _fire: () => void) => () => {});
+  const printed: string[] = [];
+  const appendTo = (_to: unknown, { bytes }: { bytes: Buffer }) => printed.push(String(bytes));
+  const request = async ({ signal, body }: { signal: AbortSignal; body: () => string }) =>
+    lookUp
+      ? { kind: "ok", value: { answers: [await lookUp(body())] } }
+      : unlessAborted(answered, signal);
   const parts = {
-    http: { request: ({ signal }: MasterRequest) => unlessAborted(answered, signal) },
-    support: { clock: { after }, log: silentLog, logs: { ended: () => {} } },
+    http: { request },
+    support: { clock: { after }, log: silentLog, logs: { appendTo, ended: () => {} } },
   };
   const real = { id: 1, pid: 1, give: vi.fn(), drop: vi.fn(), cancel: vi.fn(), stop: vi.fn() };
   const start = vi.fn((_job: JobDescriptor, _id: number, _handlers: SlotHandlers) => real);
@@ -67,11 +74,19 @@ function asking() {
   const slot = executor.start(job, 1, { ...others, onOutcomes, onDropped });
   slot.give([given]);
   const hit = () => {
-    const answers = [{ origin: { task: 0 }, code: 0, value: btoa("{}"), payloads: [] }];
-    answer({ kind: "ok", value: { answers } });
+    answer({ kind: "ok", value: { answers: [found] } });
     return nextTurn();
   };
-  return { slot, real, inner: start.mock.calls[0]?.[2], after, hit, onOutcomes, onDropped };
+  return {
+    slot,
+    real,
+    inner: start.mock.calls[0]?.[2],
+    after,
+    hit,
+    onOutcomes,
+    onDropped,
+    printed,
+  };
 }
 
 test("a hit never reaches the slot that would build and fetch", async () => {
@@ -79,6 +94,36 @@ test("a hit never reaches the slot that would build and fetch", async () => {
   await hit();
   expect(onOutcomes.mock.calls).toMatchObject([[[{ code: 0, given }]]]);
   expect(real.give).not.toHaveBeenCalled();
+});
+
+/** What 0.8.0 computes for `given`. */
+const releasedCode = "20768902353ae93a5c21e6c0ccd383d3bc590008d6959bea74f205386c61d149";
+const releasedOnly = (why: string) => (question: string) =>
+  question.includes(releasedCode) ? found : { miss: { why } };
+
+test("a command's result from 0.8.0 is reused with one warning, and keeps its old key", async () => {
+  const { slot, onOutcomes, printed } = asking(releasedOnly("code"));
+  slot.give([{ ...given, attempt: 2 }]);
+  await nextTurn();
+  const outcome = { facts: { cache: { key: { code: releasedCode } } } };
+  expect(onOutcomes.mock.calls).toMatchObject([[[outcome]], [[outcome]]]);
+  expect(printed).toEqual([expect.stringMatching(/0\.8\.0.*--cache-age 0/)]);
+});
+
+test.each(["age", "files"])(
+  "a newer result that is unusable (%s) still hides that of 0.8.0",
+  async (why) => {
+    const { real } = asking(releasedOnly(why));
+    await nextTurn();
+    expect(real.give.mock.calls).toEqual([[[given]]]);
+  },
+);
+
+test("a command that misses under both keys is cached under the current one", async () => {
+  const { inner, onOutcomes } = asking(() => ({ miss: { why: "code" } }));
+  await nextTurn();
+  inner?.onOutcomes([{ ...given, given, code: 0, value: given.input, micros: 0, logBytes: 0 }]);
+  expect(onOutcomes.mock.calls).toMatchObject([[[{ facts: { cache: { key: cacheKey(given) } } }]]]);
 });
 
 test("without an answer in time the task runs, and a late hit is ignored", async () => {

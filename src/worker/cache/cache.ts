@@ -69,13 +69,14 @@ async function prepare(
   const stored = code === storedBit ? decodeStored(value) : undefined;
   const json = kind === "command" && (stored ? await data.inputs.payload(stored, signal) : value);
   const result: Partial<CommandResult> = json ? JSON.parse(Buffer.from(json).toString()) : {};
-  const take = (given: SlotAttempt) => {
+  const take = (given: SlotAttempt, isLegacy: boolean) => {
     const { task, attempt } = given;
     const job = given.job.id;
     const print = (stream: "stdout" | "stderr", text = "") =>
       text.length && logs.appendTo({ job, task, attempt }, { stream, bytes: Buffer.from(text) });
     for (const hash of payloads.concat(stored?.hash ?? [])) data.results.refer(hash);
-    const logBytes = print("stderr", warningFor(given, origin)) + print("stdout", result.stdout);
+    const warnings = [isLegacy ? legacyWarning(given.job) : "", variableWarning(given, origin)];
+    const logBytes = print("stderr", warnings.join("")) + print("stdout", result.stdout);
     logs.ended(job, task, attempt);
     const files = payloads.length > 0 && { payloads };
     return { task, attempt, code, value, micros: 0, logBytes, ...files };
@@ -83,17 +84,25 @@ async function prepare(
   return { origin, take };
 }
 
-const warnedJobs = new WeakSet<JobDescriptor>();
+const warnedOfLegacy = new WeakSet<JobDescriptor>();
+
+function legacyWarning(job: JobDescriptor): string | undefined {
+  if (warnedOfLegacy.has(job)) return undefined;
+  warnedOfLegacy.add(job);
+  return "skein: Reusing results from a 0.8.0 worker, which did not check that they were complete. Output that was written in the background, as with > >(gzip), may be truncated. To recompute them, upgrade all workers and run once with --cache-age 0.\n";
+}
+
+const warnedOfVariable = new WeakSet<JobDescriptor>();
 
 /** Any program may read a variable unnoticed, so the first hit of a job that had another value says so. */
-function warningFor(given: SlotAttempt, origin: CacheOrigin): string | undefined {
+function variableWarning(given: SlotAttempt, origin: CacheOrigin): string | undefined {
   const { job, task } = given;
   const { code } = job;
-  if (code.kind !== "command" || warnedJobs.has(job)) return undefined;
+  if (code.kind !== "command" || warnedOfVariable.has(job)) return undefined;
   const name = unkeyedVariables(given).find((one) =>
     one === "SKEIN_TASK" ? origin.task !== task : one in code.env,
   );
   if (name === undefined) return undefined;
-  warnedJobs.add(job);
+  warnedOfVariable.add(job);
   return `skein: Reusing results that were computed with a different $${name}. If the program reads this variable, add --env ${keyedVariablesName}=${name}.\n`;
 }

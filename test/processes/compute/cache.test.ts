@@ -60,6 +60,12 @@ test("a script that reads its task's number gets it, also when the inputs are eq
   });
 });
 
+test("a script that reads its number of CPUs has them in its key", async () => {
+  await terminal.write("cpus.sh", "echo $SKEIN_CPUS; env | grep ^SKEIN_CACHE_KEY");
+  const said = await printed("skein run -n --in cpus.sh --cache -- sh cpus.sh");
+  expect(said).toBe("1\nSKEIN_CACHE_KEY=SKEIN_CPUS\n");
+});
+
 test("a map names the files that it discards, also after a hit, and the paths that it cannot track", async () => {
   const copy = "skein map --input shard.in --cache -- cp {} {.}.out";
   const { stderr } = await typed(`touch shard.in; ${copy}; ${copy}`);
