@@ -103,7 +103,7 @@ const releasedOnly = (why: string) => (question: string) =>
 
 test("a command's result from 0.8.0 is reused with one warning, and keeps its old key", async () => {
   const { slot, onOutcomes, printed } = asking(releasedOnly("code"));
-  slot.give([{ ...given, attempt: 2 }]);
+  slot.give([{ ...given, job: { ...job }, attempt: 2 }]);
   await nextTurn();
   const outcome = { facts: { cache: { key: { code: releasedCode } } } };
   expect(onOutcomes.mock.calls).toMatchObject([[[outcome]], [[outcome]]]);

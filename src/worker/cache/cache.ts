@@ -84,25 +84,31 @@ async function prepare(
   return { origin, take };
 }
 
-const warnedOfLegacy = new WeakSet<JobDescriptor>();
-
 function legacyWarning(job: JobDescriptor): string | undefined {
-  if (warnedOfLegacy.has(job)) return undefined;
-  warnedOfLegacy.add(job);
+  if (!isFirstWarning(job, "legacy")) return undefined;
   return "skein: Reusing results from a 0.8.0 worker, which did not check that they were complete. Output that was written in the background, as with > >(gzip), may be truncated. To recompute them, upgrade all workers and run once with --cache-age 0.\n";
 }
-
-const warnedOfVariable = new WeakSet<JobDescriptor>();
 
 /** Any program may read a variable unnoticed, so the first hit of a job that had another value says so. */
 function variableWarning(given: SlotAttempt, origin: CacheOrigin): string | undefined {
   const { job, task } = given;
   const { code } = job;
-  if (code.kind !== "command" || warnedOfVariable.has(job)) return undefined;
+  if (code.kind !== "command") return undefined;
   const name = unkeyedVariables(given).find((one) =>
     one === "SKEIN_TASK" ? origin.task !== task : one in code.env,
   );
-  if (name === undefined) return undefined;
-  warnedOfVariable.add(job);
+  if (name === undefined || !isFirstWarning(job, name)) return undefined;
   return `skein: Reusing results that were computed with a different $${name}. If the program reads this variable, add --env ${keyedVariablesName}=${name}.\n`;
+}
+
+const warnedMax = 1_000;
+const warned = new Set<string>();
+
+/** This remembers the job's id, because every start message brings a new descriptor. */
+function isFirstWarning({ id }: JobDescriptor, subject: string): boolean {
+  const key = `${id} ${subject}`;
+  if (warned.has(key)) return false;
+  if (warned.size >= warnedMax) warned.clear();
+  warned.add(key);
+  return true;
 }
