@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { namedJobsOf } from "../../client/named/over-client.ts";
 import type { Enqueued, NamedJobOptions } from "../../client/named/types.ts";
+import { fitsStack, stringifyExact } from "../../protocol/data/exact-json.ts";
 import { parseDuration } from "../../protocol/policy/units.ts";
 import { shortId } from "../../protocol/text.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
@@ -86,8 +87,10 @@ async function enqueueOne(task: string, text: string | undefined, flags: Enqueue
   if (cli.io.stderr.isTTY)
     cli.say(`Waiting for job ${shortId(job.jobId)}. Ctrl-C leaves it running.`);
   const result = await jobs.job(task, job.id).result({ ...call, timeout });
-  if (flags.json) cli.json({ task, ...job, state: "succeeded", result });
-  else cli.print(`${visibleText(JSON.stringify(result))}\n`);
+  const json = stringifyExact(result);
+  if (flags.json)
+    cli.json({ task, ...job, state: "succeeded", result: fitsStack(json) ? result : json });
+  else cli.print(`${visibleText(json)}\n`);
 }
 
 function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {

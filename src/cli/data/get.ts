@@ -6,6 +6,7 @@ import { withSlashes } from "../../lib/platform/paths.ts";
 import type { Client, JobView } from "../../client/index.ts";
 import { pathBelow, saveFile } from "../../files/save.ts";
 import { parseForView, plainParsed, toPlain } from "../../protocol/data/decode.ts";
+import { fitsStack } from "../../protocol/data/exact-json.ts";
 import { unusableResult } from "../../protocol/data/unusable.ts";
 import { fileOf, fileTag, type FileRef, parseTags } from "../../protocol/data/values.ts";
 import { incompleteJob, SkeinError } from "../../protocol/errors.ts";
@@ -87,7 +88,8 @@ export async function getData(
   const files = wanted.isEmpty ? [] : await transfer.save(wanted);
   const jsonPath =
     wanted.isEmpty && path !== undefined ? await saveJson(plain, place, path) : undefined;
-  if (options.json) return cli.json({ value: plainParsed(parseForView(plain)), files });
+  if (options.json)
+    return cli.json({ value: fitsStack(plain) ? plainParsed(parseForView(plain)) : plain, files });
   if (jsonPath !== undefined) return cli.say(`${cli.err.symbols.ok} Saved ${jsonPath}.`);
   cli.print(`${plain}\n`);
   if (files.length > 0) saySaved(files, path ?? place, cli);

@@ -11,7 +11,6 @@
 import { withSlashes } from "../../lib/platform/paths.ts";
 import { sentFileKey } from "../../protocol/data/command-input.ts";
 import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
-import { isTooDeep } from "../../protocol/data/values.ts";
 import { usageError } from "../text/errors.ts";
 import { asArgument, InputFile } from "./input-file.ts";
 
@@ -195,13 +194,7 @@ export function isRow(item: unknown): item is Row {
 function textOf(value: unknown): string {
   if (value === null) return "";
   if (value instanceof InputFile) return asArgument(value.name);
-  try {
-    return typeof value === "string" ? value : stringifyExact(value);
-  } catch (error) {
-    throw isTooDeep(error)
-      ? usageError("An input is nested too deeply.", "Send it as a file.")
-      : error;
-  }
+  return typeof value === "string" ? value : stringifyExact(value);
 }
 
 // ── paths ────────────────────────────────────────────────────────────────────────────────

@@ -158,8 +158,12 @@ function same(a: string, b: string): boolean {
   return bare(a) === bare(b);
 }
 
-function stackOf(error: unknown): string {
+/** A chain of causes may be circular. */
+function stackOf(error: unknown, causesLeft = 16): string {
   if (!(error instanceof Error)) return String(error);
-  const cause = error.cause === undefined ? "" : `\ncaused by: ${stackOf(error.cause)}`;
+  const cause =
+    error.cause === undefined || causesLeft === 0
+      ? ""
+      : `\ncaused by: ${stackOf(error.cause, causesLeft - 1)}`;
   return (error.stack ?? error.message) + cause;
 }

@@ -17,6 +17,8 @@ const taskMark = Symbol.for("skein.task");
 const selfCopying = new Set(["URL", "URLSearchParams", "Headers"]);
 /** Copying a part with this many values again is cheaper than remembering its copy. */
 const smallSizeMax = 16;
+/** The copier is recursive, because every submit runs it. Deeper parts stay the caller's objects (see `valueDepthMax`). */
+const depthMax = 256;
 
 /** Never throws. Whatever is not data, such as a task, a signal or a stream, stays the same object. */
 export function capture<T>(value: T): T {
@@ -61,6 +63,7 @@ class Copier {
     const known = outer < 0 ? this.#large?.get(value) : this.#outerCopies[outer];
     if (known) return known;
     const depth = this.#outer.length;
+    if (depth >= depthMax) return value;
     const sizeBefore = this.#size;
     let copy = value;
     try {

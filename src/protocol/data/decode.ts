@@ -3,7 +3,7 @@
 
 import { fromBase64 } from "./binary.ts";
 import { isRounded, isWhole, mayRound, parseExact } from "./exact-json.ts";
-import { replaceNumbers, stringifyExact } from "./exact-json.ts";
+import { fitsStack, replaceNumbers, stringifyExact } from "./exact-json.ts";
 import {
   BadValue,
   binaryTypes,
@@ -40,8 +40,13 @@ function bigIntTag(digits: string): string | undefined {
   return isRounded(digits) && isWhole(digits) ? `{"$skein":"BigInt","of":"${digits}"}` : undefined;
 }
 
-/** Parses JSON for a view. A number that JSON.parse would round is shown as a bigint's tag, or as text. */
+/**
+ * Parses JSON for a view. A number that JSON.parse would round is shown as a bigint's tag, or as text.
+ *
+ * @throws SyntaxError, also if the value is too deep for the view to be serialized
+ */
 export function parseForView(json: string): unknown {
+  if (!fitsStack(json)) throw new SyntaxError("The value is nested too deeply to be shown.");
   const shown = (digits: string) =>
     bigIntTag(digits) ?? (isRounded(digits) ? `"${digits}"` : digits);
   return JSON.parse(mayRound(json) ? replaceNumbers(json, shown) : json);
@@ -69,7 +74,7 @@ export function toPlain(json: string, makeFile?: MakeFile): string {
     return json;
   }
   const plain = plainParsed(parsed, makeFile);
-  return mayRound(json) ? stringifyExact(plain) : JSON.stringify(plain);
+  return mayRound(json) || !fitsStack(json) ? stringifyExact(plain) : JSON.stringify(plain);
 }
 
 /** Like `toPlain`, from parsed JSON to parsed JSON. It changes `parsed`. */
@@ -89,17 +94,77 @@ export function shownInput(json: string): string {
 
 const asFields: MakeFile = ({ hash, size, encoding, name }) => ({ hash, size, encoding, name });
 
-function read(value: unknown, reading: Reading): unknown {
-  if (Array.isArray(value)) {
-    for (let i = 0; i < value.length; i++) readPart(value, i, reading);
-  } else if (isFields(value)) {
-    const keys = Object.keys(value);
-    const restored = keys[0] === "$skein" ? readTag(value, keys.length, reading) : noTag;
-    if (restored !== noTag) return restored;
-    if (value.exitCode === 0) giveModes(value);
-    for (const key of keys) readPart(value, key, reading);
+/** An array or an object whose parts are being replaced with what they stand for. */
+class Container {
+  readonly #parts: Fields;
+  /** An array has none. */
+  readonly #keys: readonly string[] | undefined;
+  readonly #length: number;
+  readonly #build: (() => unknown) | undefined;
+  #index = -1;
+
+  /** `build` makes the value of a tag, once its parts are read. */
+  constructor(parts: object, keys?: readonly string[], build?: () => unknown) {
+    this.#parts = Object(parts);
+    this.#keys = keys;
+    this.#length = keys?.length ?? Number(this.#parts.length);
+    this.#build = build;
   }
-  return value;
+
+  get #key(): string | number {
+    return this.#keys?.[this.#index] ?? this.#index;
+  }
+
+  /** The step from this container to its current part. */
+  get step(): string {
+    return this.#keys === errorKeys ? "" : stepTo(this.#key);
+  }
+
+  /** Advances to the next part that is an object. */
+  next(): Fields | undefined {
+    while (++this.#index < this.#length) {
+      const part = this.#parts[this.#key];
+      if (isFields(part)) return part;
+    }
+    return undefined;
+  }
+
+  replace(part: unknown): void {
+    // JSON.parse makes even "__proto__" an own field, so this never sets a prototype.
+    this.#parts[this.#key] = part;
+  }
+
+  finish(): unknown {
+    return this.#build ? this.#build() : this.#parts;
+  }
+}
+
+/** It keeps its own stack, so it reads any depth. */
+function read(parsed: unknown, reading: Reading): unknown {
+  const root = [parsed];
+  const open = [new Container(root)];
+  try {
+    for (let current = open.at(-1); current; current = open.at(-1)) {
+      const part = current.next();
+      const value = part ? readObject(part, reading) : open.pop()?.finish();
+      if (value instanceof Container) open.push(value);
+      else open.at(-1)?.replace(value);
+    }
+  } catch (error) {
+    if (!(error instanceof BadValue)) throw error;
+    throw open.slice(1).reduceRight((inner, { step }) => inner.under(step), error);
+  }
+  return root[0];
+}
+
+/** Returns what the object stands for, or a `Container` if its parts must be read first. */
+function readObject(value: Fields, reading: Reading): unknown {
+  if (Array.isArray(value)) return new Container(value);
+  const keys = Object.keys(value);
+  const restored = keys[0] === "$skein" ? readTag(value, keys.length, reading) : noTag;
+  if (restored !== noTag) return restored;
+  if (value.exitCode === 0) giveModes(value);
+  return new Container(value, keys);
 }
 
 /** A command's result has the modes of its outputs in its layout (layout.ts). */
@@ -111,21 +176,8 @@ function giveModes({ outputs, layout }: Fields): void {
   }
 }
 
-function readPart<Key extends string | number>(
-  holder: Record<Key, unknown>,
-  key: Key,
-  reading: Reading,
-): void {
-  const part = holder[key];
-  if (typeof part !== "object") return;
-  try {
-    // JSON.parse makes even "__proto__" an own field, so this never sets a prototype.
-    holder[key] = read(part, reading);
-  } catch (error) {
-    throw error instanceof BadValue ? error.under(stepTo(key)) : error;
-  }
-}
-
+/** The keys of an Error tag, which are no step in the place of a bad value. */
+const errorKeys = ["of"];
 const noTag = Symbol("no tag");
 
 function readTag(tag: Fields, keys: number, reading: Reading): unknown {
@@ -135,8 +187,9 @@ function readTag(tag: Fields, keys: number, reading: Reading): unknown {
   if (typeof of === "string") return readText(type, of, reading);
   if (Array.isArray(of)) return readList(type, of, reading);
   if (type !== "Error" || !isFields(of)) return noTag;
-  const fields = read(of, reading);
-  return reading.isPlain || !isFields(fields) ? fields : toError(fields);
+  // The fields are a tag themselves if one of them is named `$skein`.
+  const build = () => (reading.isPlain || !isFields(tag.of) ? tag.of : toError(tag.of));
+  return new Container(tag, errorKeys, build);
 }
 
 function readFile(tag: Fields, { makeFile }: Reading): unknown {
@@ -156,8 +209,7 @@ function readText(type: string, text: string, { isPlain }: Reading): unknown {
 
 function readList(type: string, items: unknown[], reading: Reading): unknown {
   if (type === "Set") {
-    read(items, reading);
-    return reading.isPlain ? items : new Set(items);
+    return new Container(items, undefined, () => (reading.isPlain ? items : new Set(items)));
   }
   if (type === "Unsent" && items.every((item) => typeof item === "string")) {
     return reading.isPlain ? {} : unsent(items);
@@ -165,9 +217,8 @@ function readList(type: string, items: unknown[], reading: Reading): unknown {
   if (!items.every(isPair)) return noTag;
   const isObject = type === "Object" && items.every(([key]) => typeof key === "string");
   if (!isObject && type !== "Map") return noTag;
-  read(items, reading);
-  if (isObject) return Object.fromEntries(items);
-  return reading.isPlain ? items : new Map(items);
+  if (isObject) return new Container(items, undefined, () => Object.fromEntries(items));
+  return new Container(items, undefined, () => (reading.isPlain ? items : new Map(items)));
 }
 
 /** It prints and compares as `{}`, but each member that its class had throws. */

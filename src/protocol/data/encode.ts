@@ -20,11 +20,12 @@ import {
   isHttpResponse,
   isMarked,
   isNodeStream,
-  isTooDeep,
   isTooLong,
   referenceMark,
   stepTo,
+  tooDeep,
   typeOf,
+  valueDepthMax,
   warnOfGetters,
   warnOnce,
 } from "./values.ts";
@@ -46,18 +47,10 @@ const depthMax = 32;
 export function encodeValue(value: unknown, options?: EncodeOptions): string {
   // For ids and indexes, setting up JSON.stringify takes longer than the conversion.
   if (Number.isFinite(value)) return String(value);
-  const json = isPlain(value) ? stringify(value) : writeSpecial(value, options);
+  const json = isPlain(value) ? stringify(value) : new Writer(options).write(value);
   if (json !== undefined) return json;
   const isCode = typeof value === "function" || typeof value === "symbol";
   throw new BadValue(isCode ? `it is a ${typeof value}` : "it is undefined");
-}
-
-function writeSpecial(value: unknown, options: EncodeOptions | undefined): string | undefined {
-  try {
-    return new Writer(options).special(value, "");
-  } catch (cause) {
-    throw isTooDeep(cause) ? new BadValue("it is nested too deeply", { cause }) : cause;
-  }
 }
 
 /** TypeScript's declaration omits that undefined, functions and symbols yield undefined. */
@@ -100,6 +93,18 @@ function isRecord(value: object): boolean {
   return true;
 }
 
+/** Writes an object's parts. It yields each container among them, and is resumed with that one's JSON. */
+type Parts = Generator<Container, string, string>;
+
+/** An object whose parts are still to be written. */
+interface Container {
+  readonly value: object;
+  readonly parts: Parts;
+  readonly key: string | number;
+  /** Turns the key into a step of an error's place. */
+  readonly step: typeof stepTo;
+}
+
 class Writer {
   readonly #options: EncodeOptions;
   /** The objects that contain the current one. */
@@ -112,7 +117,32 @@ class Writer {
   }
 
   /** Writes a value that is not plain. Returns undefined for what JSON leaves out. */
-  special(given: unknown, key: string | number): string | undefined {
+  write(value: unknown): string | undefined {
+    const root = this.#special(value, "", stepTo);
+    if (typeof root !== "object") return root;
+    const open = [root];
+    let json = "";
+    for (let current = open.at(-1); current; current = open.at(-1)) {
+      if (open.length > valueDepthMax) throw tooDeep();
+      try {
+        const next = current.parts.next(json);
+        if (next.done) {
+          json = next.value;
+          this.#outer.delete(current.value);
+          open.pop();
+        } else open.push(next.value);
+      } catch (error) {
+        throw open.slice(1).reduceRight((inner, { key, step }) => placed(inner, step(key)), error);
+      }
+    }
+    return json;
+  }
+
+  #special(
+    given: unknown,
+    key: string | number,
+    step: typeof stepTo,
+  ): Container | string | undefined {
     if (given instanceof JsonNumber) return given.text;
     const converts = hasToJson(given) && !isBuffer(given) && !isMarked(given);
     const value = converts ? converted(given, String(key)) : given;
@@ -120,30 +150,36 @@ class Writer {
     if (typeof value === "number" && !Number.isFinite(value)) return tag("Number", `"${value}"`);
     if (typeof value !== "object" || value === null) return stringify(value);
     if (this.#outer.has(value)) throw new BadValue("it contains a circular reference");
+    const parts = Array.isArray(value) ? this.#list(value) : this.#object(value);
+    if (typeof parts !== "object") return parts;
     this.#outer.add(value);
-    const json = Array.isArray(value) ? this.#list(value) : this.#object(value);
-    this.#outer.delete(value);
-    return json;
+    return { value, parts, key, step };
   }
 
-  #part(value: unknown, key: string | number, step = stepTo): string | undefined {
+  /** Near the limit, every level must be counted. */
+  #isPlain(value: unknown): boolean {
+    return this.#outer.size + depthMax <= valueDepthMax && isPlain(value);
+  }
+
+  #part(value: unknown, key: string | number, step = stepTo): Container | string | undefined {
     try {
-      return isPlain(value) ? stringify(value) : this.special(value, key);
+      return this.#isPlain(value) ? stringify(value) : this.#special(value, key, step);
     } catch (error) {
       throw placed(error, step(key));
     }
   }
 
-  #object(value: object): string | undefined {
+  #object(value: object): Parts | string | undefined {
     // The marks and the names of the built-in types stand for the casts below.
     if (fileMark in value) return this.#file(value as unknown as FileRef);
     if (referenceMark in value) return this.#reference(value as unknown as { job: string });
     const type = isBuffer(value) ? "Buffer" : typeOf(value);
     if (binaryTypes.has(type)) return tag(type, `"${toBase64(value as ArrayBuffer)}"`);
-    if (type === "Map") return tag(type, this.#pairs(value as Map<unknown, unknown>));
-    if (type === "Set") return tag(type, this.#list([...(value as Set<unknown>)]));
-    if (isError(value)) return tag("Error", this.#fields(Object(redactError(value))));
-    if (boxedTypes.has(type)) return this.special(value.valueOf(), "");
+    if (type === "Map") return tagged(type, this.#pairs(value as Map<unknown, unknown>));
+    if (type === "Set") return tagged(type, this.#list([...(value as Set<unknown>)]));
+    if (isError(value)) return tagged("Error", this.#fields(Object(redactError(value))));
+    const unboxed: unknown = boxedTypes.has(type) ? value.valueOf() : value;
+    if (typeof unboxed !== "object") return this.write(unboxed);
     ignoreFailure(value);
     const loss = lossOf(value, type);
     if (loss !== undefined) throw new BadValue(loss);
@@ -184,32 +220,37 @@ class Writer {
     );
   }
 
-  #list(items: readonly unknown[]): string {
+  *#list(items: readonly unknown[]): Parts {
     let json = "";
     for (let i = 0; i < items.length; i++) {
-      json += `${i > 0 ? "," : ""}${this.#part(items[i], i) ?? "null"}`;
+      const item = this.#part(items[i], i) ?? "null";
+      json += `${i > 0 ? "," : ""}${typeof item === "string" ? item : yield item}`;
     }
     return `[${json}]`;
   }
 
-  #pairs(map: ReadonlyMap<unknown, unknown>): string {
+  *#pairs(map: ReadonlyMap<unknown, unknown>): Parts {
     const pairs = [...map];
-    if (isPlain(pairs)) return JSON.stringify(pairs);
-    const written = pairs.map(([key, value], i) => {
-      const name = this.#part(key, i, () => `.keys()[${i}]`) ?? "null";
-      return `[${name},${this.#part(value, i, () => `.get(${name})`) ?? "null"}]`;
-    });
-    return `[${written.join(",")}]`;
+    if (this.#isPlain(pairs)) return JSON.stringify(pairs);
+    let json = "";
+    for (const [i, [key, value]] of pairs.entries()) {
+      const first = this.#part(key, i, () => `.keys()[${i}]`) ?? "null";
+      const name = typeof first === "string" ? first : yield first;
+      const second = this.#part(value, i, () => `.get(${name})`) ?? "null";
+      json += `${i > 0 ? "," : ""}[${name},${typeof second === "string" ? second : yield second}]`;
+    }
+    return `[${json}]`;
   }
 
-  #fields(fields: Fields): string {
+  *#fields(fields: Fields): Parts {
     const escapes = Object.hasOwn(fields, "$skein");
     const outerField = this.#field;
     let json = "";
     for (const key of Object.keys(fields)) {
       this.#field = key;
-      const part = this.#part(fields[key], key);
-      if (part === undefined) continue;
+      const field = this.#part(fields[key], key);
+      if (field === undefined) continue;
+      const part = typeof field === "string" ? field : yield field;
       if (json !== "") json += ",";
       json += escapes ? `[${JSON.stringify(key)},${part}]` : `${JSON.stringify(key)}:${part}`;
     }
@@ -238,9 +279,12 @@ function tag(type: string, json: string): string {
   return `{"$skein":"${type}","of":${json}}`;
 }
 
+function* tagged(type: string, parts: Parts): Parts {
+  return tag(type, yield* parts);
+}
+
 /** Adds a step to the place of an error. A getter or a `toJSON` may have thrown it. */
 function placed(error: unknown, step: string): unknown {
-  if (isTooDeep(error)) return error;
   if (error instanceof BadValue) return error.under(step);
   if (!(error instanceof Error) || isTooLong(error)) return error;
   return new BadValue(error.message, { cause: error }).under(step);

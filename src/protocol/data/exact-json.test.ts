@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { capture } from "./capture.ts";
 import { commandArguments } from "./command-input.ts";
 import { decodeValue, parseForView, toPlain } from "./decode.ts";
 import { encodeValue } from "./encode.ts";
@@ -39,4 +40,37 @@ test.each(["1e1000", "-1E+0400", "2.5e-1000"])("%s becomes neither null nor 0", 
 test("a value that is nested too deeply is called that", () => {
   const deep: unknown = JSON.parse("[".repeat(100_000) + "]".repeat(100_000));
   expect(() => encodeValue(deep)).toThrow(/^it is nested too deeply$/);
+});
+
+function nested(levels: number, wrap: (inner: unknown) => unknown): unknown {
+  let value: unknown = 1n;
+  for (let level = 0; level < levels; level++) value = wrap(value);
+  return value;
+}
+
+test.each<[string, (inner: unknown) => unknown]>([
+  ["objects", (inner) => ({ inner })],
+  ["arrays", (inner) => [inner]],
+  ["maps", (inner) => new Map([[1, inner]])],
+  ["causes", (cause) => Object.assign(new Error("no", { cause }), { stack: "" })],
+])("%s can be nested 10,000 levels deep, and no deeper", (_, wrap) => {
+  const value = nested(10_000, wrap);
+  const json = encodeValue(capture(value));
+  expect(encodeValue(decodeValue(json, () => {}))).toBe(json);
+  expect(toPlain(json)).not.toContain("$skein");
+  expect(() => encodeValue(wrap(value))).toThrow(/^it is nested too deeply$/);
+});
+
+test("the data of an error has the same limit, which also stops an endless toJSON", () => {
+  const data = nested(9_999, (inner) => ({ inner }));
+  expect(encodeValue(Object.assign(new Error("no"), { data }))).toContain("BigInt");
+  const endless = (): object => ({ toJSON: () => [endless()] });
+  for (const value of [endless(), new Error("no", { cause: endless() })])
+    expect(() => encodeValue(capture(value))).toThrow("nested too deeply");
+});
+
+test("a view takes no value that it could not serialize", () => {
+  const json = `${"[".repeat(2_000)}"[["${"]".repeat(2_000)}`;
+  expect(JSON.stringify(parseForView(json))).toBe(json);
+  expect(() => parseForView(`[${json}]`)).toThrow("nested too deeply");
 });

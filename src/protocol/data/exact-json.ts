@@ -88,14 +88,51 @@ export function objectInOrder(pairs: readonly (readonly [string, unknown])[]): o
   return new Proxy(object, { ownKeys: () => keys });
 }
 
-/** Like JSON.stringify for what `parseExact` and `parseWith` return. */
+/** Like JSON.stringify for what `parseExact` and `parseWith` return, at any depth. */
 export function stringifyExact(value: unknown): string {
+  let json = "";
+  // What is still to be written, in reverse order.
+  const pending = [textOrContainer(value)];
+  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
+    if (typeof next === "string") json += next;
+    else for (const piece of piecesOf(next).toReversed()) pending.push(piece);
+  }
+  return json;
+}
+
+function textOrContainer(value: unknown): string | object {
   if (typeof value === "bigint") return String(value);
   if (typeof value !== "object" || value === null) return JSON.stringify(value) ?? "null";
-  if (value instanceof JsonNumber) return value.text;
-  if (Array.isArray(value)) return `[${value.map(stringifyExact).join(",")}]`;
-  const fields = Object.entries(value).filter(([, inner]) => inner !== undefined);
-  return `{${fields.map(([key, inner]) => `${JSON.stringify(key)}:${stringifyExact(inner)}`).join(",")}}`;
+  return value instanceof JsonNumber ? value.text : value;
+}
+
+function piecesOf(container: object): (string | object)[] {
+  const pieces: (string | object)[] = [];
+  const add = (label: string, part: unknown) =>
+    pieces.push(pieces.length > 0 ? `,${label}` : label, textOrContainer(part));
+  if (Array.isArray(container)) {
+    for (const item of container) add("", item);
+    return ["[", ...pieces, "]"];
+  }
+  for (const [key, part] of Object.entries(container))
+    if (part !== undefined) add(`${JSON.stringify(key)}:`, part);
+  return ["{", ...pieces, "}"];
+}
+
+/** JSON.stringify is recursive, and overflows the stack not far beyond this depth. */
+const stringifyDepthMax = 2_000;
+
+/** Whether JSON.stringify can safely write the value of this text again. */
+export function fitsStack(json: string): boolean {
+  if (json.length <= 2 * stringifyDepthMax) return true;
+  let depth = 0;
+  for (let at = 0; at < json.length && depth <= stringifyDepthMax; at++) {
+    const char = json[at];
+    if (char === '"') at = stringEnd(json, at) - 1;
+    else if (char === "[" || char === "{") depth++;
+    else if (char === "]" || char === "}") depth--;
+  }
+  return depth <= stringifyDepthMax;
 }
 
 /** Replaces the numbers of JSON text for which `replace` returns other JSON. */

@@ -4,10 +4,9 @@
 // the stack through `redactText`.
 
 import { binaryTypes, hasToJson, isError, isMarked, typeOf } from "./values.ts";
+import { gettersOf, ignoreFailure, tooDeep, valueDepthMax } from "./values.ts";
 
 type Entries = readonly (readonly [name: string, value: unknown])[];
-/** The copies so far, by their originals. A cycle thus stays a cycle, which the caller reports. */
-type Copies = Map<object, unknown>;
 
 const secretName =
   /passw|pass.?phrase|secret|token|authorization|cookie|credential|connection.?string|(?:api|private|access|signing|encryption).?key/i;
@@ -111,63 +110,164 @@ export function redactResponse(json: unknown): unknown {
 
 /**
  * Returns the error's fields, or the result of its `toJSON`, without secrets. The errors among them are left as they
- * are, so pass each to this function too.
+ * are, so pass each to this function too. An object also gets the small fields that only a `catch` would see.
  */
-export function redactError(error: Error & { readonly errors?: unknown }, key = ""): unknown {
+export function redactError(error: Error, key = ""): unknown {
   const json = hasToJson(error) ? error.toJSON(key) : error;
-  if (json !== error) return redact(json, new Map());
+  const data = new Redactor().redact(json === error ? fieldsOf(error) : json);
+  if (typeOf(data) !== "Object" || isMarked(data)) return data;
+  const listed: object = Object(data);
+  const others = namesOf(error).filter((name) => !Object.hasOwn(listed, name));
+  return { ...listed, ...excerptOf(error, others) };
+}
+
+function fieldsOf(error: Error & { readonly errors?: unknown }): object {
   const { name, message, stack, cause, errors } = error;
   const own = Object.fromEntries(Object.entries(error));
-  return redact({ name, message, stack, cause, errors, ...own, toJSON: undefined }, new Map());
+  return { name, message, stack, cause, errors, ...own, toJSON: undefined };
 }
 
-function redact(value: unknown, copies: Copies): unknown {
-  if (typeof value !== "object" || value === null) return value;
-  if (copies.has(value)) return copies.get(value);
-  const type = typeOf(value);
-  if (isError(value) || isMarked(value) || binaryTypes.has(type)) return value;
-  // It may hold a password, or a key in its query.
-  if (type === "URL") return redacted;
-  if (Array.isArray(value)) {
-    const items: unknown[] = [];
-    copies.set(value, items);
-    for (const item of value) items.push(redact(item, copies));
-    return items;
+/** Makes each copy empty and fills it later, so that it needs no recursion. */
+class Redactor {
+  /** The copies so far, by their originals. A cycle thus stays a cycle, which the caller reports. */
+  readonly #copies = new Map<object, unknown>();
+  readonly #unfilled: { readonly depth: number; readonly fill: () => void }[] = [];
+  #depth = 0;
+
+  redact(value: unknown): unknown {
+    const copy = this.#copy(value);
+    for (let next = this.#unfilled.pop(); next; next = this.#unfilled.pop()) {
+      if (next.depth > valueDepthMax) throw tooDeep();
+      this.#depth = next.depth;
+      next.fill();
+    }
+    return copy;
   }
-  // The names of the types stand for the casts.
-  if (type === "Set")
-    return new Set(Array.from(value as Set<unknown>, (one) => redact(one, copies)));
-  if (type === "Map") return redactMap(value as Map<unknown, unknown>, copies);
-  const data = hasToJson(value) ? value.toJSON("") : value;
-  if (typeof data !== "object" || data === null) return data;
-  if (Array.isArray(data)) return redact(data, copies);
-  const entries = Object.entries(data);
-  // The encoder reports an object without public data.
-  if (entries.length === 0) return data;
-  return redactFields(value, entries, copies);
-}
 
-function redactMap(map: ReadonlyMap<unknown, unknown>, copies: Copies): unknown {
-  const copy = new Map<unknown, unknown>();
-  copies.set(map, copy);
-  for (const [key, part] of map)
-    copy.set(
-      key,
-      typeof key !== "string" || mayKeep(map, key, part) ? redact(part, copies) : redacted,
-    );
-  return copy;
-}
-
-function redactFields(owner: object, entries: Entries, copies: Copies): object {
-  // Without a prototype, "__proto__" is an ordinary name.
-  const copy: Record<string, unknown> = Object.create(null);
-  copies.set(owner, copy);
-  for (const [name, part] of entries) {
-    if (part === undefined || typeof part === "function") continue;
-    // What only an instance's `toJSON` reveals is internal too, such as the body of a request.
-    const isHidden = isInstance(owner) && !Object.hasOwn(owner, name);
-    const isKept = !isHidden && mayKeep(owner, name, part);
-    copy[name] = isKept ? redact(redactText(owner, name, part), copies) : redacted;
+  #copy(value: unknown): unknown {
+    if (typeof value !== "object" || value === null) return value;
+    if (this.#copies.has(value)) return this.#copies.get(value);
+    const type = typeOf(value);
+    if (isError(value) || isMarked(value) || binaryTypes.has(type)) return value;
+    // It may hold a password, or a key in its query.
+    if (type === "URL") return redacted;
+    if (Array.isArray(value)) return this.#items(value, value);
+    // The names of the types stand for the casts.
+    if (type === "Set") return this.#members(value as Set<unknown>);
+    if (type === "Map") return this.#pairs(value as Map<unknown, unknown>);
+    const data = hasToJson(value) ? value.toJSON("") : value;
+    if (typeof data !== "object" || data === null) return data;
+    if (Array.isArray(data)) return this.#items(value, data);
+    const entries = Object.entries(data);
+    // The encoder reports an object without public data.
+    return entries.length === 0 ? data : this.#fields(value, entries);
   }
-  return copy;
+
+  #fillLater(original: object, copy: object, fill: () => void): object {
+    this.#copies.set(original, copy);
+    this.#unfilled.push({ depth: this.#depth + 1, fill });
+    return copy;
+  }
+
+  #items(owner: object, items: readonly unknown[]): object {
+    const copy: unknown[] = [];
+    return this.#fillLater(owner, copy, () => {
+      for (const item of items) copy.push(this.#copy(item));
+    });
+  }
+
+  #members(set: ReadonlySet<unknown>): object {
+    const copy = new Set<unknown>();
+    return this.#fillLater(set, copy, () => {
+      for (const member of set) copy.add(this.#copy(member));
+    });
+  }
+
+  #pairs(map: ReadonlyMap<unknown, unknown>): object {
+    const copy = new Map<unknown, unknown>();
+    return this.#fillLater(map, copy, () => {
+      for (const [key, part] of map) {
+        const isKept = typeof key !== "string" || mayKeep(map, key, part);
+        copy.set(key, isKept ? this.#copy(part) : redacted);
+      }
+    });
+  }
+
+  #fields(owner: object, entries: Entries): object {
+    // Without a prototype, "__proto__" is an ordinary name.
+    const copy: Record<string, unknown> = Object.create(null);
+    return this.#fillLater(owner, copy, () => {
+      for (const [name, part] of entries) {
+        if (part === undefined || typeof part === "function") continue;
+        // What only an instance's `toJSON` reveals is internal too, such as the body of a request.
+        const isHidden = isInstance(owner) && !Object.hasOwn(owner, name);
+        const isKept = !isHidden && mayKeep(owner, name, part);
+        copy[name] = isKept ? this.#copy(redactText(owner, name, part)) : redacted;
+      }
+    });
+  }
+}
+
+/** How much a replay keeps of a thrown error, and a serialized error of the fields that its JSON lacks. */
+export const excerptLimits = { bytesMax: 8_192, depthMax: 5, fieldsMax: 64, textCharsMax: 1_024 };
+/** A `Response` has these as getters, and a `catch` is most likely to ask for them. */
+export const statusFields = ["status", "statusText", "ok"];
+
+/** The getter of any other object than an error may have an effect, such as locking the body of a response. */
+function namesOf(value: object): string[] {
+  if (typeOf(value) === "Response") return statusFields;
+  const own = Object.getOwnPropertyNames(value);
+  if (!isError(value)) return own.filter((name) => ownValue(value, name) !== undefined);
+  const names = new Set(["name", "message", ...own, ...gettersOf(Reflect.getPrototypeOf(value))]);
+  return [...names].filter((name) => name !== "stack");
+}
+
+/** These fields were not meant to be serialized, so they must never make that fail. It keeps as many levels as fit. */
+function excerptOf(error: Error, names: readonly string[]): object {
+  for (let depth = excerptLimits.depthMax; ; depth--) {
+    const room = { bytes: excerptLimits.bytesMax };
+    const fields = excerptFields(error, names, depth, room);
+    if (room.bytes >= 0 || depth === 1) return fields;
+  }
+}
+
+function excerptFields(
+  owner: object,
+  names: readonly string[],
+  depth: number,
+  room: { bytes: number },
+): object {
+  const entries = names.flatMap((name): Entries => {
+    room.bytes -= name.length;
+    try {
+      const part: unknown = Reflect.get(owner, name);
+      ignoreFailure(part);
+      if (part === undefined || typeof part === "function") return [];
+      if (!mayKeep(owner, name, part)) return [[name, redacted]];
+      return [[name, excerptPart(redactText(owner, name, part), depth - 1, room)]];
+    } catch {
+      // A getter that throws has no value to keep.
+      return [];
+    }
+  });
+  return Object.fromEntries(entries);
+}
+
+function excerptPart(value: unknown, depth: number, room: { bytes: number }): unknown {
+  const { fieldsMax, textCharsMax } = excerptLimits;
+  room.bytes -= 16;
+  if (typeof value === "string") {
+    if (value.length > textCharsMax) return redacted;
+    room.bytes -= value.length;
+    return room.bytes < 0 ? redacted : value;
+  }
+  if (typeof value !== "object" || value === null || typeOf(value) === "Date") return value;
+  if (depth === 0 || room.bytes < 0) return redacted;
+  if (Array.isArray(value))
+    return value.length > fieldsMax
+      ? redacted
+      : Array.from(value, (item) => excerptPart(item, depth - 1, room));
+  if (!isError(value) && !["Object", "Response"].includes(typeOf(value))) return redacted;
+  const names = namesOf(value);
+  return names.length > fieldsMax ? redacted : excerptFields(value, names, depth, room);
 }

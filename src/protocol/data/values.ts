@@ -187,9 +187,15 @@ export function isTooLong(error: unknown): boolean {
   return error.message === "Invalid string length";
 }
 
-/** Whether a walk through a value has overflowed the stack. That takes more than a thousand levels. */
-export function isTooDeep(error: unknown): boolean {
-  return error instanceof RangeError && error.message.includes("call stack");
+/**
+ * The deepest value that is serialized. The call stack holds far fewer levels, and V8 aborts the process if it compiles
+ * a regular expression while that is nearly full. So no walk over a value may count on catching a stack overflow: it
+ * either keeps a stack of its own, or stops after a few hundred levels.
+ */
+export const valueDepthMax = 10_000;
+
+export function tooDeep(): BadValue {
+  return new BadValue("it is nested too deeply");
 }
 
 /** The step to a field or an element, as a program writes it. */

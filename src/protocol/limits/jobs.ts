@@ -51,8 +51,8 @@ export const jobLimits = {
   inputBytesMax: 256 * mib,
   /**
    * Maximum nesting depth of a JSON body. Deeper nesting could overflow the stack of code that traverses the value.
-   * @reached `bad_request`. The SDK and the CLI send inputs as lines, and reject them with `bad_input` at a few
-   * thousand levels.
+   * @reached `bad_request`. The SDK and the CLI send inputs as lines, and reject them with `bad_input` beyond
+   * 10,000 levels.
    * @user
    */
   nestingMax: 256,

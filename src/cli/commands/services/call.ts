@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import type { Client } from "../../../client/index.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
+import { fitsStack } from "../../../protocol/data/exact-json.ts";
 import { encodeValue } from "../../../protocol/data/encode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { callWithJson, limitOf } from "../../../sdk/services/call.ts";
@@ -91,7 +92,7 @@ async function printResult(
     options,
   );
   const plain = result === "" ? "null" : toPlain(result);
-  if (json) cli.json({ result: JSON.parse(plain) });
+  if (json) cli.json({ result: fitsStack(plain) ? JSON.parse(plain) : plain });
   else cli.print(`${plain}\n`);
 }
 

@@ -44,7 +44,7 @@ export function outcomeError({ code, value }: Pick<OutcomeItem, "code" | "value"
   return { name, message: text };
 }
 
-/** Parses a value from a slot. Invalid JSON is returned as a string. */
+/** Parses a value from a slot. Invalid or very deep JSON is returned as a string. */
 export function parsed(value: Uint8Array): unknown {
   const text = textOf(value);
   try {

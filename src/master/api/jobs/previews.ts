@@ -2,6 +2,7 @@
 
 import { timeoutSignal } from "../../../lib/deadline.ts";
 import { shownInput, toPlain } from "../../../protocol/data/decode.ts";
+import { fitsStack } from "../../../protocol/data/exact-json.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
@@ -130,7 +131,9 @@ function withInput(values: Values, json: Uint8Array | undefined): Values {
 
 function plainOf(json: Uint8Array): unknown {
   try {
-    return json.length === 0 ? null : JSON.parse(toPlain(Buffer.from(json).toString()));
+    if (json.length === 0) return null;
+    const plain = toPlain(Buffer.from(json).toString());
+    return fitsStack(plain) ? JSON.parse(plain) : undefined;
   } catch {
     // Masters do not parse what a submit sends. The caller lists the value as omitted.
     return undefined;

@@ -8,6 +8,7 @@ import { checkEndlessWait } from "../../../core/settling/endless-waits.ts";
 import { timeoutSignal } from "../../../lib/deadline.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
+import { fitsStack } from "../../../protocol/data/exact-json.ts";
 import { unusableResult } from "../../../protocol/data/unusable.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { NamedResult, NamedWait } from "../../../protocol/job-lines.ts";
@@ -128,10 +129,9 @@ function checkWaitOf(
 
 async function itemOf(master: Master, job: FoundJob): Promise<NamedResult | undefined> {
   try {
+    const json = await resultJson(master, job, { plain: "true" });
     // Parsing keeps a result with line breaks or invalid JSON from corrupting the other lines.
-    return (
-      (JSON.parse(await resultJson(master, job, { plain: "true" })) as NamedResult) ?? undefined
-    );
+    return fitsStack(json) ? ((JSON.parse(json) as NamedResult) ?? undefined) : undefined;
   } catch {
     // The route for one job reports the error.
     return undefined;

@@ -3,6 +3,7 @@
 import { isEnded } from "../../../core/columns.ts";
 import type { StepsView, StepView, TryView } from "../../../protocol/apps/step-views.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
+import { fitsStack } from "../../../protocol/data/exact-json.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import { isInterrupted, isWaitType, type StepType } from "../../../protocol/model/steps.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
@@ -154,6 +155,6 @@ function parsed(json: string): unknown {
     return parseForView(json);
   } catch {
     // A step that returns nothing has an empty value.
-    return undefined;
+    return fitsStack(json) ? undefined : json;
   }
 }

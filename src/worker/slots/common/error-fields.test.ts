@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
 import { errorFields } from "./error-fields.ts";
@@ -28,4 +29,17 @@ test("the largest fields leave an error within its limit", () => {
   const json = errorJson({ ...toTaskError(error), ...errorFields(error) });
   expect(Buffer.byteLength(json)).toBeLessThanOrEqual(limits.errorBytesMax);
   expect(JSON.parse(json)).toHaveProperty("fields.f0");
+});
+
+test("a thrown instance is not formatted from a copy that lacks its internals", () => {
+  class Decimal {
+    digits?: number[] = [1, 1];
+    toJSON() {
+      return this.digits?.join(".") ?? "Infinity";
+    }
+    [inspect.custom]() {
+      return this.toJSON();
+    }
+  }
+  expect(toTaskError([new Decimal()]).message).toBe("a non-Error value was thrown: [ '1.1' ]");
 });

@@ -4,7 +4,7 @@
 import { inspect } from "node:util";
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
 import { mayKeep, redacted, redactText } from "../../../protocol/data/redact.ts";
-import { isError } from "../../../protocol/data/values.ts";
+import { hasToJson, isError } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 
@@ -127,8 +127,17 @@ function withoutSecrets(value: unknown, depth: number): unknown {
   if (depth < 0 || Object.keys(value).length === 0) return value;
   if (Array.isArray(value)) return value.map((item) => withoutSecrets(item, depth - 1));
   const kept = Object.entries(value).filter(([name, part]) => mayKeep(value, name, part));
+  // A class's own formatter would misread a copy that lacks fields, such as the digits of a decimal.
+  if (inspect.custom in value && kept.length < Object.keys(value).length) return summaryOf(value);
   const fields = kept.map(([name, part]) => [name, withoutSecrets(part, depth - 1)]);
   return Object.setPrototypeOf(Object.fromEntries(fields), Reflect.getPrototypeOf(value));
+}
+
+function summaryOf(value: object): string {
+  const json = orElse(() => hasToJson(value) && value.toJSON(""), undefined);
+  return typeof json === "string" && mayKeep(value, "", json)
+    ? json
+    : `[${value.constructor.name}]`;
 }
 
 /** Shortens the stack first, then the tail, then the message. */
