@@ -42,3 +42,35 @@ test("neither the holder of a key nor an undo can wait for a job behind it", asy
   expect(ends).toEqual(Object.fromEntries(ids.map((id) => [id, "cannot_wait"])));
   for (const id of ids) expect(await cluster.worker.jobs.job("trip", id).result()).toBe("booked");
 });
+
+test("of two holders that wait behind each other's key, one is refused and the other finishes", async () => {
+  const held = (key: string) => ({ concurrency: { key, hold: true } });
+  const credit = defineTask({ name: "credit", run: () => "credited" });
+  const transfer = defineTask({
+    name: "transfer",
+    async run({ way, to }: { way: string; to: string }, { skein }): Promise<unknown> {
+      const own = cluster.worker.jobs;
+      const jobs = (way === "pass" ? skein : own) as typeof own;
+      await jobs.enqueue("credit", null, { id: to, ...held(to) });
+      const job = jobs.job("credit", to);
+      const waiting =
+        way === "stream"
+          ? job
+              .stream()
+              .next()
+              .then(() => "credited")
+          : job.result();
+      return waiting.catch(({ code }: SkeinError) => code);
+    },
+  });
+  await using cluster = await startHosted([transfer, credit]);
+  const { jobs } = cluster.worker;
+  const pairs = ["pass", "worker", "stream"].map(async (way) => {
+    const ids = [`${way}-a`, `${way}-b`];
+    await jobs.enqueueMany(
+      ids.map((id, i) => ({ task: "transfer", input: { way, to: ids[1 - i] }, id, ...held(id) })),
+    );
+    return new Set(await Promise.all(ids.map((id) => jobs.job("transfer", id).result())));
+  });
+  expect(await Promise.all(pairs)).toEqual(Array(3).fill(new Set(["cannot_wait", "credited"])));
+});

@@ -116,3 +116,26 @@ test("an outage error that onEnd throws ends the stream, and does not repeat onE
   expect(ended).toEqual({ status: "rejected", reason: outage });
   expect(onEnd).toHaveBeenCalledOnce();
 });
+
+test("a watched wait is checked until it is refused, and a retry names its job too", async () => {
+  const patience = { during: <T>(wait: Promise<T>) => wait, failed() {} };
+  const over = new AbortController().signal;
+  onTestFinished(offerAttempts(() => ({ job: "abc", over, track: patience.during, patience })));
+  const refusal = new SkeinError("cannot_wait", "Deadlock.");
+  // A new leader may not know yet why the wait matters.
+  const responses = [{ watched: true }, outage, {}, refusal];
+  const job = new NamedJobs(
+    async ({ path }) => {
+      const response = responses.shift() ?? path;
+      if (response instanceof Error) throw response;
+      return response;
+    },
+    {
+      wait: (_, { signal }) =>
+        new Promise((__, reject) => signal?.addEventListener("abort", reject)),
+    },
+  ).job("mail", "7");
+  const [ended] = await Promise.allSettled([job.result(), vi.advanceTimersByTimeAsync(5_000)]);
+  expect(ended).toEqual({ status: "rejected", reason: refusal });
+  expect(await job.retry()).toBe("/v1/tasks/mail/jobs/7/retry?waiter=abc");
+});

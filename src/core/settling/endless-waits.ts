@@ -1,10 +1,15 @@
-// Refuses a task's wait for a job that cannot start until that task has ended (F14).
+// Refuses a task's wait for a job that cannot start until that task has ended (F14). The state shows whether the task
+// itself blocks the job. A longer cycle may include the waits of other attempts, which only the leader knows.
 
+import { taskState } from "../../protocol/model.ts";
+import { stepLabel } from "../../protocol/model/steps.ts";
+import { unended } from "../columns.ts";
+import { labelsOf } from "../jobs/kinds.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { heldKeyOf, keyBlockerOf, keyOwnersOf } from "./held-keys.ts";
 import { holderAheadOf } from "./key-sharing.ts";
-import { isLeftRunning, jobsAbove } from "./settled.ts";
+import { isLeftRunning, jobsAbove, outstandingBelow } from "./settled.ts";
 import { awaitedUndoIn } from "./successors.ts";
 
 export function checkEndlessWait(state: State, waiter: Job, awaited: Job): Refusal | undefined {
@@ -33,4 +38,62 @@ function isBehindUndo(state: State, waiter: Job, awaited: Job): boolean {
     below = job;
   }
   return false;
+}
+
+/** Whether the job runs under a held key or in an undo, or waits for a holder. */
+export function involvesKeyOrUndo(state: State, job: Job): boolean {
+  const chain = [job, ...jobsAbove(state, job.spec)];
+  if (chain.some(({ spec }) => spec.concurrency?.hold || spec.undoOf)) return true;
+  return holderAheadOf(state, job) !== undefined;
+}
+
+/** The job, and all that must end before it can. `awaitedBy` gives the jobs that a job's attempts are waiting for. */
+export function jobsNeededBy(
+  state: State,
+  start: Job,
+  awaitedBy: (job: Job) => readonly number[],
+): Set<Job> {
+  const needed = new Set([start]);
+  const holders = new Set<Job>();
+  // The loop also visits the jobs that it adds.
+  for (const job of needed) {
+    if (job.stopping) continue;
+    for (const child of outstandingBelow(state, job))
+      if (awaitsChild(job, child)) needed.add(child);
+    const running = job.tasks.counts[taskState.assigned] ?? 0;
+    const awaited = running > 0 ? awaitedBy(job) : [];
+    for (const number of [...job.waitsFor, ...job.pairedWith, ...awaited]) {
+      const other = state.jobs.get(number);
+      if (other?.ended === "") needed.add(other);
+      else if (other && job.waitsFor.has(number))
+        for (const one of unendedIn(state, other))
+          if (isBehindUndo(state, one, job)) needed.add(one);
+    }
+    if (running === unended(job)) continue;
+    // The line may be long. A cycle through another job in it is found when that job's turn has come.
+    const holder = keyBlockerOf(state, job) ?? holderAheadOf(state, job);
+    if (!holder || holders.has(holder)) continue;
+    holders.add(holder);
+    for (const one of unendedIn(state, holder)) needed.add(one);
+  }
+  return needed;
+}
+
+function awaitsChild(parent: Job, child: Job): boolean {
+  const { childOf } = child.spec;
+  if (!childOf || child.ended !== "" || isLeftRunning(child, parent)) return false;
+  if (stepLabel in labelsOf(child)) return true;
+  return parent.flow?.families.get(childOf.task)?.waits.has(child.number) === true;
+}
+
+function* unendedIn(state: State, job: Job): Generator<Job> {
+  if (job.ended === "") yield job;
+  for (const below of outstandingBelow(state, job)) yield* unendedIn(state, below);
+}
+
+export function refuseDeadlock(waiter: Job, awaited: Job): Refusal {
+  const message = `Deadlock: job ${waiter.id} is waiting for job ${awaited.id}, which is waiting for it in turn through other jobs or their held keys.`;
+  return refuse("cannot_wait", message, {
+    hint: `Do not wait for an enqueued job while holding a key, or use one key for both. Job ${awaited.id} remains enqueued.`,
+  });
 }

@@ -46,9 +46,14 @@ import { handleJobLogs } from "./logs/job-logs.ts";
 import { handlePushLogs } from "./logs/push-logs.ts";
 import { handleLogs } from "./logs/task-logs.ts";
 import { handleCancelNamedJob, handleChangeJob } from "./named/by-id.ts";
-import { handleNamedJob, handleRetryNamedJob } from "./named/by-id.ts";
+import { handleRetryNamedJob } from "./named/by-id.ts";
 import { handleEnqueue } from "./named/enqueue.ts";
-import { findNamedWaits, handleNamedResult, handleNamedResults } from "./named/result.ts";
+import {
+  findNamedWaits,
+  handleNamedResult,
+  handleNamedResults,
+  handleNamedView,
+} from "./named/result.ts";
 import { handleMoment } from "./past/handle-moment.ts";
 import { handleWhatIf } from "./past/what-if.ts";
 import { handleErrors } from "./pictures/errors.ts";
@@ -117,7 +122,7 @@ const handlers = {
   results: handleResults,
 
   enqueue: handleEnqueue,
-  namedJob: handleNamedJob,
+  namedJob: handleNamedView,
   namedResult: handleNamedResult,
   namedResults: handleNamedResults,
   cancelNamedJob: handleCancelNamedJob,

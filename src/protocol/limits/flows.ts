@@ -54,7 +54,7 @@ export const flowLimits = {
   retryGapsMax: 10_000,
   /**
    * How long a retry waits for cancelled attempts to stop, since they can record steps until then, and for the undos of related jobs.
-   * @reached `stalled`; clients retry the request. A task that waits for an undo gets `conflict`.
+   * @reached `stalled`; clients retry the request. A task that waits for an undo gets `conflict`, and a producer gets `stalled` after 2 s.
    */
   retryWaitMs: 8_000,
   /**

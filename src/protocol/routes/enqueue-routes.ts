@@ -148,7 +148,12 @@ export const enqueueRoutes = {
     summary: "The job's state, with its result or error; ?wait=MS waits for it to finish",
     params: callerPath,
     query: resultQuery.extend({ waiter }),
-    answer: resultSchema,
+    answer: resultSchema.extend({
+      watched: z.literal(true).optional().meta({
+        description:
+          "The wait could become part of a deadlock, which is detected only if the request is repeated.",
+      }),
+    }),
   },
   namedResults: {
     method: "POST",
@@ -182,6 +187,12 @@ export const enqueueRoutes = {
     may: may.produce,
     summary: "Retry the job with this caller-assigned id, as a new job that takes over the id",
     params: callerPath,
+    query: z.object({
+      waiter: z.string().optional().meta({
+        description:
+          "The id of the job that is asking. A pending undo then gives `conflict` instead of `stalled`.",
+      }),
+    }),
     body: z.strictObject(namedRetryFields).default({}),
     answer: jobSchema,
   },

@@ -188,7 +188,7 @@ export class SimProducer {
 
   #retry(params: CallerRef): Promise<unknown> {
     const body = { fromStart: startsAnew(params), again: startsAnew(params) };
-    const call = { ...callOf("POST", this.#key()), params, body };
+    const call = { ...callOf("POST", this.#key()), params, query: {}, body };
     const { world, checker } = this.#apps;
     const key = keyText({ kind: "client", client: this.#name, n: this.#n, fingerprint: "" });
     // A repeat means the retry that the first request made, even if a newer job has the id.

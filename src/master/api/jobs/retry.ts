@@ -31,7 +31,7 @@ import { locksOfLine, onlyRetryOf } from "./retry-named.ts";
 import { refusalIfUndoOwed } from "./retrying/owed-undos.ts";
 import { failedTasks, planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
 import { checkChildren, checkParents, isIncomplete, isInvoked } from "./retrying/runs.ts";
-import { StillStopping, whenStopped } from "./retrying/stopping.ts";
+import { producerWaitMs, StillStopping, whenStopped } from "./retrying/stopping.ts";
 import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
 import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
 import { checkNotReversed, refusalIfSuperseded } from "./retrying/superseded.ts";
@@ -61,6 +61,8 @@ export interface RetryRequest extends NonNullable<Call<"retryJob">["body"]> {
   readonly keyOf: KeyOf;
   /** The new job belongs to this request's trace, not to the failed job's. */
   readonly trace: TraceHeader;
+  /** Set for a retry by the caller's id. A task may use a producer instead of its pass. */
+  readonly caller?: "producer" | "task";
   /** Set in a bulk retry, which already holds the locks of the job. */
   readonly place?: PlaceInOrder;
 }
@@ -221,7 +223,7 @@ async function retryEnded(
   return warnings.length > 0 ? { ...view, warnings } : view;
 }
 
-interface RetryChecks extends Pick<RetryRequest, "again" | "unlessSuperseded"> {
+interface RetryChecks extends Pick<RetryRequest, "again" | "unlessSuperseded" | "caller"> {
   readonly mode: RetryMode;
   readonly isRepeat: boolean;
   readonly isBulk: boolean;
@@ -249,14 +251,15 @@ async function checkedPlan(
   if (!isRepeat) await checkParents(master, source);
   const restarting = isRepeat ? [] : await checkChildren(master, plan);
   const owed = isRepeat ? undefined : await refusalIfUndoOwed(master, source);
-  if (owed) throw errorOfOwedUndo(source, owed, request.actor);
+  if (owed) throw errorOfOwedUndo(source, owed, request);
   return { plan, mode, restarting, superseded };
 }
 
 /** A task would repeat a `stalled` request forever (T6), although it may be the undo itself, or occupy its slot. */
-function errorOfOwedUndo({ id }: Source, owed: Refusal, actor: Bearer | undefined): Error {
+function errorOfOwedUndo({ id }: Source, owed: Refusal, { actor, caller }: RetryChecks): Error {
   if (owed.code !== "stalled") return toError(owed);
-  return new StillStopping(id, actor?.pass ? { ...owed, code: "conflict" } : owed);
+  if (actor?.pass || caller === "task") return new StillStopping(id, { ...owed, code: "conflict" });
+  return new StillStopping(id, owed, caller === "producer" ? producerWaitMs : limits.retryWaitMs);
 }
 
 async function tasksToRetry(

@@ -5,10 +5,11 @@
 import { randomUUID } from "node:crypto";
 import { present } from "../../../core/invariants.ts";
 import { may } from "../../../protocol/access/may.ts";
+import type { PassAttempt } from "../../../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { DroppedLine, NamedWait } from "../../../protocol/job-lines.ts";
 import { requireAccess, type Bearer } from "../../access/bearer.ts";
-import { propose } from "../../deciding/loop/propose.ts";
+import { propose, toError } from "../../deciding/loop/propose.ts";
 import type { answered, ApiContext, Call, LinkedCall, LinkedHandler } from "../http/handler.ts";
 import { EndStream, linesOverHttp } from "./end-stream.ts";
 import { memberBearers } from "./member-passes.ts";
@@ -77,7 +78,7 @@ async function admitted(
       const { pass, scope } = bearerFor(given);
       if (scope) await requireInScope(context, scope, id);
       const child = master.loop.peek(({ jobNumbers }) => jobNumbers.get(id) ?? 0);
-      if (pass) await propose(master, { kind: "wait", ...pass, child });
+      if (pass) await proposeWait(context, pass, child);
       return id;
     } catch (error) {
       if (!(error instanceof SkeinError) || isOfCluster(error)) throw error;
@@ -85,4 +86,20 @@ async function admitted(
     }
   });
   return Promise.all(all);
+}
+
+/** Announces an attempt's wait for a job, and returns whether the attempt sleeps. */
+export async function proposeWait(
+  { master, waits }: ApiContext,
+  pass: PassAttempt,
+  child: number,
+): Promise<boolean> {
+  const { asleep } = await propose(master, { kind: "wait", ...pass, child });
+  const verdict = master.loop.peek((state) => {
+    // The state already shows a wait for a child.
+    const isOwn = state.jobs.get(pass.job)?.flow?.families.get(pass.task)?.waits.has(child);
+    return isOwn ? undefined : waits.report(state, pass.job, child);
+  });
+  if (typeof verdict === "object") throw toError(verdict);
+  return asleep;
 }

@@ -46,7 +46,9 @@ export async function handleRetryNamedJob(
   if (job.retryOf !== null && !isDue) return job;
   const content = Buffer.from(`retry ${params.task} ${params.id}`);
   const keyOf: KeyOf = (scope) => requestKey({ request, own: undefined, scope, content });
-  return retry(context, number, { ...body, actor, keyOf, trace: request.headers["traceparent"] });
+  const trace = request.headers["traceparent"];
+  const caller = call.query.waiter === undefined ? "producer" : "task";
+  return retry(context, number, { ...body, actor, keyOf, trace, caller });
 }
 
 export async function handleChangeJob(

@@ -6,6 +6,7 @@ import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import { checkEndlessWait } from "../../../core/settling/endless-waits.ts";
 import { timeoutSignal } from "../../../lib/deadline.ts";
+import { may } from "../../../protocol/access/may.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { fitsStack } from "../../../protocol/data/exact-json.ts";
@@ -16,6 +17,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { isEndState, type StoredPayload } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
 import { sizeText } from "../../../protocol/text.ts";
+import type { JobView } from "../../../protocol/views.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { leadProof } from "../http/final-answers.ts";
@@ -26,7 +28,7 @@ import { awaitEnd } from "../jobs/long-poll.ts";
 import { outcomeError, storedOf, unusableOf } from "../jobs/outcome-json.ts";
 import { handleNamedJob } from "./by-id.ts";
 import { findVisible, type FoundJob } from "./find.ts";
-import type { Bearer } from "../../access/bearer.ts";
+import { isAmong, type Bearer } from "../../access/bearer.ts";
 import { checkTaskScope } from "../jobs/app-scope.ts";
 
 /** The master holds the whole answer in memory. */
@@ -37,13 +39,21 @@ export async function handleNamedResult(
   context: ApiContext,
   call: Call<"namedResult">,
 ): Promise<JsonText> {
-  const endless = call.query.wait
-    ? checkWaitOf(context.master, call.bearer, call.params, call.query.waiter)
-    : undefined;
-  if (endless) throw toError(endless);
+  const isWatched = watchWait(context, call, call.query.waiter);
   const job = await handleNamedJob(context, { ...call });
+  if (isWatched && !isEndState(job.state))
+    return new JsonText(JSON.stringify({ jobId: job.id, state: job.state, watched: true }));
   const read = (stored: StoredPayload) => readStored(context, job.id, stored);
   return new JsonText(await resultJson(context.master, job, call.query, read));
+}
+
+/** GET /v1/tasks/:task/jobs/:id, which can wait too. */
+export async function handleNamedView(
+  context: ApiContext,
+  call: Call<"namedJob">,
+): Promise<JobView> {
+  watchWait(context, call);
+  return handleNamedJob(context, call);
 }
 
 export async function handleNamedResults(
@@ -78,8 +88,8 @@ export async function findNamedWaits(
   return (stream) => {
     for (const [i, job] of waits.entries()) {
       const found = all[i];
-      // The route for one job reports a refusal.
-      const mayWait = job.waits !== false && !checkWaitOf(master, bearer, job);
+      // The route for one job reports a refusal. Nothing is recorded, because the attempts of a slot share a stream.
+      const mayWait = job.waits !== false && !waitOf(master, bearer, job)?.refusal;
       const number = mayWait ? found?.number : undefined;
       stream.followResult(job.id, number, async (ended) => {
         const now = found && { ...found, state: ended ?? found.state };
@@ -109,13 +119,28 @@ async function confirmForWaits(
   return () => true;
 }
 
-/** A pass tells which job is waiting, and other tokens may name it (F14). A false name fails only the caller's own wait. */
-function checkWaitOf(
+/** Returns whether the wait could become part of a deadlock. @throws SkeinError `cannot_wait` */
+function watchWait(
+  { master, waits }: ApiContext,
+  { bearer, params, query }: Pick<Call<"namedJob">, "bearer" | "params" | "query">,
+  waiterId?: string,
+): boolean {
+  const wait = query.wait ? waitOf(master, bearer, params, waiterId) : undefined;
+  if (wait?.refusal) throw toError(wait.refusal);
+  // A false name could fail the wait of another job, so it takes the right to cancel jobs.
+  if (!wait || !isAmong(bearer, may.produce)) return false;
+  const verdict = master.loop.peek((state) => waits.report(state, wait.from, wait.to));
+  if (typeof verdict === "object") throw toError(verdict);
+  return verdict === "watched";
+}
+
+/** A pass tells which job is waiting, and other tokens may name it (F14). */
+function waitOf(
   { loop }: Master,
   { pass, scope }: Bearer,
   { task, id }: CallerRef,
   waiterId?: string,
-): Refusal | undefined {
+): { from: number; to: number; refusal: Refusal | undefined } | undefined {
   if ((!pass && !waiterId) || loop.rebuilding) return undefined;
   return loop.peek((state) => {
     if (state.heldKeys.size === 0 && state.outstanding.size === 0) return undefined;
@@ -123,7 +148,8 @@ function checkWaitOf(
     const awaited = waiter && jobOfCaller(state, task, id);
     if (!awaited || checkTaskScope(scope, awaited.spec)) return undefined;
     if (!pass && checkTaskScope(scope, waiter.spec)) return undefined;
-    return checkEndlessWait(state, waiter, awaited);
+    const refusal = checkEndlessWait(state, waiter, awaited);
+    return { from: waiter.number, to: awaited.number, refusal };
   });
 }
 

@@ -134,3 +134,22 @@ test("a wait ignores a waiter that is unknown or belongs to another app", async 
   expect(await wait("0".repeat(16), ana)).toMatchObject({ state: "waiting" });
   expect(await wait(front, await holder(world, "app", "shop"))).toMatchObject({ state: "waiting" });
 });
+
+test("a viewer cannot invent a wait that fails another, but a command's own wait counts", async () => {
+  const keyed = (key: string) => ({ concurrency: { key, limit: 1, hold: true } });
+  const a = await submitAs(world, ana, { spec: { ...commandSpec, ...keyed("a") } });
+  const b = await submitAs(world, ana, { spec: { ...commandSpec, ...keyed("b") } });
+  const behindA = await enqueue(ana, keyed("a"));
+  await enqueue(ana, { id: "8", ...keyed("b") });
+  const pass = await running(world, b);
+  const round = async (who: Holder, path: string) => {
+    await world.expire(7, world.get(`/v1/tasks/order/jobs/8${path}`, who));
+    return (await world.call("PUT", `/v1/attempt/waits/${behindA}`, pass)).json["code"];
+  };
+  const viewer = await holder(world, "viewer", "eve");
+  for (let i = 0; i < 2; i++)
+    expect(await round(viewer, `/result?wait=7&waiter=${a}`)).toBeUndefined();
+  const own = await running(world, a);
+  expect(await round(own, "?wait=7")).toBeUndefined();
+  expect((await world.get("/v1/tasks/order/jobs/8?wait=7", own)).json["code"]).toBe("cannot_wait");
+});

@@ -2,9 +2,9 @@
 // the child has ended (F5). A repeat changes nothing.
 
 import { present } from "../../../core/invariants.ts";
-import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { findJob } from "../jobs/lookup.ts";
+import { proposeWait } from "../jobs/wait-jobs.ts";
 
 export async function handleWaits(
   context: ApiContext,
@@ -12,6 +12,5 @@ export async function handleWaits(
 ): Promise<RouteResponse<"waits">> {
   const pass = present(bearer.pass, "the pass required by the route");
   const child = await findJob(context, params.job);
-  const { asleep } = await propose(context.master, { kind: "wait", ...pass, child });
-  return { asleep };
+  return { asleep: await proposeWait(context, pass, child) };
 }

@@ -6,6 +6,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import { overviewSchema } from "../../../protocol/picture-views.ts";
 import { whySchema, workerSchema } from "../../../protocol/views.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
+import { fail } from "../../api/jobs/flow-world.fixture.ts";
 
 let world: ApiWorld;
 beforeEach(async () => {
@@ -179,4 +180,18 @@ test("a queue that a large map keeps full is healthy", async () => {
   await world.submit(Array.from({ length: 500 }, (_, i) => i));
   await world.call("PATCH", "/v1/queues/default", { body: '{"queuedMax":2}' });
   expect((await overview()).attention).toEqual([]);
+});
+
+test.each([
+  ["held for a manual retry", { onFailure: "ask", retry: { attempts: 1 } }],
+  ["is paused", { queue: "paused" }],
+  ["cannot start", needs({ gpus: 1_000 })],
+])("a held key whose holder is stuck is not healthy: %s", async (text, spec) => {
+  await world.register("w1");
+  await world.call("PATCH", "/v1/queues/paused", { body: '{"paused":true}' });
+  const concurrency = { key: "k", limit: 1, hold: true };
+  const holder = await world.submit([1], {}, { concurrency, ...spec });
+  await world.submit([1], {}, { concurrency });
+  if ("onFailure" in spec) await fail(world, holder);
+  await expect.poll(verdict).toContain(text);
 });

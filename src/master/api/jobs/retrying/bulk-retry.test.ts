@@ -294,19 +294,29 @@ test("the retry of a parent that was just cancelled waits for the undo of its ch
 });
 
 test("a retry behind a slow undo names it, and a task is not told to keep asking", async () => {
-  const id = await enqueue("mail");
+  const id = await enqueue("mail", { id: "7" });
   const child = await invoked(id, "order");
   for (const one of [child, id]) await fail(world, one);
   const ofUndo = await running(world, await undoOf(child));
-  const refusalOf = async (asked = {}) => {
-    const response = world.post(`/v1/jobs/${id}/retry`, { fromStart: true }, asked);
+  const refusalOf = async (
+    asked = {},
+    path = `/v1/jobs/${id}/retry`,
+    ms: number = limits.retryWaitMs,
+  ) => {
+    const response = world.post(path, { fromStart: true }, asked);
     await world.clock.timerSet(firstPauseMs);
-    world.clock.jump(limits.retryWaitMs);
+    world.clock.jump(ms);
     return (await response).json;
   };
   const detail = expect.stringContaining(`the undo of the related job ${child}`);
   expect(await refusalOf(ofUndo)).toMatchObject({ code: "conflict", detail });
   expect(await refusalOf()).toMatchObject({ code: "stalled", detail });
+  const named = "/v1/tasks/mail/jobs/7/retry";
+  expect(await refusalOf({}, `${named}?waiter=${child}`)).toMatchObject({
+    code: "conflict",
+    detail,
+  });
+  expect(await refusalOf({}, named, 2_000)).toMatchObject({ code: "stalled", detail });
 });
 
 test("a job with several retries is not retried while the undo of one of them has failed", async () => {

@@ -5,13 +5,18 @@ import type { Clock } from "../../../../lib/clock.ts";
 import { limits } from "../../../../protocol/limits.ts";
 import { toError } from "../../../deciding/loop/propose.ts";
 
+/** A producer must learn the reason within its `callTimeout`. It repeats the request until then. */
+export const producerWaitMs = 2_000;
+
 export class StillStopping extends Error {
   /** What the request gets if it cannot wait any longer. */
   readonly refusal: Refusal;
+  readonly waitMs: number;
 
-  constructor(job: string, refusal = refuseStopping(job)) {
+  constructor(job: string, refusal = refuseStopping(job), waitMs: number = limits.retryWaitMs) {
     super(refusal.message);
     this.refusal = refusal;
+    this.waitMs = waitMs;
   }
 }
 
@@ -27,13 +32,13 @@ const pauseMsMax = 1_000;
 
 /** Repeats `retry` while it throws `StillStopping`. It holds no lock in between, so enqueues are not delayed. */
 export async function whenStopped<T>(clock: Clock, retry: () => Promise<T>): Promise<T> {
-  const endAt = clock.now() + limits.retryWaitMs;
+  const startedAt = clock.now();
   for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
     try {
       return await retry();
     } catch (error) {
       if (!(error instanceof StillStopping)) throw error;
-      if (clock.now() >= endAt) throw toError(error.refusal);
+      if (clock.now() >= startedAt + error.waitMs) throw toError(error.refusal);
     }
     await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
   }

@@ -1,0 +1,88 @@
+import { beforeEach, expect, test } from "vitest";
+import { assertState } from "../../../test/simulator/check-state.ts";
+import { held, SettlingCluster } from "../../core/settling/settling.fixture.ts";
+import type { Job } from "../../core/state.ts";
+import { undoable } from "../../core/undos/undos.fixture.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { WatchedWaits } from "./watched-waits.ts";
+
+let cluster: SettlingCluster;
+let waits: WatchedWaits;
+beforeEach(() => {
+  cluster = new SettlingCluster(assertState);
+  waits = new WatchedWaits();
+});
+
+type Wait = readonly [Job, Job];
+const submit = (spec: Partial<JobSpec> = {}) => cluster.submit({ spec });
+const keyed = (key: string) => submit(held(key));
+
+function report([from, to]: Wait): string | undefined {
+  const verdict = waits.report(cluster.state, from.number, to.number);
+  return typeof verdict === "object" ? verdict.code : verdict;
+}
+
+/** Each returns the waits that lead from the holder of the key "a" back to it. */
+const cycles: Record<string, (holder: Job) => Wait[]> = {
+  "three keys"(holder) {
+    const [b, c] = [keyed("b"), keyed("c")];
+    return [
+      [holder, keyed("b")],
+      [b, keyed("c")],
+      [c, keyed("a")],
+    ];
+  },
+  "jobs without keys"(holder) {
+    const [x, y] = [submit(), submit()];
+    return [
+      [holder, x],
+      [x, y],
+      [y, keyed("a")],
+    ];
+  },
+  "a dependency and an invoked child"(holder) {
+    const parent = submit();
+    const next = submit({ after: [{ job: parent.id, mode: "all", on: "ended" }] });
+    return [
+      [holder, next],
+      [cluster.invoked(parent, "child"), keyed("a")],
+    ];
+  },
+  "an undo"(holder) {
+    const failed = submit({ ...undoable, unique: "u" });
+    cluster.fail(failed);
+    return [
+      [holder, submit({ unique: "u" })],
+      [cluster.undoOf(failed), keyed("a")],
+    ];
+  },
+};
+
+test.each(Object.entries(cycles))(
+  "each leader refuses only the wait that closes a cycle through %s",
+  (_, create) => {
+    const cycle = create(keyed("a"));
+    const watched = cycle.map(() => "watched");
+    for (let term = 0; term < 2; term++) {
+      expect(cycle.map(report)).toEqual(watched);
+      expect(cycle.map(report)).toEqual(watched.with(-1, "cannot_wait"));
+      cluster.reload();
+      waits = new WatchedWaits();
+    }
+  },
+);
+
+test("an abandoned wait closes no cycle, until it is resumed", () => {
+  const [a, b] = [keyed("a"), keyed("b")];
+  const first: Wait = [a, keyed("b")];
+  const second: Wait = [b, keyed("a")];
+  report(first);
+  // These outlast a pruning.
+  expect(new Set(Array<Wait>(1_100).fill(second).map(report))).toEqual(new Set(["watched"]));
+  expect([first, second].map(report)).toEqual(["watched", "cannot_wait"]);
+});
+
+test("a wait that involves no held key is not watched", () => {
+  keyed("a");
+  expect(report([submit(), submit()])).toBeUndefined();
+});
