@@ -1,5 +1,6 @@
 // Connects to an existing cluster, or starts a private laptop cluster if no address is given.
 
+import { resolve } from "node:path";
 import { nodeTransport } from "../link/node-transport.ts";
 import { skeinSlot, type SlotMark } from "../protocol/data/slot-mark.ts";
 import { createClient, type Transport } from "../client/index.ts";
@@ -150,7 +151,8 @@ async function locate(
   options: ConnectOptions,
   env: Environment,
 ): Promise<Located> {
-  const { dataDir = defaultDataDir() } = options;
+  // The certificate is read for later connections too, when the program may have changed its directory.
+  const dataDir = resolve(options.dataDir ?? defaultDataDir());
   if (mayHaveJoined(dataDir, env)) {
     const { chooseJoined } = await import("./choose-joined.ts");
     const wanted = { named: addresses.join(), token: options.token?.trim() || undefined, dataDir };

@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { Socket } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { isWindows } from "../lib/platform.ts";
@@ -58,7 +58,7 @@ export async function startLaptop(options: LaptopOptions = {}): Promise<Laptop> 
   options.signal?.throwIfAborted();
   checkNotCompiled("A laptop cluster");
   const cli = options.cli ?? cliFile();
-  const dataDir = options.dataDir ?? (await mkdtemp(join(tmpdir(), "skein-")));
+  const dataDir = options.dataDir ?? (await mkdtemp(resolve(tmpdir(), "skein-")));
   const child = spawnUp(cli, dataDir, options);
   const { exited, stderr, code } = watch(child);
   const atExit = () => code() === undefined && stopNow(child, dataDir);

@@ -2,7 +2,7 @@
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { startGateway } from "../gateway/gateway.ts";
 import { Closer } from "../lib/closer.ts";
 import { silentLog, type Log } from "../lib/log.ts";
@@ -57,7 +57,7 @@ export interface TestCluster extends AsyncDisposable, Added<TestGateway> {
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const { log = silentLog, workers: wanted = 1 } = options;
   await using opening = new Closer();
-  const dir = await mkdtemp(join(tmpdir(), "skein-test-"));
+  const dir = await mkdtemp(resolve(tmpdir(), "skein-test-"));
   opening.defer(() => rm(dir, { recursive: true, force: true, maxRetries: 3 }));
   const journalUrl = "memory:";
   const master = opening.use(await startMaster({ dataDir: dir, port: 0, journalUrl, log }));

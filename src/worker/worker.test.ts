@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import type { WebSocket } from "ws";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLog } from "../lib/log.ts";
@@ -111,6 +111,15 @@ test("a worker registers, runs what it is told and reports every end once", asyn
   expect(new Set(ends()).size).toBe(5_000);
   recordAll();
   await master.until(() => worker.agent.attempts.known === 0);
+});
+
+test("a worker with a relative data directory runs functions", async () => {
+  await using _worker = await start({ dataDir: `${relative(".", dataDir)}/` });
+  await master.until(() => master.ofKind("register").length > 0);
+  tell({ kind: "start", term, jobs: [jobNamed(1, "noop")], ranges: [rangeOf(1, 0, 1)] });
+  await master.until(() => ends().length > 0);
+  expect(ends()).toEqual(["1/0#1 0"]);
+  recordAll();
 });
 
 test("a busy loop in user code does not delay pings", async () => {

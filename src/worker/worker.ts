@@ -3,7 +3,7 @@
 // This file only orders startup and shutdown. The decisions are in agent/.
 
 import { randomBytes } from "node:crypto";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { systemClock, type Clock } from "../lib/clock.ts";
 import { ConservativeClock } from "../lib/conservative-clock.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
@@ -55,7 +55,9 @@ const appIgnored =
   "the leader is too old to support apps, so this app receives no jobs; upgrade the masters";
 
 /** Resolves once the worker starts connecting. Rejects if the data directory already has a worker, or the app fails. */
-export async function startWorker(options: WorkerOptions): Promise<RunningWorker> {
+export async function startWorker(given: WorkerOptions): Promise<RunningWorker> {
+  // Slots, builds and replicas get paths below this directory, and have other working directories.
+  const options = { ...given, dataDir: resolve(given.dataDir) };
   checkOptions(options);
   for (const name of options.prepareEnv ?? []) buildOnlyNames.add(name);
   const { dataDir, log } = options;

@@ -8,6 +8,7 @@ import { checkNotDatabase } from "./options.ts";
 import type { ClusterAccess } from "./thread-wire.ts";
 import type { HostedWorkerOptions } from "./types.ts";
 
+const paths = process.getBuiltinModule("node:path");
 const variables = ["SKEIN_URL", "SKEIN_TOKEN", "SKEIN_TOKEN_FILE"];
 
 export class GivenFinder implements ClusterFinder {
@@ -28,6 +29,8 @@ export class GivenFinder implements ClusterFinder {
     const env = this.#env ?? process.env;
     this.#known = { masters: this.#masters(env), token: this.#token(env) };
     this.#env = Object.fromEntries(variables.map((name) => [name, env[name]]));
+    // The file is read again later, when the application may have changed its directory.
+    this.#env["SKEIN_TOKEN_FILE"] &&= paths.resolve(this.#env["SKEIN_TOKEN_FILE"]);
     return this.#known;
   }
 

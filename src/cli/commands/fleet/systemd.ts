@@ -47,9 +47,11 @@ interface Ceilings {
 
 /** The share of the machine that tasks may use. The rest lets an operator log in. */
 const ceilingDefault = "90%";
+/** A unit has another working directory, so these paths become absolute. */
+const pathNames = ["XDG_CONFIG_HOME", "NODE_EXTRA_CA_CERTS"];
 /** Variables that change what the command does, and that hold no secret. */
 const copiedNames = [
-  ...["SKEIN_PASS_ENV", "SKEIN_HOSTNAME", "XDG_CONFIG_HOME", "NODE_EXTRA_CA_CERTS"],
+  ...["SKEIN_PASS_ENV", "SKEIN_HOSTNAME", ...pathNames],
   ...["SKEIN_LISTEN", "SKEIN_ADVERTISE", "SKEIN_DATABASE_MAX", "SKEIN_PROXY_PORT", "SKEIN_GRACE"],
   "SKEIN_MASTER_MEMORY",
   "SKEIN_FEATURE_LEVEL",
@@ -142,7 +144,7 @@ function environmentOf(name: Service, { io }: Cli): Record<string, string> {
     // An empty list of GPUs means none, and a missing one means all.
     if (value === undefined || (value === "" && !gpuNames.includes(variable))) continue;
     checkNoSecret(value);
-    env[variable] = value;
+    env[variable] = pathNames.includes(variable) ? resolve(value) : value;
   }
   return env;
 }
