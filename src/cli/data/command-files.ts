@@ -1,6 +1,7 @@
 // Sends the files of --in and --dir, and saves those of --out.
 
 import { access, constants, stat } from "node:fs/promises";
+import { resolve } from "node:path";
 import type { Client } from "../../client/index.ts";
 import { ageOn, timeline } from "../../lib/tar/ages.ts";
 import type { Listing } from "../../lib/tar/pack.ts";
@@ -51,7 +52,9 @@ export async function sendFiles(
       `A command accepts at most ${limits.commandFilesMax} files.`,
       "Send their directory instead.",
     );
-  const inputs = await Promise.all(paths.map(findInput));
+  // A worker would give a path that is named twice a second name.
+  const distinct = new Map(paths.map((path) => [resolve(path), path]));
+  const inputs = await Promise.all([...distinct.values()].map(findInput));
   if (out !== undefined) {
     await makeFolder(out);
     await access(out, constants.W_OK);

@@ -11,9 +11,9 @@ import { Cli } from "../invocation/cli.ts";
 import { JobFiles } from "./job-files.ts";
 import { NameClaims } from "./name-claims.ts";
 
-test("a name that leaves the folder, or a file that is gone, costs only its own task", async () => {
+test("a name that leaves the folder, or a file that is gone, costs only its own task, and a merged file is reported", async () => {
   const at = await folderWith();
-  const names = ["../up", at("absolute"), "a/../../up", "x".repeat(300), "gone", "good"];
+  const names = ["../up", at("absolute"), "a/../../up", "x".repeat(300), "gone", "good", "good"];
   const items = names.map((name, task) => {
     const json = fileJson({ hash: hash("sha256", name), size: 4, encoding: "bytes", name });
     return { task, attempt: 1, code: 0, micros: 1, logBytes: 0, value: Buffer.from(json) };
@@ -36,6 +36,7 @@ test("a name that leaves the folder, or a file that is gone, costs only its own 
   files.conclude("4f2a", { isQuiet: true });
   expect(readdirSync(at(), { recursive: true })).toEqual(["out", "out/good"]);
   expect(io.text.stderr).toMatch(/gone is no longer stored.*Files from 5 tasks are missing/s);
+  expect(io.text.stderr).toContain("1 file was not saved separately");
   expect(io.text.stderr).not.toContain("damaged");
   expect(cli.exitCode).toBe(1);
 });

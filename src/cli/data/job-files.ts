@@ -12,7 +12,12 @@ import { encodeValue } from "../../protocol/data/encode.ts";
 import { BadValue, type FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { count, plural, shortId, sizeText } from "../../protocol/text.ts";
-import { FilesToSave, isOneNameIn, type SavedFile } from "../../sdk/data/save-files.ts";
+import {
+  FilesToSave,
+  folderContent,
+  isOneNameIn,
+  type SavedFile,
+} from "../../sdk/data/save-files.ts";
 import { DecodedBlock, type Outcome, sourceOf } from "../../sdk/results/outcomes.ts";
 import { lineageOf, wholeOutcomes } from "../../sdk/results/whole.ts";
 import { asArgument } from "../inputs/input-file.ts";
@@ -49,6 +54,7 @@ export class JobFiles {
   #fetchedBytes = 0;
   #kept = 0;
   #moved = 0;
+  #merged = 0;
   #unsaved = 0;
   #isEmpty = true;
 
@@ -97,15 +103,20 @@ export class JobFiles {
   /** Says what was saved, and sets the exit code. `isQuiet` leaves out the good news. */
   conclude(job: string, { isQuiet }: { readonly isQuiet: boolean }): void {
     const cli = this.#cli;
-    const { fail } = cli.err.symbols;
+    const { fail, warn } = cli.err.symbols;
     if (this.#isEmpty && this.#unsaved === 0)
       cli.say("Nothing was saved: no task has succeeded with files in $SKEIN_OUT or its result.");
     if (!isQuiet && this.saved.length > 0) saySaved(this.saved, this.#folder, cli);
     if (!isQuiet && this.#kept > 0)
       cli.say(`${plural(this.#kept, "file was", "files were")} already present.`);
+    const [, command] = this.step(job, join(this.#folder, "{#}"));
+    if (this.#merged > 0) {
+      const text = `${warn} ${plural(this.#merged, "file was", "files were")} not saved separately, because another task wrote the same name and content.`;
+      if (this.#moved > 0) cli.say(text);
+      else cli.sayNext(text, ["one directory per task", command]);
+    }
     if (this.#moved > 0) {
       const text = `${fail} ${plural(this.#moved, "file")} saved to task-N/ because of a name conflict.`;
-      const [, command] = this.step(job, join(this.#folder, "{#}"));
       cli.sayNext(text, ["one directory per task", command]);
     }
     if (this.#unsaved > 0)
@@ -144,6 +155,7 @@ export class JobFiles {
           const got = claims.claim(task, wanted, content);
           if (got.name !== wanted && ++this.#moved <= namedMax)
             this.#cli.say(`${quoted(wanted)} from task ${name} was saved as ${quoted(got.name)}.`);
+          if (!got.isNew && content !== folderContent) this.#merged++;
           return got;
         });
       }

@@ -45,9 +45,15 @@ export function withOutputsAsFiles(json: string): string {
 
 /** Adds the files and layouts of a value. Returns the value as plain JSON, with their paths. */
 export function addValue(json: string, files: FilesToSave): string {
-  for (const result of layoutsIn(json)) files.addLayout(result);
   try {
-    return toPlain(json, (file) => files.add(file));
+    const names: string[] = [];
+    const plain = toPlain(json, (file) => {
+      const { name, path } = files.add(file);
+      names.push(name);
+      return path;
+    });
+    for (const result of layoutsIn(json, names)) files.addLayout(result);
+    return plain;
   } catch (cause) {
     if (!(cause instanceof BadValue)) throw cause;
     const hint = 'With "-" as the path, the value is printed without its files.';

@@ -2,7 +2,8 @@
 // files of `--in` beside theirs.
 
 import type { CommandFile } from "../model.ts";
-import { fileOf, type FileRef, parseTags } from "./values.ts";
+import { toPlain } from "./decode.ts";
+import { fileOf, type FileRef, fileTag, parseTags } from "./values.ts";
 
 /** Each name is a path below `$SKEIN_OUT`. */
 export type LayoutEntry =
@@ -24,8 +25,15 @@ export function mayHaveLayout(json: string): boolean {
   return json.includes('"layout":[{');
 }
 
-/** Finds the results of commands that have a layout, anywhere in a value. */
-export function layoutsIn(json: string): LaidOut[] {
+/**
+ * Finds the results of commands that have a layout, anywhere in a value.
+ *
+ * @param names the new names of the value's files, in the order in which `toPlain` visits them. Only these tell equal
+ * files of different results apart.
+ */
+export function layoutsIn(json: string, names: readonly string[] = []): LaidOut[] {
+  let next = 0;
+  const renamed = (file: FileRef) => fileTag({ ...file, name: names[next++] ?? file.name });
   const found: LaidOut[] = [];
   const look = (value: unknown): void => {
     if (!isFields(value)) return;
@@ -39,7 +47,7 @@ export function layoutsIn(json: string): LaidOut[] {
     found.push({ outputs: Object.fromEntries(files), layout: layout.filter(isLayoutEntry) });
   };
   try {
-    if (mayHaveLayout(json)) look(parseTags(json));
+    if (mayHaveLayout(json)) look(parseTags(names.length > 0 ? toPlain(json, renamed) : json));
   } catch {
     // The input of a command need not be JSON.
   }

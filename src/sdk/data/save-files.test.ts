@@ -56,10 +56,22 @@ test("where the disk ignores case, the second name is changed and named, and its
   expect(fs.readFileSync(at("d/l"), "utf8")).toBe("2");
 });
 
+test("equal outputs of two results are both saved, and each link leads to its own", async () => {
+  const at = await folderWith();
+  const { client, outputs } = masterWith({ count: "7" });
+  const result = { outputs, layout: [{ kind: "link", name: "last", target: "count" }] } as const;
+  const files = new FilesToSave(at());
+  files.addOutputs(result);
+  files.addOutputs(result);
+  await files.save(client, { onNote: () => {} });
+  expect(fs.readdirSync(at())).toEqual(["count", "count-2", "last", "last-2"]);
+  expect(fs.readlinkSync(at("last-2"))).toBe("count-2");
+});
+
 test("thousands of files with one name are numbered in linear time", () => {
   const files = new FilesToSave("out");
   const add = (n: number, name: string) =>
-    files.add({ hash: hash("sha256", `${n}`), size: 1, encoding: "bytes", name });
+    files.add({ hash: hash("sha256", `${n}`), size: 1, encoding: "bytes", name }).path;
   add(0, "a-3.txt");
   // Each name that is tried is normalized once.
   using tried = vi.spyOn(String.prototype, "normalize");

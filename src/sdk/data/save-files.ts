@@ -68,7 +68,7 @@ export class FilesToSave {
   readonly #taken = new Map<string, string[]>();
   /** The last number given to a name, so that thousands of equal names take linear time. */
   readonly #numbers = new Map<string, number>();
-  /** Each file under the name that it gets, by the hash and the name that it came with. */
+  /** Each file under its final name, by the name that `add` gave it. */
   readonly #files = new Map<string, FileRef>();
   #results: LaidOut[] = [];
   readonly #notes: string[] = [];
@@ -89,26 +89,23 @@ export class FilesToSave {
     return [...this.#files.values(), ...made].map(({ name }) => join(this.#folder, name));
   }
 
-  /** Returns the file's path. If another file has the name clip.mov already, this one becomes clip-2.mov. */
-  add(file: FileRef): string {
-    const { hash, size, encoding, mode } = file;
-    const saved = this.#files.get(keyOf(file)) ?? {
-      ...{ hash, size, encoding, name: this.#take(file.name) },
-      ...(mode !== undefined && { mode }),
-    };
-    this.#files.set(keyOf(file), saved);
-    return join(this.#folder, saved.name);
+  /** If the name clip.mov is taken, even by an equal file, this one becomes clip-2.mov. */
+  add({ hash, size, encoding, mode, name: wanted }: FileRef): SavedFile {
+    const name = this.#take(wanted);
+    const file = { hash, size, encoding, name, ...(mode !== undefined && { mode }) };
+    this.#files.set(name, file);
+    return { ...file, path: join(this.#folder, name) };
   }
 
   /** Adds the outputs of a command under their keys, which older workers do not repeat in the files. */
   addOutputs({ outputs, layout }: CommandOutputs): void {
     const named = Object.entries(outputs).map(
-      ([name, file]) => [name, { ...file, mode: file.mode, name }] as const,
+      ([name, file]) => [name, this.add({ ...file, mode: file.mode, name })] as const,
     );
-    for (const [, file] of named) this.add(file);
     if (layout?.length) this.addLayout({ outputs: Object.fromEntries(named), layout });
   }
 
+  /** The files in `outputs` have the names that `add` gave them. */
   addLayout({ outputs, layout = [] }: LaidOut): void {
     this.#results.push({ outputs, layout: layout.filter(isLayoutEntry) });
   }
@@ -160,7 +157,7 @@ export class FilesToSave {
     for (const result of this.#results) {
       await applyLayout(result, {
         root,
-        nameOfFile: (file) => this.#files.get(keyOf(file))?.name,
+        nameOfFile: (file) => this.#files.get(file.name)?.name,
         nameForLink: (wanted) => this.#take(wanted, options.onNote),
         note: options.onNote,
       });
@@ -216,10 +213,6 @@ async function hashAt(path: string, signal: AbortSignal | undefined): Promise<st
     signal?.throwIfAborted();
     return undefined;
   }
-}
-
-function keyOf({ hash, name }: FileRef): string {
-  return `${hash} ${name}`;
 }
 
 /** Some file systems ignore the case of letters, or how an accent is spelled. Only a trial tells. */

@@ -39,11 +39,11 @@ test("other tags are plain JSON", async () => {
   expect(await printed("cat", input)).toBe('[["12","WORK/clip.mov"]]\n');
 });
 
-test("different files with one name get numbers", async () => {
+test("files with one name get numbers, even if they are equal", async () => {
   const names = ["clip.mov", "clip-2.mov", "a/b", "a/c", "a", "a/b/c", "."];
   const input = [clip, clip, ...names.map((name) => store.file(name, "two"))];
-  expect((await printed("cat - clip.mov clip-2.mov", input)).replace(/WORK\/|"/g, "")).toBe(
-    "[clip.mov,clip.mov,clip-2.mov,clip-2-2.mov,a/b,a/c,a-2,a/b-2/c,file]\nonetwo",
+  expect((await printed("cat - clip.mov clip-3.mov", input)).replace(/WORK\/|"/g, "")).toBe(
+    "[clip.mov,clip-2.mov,clip-3.mov,clip-2-2.mov,a/b,a/c,a-2,a/b-2/c,file]\nonetwo",
   );
 });
 
@@ -129,12 +129,21 @@ test("an output whose name is not UTF-8 is renamed, and the result says so", asy
 
 test("the links of several results in an input lead to their own files", async () => {
   const layout = [{ kind: "link", name: "latest", target: "model" }];
-  const input = ["one", "two"].map((text) => ({
+  const input = ["one", "two", "one"].map((text) => ({
     exitCode: 0,
     outputs: { model: store.file("model", text) },
     layout,
   }));
-  expect(await printed("cat latest latest-2", input)).toBe("onetwo");
+  expect(await printed("cat latest latest-2 model-3; readlink latest-3", input)).toBe(
+    "onetwoonemodel-3\n",
+  );
+});
+
+test("the repeats of a file are linked once their copies take too much space", async () => {
+  const input = Array<unknown>(7).fill(store.file("part", Buffer.alloc(16e6)));
+  expect(await printed("echo $(ls | wc -l) $(find . -type f -links 1 | wc -l)", input)).toBe(
+    "7 5\n",
+  );
 });
 
 test.each([

@@ -63,7 +63,7 @@ test("a value is saved as plain JSON, and its files keep apart", async () => {
   const clips = ["a", "b", "a"].map((text) => cluster.skein.put(text, { name: "clip.mov" }));
   await cluster.skein.keep("clips", await Promise.all(clips));
   const paths: string[] = JSON.parse(await skein(`data get clips ${at()}`));
-  expect(paths).toEqual([at("clip.mov"), at("clip-2.mov"), at("clip.mov")]);
+  expect(paths).toEqual([at("clip.mov"), at("clip-2.mov"), at("clip-3.mov")]);
   expect(await Promise.all(paths.map(textOf))).toEqual(["a", "b", "a"]);
 });
 

@@ -4,6 +4,8 @@
 // - The input's files are read-only. Folders and large files exist once per worker, and are linked.
 // - Those that the command finds by name, as under `skein map`, are mirrored (mirror-input.ts).
 // - The result of a command in the input also brings its links and empty folders.
+// - Every occurrence of a file gets its own name, whatever its content. Tasks often have equal results, and a command
+//   that lists its folder must find them all.
 
 import { constants, lstatSync, mkdirSync } from "node:fs";
 import { chmod, copyFile, symlink } from "node:fs/promises";
@@ -27,8 +29,12 @@ import type { SlotFiles } from "../child/slot-files.ts";
 
 /** Copying this much costs about as much as starting a command. Some programs, such as gzip, refuse links. */
 const copyBytesMax = 16 * 1_024 * 1_024;
+/** An input can repeat one file thousands of times. Beyond this total, the repeats are linked. */
+const repeatBytesMax = 64 * 1_024 * 1_024;
 
 interface RequestedFile extends FileRef, Pick<CommandFile, "shared"> {
+  /** Links the file, although it is small enough to copy. */
+  readonly isLinked?: boolean;
   /** Puts the file in order with the job's other files. */
   readonly dating?: MtimeOfAge;
   /** Creates a shared file or folder at a path. Returns false if only a symbolic link is possible. */
@@ -51,20 +57,16 @@ export async function placeFiles(
   ofJob: readonly CommandFile[],
   input: string,
 ): Promise<PlacedInput> {
-  const keyOf = ({ hash, encoding, name }: FileRef) => `${hash} ${encoding} ${name}`;
   const isWorkFolder = (file: FileRef) => file.name === "." && file.encoding === "tar";
-  const wanted = new Map<string, RequestedFile>();
-  const want = (file: RequestedFile) =>
-    void (wanted.has(keyOf(file)) || wanted.set(keyOf(file), file));
   const names = new FreeNames(work);
-  const paths = new Map<string, { readonly name: string; readonly forCommand: string }>();
+  const paths = new Map<FileRef, { readonly name: string; readonly forCommand: string }>();
   const mirrors = new AttemptMirrors();
   let failed: FileRef | undefined;
   const place = async (file: RequestedFile, nameOf: (wanted: string) => string) => {
     try {
       const name = nameOf(file.name);
       const forCommand = await (isShared(file) ? share : copy)(files, file, join(work, name));
-      paths.set(keyOf(file), { name, forCommand });
+      paths.set(file, { name, forCommand });
       if (forCommand !== join(work, name) && file.recreate) names.notes.push(linkedText(name));
     } catch (error) {
       failed ??= file;
@@ -74,21 +76,22 @@ export async function placeFiles(
   try {
     const sent = await withLayout(files, ofJob);
     const recreate = mirrors.place.bind(mirrors);
-    for (const file of sent) if (!isWorkFolder(file)) want({ ...file, recreate });
-    // Other commands get the paths of these files in their input, and do not depend on the names.
-    const byName = input.includes(JSON.stringify(sentFileKey)) && { recreate: mirrorInput };
-    toPlain(input, (file) => want({ ...file, shared: true, ...byName }));
+    const own = sent.filter((file) => !isWorkFolder(file)).map((file) => ({ ...file, recreate }));
+    const ofInput = filesOfInput(input);
     for (const dir of sent.filter(isWorkFolder)) await place({ ...dir, shared: false }, () => ".");
-    await eachLimited([...wanted.values()], (file) => place(file, (name) => names.take(name)));
-    for (const result of layoutsIn(input)) {
+    await eachLimited([...own, ...ofInput], (file) => place(file, (name) => names.take(name)));
+    const placed = ofInput.flatMap((file) => paths.get(file) ?? []);
+    const taken = new Set(placed.map(({ name }) => name));
+    for (const result of layoutsIn(input, [...taken])) {
       await applyLayout(result, {
         root: work,
-        nameOfFile: (file) => paths.get(keyOf(file))?.name,
+        nameOfFile: ({ name }) => (taken.has(name) ? name : undefined),
         nameForLink: (name) => names.take(name),
         note: (note) => void names.notes.push(note),
       });
     }
-    const plain = toPlain(input, (file) => paths.get(keyOf(file))?.forCommand);
+    let next = 0;
+    const plain = toPlain(input, () => placed[next++]?.forCommand);
     return { kind: "placed", input: plain, notes: names.notes, mirrors };
   } catch (error) {
     return failure(error as NodeJS.ErrnoException, failed);
@@ -113,8 +116,25 @@ async function withLayout(
     });
 }
 
-function isShared({ shared = false, encoding, size }: RequestedFile): boolean {
-  return shared && (encoding === "tar" || size > copyBytesMax);
+/** Lists every occurrence, in the order in which `toPlain` visits them. */
+function filesOfInput(input: string): RequestedFile[] {
+  // Other commands get the paths of these files in their input, and do not depend on the names.
+  const byName = input.includes(JSON.stringify(sentFileKey)) && { recreate: mirrorInput };
+  const found: RequestedFile[] = [];
+  const hashes = new Set<string>();
+  let repeatBytes = 0;
+  toPlain(input, (file) => {
+    const isRepeat = hashes.has(file.hash);
+    hashes.add(file.hash);
+    if (isRepeat && file.size <= copyBytesMax) repeatBytes += file.size;
+    const isLinked = isRepeat && repeatBytes > repeatBytesMax;
+    found.push({ ...file, shared: true, ...byName, ...(isLinked && { isLinked }) });
+  });
+  return found;
+}
+
+function isShared({ shared = false, isLinked = false, encoding, size }: RequestedFile): boolean {
+  return shared && (isLinked || encoding === "tar" || size > copyBytesMax);
 }
 
 /** Returns the path for the command. It is never a symbolic link, which `find` and `cp -r` do not follow. */
