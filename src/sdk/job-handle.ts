@@ -93,7 +93,7 @@ export class JobHandle<out Output> {
     this.#tasks = submitted?.tasks ?? Infinity;
     this.isNew = submitted?.isNew ?? false;
     this.id = id;
-    this.outputs = allOutputs(id);
+    this.outputs = allOutputs(id, { isSubmitted: submitted?.tasks !== undefined });
   }
 
   /**

@@ -42,10 +42,16 @@ class Reference<Value> implements Ref<Value> {
   declare readonly [refersTo]: Value;
   readonly job: string;
   readonly task: number | undefined;
+  readonly #mayBePartial: boolean;
 
-  constructor(job: string, task: number | undefined) {
+  constructor(job: string, task: number | undefined, isUnchecked = false) {
+    this.#mayBePartial = isUnchecked;
     this.job = job;
     this.task = task;
+  }
+
+  get mayBePartial(): boolean {
+    return this.#mayBePartial;
   }
 
   get [referenceMark](): true {
@@ -58,8 +64,11 @@ class Reference<Value> implements Ref<Value> {
   }
 }
 
-export function allOutputs<Output>(job: string): OutputsRef<Output> {
-  return new Reference<Output[]>(job, undefined) as OutputsRef<Output>;
+/** A job that a submit has returned is not a retry, so the usual reference needs no lookup. */
+export function allOutputs<Output>(job: string, { isSubmitted = false } = {}): OutputsRef<Output> {
+  return new Reference<Output[]>(job, undefined, !isSubmitted) as Ref<
+    Output[]
+  > as OutputsRef<Output>;
 }
 
 export function oneOutput<Output>(job: string, task: number): Ref<Output> {
@@ -68,4 +77,9 @@ export function oneOutput<Output>(job: string, task: number): Ref<Output> {
 
 export function isOutputs(value: unknown): value is OutputsRef<unknown> {
   return value instanceof Reference && value.task === undefined;
+}
+
+/** Whether a reference may be to the outputs of a retry. */
+export function mayBePartial(reference: object): boolean {
+  return "mayBePartial" in reference && reference.mayBePartial === true;
 }

@@ -40,7 +40,7 @@ import type { Receipt } from "./multiplexing/registry.ts";
 import { checkNames } from "../protocol/policy/policy-spec.ts";
 import { toNamedSpec, toSpec, type SubmitOptions } from "./spec.ts";
 import { cancelAborted, Cancels } from "./submit/cancels.ts";
-import { eachOutput } from "./submit/each-output.ts";
+import { eachOutput, warnIfPartial } from "./submit/each-output.ts";
 import { checkInputList, feed, watchPromises, type InputFeed } from "./submit/feed.ts";
 import { noInputFor, PartBuilder, type InputRules } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
@@ -446,7 +446,8 @@ export class Skein implements AsyncDisposable {
   }
 
   #builder(task: InputRules, { signal }: Pick<CallOptions, "signal">): PartBuilder {
-    return new PartBuilder(task, fileMaker(this.client), wholeIds(this.client, signal));
+    const check = (job: string) => warnIfPartial(this.client, job, signal);
+    return new PartBuilder(task, fileMaker(this.client), wholeIds(this.client, signal), check);
   }
 
   #tracked<T>(change: Promise<T>): Promise<T> {

@@ -35,7 +35,7 @@ export interface EncodeOptions {
   /** Called for each place that holds a file. */
   readonly onFile?: (file: FileRef) => void;
   /** Returns the number of a reference to a job's output. Without it, references are refused. */
-  readonly onReference?: (job: string, task: number | undefined) => number;
+  readonly onReference?: (job: string, task: number | undefined, reference: object) => number;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -212,9 +212,10 @@ class Writer {
     return fileJson(file);
   }
 
-  #reference({ job, task }: { job: string; task?: number }): string {
+  #reference(reference: { job: string; task?: number }): string {
+    const { job, task } = reference;
     const { onReference } = this.#options;
-    if (onReference) return `{"$skein":${onReference(job, task)}}`;
+    if (onReference) return `{"$skein":${onReference(job, task, reference)}}`;
     throw new BadValue(
       "it refers to a job's output, which is allowed only in an input. Await the result",
     );

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { FakeMaster } from "../../client/fake-master.fixture.ts";
 import { connect, defineCommand, type JobHandle, type Outcome } from "../index.ts";
 import { wholeOutcomes } from "./whole.ts";
@@ -43,4 +43,28 @@ test("tasks that a retry never got, because it was cancelled while it was made, 
     { task: 1, value: "one", ranAs: { job: "b", task: 0 } },
     { task: 2, state: "failed", ranAs: { job: "a", task: 2 } },
   ]);
+});
+
+test("passing on the outputs of a retry warns, unless it repeats every task", async () => {
+  await using master = await new FakeMaster().start();
+  await using skein = await connect({ url: master.url, token: "secret" });
+  const task = defineCommand({ name: "a", argv: ["a"] });
+  const original = await skein.map(task, [1, 2, 3]);
+  const [part, all] = [await skein.map(task, [2]), await skein.map(task, [1, 2, 3])];
+  master.hooks.push(({ path }, response) => {
+    const id = /^\/v1\/jobs\/(\w+)(?:\?|$)/.exec(path)?.[1] ?? "";
+    const fake = master.jobs.get(id);
+    if (!fake) return false;
+    const more = id === original.id ? { state: "failed" } : { retryOf: original.id };
+    response.end(JSON.stringify({ ...(master.view(fake) as object), ...more }));
+    return true;
+  });
+  using warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  for (const { id } of [part, all]) {
+    const { outputs } = skein.job(id);
+    await skein.map(task, outputs);
+    await skein.map(task, [{ outputs }, { outputs }]);
+  }
+  const warning = [expect.stringContaining("the retried tasks (1 of 3)"), "SkeinWarning"];
+  expect(warned.mock.calls).toEqual([warning, warning]);
 });

@@ -1,8 +1,9 @@
-// Turns the `outputs` of a job into the inputs of a map, with one reference for each of its tasks.
+// Checks the `outputs` of a job, and turns them into the inputs of a map, with one reference for each task.
 
 import type { Client } from "../../client/index.ts";
 import { incompleteJob, SkeinError } from "../../protocol/errors.ts";
 import { oneOutput } from "../refs.ts";
+import { lineageOf } from "../results/whole.ts";
 
 /** @throws SkeinError `conflict` if the job is open or incomplete */
 export async function eachOutput(
@@ -18,5 +19,34 @@ export async function eachOutput(
       hint: "Await the map call that created it before mapping over its outputs.",
     });
   }
+  if (view.retryOf !== null) await warnIfPartial(client, job, signal);
   return Array.from({ length: view.tasks }, (_, i) => oneOutput(job, i));
+}
+
+/**
+ * The `outputs` of a retry lack the results of the earlier runs. That is not an error, because a program may have
+ * passed those on already.
+ */
+export async function warnIfPartial(
+  client: Client,
+  job: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const view = await client.job(job, { signal, strong: true }).catch(unlessUnreadable);
+  if (!view?.retryOf) return;
+  const original = await lineageOf(client, job, { signal })
+    .then(([first]) => client.job(first, { signal }))
+    .catch(unlessUnreadable);
+  if (original?.tasks === view.tasks) return;
+  const share = original ? ` (${view.tasks} of ${original.tasks})` : "";
+  process.emitWarning(
+    `Job ${job} is a retry, so its outputs contain only the results of the retried tasks${share}. To pass on all results, use \`await job.results({ whole: true })\`.`,
+    "SkeinWarning",
+  );
+}
+
+/** The submit decides whether such a job may be referred to. */
+function unlessUnreadable(error: unknown): undefined {
+  if (error instanceof SkeinError && ["not_found", "forbidden"].includes(error.code)) return;
+  throw error;
 }

@@ -15,6 +15,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { jobIdPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { OutputRef } from "../../protocol/lines.ts";
+import { mayBePartial } from "../refs.ts";
 import type { Task } from "../task.ts";
 import { issuePointer } from "../standard-schema.ts";
 import type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "../standard-schema.ts";
@@ -30,6 +31,9 @@ export interface InputPart {
 
 /** Returns the id of the job whose id begins with this text. */
 type WholeId = (job: string) => Promise<string>;
+
+/** Warns if the outputs of this job are only a part of the results. */
+type CheckOutputs = (job: string) => Promise<void>;
 
 interface StoredInput {
   readonly line: string;
@@ -62,9 +66,15 @@ export class PartBuilder {
   #waiting: StoredInput | undefined;
   /** The references in the input that was encoded last. */
   #refs: OutputRef[] = [];
+  /** The jobs among them that may be retries. */
+  readonly #unchecked: string[] = [];
   readonly #encoding: EncodeOptions = {
-    onReference: (job, task) => this.#refs.push(task === undefined ? { job } : { job, task }) - 1,
+    onReference: (job, task, reference) => {
+      if (mayBePartial(reference)) this.#unchecked.push(job);
+      return this.#refs.push(task === undefined ? { job } : { job, task }) - 1;
+    },
   };
+  readonly #checkOutputs: CheckOutputs;
   readonly #makeFile: MakeFile;
   readonly #wholeId: WholeId;
 
@@ -73,7 +83,9 @@ export class PartBuilder {
     { input, kind }: Pick<Task<never, unknown>, "input" | "kind">,
     makeFile: MakeFile,
     wholeId: WholeId = async (job) => job,
+    checkOutputs: CheckOutputs = async () => {},
   ) {
+    this.#checkOutputs = checkOutputs;
     this.#makeFile = makeFile;
     this.#wholeId = wholeId;
     this.#schema = input;
@@ -93,7 +105,7 @@ export class PartBuilder {
   }
 
   /**
-   * Adds one input. Returns a promise only if the schema is async, or a job's id is short. Check `full`
+   * Adds one input. Returns a promise only if the schema is async, or a job must be looked up. Check `full`
    * after each call.
    *
    * @throws SkeinError `bad_input` or `too_large`
@@ -103,7 +115,9 @@ export class PartBuilder {
     const json = this.#encode(input, index);
     if (this.#refs.length > 0) {
       const isWhole = this.#refs.every(({ job }) => jobIdPattern.test(job));
-      return isWhole ? this.#addReferring(json, index) : this.#addResolving(json, index);
+      return isWhole && this.#unchecked.length === 0
+        ? this.#addReferring(json, index)
+        : this.#addResolving(json, index);
     }
     const schema = this.#schema?.["~standard"];
     if (!schema) return this.#addValue(json, index);
@@ -152,6 +166,9 @@ export class PartBuilder {
     this.#refs = await Promise.all(
       this.#refs.map(async (ref) => ({ ...ref, job: await this.#wholeId(ref.job) })),
     );
+    const ids = await Promise.all(this.#unchecked.splice(0).map(this.#wholeId));
+    const fresh = [...new Set(ids)].filter((job) => !this.jobs.has(job));
+    await Promise.all(fresh.map(this.#checkOutputs));
     this.#addReferring(json, index);
   }
 

@@ -274,9 +274,21 @@ function sizeOf(line: Uint8Array): number {
 /** In the place of a result that it does not have, the master says why. */
 function checkResult(job: string, line: Uint8Array): void {
   const note: object = isReferenceLine(line) ? referenceIn(line) : {};
-  const { task, error } = note as { task?: number; error?: { message: string } }; // see the results route
+  const { task, state, gone, error } = note as MissingResult; // see the results route
   if (task === undefined) return;
-  throw new GoneError(`${job}/${task} has no result${error ? `: ${error.message}` : ""}`);
+  const why = error ? `: ${error.message}` : "";
+  const remedy =
+    state !== "unfinished" && !gone
+      ? `. An input keeps referring to that task, even if job ${job} is retried. Submit a new job with the results of that retry.`
+      : "";
+  throw new GoneError(`${job}/${task} has no result${why}${remedy}`);
+}
+
+interface MissingResult {
+  readonly task?: number;
+  readonly state?: string;
+  readonly gone?: boolean;
+  readonly error?: { readonly message: string };
 }
 
 async function bytesIn(body: Body): Promise<Uint8Array> {

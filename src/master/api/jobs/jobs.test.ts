@@ -216,6 +216,17 @@ describe("a retry", () => {
     expect((await world.post(`/v1/jobs/${job}/retry`)).json).toMatchObject({ after: [], tasks: 1 });
   });
 
+  test("of a map over a failed job warns that the missing results stay missing", async () => {
+    const worker = await world.register();
+    const first = await world.submit([1]);
+    const second = await world.submit([1], {}, { after: [{ job: first, mode: "each" }] });
+    await settled();
+    await world.work(worker, first, () => failing);
+    await settled();
+    const { json } = await world.post(`/v1/jobs/${second}/retry`);
+    expect(json["warnings"]).toEqual([expect.stringContaining(`missing result of job ${first}`)]);
+  });
+
   test("is refused while the job goes on, and when there is nothing to retry", async () => {
     const worker = await world.register();
     const job = await world.submit([1]);

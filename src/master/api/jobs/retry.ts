@@ -21,6 +21,7 @@ import { withScheduled } from "../../workers/orders.ts";
 import { retryAsking } from "./retry-asking.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { fromCommand, replayedBy } from "../records/replay-advice.ts";
+import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { checkArchived, jobIsGone, seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
@@ -219,6 +220,8 @@ async function retryEnded(
   const view = await see(job);
   if (skipped) throw nameIsTaken(view);
   const warnings = await warningsOf(context, view, { plan, mode, restarting });
+  // The job exists now, so a failed read must not fail the request.
+  warnings.push(...(await upstreamWarnings(context, source.spec).catch(() => [])));
   if (superseded) warnings.unshift(superseded.message);
   return warnings.length > 0 ? { ...view, warnings } : view;
 }
@@ -325,4 +328,16 @@ async function warningsOf(
     origin?.seed === "" &&
       `Its tasks have more than ${count(limits.retryGapsMax)} gaps between them, so ctx.stepKey throws in them.`,
   ].filter((text) => typeof text === "string");
+}
+
+/** A retry has the old inputs, and a reference in them does not follow the retry of its job. */
+async function upstreamWarnings(context: ApiContext, { after }: JobSpec): Promise<string[]> {
+  const paired = after.filter(({ mode, on }) => mode === "each" && on !== "ended");
+  const { archived } = await resolveAfter(context, paired, "leave out");
+  return [...archived]
+    .filter(([, state]) => state !== "succeeded")
+    .map(
+      ([id]) =>
+        `Tasks that need a missing result of job ${id} will fail, even if that job is retried. Submit a new job with the results of that retry.`,
+    );
 }
