@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { formatToken } from "../../../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
@@ -56,14 +55,4 @@ test("a pass that the worker could not issue is requested again by the next call
   const attempt = await refusedWith(new SkeinError("not_found", "There is no such job."), onAsk);
   await expect(attempt.skein.client.status()).rejects.toThrow("too many open files");
   await expect(attempt.skein.client.status()).rejects.toThrow("no such job");
-});
-
-// Vitest fails the run if a rejection is unhandled.
-test("a task may await the failure of a child long after it has happened", async () => {
-  const failure = new SkeinError("task_failed", "The child has failed.");
-  const attempt = await refusedWith(failure, () => Promise.reject(failure));
-  const child = attempt.skein.run({} as never, 1);
-  await attempt.settle();
-  await setImmediate();
-  await expect(child).rejects.toBe(failure);
 });

@@ -14,18 +14,19 @@ import { enqueueSql } from "../../../client/named/sql.ts";
 import type { NamedJob } from "../../../client/named/types.ts";
 import type { Transport } from "../../../client/transport.ts";
 import { asError } from "../../../lib/as-error.ts";
+import { handledIf } from "../../../lib/handled.ts";
+import { isInstance } from "../../../lib/untrusted.ts";
 import { capture, captureInputs } from "../../../protocol/data/capture.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { deferUnusable } from "../../../protocol/data/unusable.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
+import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
 import type { Skein } from "../../../sdk/skein.ts";
 import type { Saved } from "../../../sdk/data/saves.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import { standIn } from "../common/stand-in.ts";
-import { handledIfChildFails, handledIfOver } from "./expected-rejections.ts";
-import type { AttemptFiles } from "./slot-files.ts";
+import { type AttemptFiles, Unanswered } from "./slot-files.ts";
 import { type AttemptStalls, isRecordingStalled } from "./slot-stalls.ts";
 import type { AttemptAccess } from "../../../sdk/flows/slot-transport.ts";
 import type { Parent } from "../../../sdk/submit/parent.ts";
@@ -102,6 +103,11 @@ export function namedCallsOver(open: () => Promise<NamedCalls>): NamedCalls {
 async function enqueueCopies(use: UseCalls, ...[jobs, given]: Parameters<Skein["enqueueMany"]>) {
   const [copies, options] = [Array.from(checkList(jobs), capture), capture(given)];
   return use((calls) => calls.enqueueMany(copies, options));
+}
+
+/** Settles as the call does. If it fails only because its attempt is over, that is never an unhandled rejection. */
+export function handledIfOver<T>(call: Promise<T>): Promise<T> {
+  return handledIf(call, (error) => isAttemptOver(error) || isInstance(error, Unanswered));
 }
 
 export class SlotSkein {
@@ -459,11 +465,6 @@ export class SlotSkein {
           this.#canSeeEnd = true;
           const [input, options] = [capture(value), capture(given)];
           return this.#use((skein) => skein.submit(task, input, options));
-        },
-        run: (task, value, given) => {
-          const [input, options] = [capture(value), capture(given)];
-          const result = this.#call((skein) => skein.run(task, input, options), "task");
-          return handledIfChildFails(result);
         },
         enqueueMany: (...given) => handledIfOver(enqueueCopies((act) => this.#use(act), ...given)),
         ...(!isReplica && { put }),
