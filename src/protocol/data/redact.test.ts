@@ -34,28 +34,16 @@ test("whatever an error loses leaves a visible mark", () => {
   expect(encodeValue(capture(error))).toBe(encodeValue(error));
 });
 
-test("an error keeps the small fields that its toJSON omits, without their secrets", () => {
-  class HttpError extends Error {
-    response = { status: 500, data: { why: "busy" }, headers: { a: "b" }, page: "x".repeat(2_000) };
-    pending = Promise.resolve();
-    self = this;
-    get isTransient() {
-      return this.response.status >= 500;
-    }
-    get body(): never {
-      throw new Error("consumed");
-    }
+test("what an error hides from JSON stays hidden", () => {
+  class Declined extends Error {
+    card = "4242";
     toJSON() {
-      return { code: "BAD" };
+      return { code: "DECLINED" };
     }
   }
-  const error = new HttpError("no");
-  expect(JSON.parse(encodeValue(error))).toMatchObject({
-    code: "BAD",
-    message: "no",
-    isTransient: true,
-    pending: "[redacted]",
-    response: { status: 500, data: { why: "busy" }, headers: "[redacted]", page: "[redacted]" },
-  });
-  expect(encodeValue(capture(error))).toBe(encodeValue(error));
+  const unlisted = Object.defineProperty(new Error("no"), "card", { value: "4242" });
+  for (const copy of [(error: Error) => error, capture<Error>]) {
+    expect(encodeValue(copy(new Declined("4242")))).toBe('{"code":"DECLINED"}');
+    expect(encodeValue(copy(unlisted))).not.toContain('"card"');
+  }
 });

@@ -4,7 +4,7 @@
 // the stack through `redactText`.
 
 import { binaryTypes, hasToJson, isError, isMarked, typeOf } from "./values.ts";
-import { gettersOf, ignoreFailure, tooDeep, valueDepthMax } from "./values.ts";
+import { tooDeep, valueDepthMax } from "./values.ts";
 
 type Entries = readonly (readonly [name: string, value: unknown])[];
 
@@ -110,15 +110,11 @@ export function redactResponse(json: unknown): unknown {
 
 /**
  * Returns the error's fields, or the result of its `toJSON`, without secrets. The errors among them are left as they
- * are, so pass each to this function too. An object also gets the small fields that only a `catch` would see.
+ * are, so pass each to this function too. What an error hides from JSON stays hidden.
  */
 export function redactError(error: Error, key = ""): unknown {
   const json = hasToJson(error) ? error.toJSON(key) : error;
-  const data = new Redactor().redact(json === error ? fieldsOf(error) : json);
-  if (typeOf(data) !== "Object" || isMarked(data)) return data;
-  const listed: object = Object(data);
-  const others = namesOf(error).filter((name) => !Object.hasOwn(listed, name));
-  return { ...listed, ...excerptOf(error, others) };
+  return new Redactor().redact(json === error ? fieldsOf(error) : json);
 }
 
 function fieldsOf(error: Error & { readonly errors?: unknown }): object {
@@ -206,68 +202,4 @@ class Redactor {
       }
     });
   }
-}
-
-/** How much a replay keeps of a thrown error, and a serialized error of the fields that its JSON lacks. */
-export const excerptLimits = { bytesMax: 8_192, depthMax: 5, fieldsMax: 64, textCharsMax: 1_024 };
-/** A `Response` has these as getters, and a `catch` is most likely to ask for them. */
-export const statusFields = ["status", "statusText", "ok"];
-
-/** The getter of any other object than an error may have an effect, such as locking the body of a response. */
-function namesOf(value: object): string[] {
-  if (typeOf(value) === "Response") return statusFields;
-  const own = Object.getOwnPropertyNames(value);
-  if (!isError(value)) return own.filter((name) => ownValue(value, name) !== undefined);
-  const names = new Set(["name", "message", ...own, ...gettersOf(Reflect.getPrototypeOf(value))]);
-  return [...names].filter((name) => name !== "stack");
-}
-
-/** These fields were not meant to be serialized, so they must never make that fail. It keeps as many levels as fit. */
-function excerptOf(error: Error, names: readonly string[]): object {
-  for (let depth = excerptLimits.depthMax; ; depth--) {
-    const room = { bytes: excerptLimits.bytesMax };
-    const fields = excerptFields(error, names, depth, room);
-    if (room.bytes >= 0 || depth === 1) return fields;
-  }
-}
-
-function excerptFields(
-  owner: object,
-  names: readonly string[],
-  depth: number,
-  room: { bytes: number },
-): object {
-  const entries = names.flatMap((name): Entries => {
-    room.bytes -= name.length;
-    try {
-      const part: unknown = Reflect.get(owner, name);
-      ignoreFailure(part);
-      if (part === undefined || typeof part === "function") return [];
-      if (!mayKeep(owner, name, part)) return [[name, redacted]];
-      return [[name, excerptPart(redactText(owner, name, part), depth - 1, room)]];
-    } catch {
-      // A getter that throws has no value to keep.
-      return [];
-    }
-  });
-  return Object.fromEntries(entries);
-}
-
-function excerptPart(value: unknown, depth: number, room: { bytes: number }): unknown {
-  const { fieldsMax, textCharsMax } = excerptLimits;
-  room.bytes -= 16;
-  if (typeof value === "string") {
-    if (value.length > textCharsMax) return redacted;
-    room.bytes -= value.length;
-    return room.bytes < 0 ? redacted : value;
-  }
-  if (typeof value !== "object" || value === null || typeOf(value) === "Date") return value;
-  if (depth === 0 || room.bytes < 0) return redacted;
-  if (Array.isArray(value))
-    return value.length > fieldsMax
-      ? redacted
-      : Array.from(value, (item) => excerptPart(item, depth - 1, room));
-  if (!isError(value) && !["Object", "Response"].includes(typeOf(value))) return redacted;
-  const names = namesOf(value);
-  return names.length > fieldsMax ? redacted : excerptFields(value, names, depth, room);
 }

@@ -5,7 +5,7 @@
 // into a gap may take another branch than the first run did, so the rebuilt error reports that.
 
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import { excerptLimits, mayKeep, redactText, statusFields } from "../../../protocol/data/redact.ts";
+import { mayKeep, redactText } from "../../../protocol/data/redact.ts";
 import { ignoreFailure } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
@@ -33,9 +33,14 @@ interface ObjectShape {
 
 export type ErrorClass = abstract new (...parameters: never[]) => unknown;
 
-const { bytesMax, depthMax, fieldsMax, textCharsMax } = excerptLimits;
+const bytesMax = 8_192;
+const depthMax = 5;
+const fieldsMax = 64;
+const textCharsMax = 1_024;
 /** Getters often repeat fields, so they have their own budget, and never displace one. */
 const getterBytesMax = 2_048;
+/** A `Response` has these as getters, and a `catch` is most likely to ask for them. */
+const statusFields = ["status", "statusText", "ok"];
 
 const builtIn: readonly ErrorClass[] = [
   Error,
