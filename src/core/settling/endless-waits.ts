@@ -47,36 +47,56 @@ export function involvesKeyOrUndo(state: State, job: Job): boolean {
   return holderAheadOf(state, job) !== undefined;
 }
 
-/** The job, and all that must end before it can. `awaitedBy` gives the jobs that a job's attempts are waiting for. */
-export function jobsNeededBy(
-  state: State,
-  start: Job,
-  awaitedBy: (job: Job) => readonly number[],
-): Set<Job> {
+/** The jobs that a job's attempts are waiting for. */
+type AwaitedBy = (job: Job) => Iterable<number>;
+
+/** Each watched wait repeats its search every second, and a flow or a chain of dependencies may have any size. */
+const searchStepsMax = 2_000;
+
+/** The job, and those that must end before it can. If there are very many, it returns the nearest. */
+export function jobsNeededBy(state: State, start: Job, awaitedBy: AwaitedBy): Set<Job> {
   const needed = new Set([start]);
   const holders = new Set<Job>();
-  // The loop also visits the jobs that it adds.
-  for (const job of needed) {
-    if (job.stopping) continue;
-    for (const child of outstandingBelow(state, job))
-      if (awaitsChild(job, child)) needed.add(child);
-    const running = job.tasks.counts[taskState.assigned] ?? 0;
-    const awaited = running > 0 ? awaitedBy(job) : [];
-    for (const number of [...job.waitsFor, ...job.pairedWith, ...awaited]) {
-      const other = state.jobs.get(number);
-      if (other?.ended === "") needed.add(other);
-      else if (other && job.waitsFor.has(number))
-        for (const one of unendedIn(state, other))
-          if (isBehindUndo(state, one, job)) needed.add(one);
-    }
-    if (running === unended(job)) continue;
-    // The line may be long. A cycle through another job in it is found when that job's turn has come.
-    const holder = keyBlockerOf(state, job) ?? holderAheadOf(state, job);
-    if (!holder || holders.has(holder)) continue;
-    holders.add(holder);
-    for (const one of unendedIn(state, holder)) needed.add(one);
+  // The jobs take turns, so that one with thousands of children does not hide the others.
+  const turns = [directNeedsOf(state, start, awaitedBy, holders)];
+  for (const [step, needs] of turns.entries()) {
+    if (step === searchStepsMax) break;
+    const next = needs.next();
+    if (next.done) continue;
+    turns.push(needs);
+    if (!next.value || needed.has(next.value)) continue;
+    needed.add(next.value);
+    turns.push(directNeedsOf(state, next.value, awaitedBy, holders));
   }
   return needed;
+}
+
+/** Yields undefined for a job that turns out not to be needed, so that it counts as a step too. */
+function* directNeedsOf(
+  state: State,
+  job: Job,
+  awaitedBy: AwaitedBy,
+  seenHolders: Set<Job>,
+): Generator<Job | undefined> {
+  if (job.stopping) return;
+  const running = job.tasks.counts[taskState.assigned] ?? 0;
+  for (const numbers of [running > 0 ? awaitedBy(job) : [], job.waitsFor, job.pairedWith]) {
+    for (const number of numbers) {
+      const other = state.jobs.get(number);
+      if (other?.ended === "") yield other;
+      else if (other && job.waitsFor.has(number))
+        for (const one of unendedIn(state, other))
+          yield isBehindUndo(state, one, job) ? one : undefined;
+    }
+  }
+  for (const child of outstandingBelow(state, job))
+    yield awaitsChild(job, child) ? child : undefined;
+  if (running === unended(job)) return;
+  // The line may be long. A cycle through another job in it is found when that job's turn has come.
+  const holder = keyBlockerOf(state, job) ?? holderAheadOf(state, job);
+  if (!holder || seenHolders.has(holder)) return;
+  seenHolders.add(holder);
+  yield* unendedIn(state, holder);
 }
 
 function awaitsChild(parent: Job, child: Job): boolean {

@@ -1,5 +1,6 @@
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { assertState } from "../../../test/simulator/check-state.ts";
+import { attempts } from "../../core/flows/flows.fixture.ts";
 import { held, SettlingCluster } from "../../core/settling/settling.fixture.ts";
 import type { Job } from "../../core/state.ts";
 import { undoable } from "../../core/undos/undos.fixture.ts";
@@ -85,4 +86,31 @@ test("an abandoned wait closes no cycle, until it is resumed", () => {
 test("a wait that involves no held key is not watched", () => {
   keyed("a");
   expect(report([submit(), submit()])).toBeUndefined();
+});
+
+test("a check does not follow a long chain to its end, and still finds a cycle beside it", () => {
+  cluster = new SettlingCluster(() => {});
+  const [a, b] = [keyed("a"), keyed("b")];
+  let last = submit();
+  for (let i = 0; i < 3_000; i++)
+    last = submit({ after: [{ job: last.id, mode: "all", on: "ended" }] });
+  using lookups = vi.spyOn(cluster.state.jobs, "get");
+  expect(report([a, last])).toBe("watched");
+  expect(lookups.mock.calls.length).toBeLessThan(1_500);
+  const cycle: Wait[] = [
+    [a, keyed("b")],
+    [b, keyed("a")],
+  ];
+  expect([...cycle, ...cycle].map(report).indexOf("cannot_wait")).toBe(3);
+});
+
+test("a wait that was repeated and then abandoned does not fail the other job's next attempt", () => {
+  const [a, b] = [keyed("a"), submit({ ...held("b"), ...attempts(2) })];
+  const first: Wait = [a, keyed("b")];
+  const second: Wait = [b, keyed("a")];
+  for (const wait of [first, second, first]) report(wait);
+  cluster.fail(b);
+  cluster.wait(1);
+  expect(cluster.phases(b)).toBe("running");
+  expect([second, first, second].map(report)).toEqual(["watched", "watched", "cannot_wait"]);
 });

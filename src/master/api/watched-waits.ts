@@ -20,6 +20,8 @@ interface Wait {
   readonly firstAt: number;
   lastAt: number;
   suspectedAt?: number | undefined;
+  /** The waiter's number of attempts at the last check. */
+  attempts?: number;
 }
 
 const checksPerPrune = 1_000;
@@ -43,6 +45,9 @@ export class WatchedWaits {
     if (![waiter, ...needed].some((job) => this.#isInvolved(state, job))) return undefined;
     this.#waits.set(from, own.set(to, wait));
     this.#awaited.add(to);
+    // The other waits may have ended between two attempts.
+    if (wait.attempts !== waiter.attempts) wait.suspectedAt = undefined;
+    wait.attempts = waiter.attempts;
     const since = needed.has(waiter) ? (wait.suspectedAt ?? now) : undefined;
     wait.lastAt = now;
     wait.suspectedAt = since;
@@ -53,10 +58,9 @@ export class WatchedWaits {
     return refuseDeadlock(waiter, awaited);
   }
 
-  #olderWaits({ number }: Job, than: Wait, repeatedSince: number): number[] {
-    return [...(this.#waits.get(number)?.values() ?? [])]
-      .filter(({ firstAt, lastAt }) => firstAt < than.firstAt && lastAt > repeatedSince)
-      .map(({ awaited }) => awaited);
+  *#olderWaits({ number }: Job, than: Wait, repeatedSince: number): Generator<number> {
+    for (const { awaited, firstAt, lastAt } of this.#waits.get(number)?.values() ?? [])
+      if (firstAt < than.firstAt && lastAt > repeatedSince) yield awaited;
   }
 
   /** A job without a key may be a link between two jobs with one. */
