@@ -31,6 +31,13 @@ export interface FilteredCleanup extends Cleanup {
   readonly matched: ReadonlySet<number>;
 }
 
+/** A job that a cleanup keeps for as long as a related job. Nothing is wrong, and waiting changes nothing. */
+export class KeptWithRelative extends SkeinError {
+  constructor(message: string) {
+    super("conflict", message);
+  }
+}
+
 export async function handleDeleteJob(
   context: ApiContext,
   call: Call<"deleteJob">,
@@ -154,7 +161,7 @@ function checkOtherRuns(
     if (loop.peek(({ deleting }) => deleting.has(number))) continue;
     const run = `the ${relation} ${id} (${state ?? "unfinished"})`;
     const message = `The job was not deleted, because that would also delete ${run}, which the filter does not match. To delete both, delete the job by its id.`;
-    throw new SkeinError("conflict", message);
+    throw new KeptWithRelative(message);
   }
 }
 
@@ -162,8 +169,8 @@ function checkOtherRuns(
 async function checkNotNeeded({ archive }: Master, job: number): Promise<void> {
   if ((await archive.neededChildren([job])).length === 0) return;
   const message =
-    "The job was not deleted, because its parent or a retry of that may need it. Delete the parent instead.";
-  throw new SkeinError("conflict", message);
+    "The job was not deleted, because its parent or a retry of the parent may need it. Delete the parent instead.";
+  throw new KeptWithRelative(message);
 }
 
 async function findKin(

@@ -1,11 +1,13 @@
 // POST /v1/jobs:delete: deletes all jobs that match a filter, one by one, as ../jobs/bulk.ts describes.
 //
 // Such a deletion is a cleanup. It spares the ended jobs that are not settled, and abandons no undo that is owed (F11).
-// It also spares a job whose retry the filter does not match (A9).
+// It also spares a job whose retry the filter does not match (A9). Every later cleanup meets that job again,
+// so it is reported in the note and not as a failure.
 
 import { checkDeletion, type Cleanup } from "../../../core/deletion/delete.ts";
 import { endStates, jobPhases, jobStates } from "../../../protocol/model.ts";
 import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
+import { plural } from "../../../protocol/text.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { changeAll, fittingJobs, joined, planned } from "../jobs/bulk.ts";
@@ -14,7 +16,7 @@ import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
 import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
-import { checkWithKin, deleteWithKin } from "./delete-job.ts";
+import { checkWithKin, deleteWithKin, KeptWithRelative } from "./delete-job.ts";
 import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
 
@@ -40,7 +42,9 @@ export async function handleDeleteJobs(
   if (body.dryRun)
     return { ...planned(await predicted(context, fitting, matched)), note, upTo, next };
   const spared = new Set<string>();
+  const skipped = new Map<string, string>();
   const deleteOne = async (job: Match) => {
+    skipped.delete(job.id);
     await holdingIdOf(context, job.number, async () => {
       // A job may start after this check. The core then refuses, and the next round spares it.
       const phase = body.onlyUnchanged ? jobPhases.find((one) => one === job.stage) : undefined;
@@ -48,6 +52,9 @@ export async function handleDeleteJobs(
       if (body.onlyUnchanged && (await hasChanged(context, job))) spared.add(job.id);
       else await deleteWithKin(context, job.number, bearer, { phase, cleanup });
     }).catch((error: unknown) => {
+      // A client that deletes in parts ignores their notes.
+      if (error instanceof KeptWithRelative && hadEnded(job) && body.limit === undefined)
+        skipped.set(job.id, error.message);
       // It has gone with its parent, or with the job that it retries.
       if (!isNotFound(error)) throw error;
     });
@@ -55,9 +62,21 @@ export async function handleDeleteJobs(
   };
   const view = await thisTry.changeOnce(fitting, next, async (jobs) => {
     const items = await inRounds(jobs, deleteOne);
-    return [...items.values()].filter(({ id }) => !spared.has(id));
+    return [...items.values()].filter(({ id }) => !spared.has(id) && !skipped.has(id));
   });
-  return { ...view, note };
+  return { ...view, note: joined(note, skippedText(skipped)) };
+}
+
+function skippedText(reasons: ReadonlyMap<string, string>): string | undefined {
+  const [first] = reasons;
+  if (!first) return undefined;
+  const [id, reason] = first;
+  const others = `A dry run lists ${plural(reasons.size - 1, "more skipped job")}.`;
+  return joined(`Skipped job ${id}.`, reason, reasons.size > 1 ? others : undefined);
+}
+
+function hadEnded({ stage }: Match): boolean {
+  return endStates.some((state) => state === stage);
 }
 
 async function predicted(
@@ -87,11 +106,10 @@ async function inRounds(fitting: readonly Match[], deleteOne: (job: Match) => Pr
   return items;
 }
 
-async function cleanupOf(context: ApiContext, { number, stage }: Match): Promise<Cleanup> {
-  const spec = await seeJob(context, number, wholeSpec, specOfRow);
+async function cleanupOf(context: ApiContext, match: Match): Promise<Cleanup> {
+  const spec = await seeJob(context, match.number, wholeSpec, specOfRow);
   const ancestors = await ancestorsOf(context.master.archive, spec);
-  const cancels = !endStates.some((state) => state === stage);
-  return { above: ancestors.map(({ job }) => job.id), cancels };
+  return { above: ancestors.map(({ job }) => job.id), cancels: !hadEnded(match) };
 }
 
 async function hasChanged(context: ApiContext, { number, stage }: Match): Promise<boolean> {

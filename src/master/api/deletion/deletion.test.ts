@@ -252,8 +252,11 @@ describe.each([
   test("is spared by a cleanup, unless that matches both", async () => {
     const { web, failed, succeeded } = await twoRuns();
     const items = [{ id: failed, code: "conflict", message: expect.stringContaining(succeeded) }];
-    for (const dryRun of [true, false])
-      expect(await cleanUp("state:failed", { dryRun })).toMatchObject({ items });
+    const skipped = { matched: 0, items: [], note: expect.stringContaining(succeeded) };
+    // The CLI of every release fails if fewer jobs were deleted than matched.
+    expect(await cleanUp("state:failed", { expectedCount: 1 })).toMatchObject(skipped);
+    for (const more of [{ dryRun: true }, { limit: 200 }])
+      expect(await cleanUp("state:failed", more)).toMatchObject({ matched: 1, items });
     expect(await cleanUp("state:failed retried:false", { onlyUnchanged: true })).toMatchObject({
       done: 0,
     });
@@ -278,6 +281,14 @@ describe.each([
     const runs = [{ id: succeeded, relation: which, state: "succeeded" }];
     expect(json["deletion"]).toEqual({ jobs: 2, runs, callerId: "7" });
   });
+});
+
+test("a cleanup that leaves an unfinished rerun running reports a failure", async () => {
+  await world.register("w1", { cpu: 8_000 }, manifestOf(["order"]));
+  const { id } = await enqueue(await holder(world, "producer", "web"));
+  await succeed(world, id);
+  const items = [{ id: await retried(id, { again: true }), code: "conflict" }];
+  expect(await cleanUp("state:unfinished")).toMatchObject({ items });
 });
 
 test.each(["a submitted job", "its child"])("a cleanup spares the retry of %s", async (which) => {

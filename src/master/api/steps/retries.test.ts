@@ -284,7 +284,8 @@ describe("the child of a retried parent", () => {
     const cleanUp = async (filter: string) =>
       (await world.post("/v1/jobs:delete", { filter })).json;
     expect(await cleanUp("state:failed child:true")).toMatchObject({
-      items: [{ id: child, code: "conflict" }],
+      matched: 0,
+      note: expect.stringContaining(child),
     });
     expect(await cleanUp("state:failed")).toMatchObject({ matched: 2, done: 2 });
   });
