@@ -2,6 +2,7 @@ import { afterEach, expect, it } from "vitest";
 import { createClient } from "../../client/index.ts";
 import { FakeMaster } from "../../client/fake-master.fixture.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { feed } from "./feed.ts";
 import { PartBuilder } from "./inputs.ts";
 import { JobWriter, lookMs } from "./job-writer.ts";
@@ -61,4 +62,24 @@ it("a job that is cancelled while its source is quiet ends the map", async () =>
     code: "conflict",
     message: `Job ${id} was cancelled.`,
   });
+});
+
+it.each([
+  [{}, "OMP_NUM_THREADS"],
+  [{ SKEIN_CACHE_KEY: "SKEIN_TASK" }, "SKEIN_TASK,SKEIN_CPUS,OMP_NUM_THREADS"],
+])("a key finds the cached command that 0.8.0 submitted with %o", async (before, mentioned) => {
+  await using master = await new FakeMaster().start();
+  const client = createClient({ masters: [master.url], token: "secret" });
+  const files = [{ hash: "a".repeat(64), size: 1, name: "run.sh" }];
+  const code = { kind: "command" as const, argv: ["sh"], files };
+  const writer = new JobWriter(client, new Uploads(client), {
+    spec: { task: "sh", code: { ...code, env: { SKEIN_CACHE_KEY: mentioned } } },
+    options: { key: "nightly" },
+    bundle: new Map(),
+    dependencies: [],
+    traceparent: undefined,
+  });
+  master.refuse(/POST \/v1\/jobs(\?|$)/, new SkeinError("key_reused", "other variables"));
+  await writer.whole({ body: "1\n", tasks: 1, payloads: new Map() }, new Set());
+  expect(master.byKey.get("nightly")?.head.spec.code).toEqual({ ...code, env: before });
 });

@@ -23,7 +23,7 @@ import { packedBefore } from "../bundling/same-code.ts";
 import { multiplexed, type Receipt } from "../multiplexing/registry.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
 import type { InputPart } from "./inputs.ts";
-import { withEarlierRecipes } from "./same-environment.ts";
+import { withEarlierRecipes, withoutCpuMentions } from "./same-environment.ts";
 import { warnOfUntrackedPaths } from "./untracked-paths.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
 import type { Cores } from "../../protocol/policy/units.ts";
@@ -212,8 +212,20 @@ export class JobWriter {
     return job;
   }
 
-  /** If the key's job has the same code in another bundle, archive or recipe, resubmits with that one. */
+  /** A refusal does not show the variables of the key's job, so those of 0.8.0 are tried last. */
   async #submitted<Job>(send: () => Promise<Job>): Promise<Job> {
+    try {
+      return await this.#repacked(send);
+    } catch (error) {
+      const earlier = withoutCpuMentions(this.#packedBefore ?? this.#plan.spec, error);
+      if (!earlier) throw error;
+      this.#packedBefore = earlier;
+      return send();
+    }
+  }
+
+  /** If the key's job has the same code in another bundle, archive or recipe, resubmits with that one. */
+  async #repacked<Job>(send: () => Promise<Job>): Promise<Job> {
     try {
       return await send();
     } catch (error) {

@@ -1,9 +1,10 @@
 // Keeps idempotency keys valid across versions of Skein. A new version may install the same packages with another
 // script, or send more of the project's settings along. A program that is rerun with its old key must still find its
-// job, so it submits with the recipes of that job.
+// job, so it submits with the recipes and variables of that job.
 
 import { isDeepStrictEqual } from "node:util";
 import type { JobSpecInput } from "../../client/index.ts";
+import { cpuVariables, keyedVariablesName } from "../../protocol/compute/cache.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Layer } from "../../protocol/model.ts";
 
@@ -35,4 +36,18 @@ function asEarlier(own: SentLayer, known: Layer | undefined): SentLayer {
     known.files.some((one) => one.name === name),
   );
   return { ...own, files, prepare: [...known.prepare] };
+}
+
+/** After `key_reused`, returns the spec as 0.8.0 sent it, if that differs. It did not search files for `cpuVariables`. */
+export function withoutCpuMentions(spec: JobSpecInput, refusal: unknown): JobSpecInput | undefined {
+  if (!(refusal instanceof SkeinError && refusal.code === "key_reused")) return undefined;
+  const { code } = spec;
+  if (code.kind !== "command" || !code.files) return undefined;
+  const { [keyedVariablesName]: mentioned = "", ...others } = code.env ?? {};
+  const names = mentioned.split(",");
+  // The CLI appends them in this order.
+  for (const name of cpuVariables.toReversed()) if (names.at(-1) === name) names.pop();
+  if (names.join() === mentioned) return undefined;
+  const env = names.length > 0 ? { ...code.env, [keyedVariablesName]: names.join() } : others;
+  return { ...spec, code: { ...code, env } };
 }
