@@ -19,3 +19,18 @@ test("Skein's part of a bundle is built again after a failure, but not after a s
   await bundle();
   expect(build).toHaveBeenCalledTimes(2);
 });
+
+test("variables that shadow globals get the same names as in 0.8.0, so that a key still finds its job", async () => {
+  const contents = `export { defineTask } from "skein";
+    export let process, console, WeakSet;
+    use(process, console, WeakSet);`;
+  const { outputFiles } = await esbuild.build({
+    stdin: { contents },
+    bundle: true,
+    write: false,
+    plugins: [packageRoot],
+  });
+  expect(/^\s*(use\(.*)/m.exec(outputFiles[0]?.text ?? "")?.[1]).toBe(
+    "use(process2, console, WeakSet);",
+  );
+});

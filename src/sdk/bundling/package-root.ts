@@ -49,6 +49,9 @@ async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {
     target: "node20",
     // Every bundle carries this code. Names and line breaks stay, for stack traces and for `withValuesEnclosed`.
     minifySyntax: true,
+    // esbuild also renames a user's variable if this part uses a global of that name, so use the same ones as 0.8.0.
+    define: { console: "globalThis.console", WeakSet: "globalThis.WeakSet" },
+    banner: { js: "typeof process;" },
     absWorkingDir: dirname(ours("in-task")),
   });
   return withCoarseMap(withValuesEnclosed(outputFiles[0]?.text ?? ""));
