@@ -98,7 +98,8 @@ type Parts = Generator<Container, string, string>;
 
 /** An object whose parts are still to be written. */
 interface Container {
-  readonly value: object;
+  /** What would occur again inside it if it were circular. */
+  readonly identity: unknown;
   readonly parts: Parts;
   readonly key: string | number;
   /** Turns the key into a step of an error's place. */
@@ -108,7 +109,7 @@ interface Container {
 class Writer {
   readonly #options: EncodeOptions;
   /** The objects that contain the current one. */
-  readonly #outer = new Set<object>();
+  readonly #outer = new Set<unknown>();
   /** The name of the innermost field that contains the current value. */
   #field: string | undefined;
 
@@ -128,7 +129,7 @@ class Writer {
         const next = current.parts.next(json);
         if (next.done) {
           json = next.value;
-          this.#outer.delete(current.value);
+          this.#outer.delete(current.identity);
           open.pop();
         } else open.push(next.value);
       } catch (error) {
@@ -149,11 +150,13 @@ class Writer {
     if (typeof value === "bigint") return tag("BigInt", `"${value}"`);
     if (typeof value === "number" && !Number.isFinite(value)) return tag("Number", `"${value}"`);
     if (typeof value !== "object" || value === null) return stringify(value);
-    if (this.#outer.has(value)) throw new BadValue("it contains a circular reference");
+    // Most `toJSON` methods return a new object each time, which hides a cycle. Some stop it themselves, so allow a few rounds.
+    const identity = this.#outer.size < depthMax ? value : given;
+    if (this.#outer.has(identity)) throw new BadValue("it contains a circular reference");
     const parts = Array.isArray(value) ? this.#list(value) : this.#object(value);
     if (typeof parts !== "object") return parts;
-    this.#outer.add(value);
-    return { value, parts, key, step };
+    this.#outer.add(identity);
+    return { identity, parts, key, step };
   }
 
   /** Near the limit, every level must be counted. */

@@ -74,3 +74,10 @@ test("a view takes no value that it could not serialize", () => {
   expect(JSON.stringify(parseForView(json))).toBe(json);
   expect(() => parseForView(`[${json}]`)).toThrow("nested too deeply");
 });
+
+test("a cycle through toJSON is reported before its data has been written thousands of times", () => {
+  let calls = 0;
+  const order = { toJSON: (): object => ({ call: calls++, lines: [{ order }] }) };
+  expect(() => encodeValue(order)).toThrow("circular reference");
+  expect(calls).toBeLessThan(100);
+});
