@@ -68,7 +68,8 @@ it.each([
   [{}, "OMP_NUM_THREADS"],
   [{ SKEIN_CACHE_KEY: "SKEIN_TASK" }, "SKEIN_TASK,SKEIN_CPUS,OMP_NUM_THREADS"],
 ])("a key finds the cached command that 0.8.0 submitted with %o", async (before, mentioned) => {
-  await using master = await new FakeMaster().start();
+  const master = await new FakeMaster().start();
+  open.push(master);
   const client = createClient({ masters: [master.url], token: "secret" });
   const files = [{ hash: "a".repeat(64), size: 1, name: "run.sh" }];
   const code = { kind: "command" as const, argv: ["sh"], files };
