@@ -1,7 +1,10 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
+import { outboxName } from "../../protocol/model/cluster.ts";
 import { apply } from "../apply.ts";
+import { appWorker, manifestOf } from "../apps/apps.fixture.ts";
+import { namedSpec } from "../apps/named-spec.ts";
 import { undoable } from "../undos/undos.fixture.ts";
 import { checkEndlessWait } from "./endless-waits.ts";
 import { held, SettlingCluster } from "./settling.fixture.ts";
@@ -260,5 +263,39 @@ describe("the replacement of a failed child", () => {
     expect(cluster.phases(last)).toBe("blocked");
     cluster.end(cluster.undoOf(first));
     expect(cluster.phases(last)).toBe("running");
+  });
+});
+
+describe("a unique name of the outbox", () => {
+  beforeEach(() => {
+    appWorker(cluster, "w1", manifestOf([{ name: "order", undo: true }, "mail"]));
+    appWorker(cluster, "w2", manifestOf(["post"], "v1", "blog"));
+  });
+
+  function row(task: string, more: Partial<JobSpec> = {}) {
+    const named = namedSpec(cluster.state, task, {}, outboxName);
+    if (!named.ok) throw new Error(named.message);
+    return submit({ ...named.spec, unique: "u", ...more });
+  }
+
+  test.for(["follow", "replace", "skip"] as const)("is per app with %s", (overlap) => {
+    const delayMs = 60_000;
+    const order = row("order", { delayMs });
+    cluster.reload();
+    const post = row("post", { delayMs, overlap });
+    expect(cluster.phases(order, post)).toBe("delayed delayed");
+    expect(cluster.phases(order, post, row("mail"))).toBe("cancelled delayed running");
+  });
+
+  test("stays with a task that has moved to another app", () => {
+    const old = row("mail", { delayMs: 60_000, code: { kind: "app", app: "store" } });
+    expect(cluster.phases(old, row("mail"))).toBe("cancelled running");
+  });
+
+  test("neither waits for the undo of another app nor overtakes it", () => {
+    const order = row("order");
+    cluster.fail(order);
+    expect(cluster.phases(row("post"), row("mail"))).toBe("running blocked");
+    expect(cluster.job(order.number).overtakenBy).toBeUndefined();
   });
 });

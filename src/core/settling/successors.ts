@@ -4,8 +4,9 @@
 // Predecessors are found by name, and not through the job that the new one replaces. That job may have been cancelled
 // or deleted while it was itself waiting for an earlier undo.
 
-import { stoppingNamesakesOf, uniqueKeyOf } from "../flows/unique.ts";
+import { areOfSeparateApps, stoppingNamesakesOf, uniqueKeyOf } from "../flows/unique.ts";
 import { setMember } from "../lean.ts";
+import { ninthLevel } from "../masters/feature-level.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import type { Job, State } from "../state.ts";
 import { nothing } from "../steps/steps.ts";
@@ -14,12 +15,14 @@ import { isOutstanding, isSettled, undoingIn } from "./settled.ts";
 
 type Named = Pick<Job, "id" | "spec" | "callerId">;
 
+const uniquePrefix = "unique ";
+
 /** The jobs whose undos a new job must wait for, oldest first. */
 export function undoingPredecessorsOf(state: State, job: Named): readonly Job[] {
   const isUnique = job.spec.unique !== undefined;
   if (state.predecessors.size === 0 && !isUnique) return nothing;
   const stopping = isUnique ? stoppingNamesakesOf(state, job.spec) : nothing;
-  return [...stopping, ...predecessorsNamed(state, namesOf(job))]
+  return [...stopping, ...predecessorsNamed(state, job, namesOf(job))]
     .filter((one) => undoingIn(state, one))
     .sort((a, b) => a.number - b.number);
 }
@@ -53,7 +56,7 @@ export function replaces({ spec }: Job, upstream: Job): boolean {
  */
 export function overtakePredecessors(state: State, job: Job): void {
   if (state.predecessors.size === 0 || !mayWrite(state, "jobBlocked")) return;
-  for (const earlier of predecessorsNamed(state, namesAndKeyOf(state, job))) {
+  for (const earlier of predecessorsNamed(state, job, namesAndKeyOf(state, job))) {
     if (earlier.number >= job.number || earlier.overtakenBy !== undefined) continue;
     earlier.overtakenBy = job.id;
     state.touched.jobs.add(earlier.number);
@@ -79,9 +82,14 @@ export function isPredecessor({ predecessors }: State, job: Job): boolean {
   return predecessors.get(job.id)?.has(job) === true;
 }
 
-function predecessorsNamed({ predecessors }: State, names: readonly string[]): Set<Job> {
+function predecessorsNamed(state: State, { spec }: Named, names: readonly string[]): Set<Job> {
   const found = new Set<Job>();
-  for (const name of names) for (const job of predecessors.get(name) ?? nothing) found.add(job);
+  for (const name of names) {
+    const isPerApp = state.featureLevel >= ninthLevel && name.startsWith(uniquePrefix);
+    for (const job of state.predecessors.get(name) ?? nothing) {
+      if (!isPerApp || !areOfSeparateApps(spec, job.spec)) found.add(job);
+    }
+  }
   return found;
 }
 
@@ -90,7 +98,7 @@ function namesOf({ id, spec, callerId }: Named): string[] {
   const names = [id];
   if (spec.retryOf !== null) names.push(spec.retryOf);
   if (callerId !== "") names.push(`id ${spec.task} ${callerId}`);
-  if (spec.unique !== undefined) names.push(`unique ${uniqueKeyOf(spec)}`);
+  if (spec.unique !== undefined) names.push(uniquePrefix + uniqueKeyOf(spec));
   return names;
 }
 

@@ -3,7 +3,8 @@
 //
 // Only the nearest earlier job is marked. Its own row supersedes those before it, and passes the mark on in turn.
 
-import { uniqueKeyOf } from "../../../core/flows/unique.ts";
+import { areNamesakes } from "../../../core/flows/unique.ts";
+import type { JobSettings } from "../../../core/state.ts";
 import type { JobRow } from "./archive.ts";
 import { decodeJob } from "./job-json.ts";
 
@@ -19,14 +20,15 @@ type Candidates = (unique: string, below: number) => Iterable<JobRow>;
 /** Call this after the rows have been removed. */
 export function supersededBy(deleted: readonly JobRow[], candidates: Candidates): Superseded[] {
   const marks: Superseded[] = [];
-  const seen = new Set<string>();
+  const seen = new Map<string, JobSettings[]>();
   for (const { number, id, json } of deleted.toSorted((a, b) => b.number - a.number)) {
     const { spec } = decodeJob(json);
-    const key = uniqueKeyOf(spec);
-    if (spec.unique === undefined || seen.has(key)) continue;
-    seen.add(key);
+    if (spec.unique === undefined) continue;
+    const later = seen.get(spec.unique) ?? [];
+    if (later.some((other) => areNamesakes(spec, other))) continue;
+    seen.set(spec.unique, [...later, spec]);
     for (const earlier of candidates(spec.unique, number)) {
-      if (uniqueKeyOf(decodeJob(earlier.json).spec) !== key) continue;
+      if (!areNamesakes(spec, decodeJob(earlier.json).spec)) continue;
       // An unfinished job has outlasted its successor, so it is the latest again.
       if (earlier.state !== null) marks.push({ kind: "superseded", job: earlier.number, by: id });
       break;

@@ -1,6 +1,6 @@
 // Refuses the retries that would run old work after newer work (I14), or continue work that an undo has reversed (Q19).
 
-import { uniqueKeyOf } from "../../../../core/flows/unique.ts";
+import { areNamesakes } from "../../../../core/flows/unique.ts";
 import { refuse, type Refusal } from "../../../../core/refusal.ts";
 import { overtakerOf, refuseOvertaken } from "../../../../core/settling/retried-undos.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
@@ -74,8 +74,12 @@ async function laterNamesake(master: Master, job: Earlier, fits: JobTest) {
   const { unique, uniqueScope, task, by } = job.spec;
   if (unique === undefined) return undefined;
   const terms = [is("unique", unique), uniqueScope === "task" ? is("task", task) : is("by", by)];
-  const key = uniqueKeyOf(job.spec);
-  return firstLater(master, job, terms, (later) => uniqueKeyOf(later.spec) === key && fits(later));
+  return firstLater(
+    master,
+    job,
+    terms,
+    (later) => areNamesakes(job.spec, later.spec) && fits(later),
+  );
 }
 
 async function firstLater(
