@@ -66,6 +66,31 @@ export function postgresUrlParts(url: string) {
   return { login, host, port, database, query: new URLSearchParams(query.replaceAll("+", "%2B")) };
 }
 
+/**
+ * Environments that differ only in the application's schema would share Skein's default schema, and run each other's
+ * jobs. So `database` and `--database`, which take the application's own URL, require a choice.
+ */
+export function schemaFault(url: string): { message: string; hint: string } | undefined {
+  const query = postgresUrlParts(url)?.query;
+  if (!query || query.has("skein_schema")) return undefined;
+  // A backslash escapes a space in `options`.
+  const options = query.getAll("options").join(" ");
+  const settings = options.matchAll(/search[_-]path=((?:\\.|\S)*)/gi);
+  const paths = [...query.getAll("search_path"), ...Array.from(settings, ([, path = ""]) => path)];
+  const hasSchema = query.getAll("schema").some((name) => name !== "" && name !== "public");
+  if (!hasSchema && paths.every(leadsToPublic)) return undefined;
+  return {
+    message: `The database's URL sets ${hasSchema ? "schema" : "search_path"} but has no skein_schema, so all environments in this database would share one cluster and run each other's jobs.`,
+    hint: "Add a parameter such as skein_schema=skein_staging for this environment's masters, workers and commands. To keep or share the default cluster, add skein_schema=skein.",
+  };
+}
+
+/** PostgreSQL's default path has "$user" before public. */
+function leadsToPublic(searchPath: string): boolean {
+  const names = searchPath.toLowerCase().match(/[^\s\\"',+]+/g);
+  return !names || names.find((name) => name !== "$user" && name !== "pg_catalog") === "public";
+}
+
 /** A text with a % that begins no escape was not escaped at all, and stays as it is. */
 export function unescaped(text: string): string {
   try {

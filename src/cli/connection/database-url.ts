@@ -1,6 +1,6 @@
 // Reads the URL of `--database [URL]`. No error quotes the value, because any part of it may be the password.
 
-import { bareUrl, isPostgresUrl, shownUrl } from "../../lib/journal-file.ts";
+import { bareUrl, isPostgresUrl, schemaFault, shownUrl } from "../../lib/journal-file.ts";
 import { secretVariable, type Environment } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 
@@ -15,7 +15,11 @@ export function databaseUrlOf(flag: string | true, env: Environment): string {
     const hint = `Set it to a URL like ${form}. Skein does not load .env files.`;
     throw usageError(`--database reads DATABASE_URL, which is ${state}.`, hint);
   }
-  if (isPostgresUrl(url)) return bareUrl(url);
+  if (isPostgresUrl(url)) {
+    const fault = schemaFault(url);
+    if (fault) throw usageError(fault.message, fault.hint);
+    return bareUrl(url);
+  }
   const source = flag === true ? "DATABASE_URL" : "The value of --database";
   throw usageError(
     `${source} is ${url === "" ? "empty" : "not a PostgreSQL URL"}.`,

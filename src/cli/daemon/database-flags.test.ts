@@ -52,3 +52,27 @@ test.for<Case<RegExp>>([
   expect(() => implied(row)).toThrow(row[2]);
   expect(() => implied(row)).not.toThrow("hunter2");
 });
+
+test.for([
+  "schema=staging",
+  "search_path=qa,public",
+  "search_path=$user",
+  "options=-c%20search_path%3Dqa",
+  "options=-c+statement_timeout=5+-cSEARCH_PATH=qa",
+  "schema=public&options=--search-path=pg_catalog,%5C%20qa",
+])("a URL with %s requires skein_schema, but only for --database", (query) => {
+  const database = `${url}?${query}`;
+  expect(() => impliedByDatabase({ database }, {})).toThrow("has no skein_schema");
+  expect(impliedByDatabase({ database: `${database}&skein_schema=skein` }, {})).toBeDefined();
+  expect(impliedByDatabase({ journal: database }, {})).toBeUndefined();
+});
+
+test.for([
+  "schema=public",
+  "schema=&search_path=",
+  "search_path=public,extensions",
+  "options=-c%20search_path=%22$user%22,%5C%20PUBLIC%20-c%20jit=off",
+])("a URL with %s needs no skein_schema", (query) => {
+  const database = `${url}?${query}`;
+  expect(impliedByDatabase({ database }, {})).toMatchObject({ journal: database });
+});

@@ -27,6 +27,7 @@ describe("createWorker", () => {
     [{ app: "shop", concurrency: 5 }, "Unknown option concurrency"],
     [{ app: "shop", data: "" }, "not a path"],
     [{ app: "shop", reloadKey: true }, "option reloadKey"],
+    [{ app: "shop", database: "postgres://127.0.0.1:1/shop?schema=qa" }, "no skein_schema"],
     [{ app: "shop", wrap: {} }, "wrap"],
     [{ app: "shop", url: ["http://127.0.0.1:1"] }, "option url"],
     [{ app: "shop", labels: { zone: 1 } }, "label zone"],

@@ -1,6 +1,6 @@
 // Checks the options of `createWorker`, and derives those of its producer. No message quotes the database's URL.
 
-import { isPostgresUrl, postgresUrlParts } from "../../lib/journal-file.ts";
+import { isPostgresUrl, postgresUrlParts, schemaFault } from "../../lib/journal-file.ts";
 import type { ProducerOptions } from "../../producer/producer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { checkNames } from "../../protocol/policy/policy-spec.ts";
@@ -57,6 +57,9 @@ export function checkOptions(options: HostedWorkerOptions | undefined): void {
   for (const name of ["data", "url", "token"] as const)
     checkNotDatabase(`The option ${name}`, options?.[name] ?? "");
   checkOneSource(options ?? {});
+  // The look-up would be too late, because `jobs.sql` needs none.
+  const fault = schemaFault(options?.database ?? "");
+  if (fault) throw refuse(fault.message, fault.hint);
   for (const [name, value] of Object.entries(options?.labels ?? {})) {
     if (typeof value !== "string")
       throw refuse(`The label ${name} is not a string.`, "Convert it with String().");
