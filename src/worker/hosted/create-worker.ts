@@ -100,7 +100,10 @@ class Host implements AsyncDisposable {
       closing: this.#closing.signal,
     });
     this.#offers = new Offers(app, options.version);
-    this.#declarations = new Declarations(app);
+    this.#declarations = new Declarations(
+      app,
+      (task) => this.#isStarted && this.#offers.acceptedTasks.includes(task),
+    );
     this.#tasks = hostedTasks(options, (name) => this.#offers.find(name));
     this.#siblings = new Siblings({
       app,

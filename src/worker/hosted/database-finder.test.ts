@@ -2,6 +2,7 @@
 
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createClient } from "../../client/client.ts";
+import { producerPaths } from "../../client/paths.ts";
 import type { Transport } from "../../client/transport.ts";
 import { createProducer } from "../../producer/producer.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
@@ -26,7 +27,7 @@ function begin(...masters: string[]) {
   const closing = new AbortController();
   const host = { warn: (text: string) => void warnings.push(text), closing: closing.signal };
   const finder = new DatabaseFinder(options, host, launcher);
-  const skein = hostedJobs(finder, new Declarations("shop"), () => undefined);
+  const skein = hostedJobs(finder, new Declarations("shop", () => false), () => undefined);
   const jobs = createProducer({ ...producerOptions(options), skein });
   return { launcher, warnings, closing, finder, jobs };
 }
@@ -154,4 +155,15 @@ test("the launcher gets the application's certificate authorities, but not its l
 test("the output of a launcher that has crashed loses the password in every spelling", () => {
   const said = `${options.database} hunter%402 hunter@2`;
   expect(withoutPassword(said, options.database)).toBe("… … …");
+});
+
+test("if a new cluster does not know a running worker's task yet, only that task's jobs are resent", async () => {
+  const declarations = new Declarations("shop", (task) => task === "send");
+  const jobs = [{ task: "send" }, { task: "typo" }];
+  const problem = toProblem(new SkeinError("unknown_task", "There is no such task."));
+  const request = { method: "POST", path: producerPaths.enqueue, body: JSON.stringify({ jobs }) };
+  const send = async () => ({ items: [{ problem }, { problem }] });
+  expect(await declarations.send(request, send)).toMatchObject({
+    items: [{ problem: { code: "stalled" } }, { problem }],
+  });
 });

@@ -3,6 +3,7 @@
 // - A declaration reserves the name for the app, and reopens a task that was removed. So only tasks in use are declared.
 // - A task is declared before its first job is sent, because resending refused jobs could change their order.
 // - If the cluster refuses that, as an older one does, only the jobs of tasks that it does not know get the refusal.
+// - A started worker declares nothing. If the cluster has lost its tasks, their jobs are resent until it registers again.
 
 import type { NamedRequest } from "../../client/named/tries.ts";
 import type { JobToEnqueue } from "../../client/named/types.ts";
@@ -18,13 +19,16 @@ type Send = (request: NamedRequest) => Promise<unknown>;
 
 export class Declarations {
   readonly #path: string;
+  readonly #isServed: (task: string) => boolean;
   readonly #tasks = new Map<string, ManifestTask>();
   /** The tasks that no call has enqueued yet. */
   readonly #unused = new Map<string, ManifestTask>();
   /** The tasks to declare before the next batch. */
   readonly #unsent = new Set<ManifestTask>();
 
-  constructor(app: string) {
+  /** `isServed` tells whether the worker is running, and has registered the task. */
+  constructor(app: string, isServed: (task: string) => boolean) {
+    this.#isServed = isServed;
     this.#path = addresses.declareTasks[1].replace(":app", encodeURIComponent(app));
   }
 
@@ -59,8 +63,8 @@ export class Declarations {
   /** Sends any request of `worker.jobs`, with the declarations that it needs. */
   send(request: NamedRequest, send: Send): Promise<unknown> {
     const { method, path } = request;
-    if (this.#tasks.size === 0) return send(request);
     if (path === producerPaths.enqueue) return this.#enqueue(request, send);
+    if (this.#tasks.size === 0) return send(request);
     const setsSchedule = method === "PUT" && path.startsWith(producerPaths.schedules);
     return setsSchedule ? this.#schedule(request, send) : send(request);
   }
@@ -75,8 +79,11 @@ export class Declarations {
     if (jobs.length !== items.length) throw sendAgain();
     const errors = new Map<ManifestTask, SkeinError>();
     for (const [index, item] of items.entries()) {
-      const task = this.#tasks.get(jobs[index]?.task ?? "");
-      if (!task || item.problem?.code !== "unknown_task") continue;
+      if (item.problem?.code !== "unknown_task") continue;
+      const name = jobs[index]?.task ?? "";
+      if (this.#isServed(name)) item.problem = toProblem(sendAgain());
+      const task = this.#tasks.get(name);
+      if (!task) continue;
       const error = errors.get(task) ?? (await this.#declareAgain(task, request, send));
       errors.set(task, error);
       item.problem = toProblem(error);

@@ -228,7 +228,8 @@ export class HostedLife {
     } else if (refusal.ended ?? (isAboutOffer(refusal) || (isUnanimous && !accepted))) {
       void this.#end({ kind: "refused", refusal });
     } else if (isUnanimous && refusal.code === "foreign_journal") {
-      void this.#end({ kind: "outdated", reason: refusal.message });
+      // The master's own message advises a new data directory, which a hosted worker does not have.
+      void this.#end({ kind: "outdated", reason: "The masters now serve a different cluster." });
     } else return false;
     return true;
   }
