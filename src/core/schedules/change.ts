@@ -143,8 +143,9 @@ export function findOwn(state: State, request: ScheduleRequest): Answer<{ schedu
 }
 
 export function noSuchSchedule(name: string): Refusal {
+  const note = name.includes("@") ? "A schedule is named APP@NAME only if NAME was taken. " : "";
   return refuse("not_found", `There is no schedule ${name}.`, {
-    hint: "List the schedules: skein schedule list",
+    hint: `${note}List the schedules: skein schedule list`,
   });
 }
 
