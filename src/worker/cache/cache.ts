@@ -86,7 +86,7 @@ async function prepare(
 
 function legacyWarning(job: JobDescriptor): string | undefined {
   if (!isFirstWarning(job, "legacy")) return undefined;
-  return "skein: Reusing results from a 0.8.0 worker, which did not check that they were complete. Output that was written in the background, as with > >(gzip), may be truncated. To recompute them, upgrade all workers and run once with --cache-age 0.\n";
+  return "skein: Reusing results from a 0.8.0 worker, which did not check that they were complete. Output that was written in the background, as with > >(gzip), may be truncated, and tools such as find may have skipped an input directory. To recompute them, upgrade all workers and run once with --cache-age 0.\n";
 }
 
 /** Any program may read a variable unnoticed, so the first hit of a job that had another value says so. */

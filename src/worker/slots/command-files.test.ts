@@ -100,6 +100,27 @@ test("the folder that skein map sends to a task is a real folder too", async () 
   expect(await printed("find sample -type f", input)).toBe("sample/reads\n");
 });
 
+test("find, tar, grep and cp enter a folder in the input, and a change does not reach the next task", async () => {
+  const input = store.folder("code", { path: "a.c", text: "define" });
+  const script = `find code -type f; tar c code | tar t; grep -rl define .
+    cp -r code copy; find copy -type f; chmod u+w code/a.c; echo > code/a.c`;
+  for (let i = 0; i < 2; i++)
+    expect(await printed(script, input)).toBe("code/a.c\ncode/\ncode/a.c\n./code/a.c\ncopy/a.c\n");
+  expect(store.needs).toEqual(["code"]);
+});
+
+test("the repeats of a folder are real folders, which share files once their copies take too much space", async () => {
+  const input = Array<unknown>(7).fill(store.folder("lot", { path: "a", text: "x".repeat(16e6) }));
+  const script = "echo $(find . -type f | wc -l) $(find . -type f -links 2 | wc -l)";
+  expect(await printed(script, input)).toBe("7 2\n");
+});
+
+test("a change to the mode of a large file does not reach the next task", async () => {
+  const input = store.file("weights", Buffer.alloc(17e6, 1));
+  for (let i = 0; i < 2; i++)
+    expect(await printed("stat -c %a weights; chmod 700 weights", input)).not.toBe("700\n");
+});
+
 test("each attempt has its own copy of the job's files, with links and executable bits", async () => {
   const project = store.folder(
     ".",

@@ -1,8 +1,7 @@
 // Puts stored files into a command's working folder.
 //
 // - The job's files (`--in`, `--dir`) are the attempt's own copies, which the command may change.
-// - The input's files are read-only. Folders and large files exist once per worker, and are linked.
-// - Those that the command finds by name, as under `skein map`, are mirrored (mirror-input.ts).
+// - The input's files are read-only. Folders and large files exist once per worker, and are mirrored (mirror-input.ts).
 // - The result of a command in the input also brings its links and empty folders.
 // - Every occurrence of a file gets its own name, whatever its content. Tasks often have equal results, and a command
 //   that lists its folder must find them all.
@@ -17,28 +16,25 @@ import { isLocalName, windowsNameRule, withSlashes } from "../../../lib/platform
 import { ageAmong, backFromNow, type MtimeOfAge, setAges } from "../../../lib/tar/ages.ts";
 import { keptMode, partsOf, quoted, TarError } from "../../../lib/tar/format.ts";
 import { unpackFolder } from "../../../lib/tar/unpack.ts";
-import { sentFileKey } from "../../../protocol/data/command-input.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { isSentLayout, layoutsIn, type SentFile } from "../../../protocol/data/layout.ts";
 import { type FileRef, usualFileMode } from "../../../protocol/data/values.ts";
 import type { CommandFile, EndReason, TaskError } from "../../../protocol/model.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { eachLimited } from "../common/each-limited.ts";
-import { AttemptMirrors, mirrorInput, tryLink } from "./mirror-input.ts";
+import { AttemptMirrors } from "./mirror-input.ts";
 import type { SlotFiles } from "../child/slot-files.ts";
 
 /** Copying this much costs about as much as starting a command. Some programs, such as gzip, refuse links. */
 const copyBytesMax = 16 * 1_024 * 1_024;
-/** An input can repeat one file thousands of times. Beyond this total, the repeats are linked. */
+/** An input can repeat a file or folder thousands of times. Beyond this total, the repeats are hard links. */
 const repeatBytesMax = 64 * 1_024 * 1_024;
 
 interface RequestedFile extends FileRef, Pick<CommandFile, "shared"> {
-  /** Links the file, although it is small enough to copy. */
+  /** Shares its disk space with the other repeats of the file. */
   readonly isLinked?: boolean;
   /** Puts the file in order with the job's other files. */
   readonly dating?: MtimeOfAge;
-  /** Creates a shared file or folder at a path. Returns false if only a symbolic link is possible. */
-  readonly recreate?: typeof mirrorInput;
 }
 
 export type PlacedInput =
@@ -65,9 +61,11 @@ export async function placeFiles(
   const place = async (file: RequestedFile, nameOf: (wanted: string) => string) => {
     try {
       const name = nameOf(file.name);
-      const forCommand = await (isShared(file) ? share : copy)(files, file, join(work, name));
+      const path = join(work, name);
+      const placing = isShared(file) ? share(files, file, path, mirrors) : copy(files, file, path);
+      const forCommand = await placing;
       paths.set(file, { name, forCommand });
-      if (forCommand !== join(work, name) && file.recreate) names.notes.push(linkedText(name));
+      if (forCommand !== path) names.notes.push(linkedText(name));
     } catch (error) {
       failed ??= file;
       throw error;
@@ -75,8 +73,7 @@ export async function placeFiles(
   };
   try {
     const sent = await withLayout(files, ofJob);
-    const recreate = mirrors.place.bind(mirrors);
-    const own = sent.filter((file) => !isWorkFolder(file)).map((file) => ({ ...file, recreate }));
+    const own = sent.filter((file) => !isWorkFolder(file));
     const ofInput = filesOfInput(input);
     for (const dir of sent.filter(isWorkFolder)) await place({ ...dir, shared: false }, () => ".");
     await eachLimited([...own, ...ofInput], (file) => place(file, (name) => names.take(name)));
@@ -118,17 +115,15 @@ async function withLayout(
 
 /** Lists every occurrence, in the order in which `toPlain` visits them. */
 function filesOfInput(input: string): RequestedFile[] {
-  // Other commands get the paths of these files in their input, and do not depend on the names.
-  const byName = input.includes(JSON.stringify(sentFileKey)) && { recreate: mirrorInput };
   const found: RequestedFile[] = [];
   const hashes = new Set<string>();
   let repeatBytes = 0;
   toPlain(input, (file) => {
     const isRepeat = hashes.has(file.hash);
     hashes.add(file.hash);
-    if (isRepeat && file.size <= copyBytesMax) repeatBytes += file.size;
+    if (isRepeat) repeatBytes += file.size;
     const isLinked = isRepeat && repeatBytes > repeatBytesMax;
-    found.push({ ...file, shared: true, ...byName, ...(isLinked && { isLinked }) });
+    found.push({ ...file, shared: true, ...(isLinked && { isLinked }) });
   });
   return found;
 }
@@ -138,9 +133,17 @@ function isShared({ shared = false, isLinked = false, encoding, size }: Requeste
 }
 
 /** Returns the path for the command. It is never a symbolic link, which `find` and `cp -r` do not follow. */
-async function share(files: SlotFiles, file: RequestedFile, path: string): Promise<string> {
+async function share(
+  files: SlotFiles,
+  file: RequestedFile,
+  path: string,
+  mirrors: AttemptMirrors,
+): Promise<string> {
   const shared = await files.path(file);
-  if (await (file.recreate ?? tryLink)(shared, path, file)) return path;
+  const mirroring = file.isLinked
+    ? mirrors.repeat(shared, path, file)
+    : mirrors.place(shared, path, file);
+  if (await mirroring) return path;
   // Unlike a symbolic link, a junction needs no privilege on Windows. Other systems ignore the type.
   await symlink(shared, path, file.encoding === "tar" ? "junction" : "file");
   return shared;
@@ -151,7 +154,7 @@ function linkedText(name: string): string {
 }
 
 async function copy(files: SlotFiles, wanted: RequestedFile, path: string): Promise<string> {
-  const { mode = usualFileMode, dating, shared, recreate: _, ...file } = wanted;
+  const { mode = usualFileMode, dating, shared, ...file } = wanted;
   if (file.encoding === "tar") {
     await unpackFolder(files.read(file, 0, file.size), path, { dating });
     return path;

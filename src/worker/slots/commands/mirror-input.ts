@@ -1,7 +1,7 @@
 // Makes an input that all tasks of a worker share appear in a working folder as real files and folders. A symbolic
 // link would be cheaper, but `find`, `tar` and `cp -r` do not follow it, and then succeed with a wrong result.
 //
-// The mirrors of a job's files pass from one attempt of a slot to the next. Creating and removing a mirror costs many
+// Mirrors pass from one attempt of a slot to the next. Creating and removing a mirror costs many
 // times more than checking that the previous command has left it unchanged.
 
 import { createHash } from "node:crypto";
@@ -28,34 +28,57 @@ interface Mirror {
   readonly state: string | undefined;
 }
 
-/** The mirrors of the last attempt that had files. They are removed with the slot's folder at the latest. */
-const kept = new Set<Mirror>();
+/** The mirrors of the last attempt that had files, by key. They are removed with the slot's folder at the latest. */
+const kept = new Map<string, Mirror[]>();
 let keptCount = 0;
+/** The keys of inputs that cannot be mirrored. Finding that out again would take a long listing for each attempt. */
+const tooLarge = new Set<string>();
 
 /** The mirrors of one attempt. */
 export class AttemptMirrors {
   readonly #placed: Mirror[] = [];
+  /** The path of the first repeat, by key. It is undefined if the input is too large. */
+  readonly #repeated = new Map<string, Promise<string | undefined>>();
 
   /** Like `mirrorInput`. */
   async place(from: string, to: string, file: FileRef): Promise<boolean> {
-    const key = `${file.hash} ${file.encoding} ${file.mode}`;
+    const key = keyOf(file);
+    if (tooLarge.has(key)) return false;
     let state = await reuse(key, to);
-    if (state === undefined && !(await mirrorInput(from, to, file))) return false;
+    if (state === undefined && !(await mirrorInput(from, to, file))) {
+      tooLarge.add(key);
+      return false;
+    }
     state ??= await stateOf(to);
     this.#placed.push({ key, path: to, ino: lstatSync(to).ino, state });
     return true;
   }
 
+  /** Like `place`, but all repeats are hard links to the first one, which is possible even in a sandbox. */
+  async repeat(from: string, to: string, file: FileRef): Promise<boolean> {
+    const key = keyOf(file);
+    const earlier = this.#repeated.get(key);
+    if (earlier) {
+      const first = await earlier;
+      return first !== undefined && mirrorInput(first, to, file, { prefersLinks: true });
+    }
+    const placing = this.place(from, to, file).then((isPlaced) => (isPlaced ? to : undefined));
+    this.#repeated.set(key, placing);
+    return (await placing) !== undefined;
+  }
+
   /** Call this when the command's processes are dead, and before its folder is removed. */
   keep(): void {
-    kept.forEach(discard);
+    for (const mirrors of kept.values()) mirrors.forEach(discard);
     kept.clear();
     for (const mirror of this.#placed.splice(0)) {
       const path = join(slotFolder, `mirror-${++keptCount}`);
       try {
         if (lstatSync(mirror.path).ino !== mirror.ino) continue;
         renameSync(mirror.path, path);
-        kept.add({ ...mirror, path });
+        const alike = kept.get(mirror.key) ?? [];
+        alike.push({ ...mirror, path });
+        kept.set(mirror.key, alike);
       } catch {
         // The command has removed or locked it, so the next attempt gets a new one.
       }
@@ -63,11 +86,14 @@ export class AttemptMirrors {
   }
 }
 
+function keyOf({ hash, encoding, mode }: FileRef): string {
+  return `${hash} ${encoding} ${mode}`;
+}
+
 /** Moves an unchanged mirror to `to`, and returns its state. */
 async function reuse(key: string, to: string): Promise<string | undefined> {
-  const mirror = [...kept].find((one) => one.key === key);
+  const mirror = kept.get(key)?.pop();
   if (!mirror) return undefined;
-  kept.delete(mirror);
   const state = await stateOf(mirror.path);
   if (state === undefined || state !== mirror.state) {
     discard(mirror);
@@ -96,16 +122,17 @@ function discard({ path }: Mirror): void {
 }
 
 /** Returns false, and creates nothing, if the input is too large to be mirrored for each attempt. */
-export async function mirrorInput(
+async function mirrorInput(
   from: string,
   to: string,
   { size, encoding }: FileRef,
+  { prefersLinks = false } = {},
 ): Promise<boolean> {
   const entries = await listTree(from);
   if (!entries) return false;
-  const isSmall = encoding === "tar" && size <= folderCopyBytesMax;
+  const prefersCopies = !prefersLinks && encoding === "tar" && size <= folderCopyBytesMax;
   const first = entries.find(({ stats }) => stats.isFile());
-  const links = !isSmall && (!first || (await canLink(join(from, first.name), to)));
+  const links = !prefersCopies && (!first || (await canLink(join(from, first.name), to)));
   if (!links && size > sandboxCopyBytesMax) return false;
   const folders = entries.filter(({ stats }) => stats.isDirectory());
   for (const { name, stats } of folders) await mkdir(join(to, name), stats.mode);
@@ -136,18 +163,13 @@ async function listTree(root: string) {
 }
 
 async function canLink(file: string, free: string): Promise<boolean> {
-  const isLinked = await tryLink(file, free);
-  if (isLinked) await unlink(free);
-  return isLinked;
-}
-
-export async function tryLink(from: string, to: string): Promise<boolean> {
   try {
-    await link(from, to);
-    return true;
+    await link(file, free);
   } catch {
-    return false; // A folder cannot have a hard link, and neither can a file on another mount.
+    return false; // The file is on another mount, or has too many links.
   }
+  await unlink(free);
+  return true;
 }
 
 function setTime(path: string, ms: number): Promise<void> {

@@ -181,7 +181,7 @@ export class LocalInputs {
     return false;
   }
 
-  /** A digest of names, sizes and times. The calls are synchronous, because the kernel has them cached. */
+  /** A digest of names, modes, sizes and times. The calls are synchronous, because the kernel has them cached. */
   async #stateOf(entry: Entry): Promise<string> {
     const { clock, isSandboxed } = this.#o;
     const started = clock.now();
@@ -190,7 +190,9 @@ export class LocalInputs {
     let count = 0;
     for (let path = stack.pop(); path !== undefined; path = stack.pop()) {
       const found = lstatSync(path);
-      digest.update(found.isDirectory() ? `${path}\0` : `${path}\0${found.size} ${found.mtimeMs}`);
+      digest.update(
+        found.isDirectory() ? `${path}\0` : `${path}\0${found.mode} ${found.size} ${found.mtimeMs}`,
+      );
       if (found.isDirectory() && !isSandboxed) {
         for (const name of readdirSync(path)) stack.push(`${path}/${name}`);
       }
