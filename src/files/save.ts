@@ -120,7 +120,9 @@ export function checkReplaceable(path: string, old: Stats | undefined, isFolder:
   if (!old || old.isDirectory() === isFolder) return;
   const is = old.isDirectory() ? "directory" : old.isSymbolicLink() ? "link" : "file";
   const message = `A ${isFolder ? "directory" : "file"} cannot be saved as ${path}, which is a ${is}.`;
-  throw new SkeinError("conflict", message, { hint: "Choose another path." });
+  throw new SkeinError("conflict", message, {
+    hint: `Move that ${is} out of the way, or choose another path.`,
+  });
 }
 
 async function merge(

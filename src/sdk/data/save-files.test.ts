@@ -68,6 +68,26 @@ test("equal outputs of two results are both saved, and each link leads to its ow
   expect(fs.readlinkSync(at("last-2"))).toBe("count-2");
 });
 
+test.each([
+  ["link", "current/b"],
+  ["file", "plain/b"],
+  ["directory", "v1"],
+])(
+  "an earlier output's %s that is in the way is reported before any file is replaced",
+  async (kind, name) => {
+    const at = await folderWith();
+    const old = masterWith({ a: "old", plain: "", "v1/b": "old" });
+    const layout = [{ kind: "link", name: "current", target: "v1" }] as const;
+    await saveOutputs(old.client, { ...old, layout }, at(), {});
+    const next = masterWith({ a: "new", [name]: "new" });
+    const error = await saveOutputs(next.client, next, at(), {}).catch((thrown: unknown) => thrown);
+    expect(fs.readFileSync(at("a"), "utf8")).toBe("old");
+    expect(error).toMatchObject({
+      hint: `Move that ${kind} out of the way, or choose another path.`,
+    });
+  },
+);
+
 test("thousands of files with one name are numbered in linear time", () => {
   const files = new FilesToSave("out");
   const add = (n: number, name: string) =>

@@ -5,7 +5,14 @@ import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, extname, join, posix } from "node:path";
 import type { Client } from "../../client/index.ts";
 import { applyLayout, renamedText } from "../../files/apply-layout.ts";
-import { draftIn, pathBelow, saveFile, sweepDrafts, whatIsAt } from "../../files/save.ts";
+import {
+  checkReplaceable,
+  draftIn,
+  pathBelow,
+  saveFile,
+  sweepDrafts,
+  whatIsAt,
+} from "../../files/save.ts";
 import { openSource } from "../../files/source.ts";
 import { checkFileName } from "../../files/file-name.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
@@ -141,11 +148,16 @@ export class FilesToSave {
       if (await isKept(root, file, options)) saved.push({ ...file, path: join(root, file.name) });
       else files.push(file);
     }
+    // A conflict that is found halfway would leave a mix of old and new files.
+    for (const file of files) {
+      const path = await pathBelow(root, file.name);
+      checkReplaceable(path, whatIsAt(path), file.encoding === "tar");
+    }
     for (const text of this.#notes) options.onNote(text);
     for (let at = 0; at < files.length; at += limits.smallPayloadsMax) {
       const some = files.slice(at, at + limits.smallPayloadsMax);
       const small = await downloadTogether(client, some, options);
-      // An unpacked folder may contain links, so each path is checked only after the files before it are there.
+      // An unpacked folder may contain links, so each path is checked again once the files before it are there.
       for (const file of some) {
         const path = await pathBelow(root, file.name);
         const bytes = file.encoding === "tar" ? undefined : small.get(file.hash);
