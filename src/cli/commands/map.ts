@@ -30,6 +30,7 @@ import {
   encodingFlag,
   jsonOption,
 } from "../invocation/options.ts";
+import { warnOnce } from "../../sdk/warn-once.ts";
 import { fillCommand } from "../inputs/placeholders.ts";
 
 interface MapOptions extends ClusterOptions, MapRunOptions, CommandFlags {
@@ -172,7 +173,8 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
       "Omit --cwd, or run the command with sh -c and write to $SKEIN_OUT.",
     );
   }
-  for (const notice of notices) cli.say(notice);
+  // The SDK would otherwise repeat those about ambiguous placeholders.
+  for (const notice of notices) warnOnce(notice, (text) => cli.say(text));
   return {
     task: commandTask(argv, options, { fill }),
     inputs: { ...inputs, items },

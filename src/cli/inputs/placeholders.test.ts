@@ -39,6 +39,19 @@ test("a word in braces that is no column of the rows is told", async () => {
   expect((await ran(["awk", "{print}", "{}"], ["a"])).notices).toEqual([]);
 });
 
+test("a placeholder that may be a shell variable or a repetition is replaced with a warning", async () => {
+  const { all, notices } = await ran(["x", "${price} ${#}", "a{2}"], [{ id: 1, price: 25 }]);
+  expect(all).toEqual([["x", "$25 $1", "a25"]]);
+  expect(notices).toEqual(
+    ["${price:-}", "$#", "{2,2}"].map((text) => expect.stringContaining(text)),
+  );
+  const clear = await ran(["x", "${} ${HOME} ${2} ${1:-} a{2} a{1,1} -{1}"], [25]);
+  expect(clear).toMatchObject({
+    all: [["x", "$25 ${HOME} ${2} ${1:-} a{2} a{1,1} -25"]],
+    notices: [],
+  });
+});
+
 test("the input comes last where nothing stands for it", async () => {
   expect(await ran(["wc", "-l"], ["a", "b"])).toEqual({
     all: [

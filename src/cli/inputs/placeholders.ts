@@ -11,6 +11,7 @@
 import { withSlashes } from "../../lib/platform/paths.ts";
 import { sentFileKey } from "../../protocol/data/command-input.ts";
 import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
+import { ambiguousPlaceholders } from "../../sdk/submit/ambiguous-placeholders.ts";
 import { usageError } from "../text/errors.ts";
 import { asArgument, InputFile } from "./input-file.ts";
 
@@ -64,6 +65,8 @@ export async function fillCommand(
   const usesOut = hasOut && unknown.includes("out") && typed.some((word) => word.match(outMarks));
   const left = unknown.filter((mark) => !usesOut || mark !== "out");
   const notices = hasRows ? noticesOf(known, left, columns) : [];
+  for (const { field, warning } of ambiguousPlaceholders(typed))
+    if (known.includes(field)) notices.push(warning);
   const [program = "", ...args] = usesOut
     ? typed.map((word) => word.replace(outMarks, outFolder))
     : typed;

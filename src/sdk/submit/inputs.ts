@@ -10,7 +10,7 @@ import { dateAdvice, validateJson } from "../../lib/validate-json.ts";
 import { decodeValue, toPlain, type MakeFile } from "../../protocol/data/decode.ts";
 import { encodeValue, type EncodeOptions } from "../../protocol/data/encode.ts";
 import { storedLine } from "../values/stored-line.ts";
-import { fileTag, isTooLong, mayHaveTags } from "../../protocol/data/values.ts";
+import { fileTag, isTooLong, mayHaveTags, referenceMark } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { jobIdPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -19,6 +19,8 @@ import { mayBePartial } from "../refs.ts";
 import type { Task } from "../task.ts";
 import { issuePointer } from "../standard-schema.ts";
 import type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "../standard-schema.ts";
+import { warnOnce } from "../warn-once.ts";
+import { type Ambiguity, ambiguousPlaceholders } from "./ambiguous-placeholders.ts";
 
 /** One request's worth of inputs. */
 export interface InputPart {
@@ -52,6 +54,7 @@ const payloadsPerPartMax = 100;
 export class PartBuilder {
   readonly #schema: StandardSchemaV1 | undefined;
   readonly #isCommand: boolean;
+  readonly #ambiguities: readonly Ambiguity[];
   /** The jobs whose outputs the inputs reference. */
   readonly jobs = new Set<string>();
   /** Inputs taken so far. */
@@ -80,7 +83,7 @@ export class PartBuilder {
 
   /** `makeFile` makes the files that the schema sees. */
   constructor(
-    { input, kind }: Pick<Task<never, unknown>, "input" | "kind">,
+    { input, kind, command }: Pick<Task<never, unknown>, "input" | "kind" | "command">,
     makeFile: MakeFile,
     wholeId: WholeId = async (job) => job,
     checkOutputs: CheckOutputs = async () => {},
@@ -90,6 +93,7 @@ export class PartBuilder {
     this.#wholeId = wholeId;
     this.#schema = input;
     this.#isCommand = kind === "command";
+    this.#ambiguities = command?.fill ? ambiguousPlaceholders(command.argv) : [];
   }
 
   get empty(): boolean {
@@ -148,10 +152,20 @@ export class PartBuilder {
 
   #encode(input: unknown, index: number): string {
     if (this.#refs.length > 0) this.#refs = [];
+    if (this.#ambiguities.length > 0) this.#warnOfAmbiguities(input);
     try {
       return encodeValue(input, this.#encoding);
     } catch (error) {
       throw unwritable(error, index);
+    }
+  }
+
+  #warnOfAmbiguities(input: unknown): void {
+    if (typeof input !== "object" || input === null) return;
+    for (const { field, warning } of this.#ambiguities) {
+      if (referenceMark in input)
+        warnOnce(`If a referenced result has the field "${field}", ${warning}`);
+      else if (Object.hasOwn(input, field)) warnOnce(warning);
     }
   }
 
