@@ -92,10 +92,9 @@ export async function deleteWithKin(
     }
     return changed;
   };
-  if (cleanup) await checkNotNeeded(master, asked);
   const noteId = (row: JobRow) => context.receipts.noteFormerJob(viewOfRow(row));
   let kin = await findKin(context, asked, noteId);
-  if (cleanup) checkOtherRuns(master, kin, cleanup);
+  if (cleanup) await checkCleanup(master, asked, kin, cleanup);
   // Until a job was cancelled, it may have submitted children that the last search did not see.
   for (let more = kin.some(({ state }) => state === null); more;) {
     const known = kin.length;
@@ -117,12 +116,21 @@ export async function checkWithKin(
   asked: number,
   cleanup: FilteredCleanup,
 ): Promise<ReadonlySet<number>> {
-  await checkNotNeeded(context.master, asked);
-  const kin = await findKin(context, asked);
-  checkOtherRuns(context.master, kin, cleanup);
+  return checkCleanup(context.master, asked, await findKin(context, asked), cleanup);
+}
+
+/** Unsettled work is checked first, because it is reported as a failure, and the other reasons are not. */
+async function checkCleanup(
+  master: Master,
+  asked: number,
+  kin: readonly Relative[],
+  cleanup: FilteredCleanup,
+): Promise<ReadonlySet<number>> {
   const own = new Set(kin.map(({ number }) => number));
   const among = { has: (job: number) => own.has(job) || cleanup.gone?.has(job) === true };
-  await checkAll(context.master, kin, { among, cleanup });
+  await checkAll(master, kin, { among, cleanup });
+  await checkNotNeeded(master, asked);
+  checkOtherRuns(master, kin, cleanup);
   return own;
 }
 
