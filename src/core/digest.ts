@@ -284,6 +284,7 @@ function describeSchedule(schedule: Schedule): string {
   const { outstanding, longestRun } = schedule;
   if (outstanding) runs.push(outstanding.times, outstanding.sinceTime, outstanding.job ?? "");
   if (longestRun) runs.push(longestRun.ms, longestRun.endedTime);
+  if (schedule.rewinds) runs.push(schedule.rewinds);
   const times = [nextWall, plannedWall, dueWall];
   return JSON.stringify(["schedule", name, settings.fingerprint, paused, times, runs]);
 }

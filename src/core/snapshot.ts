@@ -280,9 +280,9 @@ function versionFor(state: State): number {
     if (one.failedBuilds) needs(levelOf("environmentFailed"));
   for (const { info } of state.workers.values()) if (info.takes ?? info.devices) needs(appsLevel);
   for (const { hosted } of state.workers.values()) if (hosted) needs(hostedLevel);
-  for (const { settings, outstanding, longestRun } of state.schedules.values()) {
+  for (const { settings, outstanding, longestRun, rewinds } of state.schedules.values()) {
     needs(scheduleLevel(settings));
-    if (outstanding ?? longestRun) needs(ninthLevel);
+    if (outstanding ?? longestRun ?? rewinds) needs(ninthLevel);
   }
   for (const kinds of [state.kinds.byKey, state.kinds.unnumbered]) {
     for (const { spec } of kinds.values()) needs(specLevel(spec));

@@ -265,7 +265,7 @@ export interface JobSpec {
   readonly undo?: boolean | undefined;
   /** The task that this job undoes. Only the core sets this. */
   readonly undoOf?: { readonly job: JobId; readonly task: number } | undefined;
-  /** The leader sets this for a retry, an invoked child and an undo. Any other job's seed is its id. */
+  /** The leader sets this for a retry, an invoked child, an undo and a job with a cause. Any other job's seed is its id. */
   readonly origin?: Origin | undefined;
   /** For a job that was enqueued with `reuseId`: the key by which a resend of that call recognizes it. */
   readonly callKey?: string | undefined;
@@ -277,6 +277,8 @@ export interface JobSpec {
 export interface Origin {
   /** It is empty if a retry had too many gaps to keep its keys. */
   readonly seed: string;
+  /** Since level 9: the seed names what caused this job, which is neither a retry nor invoked (core/steps/causes.ts). */
+  readonly isCause?: boolean | undefined;
   /** From each of these tasks on, the original number of a task is its own plus the offset. Before them it is its own. */
   readonly runs?: readonly (readonly [task: number, offset: number])[] | undefined;
   /** The steps whose successes a retry has discarded, and how often. */

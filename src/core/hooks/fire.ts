@@ -16,6 +16,7 @@ import { submit } from "../jobs/submit.ts";
 import type { Answer, Refusal } from "../refusal.ts";
 import { checkSubmitter } from "../schedules/fire.ts";
 import type { Job, State } from "../state.ts";
+import { causeOfHookJob, withCause } from "../steps/causes.ts";
 import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Hook, HookFired, HookInput, HookSettings } from "./hook.ts";
@@ -37,11 +38,15 @@ function fireHook(turn: Turn, hook: Hook, most: number): void {
   const made = checkSubmitter(turn, settings.by) ?? specOfHook(turn.state, name, settings);
   const jobs: JobId[] = [];
   let refusal: Refusal | undefined = made.ok ? undefined : made;
-  for (const occurrence of hook.waiting.slice(0, isWebhook ? 1 : most)) {
+  for (const { cause: ofEnded, ...occurrence } of hook.waiting.slice(0, isWebhook ? 1 : most)) {
     if (refusal || !made.ok) break;
     const id = jobIdOf(turn);
     const input = isWebhook ? callOf(hook, id) : { skeinHook: name, occurrences: [occurrence] };
-    refusal = submitOne(turn, id, made.spec, input);
+    const cause =
+      "job" in occurrence
+        ? causeOfHookJob(ofEnded ?? occurrence.job, occurrence.type, made.spec)
+        : undefined;
+    refusal = submitOne(turn, id, withCause(turn.state, made.spec, cause), input);
     if (!refusal) jobs.push(id);
   }
   const pauseMs = refusal ? limits.hookRetryMs : isWebhook ? limits.webhookQuietMs : 0;

@@ -24,6 +24,9 @@ export type Occurrence = { readonly type: HookEventType; readonly wall: number }
   | { readonly trouble: Omit<Trouble, "facts"> }
 );
 
+/** `cause` is that of the ended job, if it has one. It seeds the keys of the hook's job, and is not part of its input. */
+export type WaitingOccurrence = Occurrence & { readonly cause?: string };
+
 export type HookCounts = Partial<Record<HookEventType, number>>;
 
 export interface Hook {
@@ -33,7 +36,7 @@ export interface Hook {
   /** The reason for the pause, which may be empty. Null unless the hook is paused. */
   paused: string | null;
   /** The occurrences that have no job yet, oldest first. */
-  readonly waiting: Occurrence[];
+  readonly waiting: WaitingOccurrence[];
   /** Those that had no room in `waiting`. A webhook reports their number, and for a task they are lost. */
   more: HookCounts;
   /** No job is made before this cluster time. */

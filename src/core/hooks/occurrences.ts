@@ -10,8 +10,9 @@ import { stateOf } from "../columns.ts";
 import { parentOf } from "../flows/families.ts";
 import { ninthLevel } from "../masters/feature-level.ts";
 import type { Job, State } from "../state.ts";
+import { causeOf } from "../steps/causes.ts";
 import type { TroubleSet } from "../troubles/trouble.ts";
-import type { Hook, Occurrence } from "./hook.ts";
+import type { Hook, Occurrence, WaitingOccurrence } from "./hook.ts";
 import { undoneName } from "../../protocol/apps/undos.ts";
 
 /** An occurrence shares its strings with its job, and a trouble's are rare. */
@@ -25,9 +26,10 @@ export function noteJobForHooks(state: State, job: Job, ended: EndState): void {
   // Whoever watches a task's failures must hear of a failed undo. Its success would pass for the task's.
   const watched = (ended === "failed" && undoneName(task)) || task;
   for (const one of state.hooks.values()) {
-    const { on, tasks } = one.settings;
+    const { on, tasks, target } = one.settings;
     if (!on.includes(type) || (tasks.length > 0 && !tasks.includes(watched))) continue;
-    add(state, one, { type, wall: state.wall, job: job.id, task });
+    const cause = target.kind === "task" && causeOf(job);
+    add(state, one, { type, wall: state.wall, job: job.id, task, ...(cause && { cause }) });
   }
 }
 
@@ -70,7 +72,7 @@ function isTaskOfHooks({ hooks, kinds }: State, task: string): boolean {
   return own.length > 0 && own.every(({ spec }) => spec.hook !== undefined);
 }
 
-function add(state: State, hook: Hook, occurrence: Occurrence): void {
+function add(state: State, hook: Hook, occurrence: WaitingOccurrence): void {
   const { waiting, more } = hook;
   const isWebhook = hook.settings.target.kind === "webhook";
   if (waiting.length < (isWebhook ? limits.webhookExamplesMax : limits.hookWaitingMax)) {

@@ -25,6 +25,7 @@ import {
   stepBody,
 } from "../flows/children.ts";
 import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
+import { causeOfChild, withCause } from "../steps/causes.ts";
 import { addRecords } from "../steps/record.ts";
 import { enqueue } from "../ids/enqueue.ts";
 import { isAwaited } from "../undos/status.ts";
@@ -97,10 +98,13 @@ function addChild(turn: Turn, request: SubmitRequest, job: Job, parent: Parent):
   const { state } = turn;
   const { task, attempt, body } = parent;
   const inParts = request.open;
-  // Of all children, only the invoked ones have an origin.
+  // Of all children, only the invoked ones arrive with an origin.
   const step = request.spec.origin && request.spec.labels[stepLabel];
   const ifClientGone = inParts ? "cancel" : "close";
-  const own = step === undefined ? request.spec : ({ ...request.spec, ifClientGone } as const);
+  const own =
+    step === undefined
+      ? withCause(state, request.spec, causeOfChild(job, parent, inParts))
+      : ({ ...request.spec, ifClientGone } as const);
   const spec = childSpec(state, own, job, parent);
   const asChild = { ...request, spec };
   makeRoom(turn, job, parent);

@@ -13,6 +13,7 @@ import { submit, type Submitted } from "../jobs/submit.ts";
 import { present } from "../invariants.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
+import { causeOfRun, withCause } from "../steps/causes.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Schedule, ScheduleFired, Skip } from "./schedule.ts";
 import { endWallOf, hasEnded, plannedAfter } from "./bounds.ts";
@@ -77,7 +78,8 @@ function runOrSkip(
   }
   const queued = queuedRun(turn.state, schedule);
   if (queued) return { kind: "overlap", why: `Job ${shortId(queued.id)} had not started.` };
-  const answer = submitRun(turn, schedule, { ...run, wall, key: null, isAside: false });
+  const cause = causeOfRun(turn.state, schedule, wall);
+  const answer = submitRun(turn, schedule, { ...run, wall, cause, key: null, isAside: false });
   if (!answer.ok) return { kind: "refused", why: answer.message };
   if (answer.isNew) return run.id;
   const { id } = present(turn.state.jobs.get(answer.job), "the earlier run");
@@ -122,6 +124,7 @@ export function runSchedule(turn: Turn, request: RunScheduleRequest): Submitted 
 
 interface TimedRun extends NewRun {
   readonly wall: number;
+  readonly cause?: string;
   readonly key: RequestKey | null;
   /** The run does not take part in `overlap`. */
   readonly isAside: boolean;
@@ -134,7 +137,7 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
   if (named?.ok === false) return named;
   const { unique = name, uniqueScope, ...own } = (named ?? settings).spec;
   const spec: JobSpec = {
-    ...own,
+    ...withCause(turn.state, own, run.cause),
     labels: { ...own.labels, schedule: name, scheduled: run.calendar.text(wall) },
     scheduled: { name, wall },
     ...(overlap !== "allow" &&

@@ -8,6 +8,7 @@ import { unuse, usePayload } from "../data/payload-uses.ts";
 import type { Effect } from "../effect.ts";
 import type { RequestKey } from "../entry.ts";
 import { present, unreachable } from "../invariants.ts";
+import { ninthLevel } from "../masters/feature-level.ts";
 import { isSamePlan } from "./bounds.ts";
 import { withTimeDue } from "./progress.ts";
 import { putSchedule } from "./runs.ts";
@@ -73,8 +74,12 @@ function alter(
     case "paused":
       return put({ paused: change.reason });
     case "resumed":
-    case "replanned":
-      return put({ paused: null, nextWall: change.nextWall, plannedWall: state.wall });
+    case "replanned": {
+      const { nextWall } = change;
+      const isRewound = nextWall <= schedule.dueWall && state.featureLevel >= ninthLevel;
+      const count = isRewound && { rewinds: (schedule.rewinds ?? 0) + 1 };
+      return put({ paused: null, nextWall, plannedWall: state.wall, ...count });
+    }
     case "ran":
       return put({ last: { job: change.job, wall: change.wall, ended: "" }, skipped: null });
     case "removed":

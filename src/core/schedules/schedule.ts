@@ -52,6 +52,8 @@ export interface Schedule {
   readonly plannedWall: number;
   /** The last time that has come due, or 0. */
   readonly dueWall: number;
+  /** Since level 9: how often a step of the clock has made it plan a time that had already come due. */
+  readonly rewinds?: number;
   readonly last: Run | null;
   /** Only with `bounds.runsMax`: the times that have made a job. */
   readonly runs?: number;

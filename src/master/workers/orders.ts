@@ -16,6 +16,7 @@ import type { JobKind, MasterRun, MasterStart } from "../../protocol/messages.ts
 import type { Round, RunExtras, RunRecord } from "../../protocol/messages.ts";
 import { expandRun, runProtocol } from "../../protocol/run-message.ts";
 import { roundOf } from "./rounds.ts";
+import { causeOf } from "../../core/steps/causes.ts";
 import { endOfRun, taskOrigin } from "../../core/steps/origin.ts";
 import type { Code, RangeOrigin, Serves } from "../../protocol/model.ts";
 import { upstreamResults, type RecentBlocks } from "./upstream-results.ts";
@@ -233,6 +234,8 @@ function extrasOf(job: Job, start: AssignedRange, clusterToken: string): RunExtr
 }
 
 function rangeOrigin(job: Job, first: number): RangeOrigin {
+  const cause = causeOf(job);
+  if (cause !== undefined) return { seed: cause, offset: 0, isCause: true };
   const { task, ...origin } = taskOrigin(job, first);
   return { ...origin, offset: task - first };
 }

@@ -192,7 +192,14 @@ const rangeExtras = {
   suspectPerSlot: maybe(isPositive),
   fallbackFrom: maybe(isString),
   failures: maybe(isCount),
-  origin: maybe(fields({ seed: isString, offset: isCount, renewed: maybe(listOf(generation)) })),
+  origin: maybe(
+    fields({
+      seed: isString,
+      offset: isCount,
+      isCause: maybe(isBoolean),
+      renewed: maybe(listOf(generation)),
+    }),
+  ),
 };
 const startRange = fields({
   ...rangeChecks,

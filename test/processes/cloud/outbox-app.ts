@@ -14,6 +14,7 @@ export const echo = defineTask({
     return input;
   },
 });
+export const key = defineTask({ name: "key", run: (_, ctx) => ctx.stepKey("charge") });
 export const relay = defineTask({
   name: "relay",
   run: async (id, { skein }) => [(await skein.enqueue("echo", id, { id })).created, skein.sql("echo").values[0]],

@@ -10,6 +10,7 @@ import type { Skein } from "skein";
 import { createProducer, type SqlStatement } from "skein/producer";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Closer } from "../../../src/lib/closer.ts";
+import { stepKey } from "../../../src/lib/step-key.ts";
 import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { ProcessCluster } from "../process-cluster.ts";
@@ -119,6 +120,12 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     for (const id of ["once", await run(each), await run(each)]) await resultOf(id);
     await settled();
     expect([await runsOf("once"), await runsOf("each")]).toEqual([1, 2]);
+  });
+
+  test("a job's step keys depend only on its row's random id, which a restore preserves", async () => {
+    const row = await run(jobs.sql("key"));
+    const seed = row.replaceAll("-", "");
+    expect(await resultOf(row, "key")).toBe(stepKey({ seed, task: 0 }, "charge"));
   });
 
   test("with reuseId, a row makes a new job once the earlier one has ended", async () => {

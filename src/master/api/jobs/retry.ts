@@ -35,6 +35,7 @@ import { checkChildren, checkParents, isIncomplete, isInvoked } from "./retrying
 import { producerWaitMs, StillStopping, whenStopped } from "./retrying/stopping.ts";
 import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
 import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
+import { pagesOf } from "../../storage/archive/job-kin.ts";
 import { checkNotReversed, refusalIfSuperseded } from "./retrying/superseded.ts";
 
 interface RetrySource extends Source {
@@ -222,6 +223,8 @@ async function retryEnded(
   const warnings = await warningsOf(context, view, { plan, mode, restarting });
   // The job exists now, so a failed read must not fail the request.
   warnings.push(...(await upstreamWarnings(context, source.spec).catch(() => [])));
+  if (old.children && mode.kind !== "fromStart")
+    warnings.push(...(await childWarnings(context, plan).catch(() => [])));
   if (superseded) warnings.unshift(superseded.message);
   return warnings.length > 0 ? { ...view, warnings } : view;
 }
@@ -328,6 +331,27 @@ async function warningsOf(
     origin?.seed === "" &&
       `Its tasks have more than ${count(limits.retryGapsMax)} gaps between them, so ctx.stepKey throws in them.`,
   ].filter((text) => typeof text === "string");
+}
+
+/** Only the attempts of one job share the children of `ctx.skein` (F2). No record says which step submitted one. */
+async function childWarnings(
+  { master }: ApiContext,
+  { source, tasks }: RetryPlan,
+): Promise<string[]> {
+  const retried = new Set(tasks);
+  const term = { kind: "is", field: "parent", not: false, values: [source.id] } as const;
+  for await (const rows of pagesOf(master.archive, { terms: [term] })) {
+    const child = rows.find((row) => {
+      const spec = specOfRow(row);
+      const mayRepeat = spec.childOf && retried.has(spec.childOf.task) && !isInvoked({ spec });
+      return mayRepeat && viewOfRow(row).counts.succeeded > 0;
+    });
+    if (!child) continue;
+    return [
+      `It does not reuse submitted children, such as job ${child.id}. Unless a recorded step contains the submit, they run again with new step keys. Only ctx.invoke keeps a child across retries.`,
+    ];
+  }
+  return [];
 }
 
 /** A retry has the old inputs, and a reference in them does not follow the retry of its job. */

@@ -12,6 +12,7 @@ import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
+import { withCause } from "../../../core/steps/causes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { isEndState, type JobSpec } from "../../../protocol/model.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
@@ -357,7 +358,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     kind: "submit",
     actor: sender.actor,
     id: jobId,
-    spec,
+    spec: member.cause ? master.loop.peek((state) => withCause(state, spec, member.cause)) : spec,
     open: false,
     key: member.key ?? null,
     parts: [member.input.part],

@@ -41,6 +41,8 @@ export interface Member {
   readonly traceparent: string | undefined;
   /** The receipt of a row of the outbox. */
   readonly key?: RequestKey;
+  /** The random id of that row, which seeds the job's keys. */
+  readonly cause?: string;
 }
 
 interface MemberInput {

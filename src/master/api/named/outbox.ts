@@ -54,7 +54,8 @@ async function enqueueRows(
     : { ordered: read, behind: new Map<string, string>() };
   const members = ordered.map(({ row, member }, place) => {
     if (member instanceof SkeinError) return member;
-    return { ...member, key: master.loop.peek((state) => receiptFor(state, row.row, place)) };
+    const key = master.loop.peek((state) => receiptFor(state, row.row, place));
+    return { ...member, key, cause: row.row };
   });
   const answers = await enqueueMembers(context, { actor: { name: outboxName } }, members, term);
   const done: string[] = [];

@@ -1,6 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
 import { digest, renewDigestMemory } from "../../../core/digest.ts";
+import { ninthLevel } from "../../../core/masters/feature-level.ts";
+import { taskOrigin } from "../../../core/steps/origin.ts";
 import { pauseAll } from "../../../core/schedules/records.ts";
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -63,6 +65,49 @@ describe("each run happens once", () => {
     leader.clock.pass(minute);
     expect(new Set(leader.jobs().map(({ spec }) => spec.scheduled?.name)).size).toBe(10_000);
     expect(leader.asked).toEqual(Array(100).fill(limits.scheduleRunsAtOnce));
+  });
+});
+
+describe("the step keys of a run", () => {
+  const seedsOf = (leader: Leader) => leader.jobs().map((job) => taskOrigin(job, 0).seed);
+
+  test("are the same after a restore, but not in another cluster", () => {
+    const leader = new Leader(noon, ninthLevel);
+    leader.set({});
+    const [backup, other] = [leader.replayed(), leader.replayed()];
+    leader.clock.pass(minute);
+    const [seed = ""] = seedsOf(leader);
+    leader.elect(backup);
+    leader.clock.pass(1_000);
+    expect(seedsOf(leader)).toEqual([seed]);
+    leader.elect(Object.assign(other, { journalId: "other" }));
+    leader.clock.pass(1_000);
+    expect(seedsOf(leader)).toEqual([expect.not.stringContaining(seed)]);
+  });
+
+  test("differ from those of a manual run and of a new schedule for the same time", () => {
+    const leader = new Leader(noon, ninthLevel);
+    leader.set({ timing: cron("* * * * *") });
+    leader.clock.pass(minute);
+    const { wall } = leader;
+    leader.ask({ kind: "runSchedule", name: "s", ...owner, id: leader.newId(), wall, calendar });
+    leader.ask({ kind: "removeSchedule", name: "s", ...owner });
+    leader.stepMs = -1_000;
+    leader.set({ timing: cron("* * * * *") });
+    leader.clock.pass(2_000);
+    expect(leader.runs()).toEqual(Array(3).fill("06-01T12:01"));
+    expect(new Set(seedsOf(leader)).size).toBe(3);
+  });
+
+  test("are new when a corrected clock reaches the same time again", () => {
+    const leader = new Leader(noon, ninthLevel);
+    leader.set({ timing: cron("0 * * * *") });
+    const ms = limits.scheduleStepBackMs + 3 * hour;
+    leader.clock.pass(ms);
+    leader.stepMs = -ms;
+    leader.clock.pass(2 * hour);
+    expect(new Set(leader.runs()).size).toBeLessThan(leader.jobs().length);
+    expect(new Set(seedsOf(leader)).size).toBe(leader.jobs().length);
   });
 });
 

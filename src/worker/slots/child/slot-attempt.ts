@@ -153,7 +153,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     files: host.filesOf(attempt),
     pass: attempt.pass,
     stalls: stallsOf(host, attempt),
-    mayBeRetry: attempt.origin !== undefined,
+    mayBeRetry: mayBeRetry(attempt),
     successor() {
       if (!isLeftBehind(host, attempt)) return skeinOf(host, attempt);
       attempt.abandoned?.acted();
@@ -236,4 +236,8 @@ export function abortError({ reason }: SlotAbort): Error {
 
 export function unstartedJson({ reason }: SlotAbort): string {
   return errorJson({ name: "Cancelled", message: `${reason}; it had not started` });
+}
+
+export function mayBeRetry({ origin }: RunnerAttempt): boolean {
+  return origin !== undefined && !origin.isCause;
 }

@@ -21,7 +21,7 @@ import {
   type Failure,
   failureOf,
 } from "./slot-result.ts";
-import { skeinOf, warn, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
+import { mayBeRetry, skeinOf, warn, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
 import { Unanswered } from "./slot-files.ts";
 import type { AttemptPerformer, Runner } from "./slot-runner.ts";
 import { errorJson, toTaskError } from "../common/task-errors.ts";
@@ -190,9 +190,9 @@ export class FunctionRunner {
     if (validated.issues) return this.#refuse(attempt, issuesText(validated.issues));
     const { value } = validated;
     const context = this.#contextOf(attempt);
-    const { job, origin } = attempt;
+    const { job } = attempt;
     const defaults = (attempt.defaults = defaultsIn(given, value));
-    const mayHaveRecords = job.stepsVersion === 2 && (attempt.attempt > 1 || origin !== undefined);
+    const mayHaveRecords = job.stepsVersion === 2 && (attempt.attempt > 1 || mayBeRetry(attempt));
     if (defaults.length === 0 || !mayHaveRecords || job.isCached)
       return this.#call(attempt, value, context);
     void SlotTaskContext.stepsOf(context)
