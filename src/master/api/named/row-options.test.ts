@@ -4,7 +4,7 @@ import { readRow } from "./members.ts";
 const wall = Date.parse("2027-01-31T12:00:00Z");
 
 function read(options: string) {
-  const row = { row: "1", task: "ship", id: "7", input: "null", options, ageMs: 0 };
+  const row = { row: "1", place: 1, task: "ship", id: "7", input: "null", options, ageMs: 0 };
   return readRow(row, { wall, policies: new Map() });
 }
 
