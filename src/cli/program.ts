@@ -425,6 +425,7 @@ const suggestions: Readonly<Record<string, string>> = {
   "map --mem": "--needs memory=8GiB",
   "map --time": "--timeout",
   "master get": "master list",
+  "restore --database": "--journal URL",
   "run --array": "skein map --input 1..100",
   "run --dependency": "--after JOB or --after-end JOB",
   "run --device": "--needs gpu=1",

@@ -132,35 +132,41 @@ export function defineRestore(restore: Command, cli: Cli): void {
     cli.say(`  Its journal id is ${journalId}. Start new workers: the old ones will be rejected.`);
     const ended = (from.leftOut ?? 0) + (made.gaps ? 0 : (from.missing ?? 0));
     if (ended > 0) cli.say(`  The backup is missing ${plural(ended, "blob")} of finished jobs.`);
-    for (const line of tokenAdvice(made)) cli.say(`  ${line}`);
+    for (const line of tokenAdvice(made, url !== undefined)) cli.say(`  ${line}`);
+    const flag = url ? " --database" : "";
     if (made.pausedSchedules) {
       const schedules = plural(made.pausedSchedules, "schedule");
       cli.say(`  The restore paused ${schedules}, which the old cluster may still be running.`);
-      cli.say("  Once it is permanently shut down, run `skein schedule resume --restored`.");
+      cli.say(
+        `  Once it is permanently shut down, run \`skein schedule resume --restored${flag}\`.`,
+      );
     }
     if (made.pausedHooks) {
       cli.say(`  The restore paused ${plural(made.pausedHooks, "hook")}.`);
-      cli.say("  Set each webhook again, and run `skein hook resume --restored`.");
+      cli.say(`  Set each webhook again, and run \`skein hook resume --restored${flag}\`.`);
     }
     if (url) cli.say(`  The journal is in ${shownUrl(url)}. ${keepFolder}`);
     const start = id === "m1" ? "" : ` --id ${id}`;
-    cli.raw(`  start: skein master --data ${data}${start}\n`);
+    if (url) cli.say("  Set DATABASE_URL to that database's URL, or pass the URL to --database.");
+    cli.raw(`  start: skein master${flag} --data ${data}${start}\n`);
   });
 }
 
-function tokenAdvice({ droppedTokens, owners = [] }: Restored): string[] {
+function tokenAdvice({ droppedTokens, owners = [] }: Restored, isInDatabase: boolean): string[] {
   const apps = owners.flatMap((owner) => appOfOwner(owner) ?? []);
   const people = owners.filter((owner) => appOfOwner(owner) === undefined);
   const lines: string[] = [];
   if (droppedTokens) {
     lines.push(
       `The restore dropped ${plural(droppedTokens, "token")}.`,
-      "If other machines use this cluster, start with --listen, and run `skein invite` again.",
+      isInDatabase
+        ? "Run `skein invite` again for the machines that had joined with a token."
+        : "If other machines use this cluster, start with --listen, and run `skein invite` again.",
     );
   }
   for (const app of apps) {
     lines.push(
-      `App ${app} gets a new token automatically if it uses \`data\`. Otherwise, give it one with the role app.`,
+      `App ${app} gets a new token automatically if it uses \`${isInDatabase ? "database" : "data"}\`. Otherwise, give it one with the role app.`,
     );
   }
   if (people.length > 0) {

@@ -22,6 +22,7 @@ test.each([
   [`job list --token-file=${url}`, "--token-file does not take a database URL"],
   [`status --url ${url}`, "instead of a master's address"],
   [`--database=${url} status`, "after the command"],
+  [`restore my.backup --database=${url}`, "Did you mean --journal URL?"],
   [`up --database=${url}`, "Did you mean skein master --database?"],
   ["status --url mysql://ana:hunter2@db/shop", "not a valid master address"],
   ["worker --database", "createWorker({ database })"],
