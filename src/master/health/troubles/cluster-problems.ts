@@ -116,11 +116,14 @@ function findWatched(master: Master, state: State, time: number) {
   const isScaled = master.pools.isAnyHeard(state);
   const named = stillFailing(state, master.archive.failingTasks, master.clock.wall());
   const excuseOf = (id: string) => evidence.excuseOf(id);
+  const areReplaceable = master.database !== undefined;
   return {
     self: ofOwnProcess(master, state),
     database: master.loop.leads ? ofDatabase(master.database?.room) : [],
     memory: master.loop.leads ? ofMemory({ state, memory: master.memory.masters() }) : [],
-    standbys: master.loop.leads ? ofStandbys(state, standbysOf(master), excuseOf) : [],
+    standbys: master.loop.leads
+      ? ofStandbys(state, standbysOf(master), excuseOf, { areReplaceable })
+      : [],
     workers: ofWorkers(state, time, isScaled),
     ailing: ofAiling(state, ailing),
     services: serviceProblems(master, state, time),

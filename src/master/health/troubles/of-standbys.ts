@@ -3,6 +3,7 @@
 
 import type { State } from "../../../core/state.ts";
 import { clockLevel } from "../../../protocol/health.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { isTroubleName } from "../../../protocol/past/troubles.ts";
 import { lasting } from "../../../protocol/text.ts";
@@ -19,10 +20,12 @@ export function ofStandbys(
   { masters, leader }: State,
   live: readonly Standby[],
   excuseOf: (id: string) => AbsenceReason | undefined,
+  { areReplaceable = false } = {},
 ): Problem[] {
   const here = new Set([leader?.id, ...live.map(({ id }) => id)]);
   const away = [...masters.keys()].filter((id) => !here.has(id));
   const left = here.size === 1 ? "No standby remains" : `${here.size} masters remain`;
+  const running = here.size === 1 ? "One master is running" : left;
   const absences = away.map((about) => {
     const excuse = excuseOf(about);
     const facts = { wasStopped: excuse === "stopped", leavesNoStandby: here.size === 1 };
@@ -30,11 +33,14 @@ export function ofStandbys(
     const what = facts.wasStopped
       ? "was stopped, and has not come back"
       : "is down: the leader cannot reach it";
-    const problem = warn(`Master ${about} ${what}. ${left}.`, "skein master list", link);
+    const plain = `Master ${about} ${what}. ${left}.`;
+    // A replacement has a new id, so the leader cannot tell it from a standby that has taken over.
+    const ifReplaced = `Master ${about} ${what}. ${running}. If ${about} was replaced, no action is needed: the cluster forgets it within ${lasting(limits.vanishedMs)}.`;
+    const problem = warn(areReplaceable ? ifReplaced : plain, "skein master list", link);
     // While a master of 0.6.0 is in the cluster, the facts are parsed from the recorded text (old-messages.ts).
     const text = facts.leavesNoStandby
       ? `Master ${about} ${what}. No other master stands by.`
-      : problem.text;
+      : plain;
     const patienceMs = excuse ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
     return asTrouble(patient(problem), { name: "MasterAway", about, facts, text, patienceMs });
   });

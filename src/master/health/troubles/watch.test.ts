@@ -8,6 +8,7 @@ import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { asTrouble, bad } from "./problem.ts";
+import { ofStandbys } from "./of-standbys.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 
 let cluster: WatchedCluster;
@@ -329,4 +330,12 @@ describe("within half a minute the leader records", () => {
     cluster.run(30);
     expect(texts()).toEqual([`${text} Synchronize all clocks with NTP.`]);
   });
+});
+
+test("where masters are replaced under new ids, the warning about a dead one says that it clears", () => {
+  const cluster = new WatchedCluster();
+  cluster.standby("m2");
+  const [problem] = ofStandbys(cluster.state, [], () => undefined, { areReplaceable: true });
+  expect(problem?.text).toContain("One master is running. If m2 was replaced, no action is needed");
+  expect(problem?.troubles?.[0]?.text).toMatch(/No other master stands by\.$/);
 });
