@@ -31,6 +31,12 @@ import { awaitable, whyNotStored } from "../worker/slots/common/returned-value.t
 import { isFinalError, toTaskError } from "../worker/slots/common/task-errors.ts";
 import { stepCallsOf } from "../worker/slots/steps/step-calls.ts";
 import { AbandonedFunction } from "../worker/slots/child/abandoned-functions.ts";
+import {
+  acceptedInput,
+  acceptedWarning,
+  inputRecorder,
+  rejectedAgain,
+} from "../worker/slots/steps/accepted-input.ts";
 import { defaultsIn, restoreDefaults } from "../worker/slots/steps/input-defaults.ts";
 import { thrownOfLine } from "../worker/slots/steps/step-errors.ts";
 import { Halt } from "../worker/slots/steps/step-halts.ts";
@@ -44,6 +50,7 @@ import { abortError, cancelError, MemoryFlow, onCancel } from "./memory-flow.ts"
 import { MemorySteps } from "./memory-steps.ts";
 import { undoName } from "../protocol/apps/undos.ts";
 import {
+  inputRecordIn,
   restoreTaskDefaults,
   undoneTask,
   type UndoWork,
@@ -100,7 +107,7 @@ async function runWith(
   task: AnyTask,
   input: unknown,
   options: RunTaskOptions,
-  { flow, stop }: FlowPosition,
+  { flow, stop, undoneRecord }: FlowPosition & Pick<Trial, "undoneRecord">,
 ): Promise<RanTask<unknown>> {
   if (!task.run) {
     throw new SkeinError("usage", `${task.name} is a command, which runTask cannot run.`, {
@@ -136,6 +143,7 @@ async function runWith(
     flow,
     stop,
     childValues,
+    undoneRecord,
     emitted: [],
     atItsDate: options.advanceDate
       ? (act) => withDateAhead(port.elapsedMs, act)
@@ -189,7 +197,7 @@ async function runUndo(
     job,
     input,
     { children, context: own, advanceDate },
-    { flow: flow.forUndo(), stop: own.signal },
+    { flow: flow.forUndo(), stop: own.signal, undoneRecord: inputRecordIn(port.records) },
   ).catch((error: unknown) => flow.undoFailed(task.name, error));
 }
 
@@ -197,14 +205,7 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
   const { task, port, attemptsMax, finalErrors, skein, flow, stop } = trial;
   let told = 0;
   for (let attempts = 1; ; attempts++) {
-    const value = await validatedInput(task, json);
-    const defaults = defaultsIn(decode(json), value);
-    const recorded = port.records.find(({ type }) => type === "defaults");
-    if (recorded) restoreDefaults(value, defaults, recorded.value);
-    const given = {
-      input: value,
-      defaults: defaults.length > 0 ? JSON.stringify(defaults) : undefined,
-    };
+    const given = await validatedInput(trial, json);
     const resources = activeResources();
     let result: unknown;
     stop.throwIfAborted();
@@ -252,16 +253,23 @@ interface Trial extends FlowPosition {
   readonly skein: Skein;
   readonly childValues: ChildValues;
   readonly atItsDate: <T>(act: () => Promise<T>) => Promise<T>;
+  /** For an undo: what its task recorded about the input. */
+  readonly undoneRecord?: string | undefined;
   emitted: EmittedValue[];
   hasStarted?: boolean;
   /** The function of the last attempt, if that was suspended provisionally. */
   abandoned?: AbandonedFunction | undefined;
 }
 
+interface ParsedInput {
+  readonly input: unknown;
+  readonly inputRecord?: () => string;
+}
+
 /** Resolves to a `Halt` at a suspension. */
 function attempt(
   trial: Trial,
-  { input, defaults }: { readonly input: unknown; readonly defaults: string | undefined },
+  { input, inputRecord }: ParsedInput,
   number: number,
   timeout: AbortSignal,
 ): Promise<unknown> {
@@ -278,7 +286,7 @@ function attempt(
       port,
       code: "test",
       errors: task.errors,
-      defaults,
+      inputRecord,
       finalErrors,
       attemptsMax,
       isLast,
@@ -358,15 +366,36 @@ function emitOf({ emitted, base }: Trial, run: StepRun): (value: unknown) => voi
 }
 
 /** Each attempt gets its own copy of the input, as the schema returns it. */
-async function validatedInput(task: AnyTask, json: string): Promise<unknown> {
+async function validatedInput(
+  trial: Pick<Trial, "task"> & Partial<Trial>,
+  json: string,
+): Promise<ParsedInput> {
+  const { task, port, undoneRecord } = trial;
   const schema: InputSchema | undefined = task.input;
-  if (!schema) return decode(json);
+  if (!schema) return { input: decode(json) };
   const validated = await validateJson(
     (value) => schema["~standard"].validate(value),
     decode(json),
   );
-  if (!validated.issues) return validated.value;
-  throw new SkeinError("bad_input", `${task.name}: ${issuesText(validated.issues)}`);
+  const source = { schema, code: () => "test", given: () => decode(json) };
+  const recorded = port && inputRecordIn(port.records);
+  if (!validated.issues) {
+    const input = validated.value;
+    const defaults = defaultsIn(decode(json), input);
+    if (recorded !== undefined) restoreDefaults(input, defaults, recorded);
+    return { input, inputRecord: inputRecorder(source, input, defaults) };
+  }
+  const issues = issuesText(validated.issues);
+  const accepted = acceptedInput(source, [undoneRecord, recorded]);
+  if ("why" in accepted) {
+    const text =
+      (trial.hasStarted ?? undoneRecord)
+        ? rejectedAgain(issues, accepted.why, { isOfApp: true })
+        : issues;
+    throw new SkeinError("bad_input", `${task.name}: ${text}`);
+  }
+  warn(acceptedWarning(issues));
+  return { input: accepted.value };
 }
 
 async function childResults(
@@ -391,7 +420,7 @@ async function childResults(
       place.runs.push(run);
       results.push((await run).result);
     } else {
-      const value = await validatedInput(task, encodeValue(one ?? null));
+      const { input: value } = await validatedInput({ task }, encodeValue(one ?? null));
       results.push(storedResult(await awaitable(children[standIn]?.(value as never))));
     }
     place.childValues.set(name, { value: isMany ? results : results[0] });

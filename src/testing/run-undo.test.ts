@@ -130,3 +130,18 @@ test("an undo gets the results of the children that succeeded before their sibli
   await expect(runTask(group, null, { children: { trips } })).rejects.toThrow("once");
   expect(undone[0]?.values).toEqual({ trips: [7] });
 });
+
+test("an input that has expired since the job began still reaches the replay and the undo", async () => {
+  const stay = defineTask({
+    name: "stay",
+    input: z.coerce.date().refine(() => ledger.length === 0),
+    async run(day, ctx) {
+      await ctx.step("hold", () => ledger.push("hold"));
+      await ctx.sleep("night", "1d");
+      throw new Error(`no room in ${day.getUTCFullYear()}`);
+    },
+    undo: (day) => void ledger.push(`release ${day.getUTCFullYear()}`),
+  });
+  await expect(runTask(stay, "2030-01-01")).rejects.toThrow("no room in 2030");
+  expect(ledger).toEqual(["hold", "release 2030"]);
+});

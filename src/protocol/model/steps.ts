@@ -44,7 +44,7 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * - `woken` ends a provisional suspension, and has a `WakeCause`. Its name is that of the late call, or empty.
  * - `skipped` names a recorded call that a replay did not reach, and has a `SkipCause`. The call's outcome is then
  *   ordered directly after the record `call.after`.
- * - `defaults` has the values that the task's schema added to its input.
+ * - `defaults` has the values that the task's schema added to its input, and its other changes (accepted-input.ts).
  * - `invoked` has the id of an invoke's first child, so that a retry finds it (Q14). Attempts ignore it.
  * - `undo` has the id of the job that undoes the task. Each retry of that job adds another. Its name is empty.
  */

@@ -1,6 +1,7 @@
 // Adds to the explanation of a task what has become of its undo, or which task it undoes.
 
 import { taskName } from "../../../protocol/ids.ts";
+import { endReasons } from "../../../protocol/model.ts";
 import { shortId } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
@@ -31,7 +32,18 @@ export async function withUndo(
   const { retryWarning: warning } = await retryWarningOf(context, own);
   if (warning !== undefined) return adding(told, "undoRetry", warning);
   const command = `skein job retry ${shortId(job)}`;
-  return { ...told, change: [{ text: "Retry the undo.", command }] };
+  const { outcome } = await context.master.archive
+    .task(own.number, 0)
+    .catch(() => ({ outcome: undefined }));
+  const isRejected = outcome?.code === endReasons.badInput.code;
+  if (isRejected && own.app === undefined) {
+    const why = "The undo rejects its input, and a retry has the same input and code.";
+    return adding(told, "undoRetry", `${why} Reverse the work manually.`);
+  }
+  const text = isRejected
+    ? "Deploy a schema that accepts the input, and then retry the undo."
+    : "Retry the undo.";
+  return { ...told, change: [{ text, command }] };
 }
 
 function undoText({ job, state, waitsFor }: UndoView): string {

@@ -59,6 +59,10 @@ export interface RunnerAttempt {
   steps?: StepRun;
   /** What the task's schema has added to the input. */
   defaults?: readonly Default[];
+  /** From `inputRecorder`. */
+  inputRecord?: () => string;
+  /** Set for an undo. It has what its task recorded about the input. */
+  undone?: { readonly inputRecord: string | undefined };
   /** The function has been called, and has not returned its promise yet. */
   isStarting?: boolean;
   /** The function's context and its promise, until the attempt is halted. */

@@ -28,12 +28,19 @@ import { errorJson, toTaskError } from "../common/task-errors.ts";
 import type { SlotJob } from "../common/wire.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { issuesText } from "../common/input-issues.ts";
+import {
+  acceptedInput,
+  acceptedWarning,
+  inputRecorder,
+  rejectedAgain,
+  type InputSource,
+} from "../steps/accepted-input.ts";
 import { defaultsIn, restoreDefaults } from "../steps/input-defaults.ts";
 import { Halt } from "../steps/step-halts.ts";
 import type { FunctionEnd } from "../steps/step-run.ts";
 import { endHalted, suspendSkein, untilHalt } from "./slot-steps.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
-import { restoreTaskDefaults, undoneTask } from "./undone-task.ts";
+import { inputRecordIn, restoreTaskDefaults, undoneTask } from "./undone-task.ts";
 
 /** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
 export type PreparedTasks = Map<string, FunctionRunner>;
@@ -125,6 +132,7 @@ export class FunctionRunner {
         decode: (json) => codec?.decode(json, runner.files.makeFile),
       });
       if (runner.endsUnstarted(attempt)) return;
+      attempt.undone = { inputRecord: inputRecordIn(work.records) };
       const run = (input: unknown, ctx: unknown) => {
         restoreTaskDefaults(input, attempt.defaults ?? [], work);
         return task.undo?.(input, ctx, undone);
@@ -165,43 +173,84 @@ export class FunctionRunner {
     const ready = this.#ready;
     let input: unknown;
     try {
-      const codec = ready.task[codecMark];
-      input = codec ? codec.decode(json, this.#runner.files.makeFile) : JSON.parse(json);
+      input = this.#decode(json);
     } catch (error) {
       if (isBadValue(error)) return this.#refuse(attempt, error.message);
       return this.#refuse(attempt, `the input is not valid JSON: ${(error as Error).message}`);
     }
     try {
-      const schema = ready.task.input?.["~standard"];
-      if (!schema) return this.#call(attempt, input, this.#contextOf(attempt));
-      const validated = validateJson((value) => schema.validate(value), input);
+      const schema = ready.task.input;
+      if (!schema?.["~standard"]) return this.#call(attempt, input, this.#contextOf(attempt));
+      const code = () => this.#runner.scope.codeOf(attempt.job);
+      const source = { schema, code, given: () => this.#decode(json) };
+      const validated = validateJson((value) => schema["~standard"].validate(value), input);
       if (!isThenable(validated))
-        return this.#callValidated(attempt, input, validated as Validated);
+        return this.#callValidated(attempt, source, input, validated as Validated);
       Promise.resolve(validated)
-        .then((value) => this.#callValidated(attempt, input, value as Validated))
+        .then((value) => this.#callValidated(attempt, source, input, value as Validated))
         .catch((error: unknown) => this.#fail(attempt, error));
     } catch (error) {
       this.#fail(attempt, error);
     }
   }
 
-  #callValidated(attempt: RunnerAttempt, given: unknown, validated: Validated): void {
+  #decode(json: string): unknown {
+    const codec = this.#ready.task[codecMark];
+    return codec ? codec.decode(json, this.#runner.files.makeFile) : JSON.parse(json);
+  }
+
+  #callValidated(
+    attempt: RunnerAttempt,
+    source: InputSource,
+    given: unknown,
+    validated: Validated,
+  ): void {
     if (this.#runner.endsUnstarted(attempt)) return;
-    if (validated.issues) return this.#refuse(attempt, issuesText(validated.issues));
+    if (validated.issues) {
+      const issues = issuesText(validated.issues);
+      if (!attempt.undone && !mayHaveRecords(attempt)) return this.#refuse(attempt, issues);
+      this.#callIfAccepted(attempt, source, issues).catch((error: unknown) =>
+        this.#fail(attempt, error),
+      );
+      return;
+    }
     const { value } = validated;
     const context = this.#contextOf(attempt);
-    const { job } = attempt;
     const defaults = (attempt.defaults = defaultsIn(given, value));
-    const mayHaveRecords = job.stepsVersion === 2 && (attempt.attempt > 1 || mayBeRetry(attempt));
-    if (defaults.length === 0 || !mayHaveRecords || job.isCached)
+    attempt.inputRecord = inputRecorder(source, value, defaults);
+    if (defaults.length === 0 || !mayHaveRecords(attempt))
       return this.#call(attempt, value, context);
     void SlotTaskContext.stepsOf(context)
-      .recordedDefaults()
-      .then((recorded) => {
+      .recordedInput()
+      .then(({ json: recorded }) => {
         if (attempt.steps?.isHalted || this.#runner.endsUnstarted(attempt)) return;
         if (recorded !== undefined) restoreDefaults(value, defaults, recorded);
         this.#call(attempt, value, context);
       });
+  }
+
+  /** The schema rejects the input now, but may have accepted it when the job began. */
+  async #callIfAccepted(
+    attempt: RunnerAttempt,
+    source: InputSource,
+    issues: string,
+  ): Promise<void> {
+    const context = this.#contextOf(attempt);
+    const steps = mayHaveRecords(attempt) ? SlotTaskContext.stepsOf(context) : undefined;
+    const { json: own, doom } = (await steps?.recordedInput()) ?? {};
+    if (steps?.isHalted || this.#runner.endsUnstarted(attempt)) return;
+    // A failure to read the records says nothing about the input.
+    if (doom) throw doom.error;
+    const accepted = acceptedInput(source, [attempt.undone?.inputRecord, own]);
+    if ("why" in accepted) {
+      const isFirstCheck = attempt.attempt === 1 && !attempt.undone && own === undefined;
+      if (isFirstCheck) return this.#refuse(attempt, issues);
+      const isOfApp = this.#runner.scope.app !== undefined;
+      return this.#refuse(attempt, rejectedAgain(issues, accepted.why, { isOfApp }));
+    }
+    warn(this.#runner, attempt, acceptedWarning(issues));
+    attempt.defaults = defaultsIn(source.given(), accepted.value);
+    this.#call(attempt, accepted.value, context);
   }
 
   #contextOf(attempt: RunnerAttempt): SlotTaskContext {
@@ -286,6 +335,11 @@ export class FunctionRunner {
     const error = { name: "BadInput", message };
     this.#runner.end(attempt, endReasons.badInput.code, errorJson(error));
   }
+}
+
+function mayHaveRecords(attempt: RunnerAttempt): boolean {
+  const { job } = attempt;
+  return job.stepsVersion === 2 && !job.isCached && (attempt.attempt > 1 || mayBeRetry(attempt));
 }
 
 function runTask(

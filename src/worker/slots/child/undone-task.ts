@@ -75,6 +75,10 @@ export function restoreTaskDefaults(
   added: readonly Default[],
   { records }: Pick<UndoWork, "records">,
 ): void {
-  const recorded = records.find(({ type }) => type === "defaults");
-  if (recorded) restoreDefaults(input, added, recorded.value);
+  const recorded = inputRecordIn(records);
+  if (recorded !== undefined) restoreDefaults(input, added, recorded);
+}
+
+export function inputRecordIn(records: readonly StepRecord[]): string | undefined {
+  return records.find(({ type }) => type === "defaults")?.value;
 }

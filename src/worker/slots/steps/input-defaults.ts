@@ -54,7 +54,7 @@ function isObject(value: unknown): value is object {
   return typeof value === "object" && value !== null;
 }
 
-function isContainer(value: unknown): value is object {
+export function isContainer(value: unknown): value is object {
   return (
     isObject(value) && (Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype)
   );

@@ -73,8 +73,8 @@ export interface StepHost {
   readonly decode: (json: string) => unknown;
   /** The classes that the task has declared. */
   readonly errors?: readonly ErrorClass[] | undefined;
-  /** The JSON of what the schema has added to the input, if anything. */
-  readonly defaults?: string | undefined;
+  /** Returns the JSON of what the schema has made of the input, if the task has a schema. */
+  readonly inputRecord?: (() => string | undefined) | undefined;
   readonly finalErrors: readonly string[];
   /** The tries that each step gets. Without it, steps share the task's failures, and `isLast` decides. */
   readonly attemptsMax: number | undefined;

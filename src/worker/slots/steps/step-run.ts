@@ -26,6 +26,7 @@ import { finalIfLasting } from "./step-values.ts";
 import { StepWork, type Call, type CallRequest } from "./step-work.ts";
 import { TurnTimer } from "./turn-timer.ts";
 
+type Doom = { readonly error: unknown };
 export type FunctionEnd = { readonly value: unknown } | { readonly error: unknown };
 
 const reportedRefusalsMax = 10;
@@ -44,7 +45,7 @@ export class StepRun {
   readonly #refusalsOfWrap: (() => void)[] = [];
   /** The steps whose errors have caused a warning. */
   readonly #warned = new Set<string>();
-  #doom: { readonly error: unknown } | undefined;
+  #doom: Doom | undefined;
   #refusals = 0;
   /** The number of running steps and in-flight requests for records. */
   #busy = 0;
@@ -99,10 +100,10 @@ export class StepRun {
     return this.#work.currentStep;
   }
 
-  /** The JSON of the input's defaults that an earlier attempt has recorded. Never rejects. */
-  async recordedDefaults(): Promise<string | undefined> {
+  /** What an earlier attempt has recorded about the input. `doom` is set if it could not be read. Never rejects. */
+  async recordedInput(): Promise<{ json: string | undefined; doom: Doom | undefined }> {
     await this.#whileBusy(() => this.#log.open());
-    return this.#log.find("defaults", texts.defaultsName)?.value;
+    return { json: this.#log.find("defaults", texts.defaultsName)?.value, doom: this.#doom };
   }
 
   /** Call this before the attempt's signal aborts, so that no `catch` can begin a step. */

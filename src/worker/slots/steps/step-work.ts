@@ -146,9 +146,9 @@ export class StepWork {
     if (this.#hasBegun) return;
     this.#hasBegun = true;
     const { host, log } = this.#o;
-    const value = host.code === undefined ? undefined : host.defaults;
-    if (value !== undefined && !log.find("defaults", texts.defaultsName))
-      log.addLater({ type: "defaults", name: texts.defaultsName, value });
+    if (host.code === undefined || log.find("defaults", texts.defaultsName)) return;
+    const value = host.inputRecord?.();
+    if (value !== undefined) log.addLater({ type: "defaults", name: texts.defaultsName, value });
   }
 
   async #runStep(call: Call, act: unknown): Promise<boolean> {

@@ -1,0 +1,156 @@
+// A schema may reject an input that it accepted earlier, as when it requires a date in the future. It then returns
+// no value. So the record of the input's defaults also says how the parsed input differed from the given one, and a
+// later attempt or an undo rebuilds it from that, unless the schema has changed.
+//
+// The record is a list of paths and values. The acceptance has the empty path, which workers of 0.8.0 ignore.
+
+import { isDeepStrictEqual } from "node:util";
+import { isSameCode } from "./code-digest.ts";
+import { isContainer, type Default } from "./input-defaults.ts";
+import { shapeOf, type DescribedSchema } from "./schema-shape.ts";
+
+/** Every attempt with a schema pays for the copy, and every job with steps for the record. */
+const valuesMax = 2_000;
+const changesLengthMax = 4_096;
+
+type Path = readonly string[];
+type Change =
+  | readonly [Path, "deleted" | "undefined"]
+  | readonly [Path, "json", unknown]
+  | readonly [Path, "date", number]
+  | readonly [Path, "bigint", string];
+
+interface Acceptance {
+  readonly code: string;
+  readonly shape: string | undefined;
+  /** Absent if the parsed input cannot be rebuilt. */
+  readonly changes: readonly Change[] | undefined;
+}
+
+export interface InputSource {
+  readonly schema: DescribedSchema;
+  /** From `codeDigest`. */
+  code(): string;
+  /** Decodes the input again, because the schema or the function may have modified it. */
+  given(): unknown;
+}
+
+/** Call it before the function can change its input. It returns a function, which only a job with steps calls. */
+export function inputRecorder(
+  source: InputSource,
+  parsed: unknown,
+  defaults: readonly Default[],
+): () => string {
+  const copy = copyOf(parsed);
+  return () => {
+    const changes = copy && changesBetween(source.given(), copy.value);
+    const acceptance: Acceptance = { code: source.code(), shape: shapeOf(source.schema), changes };
+    return JSON.stringify([...defaults, [[], acceptance]]);
+  };
+}
+
+/** Rebuilds the parsed input from the first usable record, or says why there is none. */
+export function acceptedInput(
+  source: InputSource,
+  records: readonly (string | undefined)[],
+): { readonly value: unknown } | { readonly why: string } {
+  // `inputRecorder` wrote them.
+  const entries = records.flatMap((json) => JSON.parse(json ?? "[]") as [Path, Acceptance][]);
+  const all = entries.filter(([path]) => path.length === 0).map(([, one]) => one);
+  if (all.length === 0) return { why: "No step has recorded that the schema accepted it" };
+  const shape = shapeOf(source.schema);
+  const same = all.find(
+    (one) => one.shape === shape && (shape !== undefined || isSameCode(one.code, source.code())),
+  );
+  if (!same) return { why: "It was accepted earlier, but a deploy may have changed the schema" };
+  if (!same.changes)
+    return { why: "It was accepted earlier, but its parsed value is too large or not plain data" };
+  return { value: withChanges(source.given(), same.changes) };
+}
+
+export function acceptedWarning(issues: string): string {
+  return `Continuing with the input as it was parsed when the job began, although now ${issues}`;
+}
+
+export function rejectedAgain(
+  issues: string,
+  why: string,
+  { isOfApp }: { isOfApp: boolean },
+): string {
+  const remedy = isOfApp
+    ? "A retry has the same input, so first deploy a schema that accepts it"
+    : "A retry has the same input and code, so submit a new job, or reverse the work manually";
+  return `${issues}. ${why}. ${remedy}. A check that depends on the time belongs in a step`;
+}
+
+function copyOf(parsed: unknown): { readonly value: unknown } | undefined {
+  let left = valuesMax;
+  const copy = (value: unknown): unknown => {
+    if (isDate(value)) return new Date(value);
+    if (left < 0 || !isContainer(value)) return value;
+    if (Array.isArray(value)) return (left -= value.length) < 0 ? value : value.map(copy);
+    const names = Object.keys(value);
+    if ((left -= names.length) < 0) return value;
+    const fields: Record<string, unknown> = { ...value };
+    for (const name of names) fields[name] = copy(fields[name]);
+    return fields;
+  };
+  const value = copy(parsed);
+  return left < 0 ? undefined : { value };
+}
+
+function changesBetween(given: unknown, parsed: unknown): Change[] | undefined {
+  const changes: Change[] = [];
+  const compare = (before: unknown, value: unknown, path: Path): boolean => {
+    if (before !== undefined && !isContainer(value) && isDeepStrictEqual(before, value))
+      return true;
+    if (path.at(-1) === "__proto__") return false;
+    if (!isContainer(value)) {
+      const change = changeTo(value, path);
+      if (change) changes.push(change);
+      return change !== undefined;
+    }
+    const isKept = isContainer(before) && lengthOf(before) === lengthOf(value);
+    if (!isKept) changes.push([path, "json", Array.isArray(value) ? [] : {}]);
+    const old = new Map(isKept ? Object.entries(before) : []);
+    for (const name of old.keys())
+      if (!Object.hasOwn(value, name)) changes.push([[...path, name], "deleted"]);
+    return Object.entries(value).every(([name, one]) =>
+      compare(old.get(name), one, [...path, name]),
+    );
+  };
+  const fits = compare(given, parsed, []) && JSON.stringify(changes).length <= changesLengthMax;
+  return fits ? changes : undefined;
+}
+
+function changeTo(value: unknown, path: Path): Change | undefined {
+  if (value === undefined) return [path, "undefined"];
+  if (typeof value === "bigint") return [path, "bigint", String(value)];
+  if (isDate(value) && !Number.isNaN(value.getTime())) return [path, "date", value.getTime()];
+  const isJson =
+    value === null || ["string", "boolean"].includes(typeof value) || Number.isFinite(value);
+  return isJson ? [path, "json", value] : undefined;
+}
+
+function withChanges(given: unknown, changes: readonly Change[]): unknown {
+  const root = { input: given };
+  for (const [path, kind, value] of changes) {
+    const owner = ["input", ...path]
+      .slice(0, -1)
+      .reduce<object>((one, key) => Object(Reflect.get(one, key)), root);
+    const name = path.at(-1) ?? "input";
+    if (kind === "deleted") Reflect.deleteProperty(owner, name);
+    else if (kind === "date") Reflect.set(owner, name, new Date(value));
+    else Reflect.set(owner, name, kind === "bigint" ? BigInt(value) : value);
+  }
+  return root.input;
+}
+
+/** A subclass, such as a date with a time zone, could not be rebuilt. */
+function isDate(value: unknown): value is Date {
+  return value instanceof Date && Object.getPrototypeOf(value) === Date.prototype;
+}
+
+function lengthOf(container: object): number | undefined {
+  return Array.isArray(container) ? container.length : undefined;
+}
