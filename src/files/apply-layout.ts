@@ -6,17 +6,19 @@
 
 import { chmodSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
-import { backFromNow, setAges, shortStepSeconds } from "../lib/tar/ages.ts";
 import { keptMode, quoted, staysInside } from "../lib/tar/format.ts";
 import type { LaidOut } from "../protocol/data/layout.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import type { DownloadTimes } from "./download-times.ts";
 import { checkFileName } from "./file-name.ts";
 import { checkReplaceable, draftIn, pathBelow, whatIsAt } from "./save.ts";
 
 /** Names are relative to `root`. They differ from those in a result if several results share the folder. */
 export interface SavedFolder {
   readonly root: string;
+  /** Receives the ages of the files. The caller applies them. */
+  readonly times: DownloadTimes;
   nameOfFile(file: FileRef): string | undefined;
   /** Takes a name that is free. */
   nameForLink(wanted: string): string;
@@ -46,18 +48,14 @@ export async function applyLayout(
     else if (entry.kind === "link")
       await orNote(name, () => void names.set(name, folder.nameForLink(checkFileName(name))));
   }
-  const ages = new Map<string, number>();
   for (const entry of layout) {
     const name = names.get(entry.name);
     if (name === undefined) continue;
     if (entry.kind === "link")
       await orNote(name, () => makeLink(root, name, targetAmong(names, entry, name)));
     else if (entry.kind === "file" && entry.age !== undefined)
-      ages.set(join(root, name), entry.age);
+      folder.times.setAge(join(root, name), entry.age);
   }
-  // A file with a second name is shared with other tasks.
-  const own = [...ages].filter(([path]) => whatIsAt(path)?.nlink === 1);
-  await setAges(own, backFromNow(shortStepSeconds));
 }
 
 async function makeFolder(root: string, name: string, wanted: number): Promise<void> {

@@ -6,6 +6,7 @@
 
 import { join } from "node:path";
 import type { Client } from "../../client/index.ts";
+import { DownloadTimes } from "../../files/download-times.ts";
 import { quoted } from "../../lib/tar/format.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { encodeValue } from "../../protocol/data/encode.ts";
@@ -77,6 +78,7 @@ export class JobFiles {
     const signal = AbortSignal.any([reading.signal, failed.signal]);
     const options = {
       signal,
+      times: new DownloadTimes(),
       onNote: (text: string) => this.#cli.say(oneLine(text)),
       onProgress: (file: FileRef, bytes: number) => this.#progress(file, bytes),
       resuming: { swept: new Set<string>(), onKept: () => void this.#kept++ },
@@ -96,6 +98,7 @@ export class JobFiles {
     // Every download must have removed its draft before the process exits.
     const stop = (error: unknown) => failed.abort(error);
     await Promise.all(Array.from({ length: tasksAtOnce }, () => work().catch(stop)));
+    await options.times.apply();
     this.#cli.progress("");
     signal.throwIfAborted();
   }

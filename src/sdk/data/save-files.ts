@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, extname, join, posix } from "node:path";
 import type { Client } from "../../client/index.ts";
 import { applyLayout, renamedText } from "../../files/apply-layout.ts";
+import { DownloadTimes } from "../../files/download-times.ts";
 import {
   checkReplaceable,
   draftIn,
@@ -40,6 +41,8 @@ interface SaveOptions extends DownloadOptions {
   readonly onNote: (text: string) => void;
   /** Finishes an earlier download: its whole files are kept, and its drafts are removed. */
   readonly resuming?: ResumeState;
+  /** Set if the files are part of a larger download, whose caller applies the times. */
+  readonly times?: DownloadTimes;
 }
 
 interface ResumeState {
@@ -77,6 +80,8 @@ export class FilesToSave {
   readonly #numbers = new Map<string, number>();
   /** Each file under its final name, by the name that `add` gave it. */
   readonly #files = new Map<string, FileRef>();
+  /** The final names of the files that another value saves, by the name that `add` gave them. */
+  readonly #merged = new Map<string, string>();
   #results: LaidOut[] = [];
   readonly #notes: string[] = [];
 
@@ -124,7 +129,10 @@ export class FilesToSave {
       const { name, isNew } = claim(file.name, `${file.encoding} ${file.hash}`);
       names.set(file.name, name);
       if (isNew) this.#files.set(key, { ...file, name });
-      else this.#files.delete(key);
+      else {
+        this.#files.delete(key);
+        this.#merged.set(key, name);
+      }
     }
     const placed = (entry: LayoutEntry): LayoutEntry => {
       if (entry.kind === "folder") return { ...entry, name: claim(entry.name, folderContent).name };
@@ -144,8 +152,16 @@ export class FilesToSave {
     makeDir(root);
     const files: FileRef[] = [];
     const saved: SavedFile[] = [];
+    const { times = new DownloadTimes() } = options;
+    const record = (file: FileRef, { isMerged = false } = {}) => {
+      const path = join(root, file.name);
+      saved.push({ ...file, path });
+      if (file.encoding !== "tar") times.add(path);
+      // A folder that existed may also hold the user's own files.
+      else if (!isMerged) times.addContent(path);
+    };
     for (const file of this.#files.values()) {
-      if (await isKept(root, file, options)) saved.push({ ...file, path: join(root, file.name) });
+      if (await isKept(root, file, options)) record(file);
       else files.push(file);
     }
     // A conflict that is found halfway would leave a mix of old and new files.
@@ -161,19 +177,22 @@ export class FilesToSave {
       for (const file of some) {
         const path = await pathBelow(root, file.name);
         const bytes = file.encoding === "tar" ? undefined : small.get(file.hash);
+        const isMerged = file.encoding === "tar" && existsSync(path);
         if (bytes) await saveFile(bytes, path, false, file.mode);
         else await filesOf(client, options)(file).save(path);
-        saved.push({ ...file, path });
+        record(file, { isMerged });
       }
     }
     for (const result of this.#results) {
       await applyLayout(result, {
         root,
-        nameOfFile: (file) => this.#files.get(file.name)?.name,
+        times,
+        nameOfFile: (file) => this.#files.get(file.name)?.name ?? this.#merged.get(file.name),
         nameForLink: (wanted) => this.#take(wanted, options.onNote),
         note: options.onNote,
       });
     }
+    if (!options.times) await times.apply();
     return saved;
   }
 

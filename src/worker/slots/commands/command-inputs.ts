@@ -11,6 +11,7 @@ import { chmod, copyFile, symlink } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
 import { applyLayout, renamedText } from "../../../files/apply-layout.ts";
+import { DownloadTimes } from "../../../files/download-times.ts";
 import { isNoSpace } from "../../../lib/files/no-space.ts";
 import { isLocalName, windowsNameRule, withSlashes } from "../../../lib/platform/paths.ts";
 import { ageAmong, backFromNow, type MtimeOfAge, setAges } from "../../../lib/tar/ages.ts";
@@ -79,14 +80,22 @@ export async function placeFiles(
     await eachLimited([...own, ...ofInput], (file) => place(file, (name) => names.take(name)));
     const placed = ofInput.flatMap((file) => paths.get(file) ?? []);
     const taken = new Set(placed.map(({ name }) => name));
+    const times = new DownloadTimes();
+    for (const file of ofInput) {
+      const copied = !isShared(file) && paths.get(file);
+      if (copied) times.add(copied.forCommand);
+    }
     for (const result of layoutsIn(input, [...taken])) {
       await applyLayout(result, {
         root: work,
+        times,
         nameOfFile: ({ name }) => (taken.has(name) ? name : undefined),
         nameForLink: (name) => names.take(name),
         note: (note) => void names.notes.push(note),
       });
     }
+    // Most tasks have at most one file, and should not wait for the clock.
+    if (ofInput.length > 1) await times.apply();
     let next = 0;
     const plain = toPlain(input, () => placed[next++]?.forCommand);
     return { kind: "placed", input: plain, notes: names.notes, mirrors };
