@@ -76,8 +76,10 @@ describe("GET /v1/masters", () => {
       { id: "m2", state: "standing by", applied: 1, lag, clockMs: 12 },
       { id: "m3", state: "away", applied: null, address: "http://127.0.0.1:3" },
     ]);
+    await world.register();
     const status = (await world.get("/v1/status")).json;
     expect(status).toMatchObject({
+      verdict: expect.stringContaining("Waiting for master m3 to reconnect."),
       leader: { id: "m1", term: 1 },
       masters: { standingBy: ["m2"], away: ["m3"], unknown: [] },
     });

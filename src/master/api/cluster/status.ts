@@ -167,7 +167,12 @@ function countTasks(state: State): TaskCounts {
 
 export function healthVerdict(master: Master, state: State, time: number): string {
   const problems = problemsOf(master, state, time).map(({ text }) => text);
-  return problems.length > 0 ? problems.join(" ") : healthy(state, time);
+  if (problems.length > 0) return problems.join(" ");
+  // An absence becomes a problem only once it has lasted, but the status lists it immediately.
+  const awaited = othersOf(master, state).away.map(
+    (id) => `Waiting for master ${id} to reconnect.`,
+  );
+  return [healthy(state, time), ...awaited].join(" ");
 }
 
 export function healthy(state: State, time: number): string {
