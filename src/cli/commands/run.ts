@@ -228,7 +228,7 @@ async function conclude(
     job.view({ signal }),
     client.task(job.id, outcome.task, { signal }),
   ]);
-  const on = attempts.at(-1)?.worker;
+  const on = attempts.findLast((one) => one.reason !== "superseded")?.worker;
   const where = on === undefined || (view.gang && outcome.state !== "failed") ? "" : ` on ${on}`;
   const took = duration(outcome.runMs) + where;
   const id = shortId(job.id);

@@ -187,7 +187,9 @@ export async function attemptOf(
   signal: AbortSignal,
 ): Promise<AttemptView | undefined> {
   const { attempts } = await client.task(job, task, { signal });
-  return attempt === undefined ? attempts.at(-1) : attempts.find((a) => a.attempt === attempt);
+  return attempt === undefined
+    ? attempts.findLast((one) => one.reason !== "superseded")
+    : attempts.find((a) => a.attempt === attempt);
 }
 
 export async function writeRecord(

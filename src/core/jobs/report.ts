@@ -53,6 +53,7 @@ import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
 import { dropIfUnused, endJobIfDone } from "./end-job.ts";
 import { noteRuns } from "./kinds.ts";
 import { noteEnds } from "../placement/small-jobs.ts";
+import { ninthLevel } from "../masters/feature-level.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { replicaEnded } from "../services/replica-ends.ts";
@@ -74,6 +75,7 @@ import { mayReportOn } from "../apps/scope.ts";
 import { pinByAttempt } from "../apps/pins.ts";
 import { noteAttemptEnd } from "../retries/history.ts";
 import { mayLoadElsewhere } from "../retries/load-errors.ts";
+import { keyOwnersOf } from "../settling/held-keys.ts";
 import { affectsStreaks, noteOutcome } from "../retries/streaks.ts";
 
 export interface ReportedBlock {
@@ -310,6 +312,9 @@ function judge(
   // A parent that lost its pass could not read its children's results, and may have caught that error.
   const isFenced =
     job.spec.fenced || job.flow?.families.has(task) === true || stepsOf(job, task) !== undefined;
+  // Under a held key, a newer attempt may have begun to overwrite this one's work, and must be allowed to finish.
+  if (attempt < attemptOf(job.tasks, task) && keyOwnersOf(turn.state, job).length > 0)
+    return "nothing";
   const wins =
     reason.state === "succeeded" && older && !isFenced && mayReportOn(worker.info, job.spec);
   return wins && !isEnded(job.tasks, task) ? "final" : "nothing";
@@ -402,7 +407,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     const own = isCurrent(job, task, attempt, entry.worker);
     const byte = taskState[reason.state];
     if (!own && stateOf(job.tasks, task) === taskState.assigned) {
-      cancelTwin(job, task, effects);
+      cancelTwin(state, job, task, effects);
     }
     if (own && byte !== taskState.succeeded && isUnstartedEnd(code))
       noteUnstarted(state, job, task);
@@ -428,16 +433,17 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
 }
 
 /** Cancels the task's current attempt, because an older attempt succeeded first. */
-function cancelTwin(job: Job, task: number, effects: Effect[]): void {
-  effects.push({
-    kind: "cancel",
+function cancelTwin(state: State, job: Job, task: number, effects: Effect[]): void {
+  const twin = {
     worker: workerOf(job.tasks, task),
     job: job.number,
-    first: task,
-    count: 1,
     attempt: attemptOf(job.tasks, task),
     reason: endReasons.superseded.code,
-  });
+  };
+  effects.push({ kind: "cancel", ...twin, first: task, count: 1 });
+  if (state.featureLevel < ninthLevel) return;
+  const unreported = { charged: false, micros: 0, logBytes: 0, error: null };
+  effects.push({ kind: "attempt", ...twin, task, started: assignedWall(job, task), ...unreported });
 }
 
 export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: Effect[]): void {

@@ -4,7 +4,7 @@ import { taskState, type JobSpec } from "../../protocol/model.ts";
 import { manifestOf } from "../apps/apps.fixture.ts";
 import { armTimers } from "../arm-timers.ts";
 import { lines } from "../cluster.fixture.ts";
-import { stateOf } from "../columns.ts";
+import { stateOf, workerOf } from "../columns.ts";
 import { command } from "../flows/flows.fixture.ts";
 import type { Job } from "../state.ts";
 import { undoable, UndoCluster } from "../undos/undos.fixture.ts";
@@ -45,6 +45,27 @@ test("descendants run under the key, and keep it after their parent has succeede
   expect(cluster.why(second)).toContain(`job ${leaf.id} (noop) runs under its key and is running`);
   cluster.end(leaf);
   expect(cluster.phases(second)).toBe("running");
+});
+
+describe("the late success of a lost attempt", () => {
+  test.each(["holder", "child"])("does not interrupt the next attempt of a %s", (kind) => {
+    const job = kind === "holder" ? submit() : cluster.child(submit());
+    const lost = workerOf(job.tasks, 0);
+    cluster.lose(lost);
+    cluster.join("other", { cpu: 64_000 });
+    cluster.report(lost, job, [{ task: 0, attempt: 1 }]);
+    expect(cluster.phases(job)).toBe("running");
+    cluster.end(job);
+    expect(cluster.phases(job)).toBe("succeeded");
+  });
+
+  test("counts if no other attempt has followed", () => {
+    const job = submit();
+    const lost = workerOf(job.tasks, 0);
+    cluster.lose(lost);
+    cluster.report(lost, job, [{ task: 0, attempt: 1 }]);
+    expect(cluster.phases(job)).toBe("succeeded");
+  });
 });
 
 test("a cancelled job keeps the key until its attempt has stopped", () => {

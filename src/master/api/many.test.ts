@@ -189,6 +189,21 @@ describe("attempts", () => {
     expect((await list("/v1/jobs/ffffffff/attempts")).status).toBe(404);
   });
 
+  test("of a task show a late success, and the attempt that it superseded", async () => {
+    const worker = await world.register();
+    const job = await world.submit([0]);
+    await settled();
+    await lose(worker);
+    await world.register("w2");
+    await settled();
+    await world.report(worker, job, [{ task: 0 }]);
+    await settled();
+    expect((await world.get(`/v1/jobs/${job}/tasks/0`)).json["attempts"]).toMatchObject([
+      { attempt: 1, worker: "w1", state: "succeeded" },
+      { attempt: 2, worker: "w2", state: "cancelled", reason: "superseded" },
+    ]);
+  });
+
   test("of a worker stay when it is lost and forgotten", async () => {
     const worker = await world.register();
     const job = await world.submit([0, 1]);

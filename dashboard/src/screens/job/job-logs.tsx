@@ -72,7 +72,7 @@ function OneTask({ job }: { readonly job: JobView }) {
 function TaskLog({ job, task }: { readonly job: string; readonly task: number }) {
   const { data } = useTask(job, task);
   if (!data) return <Loading what={`task ${task}`} />;
-  const last = data.attempts?.at(-1);
+  const last = data.attempts?.findLast((one) => one.reason !== "superseded");
   if (!last) return <Empty why="No attempt of this task has started." />;
   return <LogView job={job} task={task} attempt={last} />;
 }

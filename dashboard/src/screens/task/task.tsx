@@ -72,7 +72,9 @@ export function TaskDetails(props: {
   const [chosen, setChosen] = useState<number>();
   const isPast = useIsPast();
   const { attempts = [] } = task;
-  const attempt = attempts.find((one) => one.attempt === chosen) ?? attempts.at(-1);
+  const attempt =
+    attempts.find((one) => one.attempt === chosen) ??
+    attempts.findLast((one) => one.reason !== "superseded");
   // A suspension ends an attempt, but nothing has gone wrong.
   const error = task.error ?? (attempt?.reason === "suspended" ? null : attempt?.error);
   return (

@@ -60,7 +60,9 @@ export async function attemptsOfTask(
     const last = { ...outcome, worker: outcome.worker || worker, ended: outcome.wall };
     all.set(outcome.attempt, ended(last));
   }
-  for (const record of attempts) all.set(record.attempt, ended(record));
+  // A finished stream ends with the attempt that succeeded, not with the one that it cut short.
+  for (const record of attempts)
+    if (record.code !== endReasons.superseded.code) all.set(record.attempt, ended(record));
   if (latest) all.set(latest.attempt, latest);
   const sorted = [...all.values()].toSorted((a, b) => a.attempt - b.attempt);
   if (!isOver) return { job: id, attempts: sorted, end: undefined };

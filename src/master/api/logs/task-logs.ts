@@ -119,6 +119,14 @@ async function whereItRan(
   const isLatest = latest.worker !== "" && (wanted ?? latest.attempt) === latest.attempt;
   if (isLatest && latest.live) return latest;
   const { outcome, attempts } = await context.master.archive.task(job, task);
+  // By default, show the attempt that produced the outcome, which need not be the latest (K5).
+  if (wanted === undefined && outcome?.worker)
+    return {
+      ...latest,
+      attempt: outcome.attempt,
+      worker: outcome.worker,
+      printed: outcome.logBytes,
+    };
   const known = outcome ? [...attempts, outcome] : attempts;
   const ran = known.filter(({ worker }) => worker !== "").toSorted((a, b) => a.attempt - b.attempt);
   const attempt = isLatest ? latest.attempt : wanted;

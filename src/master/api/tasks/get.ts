@@ -5,7 +5,7 @@ import type { Job, State } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import { isSentLayout } from "../../../protocol/data/layout.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
-import { taskState, type Code } from "../../../protocol/model.ts";
+import { endReasons, taskState, type Code } from "../../../protocol/model.ts";
 import type { TaskDetailView, TaskView } from "../../../protocol/views.ts";
 import type { AttemptRecord, RecordedOutcome } from "../../storage/archive/archive.ts";
 import { attemptStateOf, endsAttempt } from "../../storage/archive/ended-attempts.ts";
@@ -71,7 +71,11 @@ export async function readTask(
   // The task may have ended since the state was read.
   const view = ended && live ? { ...ended, fence: live.view.fence } : (ended ?? live?.view);
   if (!view) throw noSuchTask(id, number);
-  const all = attempts.map((attempt) => attemptView(id, number, attempt));
+  const all = attempts.map((record) =>
+    outcome && succeededLate(record, outcome)
+      ? { ...lastView(id, number, outcome, ""), started: iso(record.started) }
+      : attemptView(id, number, record),
+  );
   if (outcome && endsAttempt(outcome, attempts))
     all.push(lastView(id, number, outcome, live?.worker ?? ""));
   const isArchived = all.some(({ attempt }) => attempt === live?.current?.attempt);
@@ -94,6 +98,16 @@ export async function readTask(
     ...(lines.count > 0 && { input: inputOf(lines.bytes) }),
     ...(outcome && endOf(outcome)),
   };
+}
+
+/** Whether the attempt was recorded as lost before its worker reported the task's outcome (K5). */
+function succeededLate(
+  { attempt, code, worker }: AttemptRecord,
+  outcome: RecordedOutcome,
+): boolean {
+  return (
+    attemptStateOf(code) === "lost" && attempt === outcome.attempt && worker === outcome.worker
+  );
 }
 
 function sentOf(code: Code): Pick<TaskDetailView, "sent"> {
@@ -141,7 +155,8 @@ function attemptView(job: string, task: number, record: AttemptRecord): AttemptV
     charged,
     started: iso(record.started),
     ended: iso(record.ended),
-    runMs: ran ? runMsOf(record) : null,
+    // The leader records a superseded attempt without its worker's report.
+    runMs: ran && code !== endReasons.superseded.code ? runMsOf(record) : null,
     ...(!ran && record.micros > 0 && { haltedAfterMs: runMsOf(record) }),
     log: logBytes === 0 ? null : { worker, file: logFile(job, task, attempt), length: logBytes },
     error: record.error === null || record.error.length === 0 ? null : parsed(record.error),

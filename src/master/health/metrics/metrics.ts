@@ -148,7 +148,8 @@ export class Metrics {
     for (const queue of this.queues.including(names))
       for (const outcome of outcomes) this.#ended.add(0, queue, outcome);
     for (const { name, state } of Object.values(endReasons))
-      if (state !== "succeeded" && name !== "suspended") this.#retries.add(0, name);
+      if (state !== "succeeded" && name !== "suspended" && name !== "superseded")
+        this.#retries.add(0, name);
     for (const result of ["conflict", "refused", "unknown"]) this.#failedAppends.add(0, result);
     this.enqueued({ created: 0, repeated: 0, refused: 0 });
   }
