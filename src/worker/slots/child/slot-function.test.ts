@@ -112,12 +112,29 @@ test("a schema that cannot describe itself counts as changed by any deploy", asy
 
 test.each([
   ["an instance", () => new Set()],
-  ["a long string", () => "x".repeat(5_000)],
+  ["many changes", () => Array.from({ length: 500 }, () => true)],
   ["many values", () => Array.from({ length: 3_000 })],
 ])("a parsed input with %s is not rebuilt", async (_, make) => {
   const schema = booking({ extra: z.number().transform((): unknown => make()) });
   const { next } = await begun(schema);
-  expect(await next(schema)).toMatch(/^bad_input .*too large or not plain data/);
+  expect(await next(schema)).toMatch(/^bad_input .*too large to store/);
+});
+
+test.each(["hunter2", 4_111_111_111, 4_111_111_111n])(
+  "a secret that a transform looks up, such as %s, is not stored",
+  async (secret) => {
+    const schema = booking({ extra: z.number().transform(async () => secret) });
+    const { next, records } = await begun(schema);
+    expect(JSON.stringify(records)).not.toContain(String(secret));
+    expect(await next(schema)).toMatch(/^bad_input .*computed by a transform/);
+  },
+);
+
+test("a value that only changes its type or case is rebuilt", async () => {
+  const schema = booking({ extra: z.coerce.bigint(), guests: z.array(z.string().toUpperCase()) });
+  const { next, inputs } = await begun(schema);
+  await next(schema);
+  expect(inputs[1]).toMatchObject({ extra: 1n, guests: [" ANA "] });
 });
 
 test("an undo does not get an input that was never accepted", async () => {

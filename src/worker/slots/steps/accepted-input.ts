@@ -2,6 +2,8 @@
 // no value. So the record of the input's defaults also says how the parsed input differed from the given one, and a
 // later attempt or an undo rebuilds it from that, unless the schema has changed.
 //
+// A transform may decrypt or look up a secret, so the changes have no text or number that is not stored already.
+//
 // The record is a list of paths and values. The acceptance has the empty path, which workers of 0.8.0 ignore.
 
 import { isDeepStrictEqual } from "node:util";
@@ -43,7 +45,7 @@ export function inputRecorder(
 ): () => string {
   const copy = copyOf(parsed);
   return () => {
-    const changes = copy && changesBetween(source.given(), copy.value);
+    const changes = copy && changesBetween(source.given(), copy.value, defaults);
     const acceptance: Acceptance = { code: source.code(), shape: shapeOf(source.schema), changes };
     return JSON.stringify([...defaults, [[], acceptance]]);
   };
@@ -64,7 +66,9 @@ export function acceptedInput(
   );
   if (!same) return { why: "It was accepted earlier, but a deploy may have changed the schema" };
   if (!same.changes)
-    return { why: "It was accepted earlier, but its parsed value is too large or not plain data" };
+    return {
+      why: "It was accepted earlier, but its parsed value was too large to store, or computed by a transform",
+    };
   return { value: withChanges(source.given(), same.changes) };
 }
 
@@ -99,13 +103,19 @@ function copyOf(parsed: unknown): { readonly value: unknown } | undefined {
   return left < 0 ? undefined : { value };
 }
 
-function changesBetween(given: unknown, parsed: unknown): Change[] | undefined {
+function changesBetween(
+  given: unknown,
+  parsed: unknown,
+  defaults: readonly Default[],
+): Change[] | undefined {
+  const added = new Set<unknown>(defaults.map(([, value]) => value));
   const changes: Change[] = [];
   const compare = (before: unknown, value: unknown, path: Path): boolean => {
     if (before !== undefined && !isContainer(value) && isDeepStrictEqual(before, value))
       return true;
     if (path.at(-1) === "__proto__") return false;
     if (!isContainer(value)) {
+      if (mayBeSecret(value, before) && !added.has(value)) return false;
       const change = changeTo(value, path);
       if (change) changes.push(change);
       return change !== undefined;
@@ -121,6 +131,18 @@ function changesBetween(given: unknown, parsed: unknown): Change[] | undefined {
   };
   const fits = compare(given, parsed, []) && JSON.stringify(changes).length <= changesLengthMax;
   return fits ? changes : undefined;
+}
+
+/** Whether it is a text or a number that differs from the given one by more than type, case and outer whitespace. */
+function mayBeSecret(value: unknown, given: unknown): boolean {
+  if (!isTextOrNumber(value)) return false;
+  if (!isTextOrNumber(given)) return true;
+  const [now, before] = [value, given].map((one) => String(one).trim().toLowerCase());
+  return now !== before && value !== Number(given);
+}
+
+function isTextOrNumber(value: unknown): value is string | number | bigint {
+  return ["string", "number", "bigint"].includes(typeof value);
 }
 
 function changeTo(value: unknown, path: Path): Change | undefined {
