@@ -119,7 +119,11 @@ export function jobIdOf({ wall, state }: Turn): JobId {
 function callOf({ name, waiting, more }: Hook, id: JobId): HookInput {
   const counts = { ...more };
   for (const { type } of waiting) counts[type] = (counts[type] ?? 0) + 1;
-  return { skeinHook: name, occurrences: waiting.slice(0, limits.webhookExamplesMax), id, counts };
+  // An occurrence has a cause if the hook's target was a task when it occurred.
+  const occurrences = waiting
+    .slice(0, limits.webhookExamplesMax)
+    .map(({ cause: _cause, ...one }) => one);
+  return { skeinHook: name, occurrences, id, counts };
 }
 
 function submitOne(turn: Turn, id: JobId, spec: JobSpec, input: HookInput): Refusal | undefined {

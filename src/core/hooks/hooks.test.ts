@@ -91,6 +91,20 @@ describe("a hook", () => {
     expect(job?.id).toMatch(/^[0-9a-f]{16}$/);
   });
 
+  test("that becomes a webhook does not pass on the seeds of its waiting occurrences", () => {
+    const cluster = new HookCluster();
+    cluster.set("a");
+    cluster.change("a", { kind: "paused", reason: "" });
+    const job = cluster.submit({ spec: { origin: { seed: "row", isCause: true } } });
+    cluster.end(job, failed);
+    cluster.set("a", webhook);
+    cluster.change("a", { kind: "resumed" });
+    cluster.wait(1_000);
+    const [occurrence] = inputOf(cluster.jobsOf("a")[0]).occurrences;
+    expect(occurrence).toMatchObject({ job: job.id });
+    expect(occurrence).not.toHaveProperty("cause");
+  });
+
   test("is not fired by a failure that will be retried", () => {
     const cluster = new HookCluster();
     cluster.set("refund");

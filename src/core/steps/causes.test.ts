@@ -48,6 +48,13 @@ test("identical children, a replacement and the child of a retry all have their 
   expect(new Set(all.map(seedOf)).size).toBe(5);
 });
 
+test("a long chain of causes starts over from a job's id", () => {
+  const cluster = clusterAt();
+  const origin = { seed: "hook/child/".repeat(93), isCause: true };
+  const child = cluster.child(cluster.submit({ spec: { origin } }));
+  expect(seedOf(child)).toBe(child.id);
+});
+
 test("a child has no cause until all masters know about causes", () => {
   const cluster = clusterAt(ninthLevel - 1);
   expect(cluster.child(cluster.submit()).spec.origin).toBeUndefined();

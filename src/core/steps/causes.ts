@@ -10,10 +10,14 @@ import { ninthLevel } from "../masters/feature-level.ts";
 import type { Schedule } from "../schedules/schedule.ts";
 import type { Job, State } from "../state.ts";
 
+/** A cause contains the one before it, so a hook whose job's child fires it again would lengthen it without end. */
+const causeCharsMax = 1_024;
+
 /** Without a cause, the job's seed remains its id. */
 export function withCause(state: State, spec: JobSpec, cause: string | undefined): JobSpec {
   const hasKeys = spec.code.kind === "function" || spec.code.kind === "app";
   if (cause === undefined || !hasKeys || state.featureLevel < ninthLevel) return spec;
+  if (cause.length > causeCharsMax) return spec;
   return Object.assign({}, spec, { origin: { seed: cause, isCause: true } });
 }
 
