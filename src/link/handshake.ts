@@ -7,7 +7,11 @@ import type { Socket } from "node:net";
 import { linkPath } from "../protocol/routes/link.ts";
 
 /** Opens a connection to an address. It is responsible for TLS, and for the pin of a token. */
-export type Connect = (target: URL, signal: AbortSignal) => Socket | Promise<Socket>;
+export interface Connect {
+  (target: URL, signal: AbortSignal): Socket | Promise<Socket>;
+  /** Further header lines for the upgrade, each with its line break. */
+  head?: string;
+}
 
 const acceptSuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const headCharsMax = 65_536;
@@ -35,7 +39,7 @@ export async function handshake(
   socket.write(
     `GET ${linkPath} HTTP/1.1\r\nhost: ${target.host}\r\nauthorization: ${bearer}\r\n` +
       "connection: upgrade\r\nupgrade: websocket\r\n" +
-      `sec-websocket-version: 13\r\nsec-websocket-key: ${key}\r\n\r\n`,
+      `sec-websocket-version: 13\r\nsec-websocket-key: ${key}\r\n${connect.head ?? ""}\r\n`,
   );
   const head = await readHead(socket);
   const status = Number(head.split(" ")[1]);

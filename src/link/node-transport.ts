@@ -1,6 +1,7 @@
 // The transport of the SDK, of slots and of hosted workers: HTTP and links, all on connections from a dialer.
 
 import type { Transport } from "../client/transport.ts";
+import { databaseHeader } from "../lib/http/request.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
 import type { Connect } from "./handshake.ts";
 import { httpTransportBy } from "./http-transport.ts";
@@ -22,7 +23,12 @@ export function nodeTransport(
   const streams = httpTransportBy(dialer);
   const aside = httpTransportBy(dialer, 1);
   const http = withStreamsApart(requests, streams);
-  const linked = linkedTransport(http, connectLink);
+  const connect: Connect = (target, signal) => {
+    const id = dialer.database?.id;
+    if (id !== undefined) connect.head = `${databaseHeader}: ${id}\r\n`;
+    return connectLink(target, signal);
+  };
+  const linked = linkedTransport(http, connect);
   return {
     transport: Object.assign(linked, { aside }),
     close: () => {

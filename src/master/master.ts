@@ -213,7 +213,13 @@ async function loadFolder(options: MasterOptions, opening: Closer) {
   const tooLate = master.loop.peek((state) => checkHold(state, master.identity.levels));
   if (tooLate) throw toError(tooLate);
   const check = () => checkNobodyElse(elsewhere(options, dir, master));
-  return { master, dir, halt, stopped, running: await onceEngineAnswers(check, options) };
+  const running = await onceEngineAnswers(check, options);
+  if (master.ownDatabase) {
+    const listed = master.loop.peek(({ masters }) => [...masters.values()]);
+    master.unconfirmed = new Set(listed.map(({ incarnation }) => incarnation));
+    for (const found of running) master.unconfirmed.delete(found.master.incarnation);
+  }
+  return { master, dir, halt, stopped, running };
 }
 
 async function createMaster(

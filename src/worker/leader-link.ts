@@ -108,6 +108,9 @@ export class LeaderLink implements AsyncDisposable {
     }
     if (session === agent.leader) this.#o.seen.follow(agent.term, messages);
     agent.receive(session, messages);
+    // Otherwise this worker's pings would keep that master waiting for tasks that never start.
+    if (session !== agent.leader && messages.some(({ kind }) => kind === "start"))
+      this.sessions.close(session, "it assigned tasks, but this worker follows another leader");
     if (session !== agent.leader || !messages.some(({ kind }) => kind === "verdict")) return;
     const url = this.sessions.urlOf(session);
     if (url !== undefined) this.#o.onRegistered(url, this.sessions.welcomeOf(session));

@@ -70,7 +70,7 @@ export class Follower {
     this.#access = access;
     this.#url = url;
     this.#env = env;
-    this.#send = httpTransportBy(new Dialer({ pin: access.pin }));
+    this.#send = transportFor(access);
   }
 
   get access(): CliAccess {
@@ -142,9 +142,14 @@ export class Follower {
   async #lookUp(insistMs?: number): Promise<void> {
     const held = this.#access.generation;
     const next = await lookUpForCli({ url: this.#url, held, insistMs }, this.#env);
-    if (next.pin !== this.#access.pin) this.#send = httpTransportBy(new Dialer({ pin: next.pin }));
+    const { pin, databaseId } = this.#access;
+    if (next.pin !== pin || next.databaseId !== databaseId) this.#send = transportFor(next);
     this.#access = next;
   }
+}
+
+function transportFor({ pin, databaseId }: CliAccess): Transport {
+  return httpTransportBy(new Dialer({ pin }, { id: databaseId }));
 }
 
 /** A caller retries every error of its transport, except a SkeinError. */

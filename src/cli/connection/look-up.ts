@@ -42,10 +42,10 @@ export async function lookUpForApp({ url, app, token }: AppLookUp, env: Environm
   const held = parseToken(token ?? "")?.secret;
   const published = await readPublished({ url, env, hasWorked: held !== undefined });
   const visit = await Visit.begin(published, app, env);
-  const { pin, derivation } = published;
+  const { pin, derivation, databaseId } = published;
   if (held) await visit.confirm();
   const secret = held ?? derivation.secret(app, await visit.register(await visit.read()));
-  return { masters: visit.masters, token: formatToken({ secret, pin }) };
+  return { masters: visit.masters, token: formatToken({ secret, pin }), databaseId };
 }
 
 export interface CliLookUp {
@@ -172,8 +172,8 @@ function reasonAndRemedy(
   const route = `${start}, and that its SKEIN_PUBLIC_URL or --public-url leads to its PORT.`;
   if (code === "invalid") {
     return [
-      "They use another database, so this one is a copy, as from a dump or a branch.",
-      "Run `skein master --database` on the copy, or use the original's URL.",
+      "They use another database. Either this one is a copy, as from a dump or a branch, or a copy's master has taken their address.",
+      "Check the URL, and run `skein master --database` with it. A copy contains the original's unfinished jobs and schedules, which would run again. To start a copy empty, first drop Skein's schema in the copy.",
     ];
   }
   if (code === "other_cluster" && isPublic) {

@@ -17,9 +17,15 @@ import type { Dialer } from "../tls/dialer.ts";
 import { DialRefused, unpinnedSockets } from "../tls/opening.ts";
 import { Connection } from "./connection.ts";
 import { Exchange, type HttpResponse } from "./exchange.ts";
-import { isStream, proxiedHeader, resendHeader, type HttpRequest } from "./request.ts";
+import {
+  databaseHeader,
+  isStream,
+  proxiedHeader,
+  resendHeader,
+  type HttpRequest,
+} from "./request.ts";
 
-type Dials = Pick<Dialer, "dial">;
+type Dials = Pick<Dialer, "dial" | "database">;
 
 interface PoolOptions {
   readonly idleMs: number;
@@ -75,7 +81,7 @@ export class HttpPool {
   }
 
   request(request: HttpRequest): Promise<HttpResponse> {
-    return withResends(request, () => this.#send(request));
+    return withinDatabase(this.#dialer, request, (one) => this.#send(one));
   }
 
   async #send(request: HttpRequest): Promise<HttpResponse> {
@@ -164,7 +170,7 @@ function dropIdle({ idle }: Origin): void {
 
 /** Sends a request on a connection of its own, which closes after the response unless it is upgraded. */
 export function requestOnce(dialer: Dials, request: HttpRequest): Promise<HttpResponse> {
-  return withResends(request, () => sendAlone(dialer, request));
+  return withinDatabase(dialer, request, (one) => sendAlone(dialer, one));
 }
 
 async function sendAlone(dialer: Dials, request: HttpRequest): Promise<HttpResponse> {
@@ -182,12 +188,24 @@ async function sendAlone(dialer: Dials, request: HttpRequest): Promise<HttpRespo
   return exchange.response;
 }
 
-async function withResends(
-  { body, signal, onSend }: HttpRequest,
-  send: () => Promise<HttpResponse>,
-): Promise<HttpResponse> {
+type Send = (request: HttpRequest) => Promise<HttpResponse>;
+
+/** To the caller, a master of another database is like an address at which nothing listens. */
+function withinDatabase({ database }: Dials, request: HttpRequest, send: Send) {
+  if (database?.id === undefined) return withResends(request, send);
+  const headers = { ...request.headers, [databaseHeader]: database.id };
+  return withResends({ ...request, headers }, send).then(async (response) => {
+    if (response.statusCode !== 421 || !response.headers[databaseHeader]) return response;
+    database.onMismatch?.();
+    await response.body.excerpt(2_000);
+    throw new Error("the master at this address uses another database");
+  });
+}
+
+async function withResends(request: HttpRequest, send: Send): Promise<HttpResponse> {
+  const { body, signal, onSend } = request;
   for (let resends = 0; ; resends++) {
-    const response = await send();
+    const response = await send(request);
     if (response.statusCode !== 503 || !response.headers[resendHeader]) return response;
     // A stream cannot be read twice, and a service may relay a standby's refusal after its own work is done.
     if (isStream(body) || onSend || resends === resendsMax) return response;

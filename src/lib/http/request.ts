@@ -26,6 +26,8 @@ export interface HttpRequest {
 
 /** Marks a refusal by one of several instances behind an address. It has done nothing, and another may serve the request. */
 export const resendHeader = "skein-resend";
+/** Only a master of the database with this id may serve the request. Any other responds with 421 (M12). */
+export const databaseHeader = "skein-database";
 /** Marks every response of a port whose traffic a proxy can read. */
 export const proxiedHeader = "skein-proxied";
 

@@ -17,11 +17,20 @@ import {
 } from "./opening.ts";
 import type { TlsDialer, Trusted } from "./pinned.ts";
 
+/** Restricts requests to the masters of one PostgreSQL database, because those of a copy have the same key (M12). */
+export interface DatabaseBinding {
+  readonly id: string | undefined;
+  /** Called when a master has refused the id, which may be outdated. */
+  onMismatch?(): void;
+}
+
 export class Dialer {
+  database?: DatabaseBinding | undefined;
   #trusted: Trusted;
   #tls: Promise<TlsDialer> | undefined;
 
-  constructor(trusted: Trusted = {}) {
+  constructor(trusted: Trusted = {}, database?: DatabaseBinding) {
+    this.database = database;
     this.#trusted = trusted;
   }
 

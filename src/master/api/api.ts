@@ -91,7 +91,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const passes = new Passes(token, { loop, clock, journalEnd, ...owners });
   const { allowedHosts } = settings;
   const auth = { token, allowedHosts, newId, login, bearers, passes, refusals, others };
-  const checkAuth = createAuthCheck(auth);
+  const checkAuth = createAuthCheck({ ...auth, ownDatabase: master.ownDatabase });
   const takesTokens = () => master.loop.peek(({ pin, tokens }) => Boolean(pin) || tokens.size > 0);
   const dashboard = new Dashboard({ dir: options.dashboardDir, others, takesTokens });
   const context: ApiContext = {

@@ -29,7 +29,14 @@ export type PerformingParts = Pick<
   readonly outbox?: Master["outbox"];
   readonly presence?: Master["presence"];
   readonly router?: Master["router"];
+  readonly unconfirmed?: Master["unconfirmed"];
 };
+
+/** Announces a master that has appended to this journal, or has reported to its leader (M12). */
+export function confirmMaster(master: PerformingParts, state: State, incarnation: string): void {
+  const { unconfirmed, sessions } = master;
+  if (unconfirmed?.delete(incarnation)) sessions.mastersChanged(addressesOf(state, unconfirmed));
+}
 
 /** Brings the parts up to date with a newly loaded state. Loading applies batches without performing them. */
 export function adopted(master: PerformingParts, state: State): void {
@@ -37,7 +44,7 @@ export function adopted(master: PerformingParts, state: State): void {
   master.repair.loaded();
   leadership.rebuilt(state);
   peers.followed(state.leader);
-  sessions.mastersChanged(addressesOf(state));
+  sessions.mastersChanged(addressesOf(state, master.unconfirmed));
   sessions.tokensChanged(state);
   services?.term?.rebuilt(state);
   master.planner?.start();
@@ -53,6 +60,7 @@ export function perform(
   // This is the hot path, so a single pass finds all rare effects.
   const rare = durable.effects.filter(isRare);
   loop.peek((state) => {
+    if (state.leader) confirmMaster(master, state, state.leader.incarnation);
     leadership.applied(state, rare);
     if (durable.elected || rare.some(({ kind }) => kind === "elected" || kind === "resigned")) {
       peers.followed(state.leader);
@@ -73,7 +81,8 @@ export function perform(
     if (rare.some(({ kind }) => kind === "tokensEnded")) sessions.tokensChanged(state);
     keepOutcomes(durable, master.hub);
     if (loop.leads) sessions.perform(state, durable.effects, durable.recalls);
-    if (rare.some(({ kind }) => kind === "masters")) sessions.mastersChanged(addressesOf(state));
+    if (rare.some(({ kind }) => kind === "masters"))
+      sessions.mastersChanged(addressesOf(state, master.unconfirmed));
     if (rare.length > 0) services?.term?.performed(state, rare);
     if (durable.bytes.length === 0) return; // nothing was appended: recalls only
     if (loop.leads) peers.appended(durable.index);

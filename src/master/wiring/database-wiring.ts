@@ -12,11 +12,11 @@ import type { Closer } from "../../lib/closer.ts";
 import { limits } from "../../protocol/limits.ts";
 import { AddressPublisher } from "../masters/address-publisher.ts";
 import { freshLeader } from "../masters/leading/known-leader.ts";
-import { otherMasters } from "../masters/peers/addresses.ts";
 import { isLinked } from "../masters/peers/addresses.ts";
 import { DatabaseQuota, type MasterContent } from "../storage/disk/database-quota.ts";
 import { cutoffToFree } from "../storage/disk/value-retention.ts";
 import { DatabaseLogs } from "../storage/logs/database-logs.ts";
+import { addressesOf } from "../workers/greeting.ts";
 import type { Master, Stores } from "./parts.ts";
 
 interface DatabaseWiring extends Pick<Master, "loop" | "log" | "identity"> {
@@ -73,7 +73,7 @@ export function publishAddresses(master: Master, closer: Closer): void {
   if (!database) return;
   const recordOf = (state: State) => ({
     term: state.term,
-    masters: [...new Set([...identity.addresses, ...otherMasters(state, identity.id, [])])],
+    masters: [...new Set([...identity.addresses, ...addressesOf(state, master.unconfirmed)])],
     publicUrl: settings.publicUrl,
   });
   master.publisher = new AddressPublisher({

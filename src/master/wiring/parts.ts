@@ -53,6 +53,7 @@ import type { WorkerSessions } from "../workers/sessions.ts";
 import type { ObjectStores } from "../../lib/objects/object-store.ts";
 import type { Graces, Store } from "../storage/store/store.ts";
 import type { AppPayloads } from "../access/app-payloads.ts";
+import type { OwnDatabase } from "../access/own-database.ts";
 
 export interface Master {
   /** `addresses` is empty until the API is listening. */
@@ -106,6 +107,7 @@ export interface Master {
   readonly keptLogs: KeptLogs;
   /** Only on PostgreSQL. */
   readonly database?: { readonly room: DatabaseQuota; readonly logs: DatabaseLogs } | undefined;
+  readonly ownDatabase?: OwnDatabase | undefined;
   readonly databaseBytesMax?: number | undefined;
 
   // Deciding
@@ -131,6 +133,11 @@ export interface Master {
   expectedTokens?: ReadonlySet<string>;
   /** Only on PostgreSQL. Set once the master serves. */
   publisher?: AddressPublisher | undefined;
+  /**
+   * Only on PostgreSQL: the incarnations in the loaded state that have not been seen to use this database. It may be a
+   * copy of theirs, so nobody is given their addresses (M12).
+   */
+  unconfirmed?: Set<string> | undefined;
   readonly peers: Peers;
   /** Only on PostgreSQL: finds the masters that share nothing else with this one. */
   readonly presence?: Presence | undefined;
@@ -180,6 +187,7 @@ export type Stores = Pick<
   | "journal"
   | "archiveBytesMax"
   | "databaseBytesMax"
+  | "ownDatabase"
   | "history"
   | "payloads"
   | "objects"

@@ -3,6 +3,7 @@
 
 import { join } from "node:path";
 import { openJournal } from "../../journal/engines.ts";
+import { selectDatabaseId } from "../../journal/postgres/database-id.ts";
 import { databaseOf } from "../../journal/postgres/database.ts";
 import { partsStore } from "../../journal/postgres/parts.ts";
 import type { Closer } from "../../lib/closer.ts";
@@ -11,6 +12,7 @@ import { readJoinedMaster, writeJoinedMaster, type JoinedMaster } from "../../li
 import type { Log } from "../../lib/log.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
 import { limits } from "../../protocol/limits.ts";
+import { OwnDatabase } from "../access/own-database.ts";
 import { catchUp, copySnapshot } from "../deciding/recovery/catch-up.ts";
 import { onceEngineAnswers } from "../deciding/recovery/engine-wait.ts";
 import { checkJournal, copyFiles, copyPayloads } from "../deciding/recovery/first-copy.ts";
@@ -98,6 +100,9 @@ export async function openStores(
   for (const note of journal.notes ?? []) log.warn("journal engine warning", { note });
   const { journalId } = journal;
   const database = databaseOf(journal);
+  const ownDatabase = database && new OwnDatabase(() => selectDatabaseId(database));
+  if (ownDatabase) await onceEngineAnswers(() => ownDatabase.read(), options);
+  dir.dialer.database = ownDatabase;
   const objects = { database: database && partsStore(database), ...options.objects };
   const joined = joinedAs(options);
   if (joined) checkJournal(joined, journalId, dir.root);
@@ -141,6 +146,7 @@ export async function openStores(
     journal,
     archive,
     archiveBytesMax,
+    ownDatabase,
     databaseBytesMax: sizes.databaseBytes,
     history,
     payloads,

@@ -40,7 +40,7 @@ import type { LoopPorts } from "../deciding/loop/loop-ports.ts";
 import { Loop } from "../deciding/loop/loop.ts";
 import { JournalTail } from "../deciding/loop/tail.ts";
 import { MemoryBudget } from "../deciding/memory-budget.ts";
-import { adopted, perform } from "../deciding/perform.ts";
+import { adopted, confirmMaster, perform } from "../deciding/perform.ts";
 import { readInStep } from "../deciding/recovery/load-state.ts";
 import { PeerFiles } from "../deciding/recovery/peer-files.ts";
 import type { LoadedState } from "../deciding/state-machine/state-machine.ts";
@@ -398,6 +398,7 @@ function wireLeadership(wiring: Wiring): Leadership {
       excusesSilence: () => parts().presence?.excusesSilence === true,
     }),
     isBehindRouter,
+    unconfirmed: () => parts().unconfirmed,
     leaderCutMs: () => parts().peers.leaderCutMs(),
     askNamesake: (leader, done) => {
       const { presence } = parts();
@@ -492,7 +493,8 @@ function peersPorts(wiring: Wiring): PeersPorts {
       const master = { id, incarnation, addresses, levels };
       loop.request({ kind: "joinMaster", ...master }, 256, () => {});
     },
-    onStanding: ({ memory }) => {
+    onStanding: ({ memory, incarnation }) => {
+      loop.peek((state) => confirmMaster(parts(), state, incarnation));
       if (memory) parts().memory.heard(memory);
       disputes.heard();
       stores.snapshots.standbysMoved();
@@ -520,6 +522,7 @@ function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessi
     identity,
     lostAfterMs,
     disposable: stores.journal.engine === "postgres",
+    unconfirmed: () => parts().unconfirmed,
     headTerm: (done) => headTerm(stores.journal, done),
     blobs,
     forPort: ({ id, incarnation }, appToken) => {

@@ -6,6 +6,7 @@ import { limits } from "../../protocol/limits.ts";
 import { protocolVersion, protocolVersionMin } from "../../protocol/messages.ts";
 import type { MasterRefuse, MasterWelcome, WorkerHello } from "../../protocol/messages.ts";
 import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
+import type { SessionsPorts } from "./session-ports.ts";
 
 /** Returns why this worker is incompatible, or undefined if it is not. */
 export function checkHello(hello: WorkerHello, journalId: string): MasterRefuse | undefined {
@@ -50,7 +51,13 @@ export function welcome(hello: WorkerHello, greeter: GreetingContext): MasterWel
   };
 }
 
-/** The addresses of all masters in the state. */
-export function addressesOf(state: State): string[] {
-  return [...state.masters.values()].flatMap(({ addresses }) => addresses);
+export function announcedBy({ loop, unconfirmed }: SessionsPorts): string[] {
+  return loop.peek((state) => addressesOf(state, unconfirmed?.()));
+}
+
+/** The addresses of the masters in the state, without those that may use another database (M12). */
+export function addressesOf(state: State, unconfirmed: ReadonlySet<string> | undefined): string[] {
+  return [...state.masters.values()]
+    .filter(({ incarnation }) => !unconfirmed?.has(incarnation))
+    .flatMap(({ addresses }) => addresses);
 }

@@ -59,6 +59,8 @@ export interface SessionsPorts extends OrderSecrets {
   dial(worker: Pick<WorkerInfo, "address" | "network">, done: (answers: boolean) => void): void;
   /** The masters come and go, which the welcome tells the workers. */
   readonly disposable?: boolean;
+  /** The incarnations of the masters that workers must not be told about. */
+  readonly unconfirmed?: () => ReadonlySet<string> | undefined;
   /** Whether the router sends those who connect to a standby instead of this leader (L14). */
   isBypassed?(): boolean;
   /** Whether this leader refuses the sessions of its public port, because its lease has expired (D21). */

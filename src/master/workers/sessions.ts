@@ -28,7 +28,7 @@ import type {
 } from "../../protocol/messages.ts";
 import { DuplicateWorkers, numberOf } from "./duplicate-workers.ts";
 import { Conditions, lendWaitingResults } from "./conditions.ts";
-import { addressesOf, checkHello, welcome } from "./greeting.ts";
+import { announcedBy, checkHello, welcome } from "./greeting.ts";
 import { Hints } from "./hints.ts";
 import { lossBytes, WorkerLiveness } from "./liveness.ts";
 import { newOrderMessages, type AssignedRange } from "./orders.ts";
@@ -329,7 +329,7 @@ export class WorkerSessions {
     session.hello = hello;
     session.incarnation = hello.incarnation;
     session.phase = "greeted";
-    const greeting = welcome(hello, { ...this.#ports, masters: loop.peek(addressesOf) });
+    const greeting = welcome(hello, { ...this.#ports, masters: announcedBy(this.#ports) });
     session.connection.send([{ ...greeting, ...this.#ports.forPort?.(hello, session.appToken) }]);
     if (!loop.leads) return;
     const term = this.#term;

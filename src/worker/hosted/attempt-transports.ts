@@ -19,12 +19,14 @@ import { routerStatuses, verdictOn } from "./watched-transport.ts";
 
 export class AttemptTransports {
   readonly #byPin = new Map<string | undefined, Transport>();
+  readonly #database: { id: string | undefined } = { id: undefined };
   #direct: Transport | undefined;
   #leader: LeaderAddress | undefined;
   #moving = busyController();
 
   /** Pass undefined when the tunnel has closed. */
   leadTo(leader: LeaderAddress | undefined): void {
+    if (leader) this.#database.id = leader.databaseId;
     if (leader?.url === this.#leader?.url) return;
     this.#leader = leader;
     this.#moving.abort();
@@ -38,7 +40,10 @@ export class AttemptTransports {
     return (request) => {
       const router = this.#router;
       if (router === undefined) return tunneled(request).catch(retryStranger);
-      this.#direct ??= nodeTransport(new Dialer(), limits.slotConnectionsMax).transport;
+      this.#direct ??= nodeTransport(
+        new Dialer({}, this.#database),
+        limits.slotConnectionsMax,
+      ).transport;
       const url = request.url.replace(/^http:\/\/[^/]+/, router);
       const headers = parts?.pin === undefined ? request.headers : withoutPin(request.headers);
       const sent = this.#direct({ ...request, url, headers }).catch(retryStranger);
@@ -54,7 +59,11 @@ export class AttemptTransports {
   #tunneled(pin: string | undefined): Transport {
     const transport =
       this.#byPin.get(pin) ??
-      nodeTransport(new Dialer({ pin }), limits.slotConnectionsMax, this.#connect(pin)).transport;
+      nodeTransport(
+        new Dialer({ pin }, this.#database),
+        limits.slotConnectionsMax,
+        this.#connect(pin),
+      ).transport;
     this.#byPin.set(pin, transport);
     return transport;
   }

@@ -16,7 +16,7 @@ export interface ClusterFinder {
   /** Identifies the cluster if its addresses may change. It contains no secret. */
   readonly name?: string;
   /**
-   * Returns the same object until an address or the token changes.
+   * Returns the same object until an address, the token or the database's id changes.
    * @throws SkeinError `unreachable` if another call may succeed
    */
   find(): Promise<ClusterAccess>;
@@ -40,6 +40,9 @@ export interface FinderHost {
   readonly closing: AbortSignal;
 }
 
-export function plainTransport({ token }: ClusterAccess): NodeTransport {
-  return nodeTransport(new Dialer({ pin: parseToken(token)?.pin }));
+export function plainTransport(
+  { token, databaseId }: ClusterAccess,
+  onMismatch = () => {},
+): NodeTransport {
+  return nodeTransport(new Dialer({ pin: parseToken(token)?.pin }, { id: databaseId, onMismatch }));
 }

@@ -1,6 +1,7 @@
 // Finds the masters and the token of a hosted worker with the option `database`, and follows masters that move (H11).
 //
-// - A look-up costs a process. So it runs only when all known addresses have failed, one at a time, and with a backoff.
+// - A look-up costs a process. So it runs only when all known addresses have failed or a master has refused the
+//   database's id, one at a time, and with a backoff.
 //   Nothing is scheduled: the worker's thread and the calls keep asking for as long as they need a master.
 // - The known addresses stay in use until a look-up returns others, so nothing waits for the database.
 // - A revoked token is replaced only by `start`.
@@ -97,7 +98,8 @@ export class DatabaseFinder implements ClusterFinder {
   transportFor(access: ClusterAccess): Transport {
     const onAllFailed = (isTokenUnknown: boolean) => this.relocate(access, isTokenUnknown);
     this.#transport?.close();
-    this.#transport = new WatchedTransport(access, plainTransport(access), onAllFailed);
+    const inner = plainTransport(access, () => void onAllFailed(false));
+    this.#transport = new WatchedTransport(access, inner, onAllFailed);
     return this.#transport.send;
   }
 
@@ -173,6 +175,6 @@ function upperHalf(): number {
   return (1 + Math.random()) / 2;
 }
 
-function textOf({ masters, token }: ClusterAccess): string {
-  return [token, ...masters.toSorted()].join();
+function textOf({ masters, token, databaseId }: ClusterAccess): string {
+  return [token, databaseId, ...masters.toSorted()].join();
 }

@@ -91,6 +91,7 @@ export class HostedLife {
     ));
     const incarnation = randomBytes(8).toString("hex");
     const dialer = new Dialer({ pin: parseToken(start.access.token)?.pin });
+    this.#bind(dialer, start.access);
     this.#passes = new PassSigner(() => this.#tunnel.open(dialer));
     const { http, logPush, sessions } = (this.#link = this.#createLink(incarnation, dialer));
     this.#logs = new MemoryLogs({
@@ -210,7 +211,12 @@ export class HostedLife {
   /** Each change replaces the leader's session, so this verdict is about the current offer. */
   #registered(url: string, dialer: Dialer): void {
     this.#tunnel.leadTo(url);
-    this.#ports.post({ kind: "leader", url, pin: dialer.trusted.pin });
+    this.#ports.post({
+      kind: "leader",
+      url,
+      pin: dialer.trusted.pin,
+      databaseId: dialer.database?.id,
+    });
     if (this.#accepted === this.#offer) return;
     this.#accepted = this.#offer;
     this.#ports.post({ kind: "accepted" });
@@ -239,15 +245,21 @@ export class HostedLife {
     if (this.#isSearching) return;
     this.#isSearching = true;
     const { sessions } = this.#link;
-    while (sessions.isCutOff) {
+    do {
       const access = await this.#locate();
       if (access) {
         dialer.trust({ pin: parseToken(access.token)?.pin });
+        this.#bind(dialer, access);
         sessions.moveTo(access);
       }
       await new Promise<void>((resolve) => this.#ports.clock.after(searchPauseMs, resolve));
-    }
+    } while (sessions.isCutOff);
     this.#isSearching = false;
+  }
+
+  /** After a restart of the database, a new leader refuses the old id, although an older standby may still accept it. */
+  #bind(dialer: Dialer, { databaseId: id }: ClusterAccess): void {
+    dialer.database = { id, onMismatch: () => void this.#search(dialer) };
   }
 
   #locate(): Promise<ClusterAccess | undefined> {

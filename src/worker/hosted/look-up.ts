@@ -33,8 +33,8 @@ export async function lookUp(options: LookUpOptions): Promise<ClusterAccess> {
     timeoutMs: lookUpMsMax,
     signal,
   });
-  const { masters, token, error } = printed;
-  if (masters && token) return { masters, token };
+  const { masters, token, databaseId, error } = printed;
+  if (masters && token) return { masters, token, databaseId };
   if (error) throw fromProblem(error);
   const message = `${cli} could not look up the masters: ${withoutPassword(said, database)}.`;
   if (hasExited) throw new SkeinError("invalid", message, { hint: "Reinstall the package skein." });

@@ -16,6 +16,8 @@ export interface Offer {
 export interface ClusterAccess {
   readonly masters: readonly string[];
   readonly token: string;
+  /** Only with the option `database`. */
+  readonly databaseId?: string | undefined;
 }
 
 /** The option of `createWorker` that names the cluster. */
@@ -56,6 +58,7 @@ export type FinalOutcome = readonly [
 export interface LeaderAddress {
   readonly url: string;
   readonly pin: string | undefined;
+  readonly databaseId?: string | undefined;
 }
 
 export type ToRunner =

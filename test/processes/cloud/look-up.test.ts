@@ -253,9 +253,10 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
     test("follows a restart of the database, which changes its id", async () => {
       const url = postgres.journalUrl();
       await start(url);
-      const before = await forShop(url);
+      const { databaseId, ...rest } = await forShop(url);
       await postgres.restart();
-      await expect.poll(() => forShop(url), patient).toEqual(before);
+      const after = { ...rest, databaseId: expect.not.stringMatching(databaseId) };
+      await expect.poll(() => forShop(url), patient).toEqual(after);
     });
 
     test("shows a router nothing that outlasts a revocation", async () => {

@@ -7,6 +7,7 @@ import { closeCodes } from "../../../lib/http/close-codes.ts";
 import { SkeinError, toProblem, type Problem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Access } from "../bearer.ts";
+import { otherDatabase, otherDatabaseHeaders } from "../own-database.ts";
 
 /** Like a route, a socket must say who may use it (D7). */
 export interface ServeSocket extends Access {
@@ -39,6 +40,7 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
     socket.on("error", () => socket.destroy());
     const endpoint = paths.get(request.url?.split("?", 1)[0] ?? "");
     const enter = (problem: Problem | undefined) => {
+      if (problem === otherDatabase) return rejectUpgrade(socket, problem, otherDatabaseHeaders);
       if (problem) return rejectUpgrade(socket, problem);
       if (!endpoint) {
         const error = new SkeinError("not_found", "There is no WebSocket endpoint at this path.");

@@ -11,12 +11,15 @@
 //    (login.ts) and the one-word probes (probes.ts). They are matched by exact URL before anything is decoded,
 //    so no other spelling of a route can pass as one of them. A signed claim replaces the token on one
 //    route (../tokens/derived.ts).
+// 5. A request for another database is refused before its token is checked, so a token that was revoked in a copy
+//    stops no worker of the original (M12).
 //
 // auth.test.ts and login.test.ts cover requests forged by other sites and other ports of this host, rebound
 // names, stolen and planted cookies, reused and expired codes, and alternative spellings of URLs.
 
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { databaseHeader } from "../../../lib/http/request.ts";
 import { hashOfSecret } from "../../../lib/tls/certificate.ts";
 import { parseToken } from "../../../protocol/access/token.ts";
 import { SkeinError, toProblem, type Problem } from "../../../protocol/errors.ts";
@@ -30,6 +33,8 @@ import {
   type Bearer,
 } from "../../access/bearer.ts";
 import type { TokenAuthenticator } from "../../access/bearers.ts";
+import { otherDatabase, otherDatabaseHeaders } from "../../access/own-database.ts";
+import type { OwnDatabase } from "../../access/own-database.ts";
 import type { Passes } from "../../access/passes.ts";
 import type { RefusalLog } from "../../access/refusal-log.ts";
 import { unknownToken } from "../../access/token-refusal.ts";
@@ -47,6 +52,7 @@ export interface AuthOptions {
   /** If this is omitted, only the cluster's own token is accepted. */
   readonly bearers?: TokenAuthenticator;
   readonly passes?: Passes;
+  readonly ownDatabase?: OwnDatabase | undefined;
   readonly refusals?: RefusalLog;
   /** The origins of the other masters. Defaults to none. */
   readonly others?: () => readonly string[];
@@ -54,7 +60,7 @@ export interface AuthOptions {
 
 /**
  * Returns the problem for a refused request. Otherwise `bearerOf(request)` says who came. The result is a
- * promise only if a named token has to wait for the journal, and that promise never rejects. A socket passes
+ * promise only if the check has to wait for the journal, and that promise never rejects. A socket passes
  * its `access`; that of a route is checked after routing (guard.ts).
  */
 export type AuthCheck = (
@@ -77,12 +83,22 @@ export function createAuthCheck(options: AuthOptions): AuthCheck {
     const refusal = misplaced ?? (access && checkAccess(found, access));
     return refusal && refuse(request, refusal, options, found.name);
   };
-  return (request, access) => {
-    const outside = checkPlace(request);
-    if (outside) return outside;
+  const checkToken: AuthCheck = (request, access) => {
     const found = identify(request, token, options);
     if (found instanceof Promise) return found.then((late) => admit(request, late, access));
     return admit(request, found, access);
+  };
+  const { ownDatabase } = options;
+  return (request, access) => {
+    const outside = checkPlace(request);
+    if (outside) return outside;
+    const id = request.headers[databaseHeader];
+    if (typeof id !== "string" || !ownDatabase || ownDatabase.knows(id))
+      return checkToken(request, access);
+    return ownDatabase.has(id).then(
+      (isOwn) => (isOwn ? checkToken(request, access) : otherDatabase),
+      (error: unknown) => toProblem(asRefusal(error)),
+    );
   };
 }
 
@@ -227,6 +243,7 @@ export function turnAway(
 ): void {
   const { "content-length": length = "0", "transfer-encoding": chunked } = request.headers;
   if (length !== "0" || chunked !== undefined) closeAfter(response);
+  if (problem === otherDatabase) response.setHeaders(otherDatabaseHeaders);
   if (problem.status === 401) response.setHeader("www-authenticate", 'Bearer realm="skein"');
   if (problem.status === 503) response.setHeader("retry-after", 1);
   response.setHeader("content-type", "application/problem+json");

@@ -4,8 +4,6 @@
 // with any other bearer reaches that check, and is refused like one for an unknown route.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { databaseOf } from "../../../journal/postgres/database.ts";
-import { selectDatabaseId } from "../../../journal/postgres/database-id.ts";
 import { plainAppName } from "../../../protocol/access/app-scope.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { ownBearer } from "../../access/bearer.ts";
@@ -22,8 +20,6 @@ import { sendRawProblem, withEngineAdvice } from "../http/problems.ts";
 export class DerivedRoute {
   readonly #context: ApiContext;
   readonly #tokens: DerivedTokens;
-  #databaseId: string | undefined;
-  #reading: Promise<string> | undefined;
 
   constructor(context: ApiContext) {
     this.#context = context;
@@ -78,13 +74,7 @@ export class DerivedRoute {
 
   /** A copy for staging has production's secrets and addresses, until a master of its own has started. */
   async #checkDatabase({ databaseId }: Claim): Promise<void> {
-    const database = databaseOf(this.#context.master.journal);
-    if (database && databaseId !== this.#databaseId) {
-      // Elections use the same connection, so only one such read runs at a time.
-      this.#reading ??= selectDatabaseId(database).finally(() => (this.#reading = undefined));
-      this.#databaseId = await this.#reading;
-    }
-    if (databaseId === this.#databaseId) return;
+    if (await this.#context.master.ownDatabase?.has(databaseId)) return;
     throw new SkeinError("invalid", "This master uses another copy of that database.");
   }
 

@@ -44,6 +44,6 @@ function roleWithoutRecord({ scope, pass, party }: Bearer): WhoamiView["role"] {
   return party === "viewer" ? "viewer" : "admin";
 }
 
-export function masterAddresses({ identity }: Master, state: State): string[] {
-  return [...new Set([...identity.addresses, ...addressesOf(state)])];
+export function masterAddresses({ identity, unconfirmed }: Master, state: State): string[] {
+  return [...new Set([...identity.addresses, ...addressesOf(state, unconfirmed)])];
 }

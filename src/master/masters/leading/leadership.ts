@@ -49,6 +49,8 @@ export interface LeadershipPorts {
   /** Present on PostgreSQL, where a live leader may be out of reach (L13). */
   readonly excusesSilence?: (() => boolean) | undefined;
   readonly isBehindRouter?: boolean;
+  /** The incarnations that may use another database, to which no client must be sent (M12). */
+  readonly unconfirmed?: () => ReadonlySet<string> | undefined;
   /** What this master's archive is missing. */
   gaps(): ArchiveGaps | undefined;
   /** Live standbys of this leader. */
@@ -411,7 +413,9 @@ export class Leadership {
     if (clock.now() - this.#newsAt > limits.leaseMs) return undefined;
     // The leader may have just died. Requests are held for the moment it takes to find out.
     if (this.#ports.leaderCutMs() < limits.peerDialMs) return undefined;
-    return loop.peek(({ leader }) => leader?.addresses[0]);
+    const leader = loop.peek((state) => state.leader);
+    if (!leader || this.#ports.unconfirmed?.()?.has(leader.incarnation)) return undefined;
+    return leader.addresses[0];
   }
 }
 

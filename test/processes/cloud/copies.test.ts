@@ -1,0 +1,41 @@
+// A master on a copy of the database has the original's journal id, secrets and list of masters (M12).
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { lookUpForApp } from "../../../src/cli/connection/look-up.ts";
+import { freePort, listening, newFolder, patient } from "../../../src/master/listening.fixture.ts";
+import { plainTransport } from "../../../src/worker/hosted/cluster-finder.ts";
+import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+
+const start = (journalUrl: string, id: string, port = 0) =>
+  listening(newFolder(), { journalUrl, id, port });
+const lookUp = (url: string) => vi.waitFor(() => lookUpForApp({ url, app: "shop" }, {}), patient);
+
+describe.skipIf(!hasPostgres())("a database's masters (needs PostgreSQL)", () => {
+  let postgres: Postgres;
+  beforeAll(async () => {
+    postgres = await Postgres.start();
+  });
+  afterAll(() => postgres[Symbol.asyncDispose]());
+
+  test("neither list those of a copy, nor lose callers to one at their address", async () => {
+    const [url, port] = [postgres.journalUrl(), await freePort()];
+    const original = await start(url, "production", port);
+    const access = await lookUp(url);
+    await using copy = await postgres.synchronousStandby();
+    await postgres.set("synchronous_standby_names", "");
+    await copy.promote();
+    const ofCopy = url.replace(`:${postgres.port}/`, `:${copy.port}/`);
+    const staging = await start(ofCopy, "staging");
+    expect.soft((await lookUp(ofCopy)).masters).toEqual([staging.address]);
+    for (const { call, address } of [original, staging])
+      expect.soft((await call("/v1/whoami")).json["masters"]).toEqual([address]);
+
+    await Promise.all([original.stop(), staging.stop()]);
+    await using usurper = await start(ofCopy, "usurper", port);
+    const { transport, close } = plainTransport(access);
+    onTestFinished(close);
+    const headers = { authorization: `Bearer ${access.token}` };
+    const request = { method: "GET", headers, body: undefined, signal: undefined } as const;
+    const sent = transport({ ...request, url: `${usurper.address}/v1/whoami` });
+    await expect(sent).rejects.toThrow("uses another database");
+  });
+});
