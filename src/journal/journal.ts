@@ -169,6 +169,8 @@ export interface Journal extends AsyncDisposable {
    * local process can block appends.
    */
   lockedBy?(): readonly number[] | undefined;
+  /** For a journal in a local file. It is the same for all processes that have the file open, but not for a copy. */
+  fileId?(): string | undefined;
 }
 
 /** The hash before the first batch. */

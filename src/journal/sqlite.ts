@@ -11,6 +11,7 @@
 // - Several masters on one machine may open the same file. SQLite's locks order their appends.
 // - `usage` also detects files that were deleted, moved or replaced.
 
+import { statSync } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { asError } from "../lib/as-error.ts";
@@ -160,6 +161,11 @@ export class SqliteJournal implements Journal {
 
   get warnings(): readonly EngineWarning[] {
     return [...this.#threads.warnings, ...this.#wal.warnings];
+  }
+
+  fileId(): string | undefined {
+    // The path and the device number may differ between containers.
+    return statSync(this.#parts.shared, { bigint: true, throwIfNoEntry: false })?.ino.toString();
   }
 
   lockedBy(): readonly number[] | undefined {

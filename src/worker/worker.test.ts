@@ -99,6 +99,17 @@ const ends = (): string[] => endsIn(master.ofKind("report"));
 const recordAll = (): void =>
   tell({ kind: "recorded", term, n: Math.max(...master.ofKind("report").map(({ n }) => n)) });
 
+test("a worker that follows another leader disconnects from one that still assigns it tasks", async () => {
+  await using other = await FakeMaster.start();
+  other.greet = () => [other.welcome(), { kind: "lead", term: 2 }];
+  await using _worker = await start({ masters: [master.url, other.url] });
+  await other.until(() => other.ofKind("register").length > 0);
+  await master.until(() => master.ofKind("hello").length > 0);
+  tell({ kind: "start", term, jobs: [jobNamed(1, "noop")], ranges: [rangeOf(1, 0, 1)] });
+  await master.until(() => master.ofKind("hello").length > 1);
+  expect(master.ofKind("hello").at(-1)).toMatchObject({ term: 2 });
+});
+
 test("a worker registers, runs what it is told and reports every end once", async () => {
   await using worker = await start();
   await master.until(() => master.ofKind("register").length > 0);

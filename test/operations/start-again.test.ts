@@ -61,6 +61,9 @@ test("a copy of the data directory does not start beside its original, and does 
   await first.says(/master ready/);
   await submit(original);
   cpSync(original, copy, { recursive: true });
+  const besideIdle = master(copy);
+  expect(await besideIdle.ended()).toBe(5);
+  expect(besideIdle.stderr).toContain("this data directory is a copy");
   await submit(original);
   const beside = master(copy);
   expect(await beside.ended()).toBe(5);

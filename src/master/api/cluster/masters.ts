@@ -36,7 +36,9 @@ export function mastersIn(master: Master, state: State): MasterView[] {
       if (id === identity.id) return { ...named, ...ownView(master, state) };
       if (standby) return { ...named, ...standbyView(standby, state) };
       if (id === freshLeader(master)?.id) return { ...named, ...leading(state) };
-      return { ...named, state: master.loop.leads ? "away" : "unknown" } as const;
+      // Clients learn the addresses of all masters that are not away (M12).
+      const isAway = master.loop.leads || master.unconfirmed?.has(incarnation);
+      return { ...named, state: isAway ? "away" : "unknown" } as const;
     });
 }
 

@@ -4,7 +4,7 @@
 //
 // - Only a response counts. If nobody responds, this master starts, whatever names and addresses it finds.
 // - A responding master shares this journal if its newest batch is in it. The journal is read again first,
-//   because it may have grown.
+//   because it may have grown. On SQLite it must also use the same file, because a copy of an idle cluster has every batch.
 // - If another process shares the journal and has this master's id, this one refuses to start.
 // - Masters that were given up for lost may only have been cut off. Their addresses are asked again and again.
 
@@ -23,7 +23,7 @@ import {
 } from "../../masters/peers/who-answers.ts";
 
 export interface DuplicateCheckOptions extends Asks {
-  readonly journal: Pick<Journal, "head">;
+  readonly journal: Pick<Journal, "head" | "fileId">;
   readonly loop: Pick<Loop, "appliedIndex" | "peek">;
   /** Makes the tail read the journal. */
   readonly look: () => void;
@@ -68,8 +68,16 @@ async function checkAt(addresses: readonly string[], options: DuplicateCheckOpti
   const { loop, identity } = options;
   const running = await whoAnswers(addresses, options);
   for (const found of running) {
-    const position = (await positionAt(found.address, options)) ?? positionOfOlder(found, loop);
-    if (!(await isOurs(position, options))) throw clusterContinuesElsewhere(found, position.index);
+    const reported = await positionAt(found.address, options);
+    const position = reported.position ?? positionOfOlder(found, loop);
+    if (!(await isOurs(position, options)))
+      throw clusterContinuesElsewhere(
+        found,
+        `its newest batch, ${position.index}, is not in the local journal`,
+      );
+    const fileId = options.journal.fileId?.();
+    if (fileId && reported.fileId && fileId !== reported.fileId)
+      throw clusterContinuesElsewhere(found, "it writes to another journal file");
     if (found.master.id === identity.id) throw sameId(found);
   }
   return running;
@@ -94,9 +102,8 @@ async function isOurs(position: JournalPosition, options: DuplicateCheckOptions)
   return loop.peek((state: State) => containsPosition(state, position));
 }
 
-function clusterContinuesElsewhere({ master, address }: Answering, index: number): SkeinError {
+function clusterContinuesElsewhere({ master, address }: Answering, why: string): SkeinError {
   const what = `Master ${master.id} at ${address} (process ${master.pid}) is already serving this cluster`;
-  const why = `its newest batch, ${index}, is not in the local journal`;
   const message = `${what}, and ${why}: this data directory is a copy of that master's or an older backup, or one of the two masters was presumed lost.`;
   const hint =
     "To replace that master with this directory, stop it first. To create a second cluster with the same jobs, use `skein backup` and `skein restore`.";

@@ -64,19 +64,16 @@ export async function refusesStrangers(address: string, pin: string): Promise<bo
   return answer?.status === 401;
 }
 
-/** Returns the newest batch of the master at this address, or undefined if its version is too old. */
+/** Returns the newest batch of the master at this address, and its journal's file. Older versions omit them. */
 export async function positionAt(
   address: string,
   { token, dialer }: PeerAccess,
-): Promise<JournalPosition | undefined> {
+): Promise<{ readonly position?: JournalPosition | null; readonly fileId?: string }> {
   try {
     const signal = AbortSignal.timeout(answerMs);
-    const { position } = (await readJson(address, peerPositionPath, { token, dialer, signal })) as {
-      readonly position?: JournalPosition | null;
-    };
-    return position ?? undefined;
+    return await readJson(address, peerPositionPath, { token, dialer, signal });
   } catch {
-    return undefined; // the caller falls back on the status that it already has
+    return {}; // the caller falls back on the status that it already has
   }
 }
 
