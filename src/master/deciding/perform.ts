@@ -32,7 +32,7 @@ export type PerformingParts = Pick<
   readonly unconfirmed?: Master["unconfirmed"];
 };
 
-/** Announces a master that has appended to this journal, or has reported to its leader (M12). */
+/** Announces a master that has appended to this journal, or has connected to its leader (M12). */
 export function confirmMaster(master: PerformingParts, state: State, incarnation: string): void {
   const { unconfirmed, sessions } = master;
   if (unconfirmed?.delete(incarnation)) sessions.mastersChanged(addressesOf(state, unconfirmed));

@@ -493,8 +493,9 @@ function peersPorts(wiring: Wiring): PeersPorts {
       const master = { id, incarnation, addresses, levels };
       loop.request({ kind: "joinMaster", ...master }, 256, () => {});
     },
-    onStanding: ({ memory, incarnation }) => {
-      loop.peek((state) => confirmMaster(parts(), state, incarnation));
+    onStanding: ({ memory, incarnation, isUnreachable }) => {
+      // An announcement may have been copied with the database, so only a connection counts.
+      if (!isUnreachable) loop.peek((state) => confirmMaster(parts(), state, incarnation));
       if (memory) parts().memory.heard(memory);
       disputes.heard();
       stores.snapshots.standbysMoved();
