@@ -5,13 +5,11 @@
 // fast, and an application's bundler has only one file to copy.
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join, posix, relative, sep } from "node:path";
-import { bundle, bundled, root } from "./bundle-file.mjs";
+import { bundle, bundled, compact, root } from "./bundle-file.mjs";
 
 const folder = join(root, "dist/commonjs");
 const { version } = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
 
-/** Function names and line breaks stay, for stack traces. */
-const compact = { minifyWhitespace: true, minifySyntax: true };
 /** `ws` tries these, and works without them. */
 const addons = ["bufferutil", "utf-8-validate"];
 /** No runtime can replace the copy of `ws` in a bundle. */

@@ -5,6 +5,8 @@ import { build, transform } from "esbuild";
 import { reindent } from "./reindent.mjs";
 
 export const root = join(import.meta.dirname, "..");
+/** Function names stay, for stack traces. */
+export const compact = { minifyWhitespace: true, minifySyntax: true };
 /** The text of each module, by path. Most modules are in several bundles. */
 const texts = new Map();
 

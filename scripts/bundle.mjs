@@ -6,7 +6,7 @@
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { bundleCommonjs } from "./bundle-commonjs.mjs";
-import { bundle, root } from "./bundle-file.mjs";
+import { bundle, compact, root } from "./bundle-file.mjs";
 
 /** The commands of one list share a bundle, because they consist of nearly the same modules. */
 const commands = [["run"], ["status"], ["job"], ["data"], ["task", "logs", "results", "why", "queue", "events"]];
@@ -60,7 +60,7 @@ async function bundleCommands(names) {
     external: isDaemon ? installed : ["esbuild", "@photostructure/sqlite", "*/services/calling.js", "*/services/serve.js"],
     // A daemon logs the stacks of its bugs, so its lines stay readable. A short command prints a stack only
     // with --debug, and then runs from the modules.
-    minifyWhitespace: !isDaemon,
+    ...(!isDaemon && compact),
     plugins: [onlyCommands(names)],
   });
   const heavy = inputs.find((path) => /^dist\/(master|worker)\//.test(path));
@@ -76,7 +76,7 @@ const require = process.getBuiltinModule("node:module").createRequire(__filename
     external: installed,
     banner: { js },
     // These are large, because they repeat much of the master's or the slot's bundle.
-    minifyWhitespace: /^(master|worker\/replicas)\//.test(entry),
+    ...(/^(master|worker\/replicas)\//.test(entry) && compact),
   });
 }
 
