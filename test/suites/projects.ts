@@ -39,8 +39,9 @@ const patterns = {
     "src/worker/{logs/log-shipper,payloads/results,sessions/session,slots/gang/frames,slots/gang/mesh}.test.ts",
     "test/{cancelled-readers,kept-values,links,multiplexing,named-waits,submit-groups,task-stream}.test.ts",
     // These are expensive.
-    "src/core/{flows/ends,packing/pack}.test.ts",
-    "src/master/api/{named/large-inputs,tasks/large-jobs}.test.ts",
+    "src/core/{flows/ends,packing/pack,steps/causes}.test.ts",
+    "src/master/api/{named/large-inputs,tasks/large-jobs,watched-waits}.test.ts",
+    "src/protocol/data/exact-json.test.ts",
     "src/master/storage/snapshots/snapshot-keeper.test.ts",
     "src/payloads/transfer/fetch-blob.test.ts",
     // These start a process.
@@ -62,7 +63,7 @@ const patterns = {
     "src/sdk/laptop.test.ts",
     "src/worker/hosted/port-link.test.ts",
     "src/worker/slots/{child/slot-trace,parent/result-uploads,parent/slot-folder,common/real-pipes}.test.ts",
-    "test/values/{awkward-values,calls,endless-waits,held-keys}.test.ts",
+    "test/values/{awkward-values,calls,held-keys}.test.ts",
     "test/{deploy,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
   ],
 
@@ -97,7 +98,7 @@ const patterns = {
   /** The sweep: all other tests that start a process, and components that the gate has no room for. */
   sweep: [
     "test/{acceptance,browser,connections,faults,fleet,fuzz,operations,processes,released,versions}/**/*.test.ts",
-    "test/{chaos/rounds,incidents/round,past/damage}.test.ts",
+    "test/{chaos/rounds,incidents/round,past/damage,values/endless-waits}.test.ts",
     "bench/failover/world.test.ts",
     "src/cli/{commands/ui,compiled,invocation/database-flag,tunnel/tunnel,up,watch/watch}.test.ts",
     "src/{core/footprint,gateway/proxy,lib/port/accept-bursts,worker/worker}.test.ts",
