@@ -3,6 +3,7 @@
 import { clearTimeout, setTimeout } from "node:timers";
 import { Worker } from "node:worker_threads";
 import { asError } from "../../lib/as-error.ts";
+import type { DatabaseBinding } from "../../lib/tls/dialer.ts";
 import type { SessionRefusal } from "../sessions/session.ts";
 import { cell } from "../slots/common/rows.ts";
 import { AttemptEvents } from "./attempt-events.ts";
@@ -31,7 +32,7 @@ export class AgentThread {
   readonly #events: AttemptEvents;
   readonly #runner: HostedRunner;
   readonly #thread: Worker;
-  /** What the thread was told last. */
+  /** What the finder returned last. */
   #access: ClusterAccess;
   #exit: AgentExit | undefined;
   #deadline: NodeJS.Timeout | undefined;
@@ -44,7 +45,7 @@ export class AgentThread {
     );
     const post = (bytes: Uint8Array<ArrayBuffer>) =>
       this.#post({ kind: "frame", bytes }, [bytes.buffer]);
-    this.#runner = new HostedRunner(options.tasks, post, this.#events);
+    this.#runner = new HostedRunner(options.tasks, post, this.#events, this.#databaseBinding());
     try {
       this.#thread = startThread({ ...options.start, rows: this.#runner.rows.shared });
     } catch (error) {
@@ -90,10 +91,25 @@ export class AgentThread {
     else this.#o.listeners.emit("problem", { kind: message.type, message: message.message });
   }
 
+  /** Attempts renew the id themselves, because a master may refuse them while the thread's sessions stay open (M12). */
+  #databaseBinding(): DatabaseBinding {
+    const currentId = () => this.#access.databaseId;
+    return {
+      get id() {
+        return currentId();
+      },
+      onMismatch: () => void this.#relocate(false),
+    };
+  }
+
   async #locate(isTokenUnknown: boolean): Promise<void> {
+    this.#post({ kind: "located", access: await this.#relocate(isTokenUnknown) });
+  }
+
+  async #relocate(isTokenUnknown: boolean): Promise<ClusterAccess | undefined> {
     const access = await this.#o.finder.relocate?.(this.#access, isTokenUnknown);
     if (access) this.#access = access;
-    this.#post({ kind: "located", access });
+    return access;
   }
 
   #end(exit: ThreadExit): void {

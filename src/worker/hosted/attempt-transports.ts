@@ -8,7 +8,7 @@
 import { addAbortSignal } from "node:stream";
 import { asRefusal } from "../../client/transport.ts";
 import type { Transport, TransportRequest, TransportResponse } from "../../client/transport.ts";
-import { Dialer } from "../../lib/tls/dialer.ts";
+import { Dialer, type DatabaseBinding } from "../../lib/tls/dialer.ts";
 import type { Connect } from "../../link/handshake.ts";
 import { nodeTransport } from "../../link/node-transport.ts";
 import { formatToken, parseToken } from "../../protocol/access/token.ts";
@@ -19,14 +19,17 @@ import { routerStatuses, verdictOn } from "./watched-transport.ts";
 
 export class AttemptTransports {
   readonly #byPin = new Map<string | undefined, Transport>();
-  readonly #database: { id: string | undefined } = { id: undefined };
+  readonly #database: DatabaseBinding | undefined;
   #direct: Transport | undefined;
   #leader: LeaderAddress | undefined;
   #moving = busyController();
 
+  constructor(database?: DatabaseBinding) {
+    this.#database = database;
+  }
+
   /** Pass undefined when the tunnel has closed. */
   leadTo(leader: LeaderAddress | undefined): void {
-    if (leader) this.#database.id = leader.databaseId;
     if (leader?.url === this.#leader?.url) return;
     this.#leader = leader;
     this.#moving.abort();

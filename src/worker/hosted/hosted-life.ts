@@ -211,12 +211,7 @@ export class HostedLife {
   /** Each change replaces the leader's session, so this verdict is about the current offer. */
   #registered(url: string, dialer: Dialer): void {
     this.#tunnel.leadTo(url);
-    this.#ports.post({
-      kind: "leader",
-      url,
-      pin: dialer.trusted.pin,
-      databaseId: dialer.database?.id,
-    });
+    this.#ports.post({ kind: "leader", url, pin: dialer.trusted.pin });
     if (this.#accepted === this.#offer) return;
     this.#accepted = this.#offer;
     this.#ports.post({ kind: "accepted" });

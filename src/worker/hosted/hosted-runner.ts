@@ -3,6 +3,7 @@
 
 import { Writable } from "node:stream";
 import type { LogFields, LogLevel } from "../../lib/log.ts";
+import type { DatabaseBinding } from "../../lib/tls/dialer.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { beatWhileInspected, type InspectorBeats } from "../slots/child/inspector-beats.ts";
@@ -39,14 +40,16 @@ export class HostedRunner {
   readonly #watcher: RunnerWatcher | undefined;
   readonly #inspector: InspectorBeats;
   readonly #stopServing: () => void;
-  readonly #transports = new AttemptTransports();
+  readonly #transports: AttemptTransports;
 
   /** `post` gets frames that own their memory. */
   constructor(
     tasks: HostedTasks,
     post: (frame: Uint8Array<ArrayBuffer>) => void,
     watcher?: RunnerWatcher,
+    database?: DatabaseBinding,
   ) {
+    this.#transports = new AttemptTransports(database);
     const pipe = new Writable({
       write(frame: Buffer, _encoding, done) {
         post(new Uint8Array(frame));

@@ -58,7 +58,6 @@ export type FinalOutcome = readonly [
 export interface LeaderAddress {
   readonly url: string;
   readonly pin: string | undefined;
-  readonly databaseId?: string | undefined;
 }
 
 export type ToRunner =

@@ -24,12 +24,12 @@ async function begin(database = postgres.journalUrl()) {
 }
 
 /** Terminates TLS with the database's certificate, and returns the flags of a master behind it. Without one, it responds with 404. */
-async function openRouter(): Promise<string[]> {
+async function openRouter(target = { host: "127.0.0.2" }): Promise<string[]> {
   const [port = 0] = await freePorts(1);
   const cert = readFileSync(postgres.certificate);
   const key = readFileSync(postgres.certificate.replace(/crt$/, "key"));
   const server = createServer({ cert, key }, (near) => {
-    const far = connect(port, "127.0.0.2");
+    const far = connect(port, target.host);
     far.on("error", () =>
       near.end("HTTP/1.1 404 Not Found\r\nconnection: close\r\n\r\nNo service"),
     );
@@ -137,6 +137,22 @@ describe.skipIf(!hasPostgres())("a worker with database (needs PostgreSQL)", () 
     await pool.end();
     await expect.poll(() => shop.steps).toEqual(["held", "between", "row"]);
     expect(shop.problems.join()).not.toMatch(/stopped|restarted/);
+  });
+
+  test("records steps through a standby that started after a restart of PostgreSQL", async () => {
+    const env = { NODE_EXTRA_CA_CERTS: postgres.certificate };
+    const site = new DatabaseSite(postgres.journalUrl(), env);
+    const target = { host: "127.0.0.2" };
+    const flags = await openRouter(target);
+    await site.startMaster(...flags);
+    const shop = site.startShop();
+    await shop.call("start");
+    await postgres.restart();
+    await site.startMaster(...flags, "--listen", "127.0.0.3");
+    // The session stays with the leader, which alone knows the database's old id.
+    target.host = "127.0.0.3";
+    await shop.call("enqueue", "pack", "ship");
+    await expect.poll(() => shop.steps).toEqual(["pack", "ship"]);
   });
 
   test("joins the new cluster after its schema was dropped, and closes during an outage", async () => {

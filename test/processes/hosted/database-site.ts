@@ -28,7 +28,8 @@ export class DatabaseSite {
 
   /** Each master has an empty folder and a port of its own. */
   async startMaster(...flags: string[]) {
-    const place = ["--listen", "127.0.0.2", "--port", "0"];
+    const host = flags.includes("--listen") ? [] : ["--listen", "127.0.0.2"];
+    const place = [...host, "--port", "0"];
     const args = [cli, "master", "--database", "--json", ...place, ...flags];
     const child = spawn(process.execPath, args, this.#how);
     onTestFinished(() => endProcess(child, "SIGKILL"));
