@@ -16,14 +16,20 @@ describe.skipIf(!hasPostgres())("a database's masters (needs PostgreSQL)", () =>
   });
   afterAll(() => postgres[Symbol.asyncDispose]());
 
-  test("neither list those of a copy, nor lose callers to one at their address", async () => {
+  test("keep an older copy from starting, and share no lists or callers with one that has started", async () => {
     const [url, port] = [postgres.journalUrl(), await freePort()];
-    const original = await start(url, "production", port);
+    const copied = await start(url, "production", port);
     const access = await lookUp(url);
     await using copy = await postgres.synchronousStandby();
     await postgres.set("synchronous_standby_names", "");
     await copy.promote();
     const ofCopy = url.replace(`:${postgres.port}/`, `:${copy.port}/`);
+    await lookUpForApp({ url, app: "registered-later" }, {});
+    await expect(start(ofCopy, "early")).rejects.toThrow("this database is an older copy");
+
+    // The copy does not know the new process, so it cannot tell which of the two is the original.
+    await copied.stop();
+    const original = await start(url, "production", port);
     const staging = await start(ofCopy, "staging");
     expect.soft((await lookUp(ofCopy)).masters).toEqual([staging.address]);
     for (const { call, address } of [original, staging])
@@ -37,5 +43,11 @@ describe.skipIf(!hasPostgres())("a database's masters (needs PostgreSQL)", () =>
     const request = { method: "GET", headers, body: undefined, signal: undefined } as const;
     const sent = transport({ ...request, url: `${usurper.address}/v1/whoami` });
     await expect(sent).rejects.toThrow("uses another database");
+
+    await lookUp(ofCopy);
+    const restarted = await start(url, "production");
+    await expect
+      .poll(async () => (await lookUp(url)).masters, patient)
+      .toEqual([restarted.address]);
   });
 });

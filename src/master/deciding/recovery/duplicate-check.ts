@@ -5,6 +5,8 @@
 // - Only a response counts. If nobody responds, this master starts, whatever names and addresses it finds.
 // - A responding master shares this journal if its newest batch is in it. The journal is read again first,
 //   because it may have grown. On SQLite it must also use the same file, because a copy of an idle cluster has every batch.
+// - A master of another PostgreSQL database counts only if this journal lists its incarnation. A copy lists the
+//   original's, but never the reverse, so a copy cannot keep the original from starting.
 // - If another process shares the journal and has this master's id, this one refuses to start.
 // - Masters that were given up for lost may only have been cut off. Their addresses are asked again and again.
 
@@ -12,6 +14,7 @@ import { containsPosition } from "../../../core/masters/elections.ts";
 import type { State } from "../../../core/state.ts";
 import type { Journal } from "../../../journal/journal.ts";
 import { delay } from "../../../lib/abort.ts";
+import { Dialer } from "../../../lib/tls/dialer.ts";
 import type { JournalPosition } from "../../../protocol/model/cluster.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Loop } from "../loop/loop.ts";
@@ -40,10 +43,31 @@ export async function checkNobodyElse(
   options: DuplicateCheckOptions,
 ): Promise<readonly Answering[]> {
   const { loop, others } = options;
-  const addresses = loop.peek(({ leader, masters }) =>
-    [...(leader ? [leader] : []), ...masters.values()].flatMap((master) => master.addresses),
-  );
-  return checkAt([...addresses, ...others], options);
+  const listed = loop.peek(({ leader, masters }) => [
+    ...(leader ? [leader] : []),
+    ...masters.values(),
+  ]);
+  const addresses = [...listed.flatMap((master) => master.addresses), ...others];
+  const incarnations = new Set(listed.map(({ incarnation }) => incarnation));
+  const [running] = await Promise.all([
+    checkAt(addresses, options),
+    options.dialer.database && checkNotBehindOriginal(addresses, incarnations, options),
+  ]);
+  return running;
+}
+
+/** Asks without the database's id, which the masters of the original would refuse (M12). */
+async function checkNotBehindOriginal(
+  addresses: readonly string[],
+  incarnations: ReadonlySet<string>,
+  options: DuplicateCheckOptions,
+): Promise<void> {
+  const unbound = { ...options, dialer: new Dialer(options.dialer.trusted) };
+  for (const found of await whoAnswers(addresses, unbound)) {
+    if (!incarnations.has(found.master.incarnation)) continue;
+    const { position } = await positionAt(found.address, unbound);
+    if (position && !(await isOurs(position, options))) throw olderDatabase(found, position);
+  }
 }
 
 /** Halts this master if a former one turns out to work on (M3). Resolves when the signal is aborted. */
@@ -107,6 +131,14 @@ function clusterContinuesElsewhere({ master, address }: Answering, why: string):
   const message = `${what}, and ${why}: this data directory is a copy of that master's or an older backup, or one of the two masters was presumed lost.`;
   const hint =
     "To replace that master with this directory, stop it first. To create a second cluster with the same jobs, use `skein backup` and `skein restore`.";
+  return new SkeinError("conflict", message, { hint });
+}
+
+function olderDatabase({ master, address }: Answering, { index }: JournalPosition): SkeinError {
+  const what = `Master ${master.id} at ${address} (process ${master.pid}) is already serving this cluster`;
+  const message = `${what}, and its newest batch, ${index}, is missing here: this database is an older copy of that master's.`;
+  const hint =
+    "To continue from this copy, stop the original's masters first. For a staging environment, drop Skein's schema in the copy.";
   return new SkeinError("conflict", message, { hint });
 }
 
