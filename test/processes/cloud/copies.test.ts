@@ -40,7 +40,13 @@ describe.skipIf(!hasPostgres())("a database's masters (needs PostgreSQL)", () =>
     const { transport, close } = plainTransport(access);
     onTestFinished(close);
     const headers = { authorization: `Bearer ${access.token}` };
-    const request = { method: "GET", headers, body: undefined, signal: undefined } as const;
+    const request = {
+      method: "GET",
+      headers,
+      body: undefined,
+      signal: undefined,
+      silenceMs: 30_000,
+    } as const;
     const sent = transport({ ...request, url: `${usurper.address}/v1/whoami` });
     await expect(sent).rejects.toThrow("uses another database");
 
