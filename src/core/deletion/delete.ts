@@ -13,6 +13,7 @@ import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import { needsUndoIfCancelled } from "../undos/due.ts";
 import { originalOf, owesUndo } from "../undos/status.ts";
 import { abandonUndos, undoJobsOf, waiveUndos } from "../undos/waive.ts";
 import type { Effect } from "../effect.ts";
@@ -128,6 +129,7 @@ function checkCleanup(
     if (job && owesUndo(job)) return refuseCleanup(job);
     const unfinished = job && !cancels && unfinishedIn(state, job);
     if (unfinished && !gone?.has(unfinished.number)) return refuseCleanup(unfinished);
+    if (job && needsUndoIfCancelled(state, job)) return refuseStarted(job);
   }
   for (const id of above) {
     const job = state.jobs.get(state.jobNumbers.get(id) ?? 0);
@@ -141,6 +143,11 @@ function refuseCleanup(job: Job): Refusal {
   const name = `job ${id} (${spec.task})`;
   const why = owesUndo(job) ? `the undo of ${name} has not succeeded` : `${name} has not finished`;
   const message = `The job was not deleted, because ${why}. To abandon that work, delete job ${id} by its id.`;
+  return refuse("conflict", message);
+}
+
+function refuseStarted({ id, spec }: Job): Refusal {
+  const message = `The job was not deleted, because job ${id} (${spec.task}) may have work to undo, and a deletion runs no undo. Cancel it first. To abandon the undo, delete job ${id} by its id.`;
   return refuse("conflict", message);
 }
 

@@ -172,6 +172,34 @@ test("a chain in which each undo enqueues the successor keeps no earlier job in 
   expect([...cluster.state.jobs.keys()]).toEqual([job.number]);
 });
 
+describe("a cleanup of unfinished jobs", () => {
+  test("refuses a started job with an undo, until it is cancelled and undone", () => {
+    const job = submit({ ...undoable, ...attempts(2) });
+    cluster.setQueue({}, true);
+    cluster.fail(job);
+    cluster.wait(1);
+    expect(cluster.phases(job)).toBe("ready");
+    expect(cluster.cleanUp(job)).toMatchObject({ message: expect.stringContaining("Cancel it") });
+    cluster.cancel(job);
+    cluster.setQueue({}, false);
+    cluster.end(cluster.undoOf(job));
+    expect(cluster.cleanUp(job)).toMatchObject({ ok: true });
+  });
+
+  test("refuses the parent of such a job", () => {
+    const parent = submit();
+    const child = cluster.invoked(parent, "child", undoable);
+    const message = expect.stringContaining(child.id);
+    expect(cluster.cleanUp(parent, child)).toMatchObject({ message });
+  });
+
+  test("deletes a job that has no undo, or has not started", () => {
+    for (const job of [submit(), submit({ ...undoable, delayMs: 10 })]) {
+      expect(cluster.cleanUp(job)).toMatchObject({ changed: 1 });
+    }
+  });
+});
+
 describe("a successful job with an unfinished grandchild", () => {
   function family() {
     const job = submit();

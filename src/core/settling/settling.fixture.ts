@@ -68,9 +68,18 @@ export class SettlingCluster extends UndoCluster {
     return this.#submit({ spec: { ...wholeSpec(job), retryOf: job.id }, unlessSuperseded: true });
   }
 
-  cleanUp(job: Job) {
-    const rest = { among: new Set([job.number]), asked: job.number, cleanup: { above: [] } };
-    return this.ask({ kind: "deleteJobs", step: "remove", jobs: [job], ...rest });
+  cleanUp(job: Job, ...kin: Job[]) {
+    const jobs = [job, ...kin];
+    const among = new Set(jobs.map(({ number }) => number));
+    const cleanup = { above: [], cancels: job.ended === "" };
+    return this.ask({
+      kind: "deleteJobs",
+      step: "remove",
+      jobs,
+      among,
+      asked: job.number,
+      cleanup,
+    });
   }
 
   #submit(given: Pick<SubmitRequest, "spec" | "enqueued" | "unlessSuperseded">) {

@@ -2,7 +2,7 @@
 // it has not started, so having had an attempt is not enough. But in doubt, an attempt counts as started.
 
 import { endReasons } from "../../protocol/model.ts";
-import { attemptOf, isHeld } from "../columns.ts";
+import { attemptOf, isEnded, isHeld } from "../columns.ts";
 import { dropReader } from "../deletion/readers.ts";
 import { dropInput } from "../parts.ts";
 import type { Job, State } from "../state.ts";
@@ -18,6 +18,15 @@ export function markUndoDue(state: State, job: Job, task: number): boolean {
   if (!hasUndo(state, job) || !mayHaveEffects(state, job, task)) return false;
   setUndo(state, job, task, due);
   return true;
+}
+
+/** Whether cancelling the job now would make an undo due. */
+export function needsUndoIfCancelled(state: State, job: Job): boolean {
+  if (job.ended !== "" || !hasUndo(state, job)) return false;
+  for (let task = 0; task < job.tasks.count; task++) {
+    if (!isEnded(job.tasks, task) && mayHaveEffects(state, job, task)) return true;
+  }
+  return false;
 }
 
 /** Inherited steps, and an accepted event such as a payment, are effects even before the first attempt. */
