@@ -28,6 +28,14 @@ export function sendInputs(
     checkFileName(name);
   }
   const along = new Set(files.filter((file) => comesWithJob(file, flags)));
+  const kept = files.find(({ name }) =>
+    name.split("/").some((part) => flags.exclude?.includes(part)),
+  );
+  if (kept) {
+    cli.say(
+      `--exclude does not remove inputs, so ${quoted(kept.name)} is sent. To omit such inputs, narrow --input.`,
+    );
+  }
   async function* sent() {
     using transfer = new Transfer(cli, client);
     const put = async (file: InputFile) => {

@@ -40,11 +40,45 @@ test.each([
   ["takes a leading ! literally", "!*", ["!.gif"]],
   ["takes a folder that exists literally", "[2026]/*8.tif", ["[2026]/f08.tif"]],
   ["selects folders with a final /", "*/", ["[2026]", "folder.jpg", "linked", "sub"]],
+  ["selects the folders below with **/", "**/", ["[2026]", "folder.jpg", "sub"]],
+  ["follows a link that is named after **", "**/linked/*", ["linked/d.png"]],
   ["counts in braces, with their zeros", "*/f{08..10}.tif", ["[2026]/f08.tif", "[2026]/f10.tif"]],
   ["leaves out the names in braces that do not exist", "{a,z}.jpg", ["a.jpg"]],
 ])("a pattern %s", async (_, pattern, names) => {
-  const found = await glob(pattern.replace("$PWD", cwd), cwd);
+  const found = await glob(pattern.replace("$PWD", cwd), cwd, () => {});
   expect(found).toEqual(names.map((name) => join(cwd, name)));
+});
+
+test.each(["\n", "\r", "\u2028", "🎉"])("every wildcard matches %j", async (name) => {
+  const folder = await mkdtemp(join(cwd, ".odd-"));
+  await mkdir(join(folder, name));
+  await writeFile(join(folder, name, name), "");
+  for (const pattern of ["**", "**/*", "*/*", "?/[![:alpha:]]", `*/[9-0${name}]`])
+    expect(await glob(pattern, folder, () => {})).toEqual([join(folder, name, name)]);
+});
+
+test("a match in a folder whose name is not UTF-8 is refused", async () => {
+  const folder = await mkdtemp(join(cwd, ".latin-"));
+  const at = (name: string) => Buffer.concat([Buffer.from(folder), Buffer.from(name, "latin1")]);
+  await mkdir(at("/Köln"));
+  await writeFile(at("/Köln/f.txt"), "");
+  for (const pattern of ["**/*.txt", "*/*.txt", "*/f.txt"])
+    await expect(glob(pattern, folder, () => {})).rejects.toThrow("is not UTF-8");
+  expect(await glob("**/*.png", folder, () => {})).toEqual([]);
+});
+
+test("a pattern reports what it cannot examine, if that could match", async () => {
+  const folder = await mkdtemp(join(cwd, ".unreadable-"));
+  // Unlike permissions, a cycle also stops root.
+  await symlink("cycle", join(folder, "cycle"));
+  await symlink("missing", join(folder, "a.txt"));
+  await symlink("missing", join(folder, "a.png"));
+  const notices: string[] = [];
+  await glob("{*,*/*}.txt", folder, (text) => notices.push(text));
+  expect(notices).toEqual([
+    expect.stringContaining('a.txt", which is a broken link'),
+    expect.stringContaining('cycle", which cannot be read (ELOOP)'),
+  ]);
 });
 
 test("a pattern finds the names that its wildcards describe, whatever else is in them", async () => {
@@ -67,7 +101,7 @@ test("a pattern finds the names that its wildcards describe, whatever else is in
     const pieces = name.split("").map((letter, i) => marks[i] || letter);
     const source = pieces.map((piece) => expressions[piece] ?? `[${piece.replace("^", "\\^")}]`);
     const wanted = names.filter((one) => new RegExp(`^${source.join("")}$`).test(one));
-    const found = await glob(pieces.join(""), folder);
+    const found = await glob(pieces.join(""), folder, () => {});
     expect(found).toEqual(wanted.toSorted().map((one) => join(folder, one)));
   });
   await fc.assert(property, { numRuns: 200 });

@@ -1,35 +1,42 @@
-// Path patterns as in bash: * ? [abc] {a,b} {01..12} and **. tinyglobby matches them. This file takes from it what
-// bash does differently: the names that are literal, the braces, and the symbolic links.
+// Path patterns as in bash: * ? [abc] {a,b} {01..12} and **. Whatever may match is returned, refused or reported.
+// Glob libraries skip unreadable folders, and names that contain line breaks or are not UTF-8, without saying so.
 
-import type { Dirent } from "node:fs";
+import { isUtf8 } from "node:buffer";
 import { lstat, readdir, stat } from "node:fs/promises";
-import { join, parse, resolve } from "node:path";
-import { glob as tinyglobby, type GlobOptions } from "tinyglobby";
+import { join, parse, resolve, sep } from "node:path";
 import { withSlashes } from "../../lib/platform/paths.ts";
+import { quoted } from "../../lib/tar/format.ts";
 import { usageError } from "../text/errors.ts";
 import { parseRange } from "./range.ts";
+
+const noticesMax = 10;
 
 /**
  * Returns the sorted absolute paths of matching files, or of folders if the pattern ends with "/". Wildcards do
  * not match a leading dot. A prefix of the pattern that is an existing path is matched literally. On
  * Windows, a backslash is a separator and not an escape.
  */
-export async function glob(pattern: string, cwd: string): Promise<readonly string[]> {
+export async function glob(
+  pattern: string,
+  cwd: string,
+  say: (notice: string) => void,
+): Promise<readonly string[]> {
   const found = new Set<string>();
+  const skipped = new Set<string>();
   const start = await fixedPart(pattern, cwd);
   for (const plain of expandBraces(start.rest)) {
     const { folder, rest } = await literalStart(start.folder, plain);
     const wantsFolders = (plain || withSlashes(pattern)).endsWith("/");
-    const paths = rest === "" ? [folder] : await matches(folder, rest, wantsFolders);
-    for (const path of paths) {
-      if (rest !== "" || (await isFolder(path)) === wantsFolders) found.add(path);
-    }
+    const segments = rest.split("/").filter(Boolean).map(parseSegment);
+    if (segments.at(-1) === "**" && !wantsFolders) segments.push(parseSegment("*"));
+    const path = Buffer.from(segments.length > 0 ? join(folder, sep) : folder);
+    // "d/**/" selects the folders below d, and not d itself.
+    const omitsStart = segments[0] === "**" && !found.has(folder);
+    await walk(path, segments, { wantsFolders, found, skipped });
+    if (omitsStart) found.delete(folder);
   }
-  const garbled = [...found].find((path) => path.includes("\ufffd"));
-  if (garbled !== undefined && !(await exists(garbled))) {
-    const message = `--input: the name of ${garbled} is not UTF-8, so no task could open it.`;
-    throw usageError(message, "Rename the file, or exclude it from the pattern.");
-  }
+  for (const what of [...skipped].toSorted().slice(0, noticesMax)) say(`--input: skipped ${what}.`);
+  if (skipped.size > noticesMax) say(`--input: skipped ${skipped.size - noticesMax} more.`);
   return [...found].toSorted();
 }
 
@@ -63,56 +70,119 @@ function expandBraces(pattern: string): readonly string[] {
   return [pattern];
 }
 
-/** tinyglobby sees the folder under this name, because it would drop the backslashes of the real one. */
-const root = resolve("/root");
+/** The part of a pattern between two slashes: "**", a literal name, or a name with wildcards. */
+type Segment = string | RegExp;
 
-async function matches(folder: string, pattern: string, wantsFolders: boolean) {
-  const segments = pattern.split("/");
-  // ** does not follow symbolic links, because they can form cycles.
-  const linkDepth = segments.includes("**") ? segments.indexOf("**") : Infinity;
-  const list = (path: string, _: unknown, done: (error: null, entries: Entry[]) => void) => {
-    const below = withSlashes(path).slice(root.length).split("/").filter(Boolean);
-    const followsLinks = below.length < linkDepth;
-    void entriesOf(join(folder, ...below), followsLinks).then((entries) => done(null, entries));
-  };
-  // These characters are syntax for tinyglobby, and plain text for a shell.
-  const escaped = pattern.replace(
-    /\\.|\[[!^]?\]?[^\]]*\]|([()|{}"+]|^!)/gs,
-    (text, mark?: string) => (mark === undefined ? text : `[${mark === "!" ? "\\!" : mark}]`),
-  );
-  // For tinyglobby, brackets match the dot of a hidden name.
-  const names = await tinyglobby(escaped.replace(/(?<=^|\/)(?=\[)/g, "(?![.])"), {
-    cwd: root,
-    braceExpansion: false,
-    extglob: false,
-    expandDirectories: false,
-    onlyDirectories: wantsFolders,
-    // tinyglobby calls only this form of readdir, and reads only what an `Entry` has.
-    fs: { readdir: list } as unknown as NonNullable<GlobOptions["fs"]>,
+function parseSegment(text: string): Segment {
+  if (text === "**" || !/[*?[\\]/.test(text)) return text;
+  const source = text.replace(/\*+|\[[!^]?\]?(?:\[:\w+:\]|\\.|[^\]\\])*\]|\\?./gsu, (token) => {
+    if (token.startsWith("*")) return ".*";
+    if (token === "?") return ".";
+    // Brackets also match themselves, as in "* [1].jpg".
+    if (/^\[./s.test(token)) return `(?:${characterSet(token.slice(1, -1))}|${literal(token)})`;
+    return literal(token);
   });
-  return names.map((name) => resolve(folder, name));
+  const visible = /^\\?\./.test(text) ? "" : "(?![.])";
+  return new RegExp(`^${visible}${source}$`, "su");
 }
 
-type Entry = Pick<Dirent, "name" | "isFile" | "isDirectory" | "isSymbolicLink">;
+const characterClasses: Readonly<Record<string, string>> = {
+  "[:alnum:]": "\\p{L}0-9",
+  "[:alpha:]": "\\p{L}",
+  "[:ascii:]": "\\p{ASCII}",
+  "[:blank:]": " \\t",
+  "[:cntrl:]": "\\p{Cc}",
+  "[:digit:]": "0-9",
+  "[:graph:]": "\\p{L}\\p{M}\\p{N}\\p{P}\\p{S}",
+  "[:lower:]": "\\p{Ll}",
+  "[:print:]": "\\P{Cc}",
+  "[:punct:]": "\\p{P}\\p{S}",
+  "[:space:]": "\\s",
+  "[:upper:]": "\\p{Lu}",
+  "[:word:]": "\\p{L}0-9_",
+  "[:xdigit:]": "0-9A-Fa-f",
+};
 
-/** Shows a link as what it leads to, and leaves out a broken one. An unreadable folder counts as empty. */
-async function entriesOf(folder: string, followsLinks: boolean): Promise<Entry[]> {
-  const entries: Entry[] = [];
-  for (const entry of await readdir(folder, { withFileTypes: true }).catch(() => [])) {
-    const { name } = entry;
-    const isLink = entry.isSymbolicLink();
-    const isDirectory = isLink ? await isFolder(join(folder, name)) : entry.isDirectory();
-    if (isDirectory === undefined || (isLink && isDirectory && !followsLinks)) continue;
-    const is = (answer: boolean) => () => answer;
-    const kind = { isFile: is(!isDirectory), isDirectory: is(isDirectory) };
-    entries.push({ name, ...kind, isSymbolicLink: is(false) });
+/** Translates the text between brackets into a character class. */
+function characterSet(text: string): string {
+  const isNegated = /^[!^]./s.test(text);
+  const members = text
+    .slice(isNegated ? 1 : 0)
+    .replace(/\[:\w+:\]|(\\.|[^\\])-(\\?.)|\\?./gsu, (token, from?: string, to?: string) =>
+      from && to
+        ? characterRange(literal(from), literal(to))
+        : (characterClasses[token] ?? literal(token)),
+    );
+  return `[${isNegated ? "^" : ""}${members}]`;
+}
+
+/** A reversed range, as in "[2026-01]", is empty. Escapes of one length sort as their code points do. */
+function characterRange(from: string, to: string): string {
+  return from <= to ? `${from}-${to}` : "";
+}
+
+/** Translates text, in which a backslash escapes the next character, into an expression that matches only that. */
+function literal(text: string): string {
+  return text.replace(
+    /\\?(.)/gsu,
+    (_, one: string) => `\\u{${one.codePointAt(0)?.toString(16).padStart(6, "0")}}`,
+  );
+}
+
+interface Search {
+  readonly wantsFolders: boolean;
+  readonly found: Set<string>;
+  /** Each path that could not be examined, with the reason. */
+  readonly skipped: Set<string>;
+}
+
+/** `path` is in bytes, because a name need not be UTF-8. It ends with a separator while segments remain. */
+async function walk(path: Buffer, segments: readonly Segment[], search: Search): Promise<void> {
+  const [segment, ...rest] = segments;
+  if (segment === undefined) {
+    const stats = await stat(path).catch((error) => skip(path, error, search));
+    if (stats) collect(path, stats.isDirectory(), search);
+    return;
   }
-  return entries;
+  const end = Buffer.from(rest.length > 0 || segment === "**" ? sep : "");
+  const below = (name: Buffer) => Buffer.concat([path, name, end]);
+  if (segment === "**") await walk(path, rest, search);
+  else if (typeof segment === "string") return walk(below(Buffer.from(segment)), rest, search);
+  const listing = readdir(path, { withFileTypes: true, encoding: "buffer" });
+  for (const entry of (await listing.catch((error) => skip(path, error, search))) ?? []) {
+    const name = entry.name.toString();
+    if (segment === "**") {
+      // ** does not follow symbolic links, because they can form cycles.
+      if (entry.isDirectory() && !name.startsWith("."))
+        await walk(below(entry.name), segments, search);
+    } else if (segment.test(name)) {
+      if (!entry.isFile()) await walk(below(entry.name), rest, search);
+      else if (rest.length === 0) collect(below(entry.name), false, search);
+    }
+  }
 }
 
-/** Returns undefined if the path does not exist. */
-async function isFolder(path: string): Promise<boolean | undefined> {
-  return (await stat(path).catch(() => undefined))?.isDirectory();
+function collect(bytes: Buffer, isFolder: boolean, search: Search): void {
+  if (isFolder !== search.wantsFolders) return;
+  const path = resolve(bytes.toString());
+  if (!isUtf8(bytes)) {
+    const message = `--input: the name of ${path} is not UTF-8, so no task could open it.`;
+    throw usageError(message, "Rename the file or its directory, or exclude it from the pattern.");
+  }
+  search.found.add(path);
+}
+
+/** Records why a path could not be examined, unless nothing is there. */
+async function skip(
+  path: Buffer,
+  { code }: NodeJS.ErrnoException,
+  search: Search,
+): Promise<undefined> {
+  const shown = quoted(resolve(path.toString()));
+  if (code !== "ENOENT" && code !== "ENOTDIR")
+    search.skipped.add(`${shown}, which cannot be read (${code})`);
+  else if ((await lstat(path).catch(() => undefined))?.isSymbolicLink())
+    search.skipped.add(`${shown}, which is a broken link`);
 }
 
 async function exists(path: string): Promise<boolean> {

@@ -62,7 +62,7 @@ describe("inputs", () => {
 
   test("patterns know **, ?, [ ] and { }", async () => {
     const names = async (pattern: string) =>
-      (await glob(pattern, cwd)).map((path) => path.slice(cwd.length + 1));
+      (await glob(pattern, cwd, () => {})).map((path) => path.slice(cwd.length + 1));
     expect(await names("**/*.{png,jpg}")).toEqual([
       "photos/a.jpg",
       "photos/b.jpg",

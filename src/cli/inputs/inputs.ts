@@ -134,7 +134,7 @@ async function find(
   return { kind, source: { name: word, bytes: readOnce(path, stats), encoding, say } };
 }
 
-async function matching(word: string, { cwd, sends }: InputOptions): Promise<MapInputs> {
+async function matching(word: string, { cwd, sends, say }: InputOptions): Promise<MapInputs> {
   if (!/[*?[{]/.test(word)) {
     throw usageError(
       `--input: there is no file "${word}", and it is not a range.`,
@@ -146,7 +146,7 @@ async function matching(word: string, { cwd, sends }: InputOptions): Promise<Map
   const [pattern, from] = withSlashes(word).startsWith("~/")
     ? [word.slice(2), homedir()]
     : [word, cwd];
-  const paths = await glob(pattern, from);
+  const paths = await glob(pattern, from, say);
   if (paths.length > 0 && sends)
     return toSend(paths, [cwd, (await fixedPart(pattern, from)).folder]);
   if (paths.length > 0) return { items: paths, size: paths.length };

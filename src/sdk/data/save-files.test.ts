@@ -88,6 +88,13 @@ test.each([
   },
 );
 
+test("a name of 255 bytes is shortened to make room for its number", () => {
+  const files = new FilesToSave("out");
+  const file = { hash: "", size: 1, encoding: "bytes", name: `d/a.${"x".repeat(253)}` } as const;
+  files.add(file);
+  expect(files.add(file).name).toBe(`d/a-2.${"x".repeat(251)}`);
+});
+
 test("thousands of files with one name are numbered in linear time", () => {
   const files = new FilesToSave("out");
   const add = (n: number, name: string) =>

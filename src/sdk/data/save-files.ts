@@ -15,7 +15,7 @@ import {
   whatIsAt,
 } from "../../files/save.ts";
 import { openSource } from "../../files/source.ts";
-import { checkFileName } from "../../files/file-name.ts";
+import { checkFileName, numberedName } from "../../files/file-name.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import { staysInside } from "../../lib/tar/format.ts";
 import { isLayoutEntry, type LaidOut, type LayoutEntry } from "../../protocol/data/layout.ts";
@@ -200,7 +200,7 @@ export class FilesToSave {
     const extension = extname(wanted);
     const stem = wanted.slice(0, wanted.length - extension.length);
     for (let n = (this.#numbers.get(wanted) ?? 0) + 1; ; n++) {
-      const name = n === 1 ? wanted : `${stem}-${n}${extension}`;
+      const name = n === 1 ? wanted : numberedName(stem, n, extension);
       const key = name.normalize().toLowerCase();
       const alike = this.#taken.get(key) ?? [];
       if (alike.some((other) => other === name || this.#isOneName(other, name))) continue;

@@ -47,6 +47,11 @@ test("files with one name get numbers, even if they are equal", async () => {
   );
 });
 
+test("a name of 255 bytes is shortened to make room for its number", async () => {
+  const file = store.file(`x${"ü".repeat(125)}.txt`, "two");
+  expect(await printed(`cat x${"ü".repeat(124)}-2.txt`, [file, file])).toBe("two");
+});
+
 test("a folder or a large file in the input is made once for all tasks", async () => {
   const set = store.folder("set", { path: "1", text: "cat " });
   const input = { set, big: store.file("big", Buffer.alloc(17e6)) };

@@ -103,6 +103,8 @@ test("a file elsewhere is named from the fixed part of its pattern, and stays a 
   const at = await folderWith({ "a/x": "1" });
   const said = async (line: string) => (await skein(`map --input ${line}`)).stdout;
   expect(await said(`${at("*/x")} --input 7..7 --send -- echo`)).toBe("a/x\n7\n");
+  const excluding = await start(at(), "map --input '*/x' --exclude a --send -- true").ended;
+  expect(excluding.stderr).toContain('--exclude does not remove inputs, so "a/x"');
   expect(await said(`${at("*/")} --send -- find {} -type f`)).toBe("a/./x\n");
   expect(await said(`${at("*/x")} --send --dir ${at()} -- ls {//}`)).toBe("x\n");
   expect(await said(`${at("*/x")} -- echo {out}`)).toBe(`{out} ${at("a/x")}\n`);

@@ -12,6 +12,7 @@ import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
 import { applyLayout, renamedText } from "../../../files/apply-layout.ts";
 import { DownloadTimes } from "../../../files/download-times.ts";
+import { numberedName } from "../../../files/file-name.ts";
 import { isNoSpace } from "../../../lib/files/no-space.ts";
 import { isLocalName, windowsNameRule, withSlashes } from "../../../lib/platform/paths.ts";
 import { ageAmong, backFromNow, type MtimeOfAge, setAges } from "../../../lib/tar/ages.ts";
@@ -211,8 +212,9 @@ class FreeNames {
 
   #free(folder: string, name: string, isOnTheWay: boolean): string {
     const key = join(folder, name, isOnTheWay ? "/" : "");
+    const [, stem = name, extension = ""] = /^(.[^.]*)(.*)/s.exec(name) ?? [];
     for (let n = this.#numbers.get(key) ?? 1; ; n++) {
-      const path = join(folder, n === 1 ? name : name.replace(/^.[^.]*/s, `$&-${n}`));
+      const path = join(folder, n === 1 ? name : numberedName(stem, n, extension));
       const found = lstatSync(path, { throwIfNoEntry: false });
       if (this.#taken.has(path) || (found && !(isOnTheWay && found.isDirectory()))) continue;
       this.#numbers.set(key, n);
