@@ -113,6 +113,8 @@ export async function handleRetryJobs(
     return { ...planned(items), note, upTo, next, after: start };
   }
   const { traceparent: trace } = request.headers;
+  // These jobs have stopped matching since they were listed, and count for the request that retried them.
+  const retriedByOthers = new Set<string>();
   const retryOne = async ({ id, number }: Match, place: PlaceInOrder) => {
     const { id: job } = await retry(context, number, {
       actor,
@@ -121,12 +123,14 @@ export async function handleRetryJobs(
       fromStart: body.fromStart,
       unlessSuperseded: true,
       place,
+      onAlreadyRetried: () => retriedByOthers.add(id),
     });
     return { job };
   };
-  const items = await retryInOrder(context, oldestFirst, (job, place) =>
+  const all = await retryInOrder(context, oldestFirst, (job, place) =>
     tried(job, () => retryOne(job, place)),
   );
+  const items = all.filter(({ id }) => !retriedByOthers.has(id));
   const earlier = thisTry.hasBegun ? await earlierRetries(context, request, items) : [];
   return { ...thisTry.conclude([...earlier, ...items]), note, next, after };
 }

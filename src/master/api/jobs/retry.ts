@@ -67,6 +67,8 @@ export interface RetryRequest extends NonNullable<Call<"retryJob">["body"]> {
   readonly caller?: "producer" | "task";
   /** Set in a bulk retry, which already holds the locks of the job. */
   readonly place?: PlaceInOrder;
+  /** Called if the returned job is the retry that another request has created. */
+  readonly onAlreadyRetried?: () => void;
 }
 
 export async function retry(
@@ -192,7 +194,10 @@ async function retryEnded(
   }));
   const old = await see(source.number);
   const earlier = await onlyRetryOf(context, old);
-  if (earlier && !isIncomplete(old, earlier) && !(isRepeat && earlier.open)) return earlier;
+  if (earlier && !isIncomplete(old, earlier) && !(isRepeat && earlier.open)) {
+    if (!isRepeat) request.onAlreadyRetried?.();
+    return earlier;
+  }
   const checks = { ...request, isRepeat, isBulk: place !== undefined };
   const { plan, mode, restarting, superseded } = await checkedPlan(context, source, old, checks);
   const hasKeys = master.loop.peek(({ featureLevel }) => featureLevel >= stepsLevel);

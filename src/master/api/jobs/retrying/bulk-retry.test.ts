@@ -54,6 +54,13 @@ const undoOf = async (id: string) => String((await jobsThat(world, `undoOf:${id}
 const originOf = (id = "") =>
   world.master.loop.peek(({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(id) ?? 0)?.spec.origin);
 
+test("concurrent bulk retries count each job once between them", async () => {
+  for (let i = 0; i < 3; i++) await failed("mail");
+  const [first, second] = await Promise.all([send("retry", {}), send("retry", {})]);
+  expect(first.done + second.done).toBe(3);
+  expect([...first.items, ...second.items]).toHaveLength(3);
+});
+
 test("retries are created oldest first across pages, even if the oldest is the slowest to plan", async () => {
   const ids: string[] = [];
   for (let i = 0; i < 5; i++) ids.push(await failed("mail"));
