@@ -117,6 +117,27 @@ test.each([
   expect(await set()).toBeNull();
 });
 
+test("an application that keeps crashing is a problem even while it is up", async () => {
+  for (const id of ["shop-1", "shop-2", "shop-3"]) {
+    const kill = await start(id);
+    expect(await verdict()).toContain("Healthy");
+    await kill();
+    await world.pass(100);
+  }
+  await start("shop-4");
+  expect(await verdict()).toContain("app shop has crashed or exited without close() 3 times");
+});
+
+test("a rolling deploy that kills each process is not a crash loop", async () => {
+  const kills = [await start("old-1"), await start("old-2"), await start("old-3")];
+  for (const [i, kill] of kills.entries()) {
+    await kill();
+    await world.pass(100);
+    await start(`new-${i}`);
+  }
+  expect(await verdict()).toContain("Healthy");
+});
+
 test("an application that is down is a problem until it has restarted under another id", async () => {
   const kill = await start("shop-1");
   await submitAs(world, own, send);

@@ -20,6 +20,9 @@ import { clusterWork, inQueues } from "../metrics/series.ts";
 import { asTrouble, bad, placeOf, tasksWait, warn } from "./problem.ts";
 import type { Problem, Observation } from "./problem.ts";
 
+/** The number of successive crashes that are reported as a loop. */
+const crashLoopMin = 3;
+
 /** `isScaled` says that an autoscaler may be starting machines. */
 export function ofWorkers(state: State, time: number, isScaled = false): Problem[] {
   const problems: Problem[] = [];
@@ -46,7 +49,29 @@ export function ofWorkers(state: State, time: number, isScaled = false): Problem
     const hint = ids.length === 0 ? "skein worker list" : `skein worker remove ${ids.join(" ")}`;
     problems.push(warn(text, hint, placeOf(lost)));
   }
-  return problems;
+  return [...problems, ...ofCrashLoops(workers)];
+}
+
+/** Reports apps whose process keeps being lost and restarted. The state forgets each loss after a minute. */
+function ofCrashLoops(workers: readonly Worker[]): Problem[] {
+  const lost = workers.filter((one) => one.hosted && one.state === "lost");
+  const byVersion = new Map<string, { app: string; crashes: number; lostTime: number }>();
+  for (const { info, registeredTime, lostTime } of lost.toSorted(
+    (a, b) => a.lostTime - b.lostTime,
+  )) {
+    if (!info.app) continue;
+    const key = `${info.app.name} ${info.app.version}`;
+    const last = byVersion.get(key);
+    // Processes that ran side by side count once, because a deploy may kill them all.
+    if (last && registeredTime <= last.lostTime) continue;
+    byVersion.set(key, { app: info.app.name, crashes: (last?.crashes ?? 0) + 1, lostTime });
+  }
+  return [...byVersion.values()]
+    .filter(({ crashes }) => crashes >= crashLoopMin)
+    .map(({ app, crashes }) => {
+      const text = `The process of app ${app} has crashed or exited without close() ${crashes} times in a row. Check its log.`;
+      return warn(text, "skein worker list", "/workers");
+    });
 }
 
 /** An application has a new worker id after a restart. That may register before the old one is declared lost. */
