@@ -5,10 +5,12 @@
 import { lasting, plural } from "../../protocol/text.ts";
 import { slotCount } from "../accounting.ts";
 import { classFor } from "../classes.ts";
+import { assignedWall } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { competeOn, placesOf } from "../hosted/places.ts";
 import { waitsAsSuspect } from "../hosted/suspects.ts";
+import { tasksOn } from "../on-worker.ts";
 import { hasRoom } from "../placement/choose.ts";
 import { isEligible } from "../placement/filters.ts";
 import { roomBesideGang } from "../placement/gang-reservation.ts";
@@ -26,16 +28,21 @@ export interface Forecast {
 /** The number of recent jobs that are searched for run times of the same task. */
 const alikeMax = 1_000;
 
+/** An attempt is overdue once it has taken this many times the mean run time, plus the time to start a process. */
+const overdueFactor = 3;
+const startMs = 5_000;
+
+interface Situation {
+  readonly line: InLine;
+  readonly suitable: readonly Worker[];
+  readonly wall: number;
+}
+
 /** Task name → mean run time in microseconds, from the newest job that has one. */
 type RunTimes = ReadonlyMap<string, number>;
 
 /** The forecast for a ready task that is waiting only for other tasks. */
-export function forecast(
-  state: State,
-  job: Job,
-  line: InLine,
-  suitable: readonly Worker[],
-): Forecast {
+export function forecast(state: State, job: Job, { line, suitable, wall }: Situation): Forecast {
   const own = classFor(state, job);
   const takers = suitable.filter((worker) => isEligible(state, job, own, worker));
   if (takers.length === 0 || roomBesideGang(state, job) === 0)
@@ -60,6 +67,11 @@ export function forecast(
     const left = leftOn(state, job, worker, known);
     if (left === undefined) return unmeasured(job);
     work += left;
+  }
+  if (takers.every((worker) => isFullOfOverdue(state, job, worker, { known, wall }))) {
+    const text =
+      "No estimate: the running tasks that it waits for are taking much longer than usual.";
+    return { ms: null, text };
   }
   // Queues do not compete for the places of a hosted worker.
   const isHosted = takers.every(({ hosted }) => hosted);
@@ -144,6 +156,26 @@ function leftOn(state: State, waiting: Job, worker: Worker, known: RunTimes): nu
   for (const [number, count] of worker.active) if (!add(number, count / 2)) return undefined;
   for (const { job, count } of worker.ahead) if (!add(job, count)) return undefined;
   return micros;
+}
+
+/** Whether only overdue attempts keep the job off the worker. The mean run time says nothing about their end. */
+function isFullOfOverdue(
+  state: State,
+  waiting: Job,
+  worker: Worker,
+  { known, wall }: { readonly known: RunTimes; readonly wall: number },
+): boolean {
+  if (hasRoom(worker, waiting)) return false;
+  let hasOverdue = false;
+  for (const { job: number, first, count } of tasksOn(state, worker)) {
+    const job = state.jobs.get(number);
+    if (!job || !competeOn(worker, waiting, job)) continue;
+    const meanMs = (meanMicros(job, known) ?? meanMicros(waiting, known) ?? Infinity) / 1_000;
+    for (let task = first; task < first + count; task++)
+      if (wall - assignedWall(job, task) <= overdueFactor * meanMs + startMs) return false;
+    hasOverdue = true;
+  }
+  return hasOverdue;
 }
 
 /** The weight of the job's queue, and the total weight of all unpaused queues with ready tasks. */

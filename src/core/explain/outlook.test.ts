@@ -61,6 +61,17 @@ describe("the forecast", () => {
     expect(look(cluster, cluster.submit()).forecast?.text).toContain("start in less than a second");
   });
 
+  it("gives no estimate behind tasks that are taking much longer than usual", () => {
+    const cluster = new Cluster();
+    const worker = cluster.worker("w", { cpu: 1_000 });
+    cluster.report(worker, cluster.submit({ tasks: 4 }), [{ task: 0, micros: 10_000_000 }]);
+    const job = cluster.submit();
+    const after = (ms: number) =>
+      outlook(cluster.state, job, 0, cluster.time + ms, { wall: cluster.state.wall + ms }).forecast;
+    expect(after(20_000)?.ms).toBe(25_000);
+    expect(after(60_000)).toEqual({ ms: null, text: expect.stringContaining("longer than usual") });
+  });
+
   it("counts only its queue's share of the slots", () => {
     const cluster = new Cluster();
     const worker = cluster.worker("w");

@@ -202,6 +202,10 @@ describe("attempts", () => {
       { attempt: 1, worker: "w1", state: "succeeded" },
       { attempt: 2, worker: "w2", state: "cancelled", reason: "superseded" },
     ]);
+    expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).json["attempts"]).toMatchObject([
+      { attempt: 1, text: expect.stringMatching(/^It returned a result.* reported this late/) },
+      { attempt: 2, text: expect.stringContaining("Another attempt succeeded first") },
+    ]);
   });
 
   test("of a worker stay when it is lost and forgotten", async () => {

@@ -8,7 +8,11 @@ import { isReferenceLine } from "../../../protocol/lines.ts";
 import { endReasons, taskState, type Code } from "../../../protocol/model.ts";
 import type { TaskDetailView, TaskView } from "../../../protocol/views.ts";
 import type { AttemptRecord, RecordedOutcome } from "../../storage/archive/archive.ts";
-import { attemptStateOf, endsAttempt } from "../../storage/archive/ended-attempts.ts";
+import {
+  attemptStateOf,
+  endsAttempt,
+  succeededLate,
+} from "../../storage/archive/ended-attempts.ts";
 import { heldDevices } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { isObject } from "../http/validation.ts";
@@ -98,16 +102,6 @@ export async function readTask(
     ...(lines.count > 0 && { input: inputOf(lines.bytes) }),
     ...(outcome && endOf(outcome)),
   };
-}
-
-/** Whether the attempt was recorded as lost before its worker reported the task's outcome (K5). */
-function succeededLate(
-  { attempt, code, worker }: AttemptRecord,
-  outcome: RecordedOutcome,
-): boolean {
-  return (
-    attemptStateOf(code) === "lost" && attempt === outcome.attempt && worker === outcome.worker
-  );
 }
 
 function sentOf(code: Code): Pick<TaskDetailView, "sent"> {

@@ -15,7 +15,7 @@ import { endReasons, type Amounts, type Labels } from "../../../protocol/model.t
 import { plural, timeSpan } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
-import { endsAttempt } from "../../storage/archive/ended-attempts.ts";
+import { endsAttempt, succeededLate } from "../../storage/archive/ended-attempts.ts";
 import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
 import { whyNoRoom } from "../../health/troubles/of-database.ts";
 import { memoryReasons } from "../../health/troubles/of-memory.ts";
@@ -323,6 +323,10 @@ function attemptsOf(
       const isLast = waits && i === attempts.length - 1;
       if (record.charged && record.code !== endReasons.workerLost.code) failures++;
       const { attempt, worker } = record;
+      if (outcome && succeededLate(record, outcome)) {
+        const text = `${finalAttemptText(outcome)} Its worker reported this late.`;
+        return { attempt, worker, text };
+      }
       return {
         attempt,
         worker,
@@ -333,12 +337,15 @@ function attemptsOf(
     });
   if (outcome && endsAttempt(outcome, attempts)) {
     const { attempt, worker } = outcome;
-    // Only a worker measures the run time, and the leader ends a cancelled task without its report.
-    const ran = worker === "" ? "" : ` It ran for ${timeSpan(runMsOf(outcome))}.`;
-    const text = `${sentence(endText(outcome))}.${ran}`;
-    told.push({ attempt, worker, text });
+    told.push({ attempt, worker, text: finalAttemptText(outcome) });
   }
   return told;
+}
+
+function finalAttemptText(outcome: Outcome): string {
+  // Only a worker measures the run time, and the leader ends a cancelled task without its report.
+  const ran = outcome.worker === "" ? "" : ` It ran for ${timeSpan(runMsOf(outcome))}.`;
+  return `${sentence(endText(outcome))}.${ran}`;
 }
 
 /** Describes the outcome, with the first line of its error. */

@@ -115,6 +115,16 @@ export function endsAttempt(outcome: Numbered, rows: readonly Numbered[]): boole
   return outcome.attempt > 0 && rows.every(({ attempt }) => attempt !== outcome.attempt);
 }
 
+/** Whether the attempt was recorded as lost before its worker reported the task's outcome (K5). */
+export function succeededLate(
+  { attempt, code, worker }: Pick<EndedAttempt, "attempt" | "code" | "worker">,
+  outcome: Pick<EndedAttempt, "attempt" | "worker">,
+): boolean {
+  return (
+    attemptStateOf(code) === "lost" && attempt === outcome.attempt && worker === outcome.worker
+  );
+}
+
 function next<T>(from: Iterator<T>): T | undefined {
   const { done, value } = from.next();
   return done ? undefined : value;
