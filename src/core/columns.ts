@@ -265,3 +265,8 @@ export function unended(job: Job): number {
 export function dueOf(job: Job, task: number): number {
   return job.createdTime + (job.tasks.run?.since[task] ?? 0);
 }
+
+/** When an assigned task was assigned, in cluster time. */
+export function assignedTime(job: Job, task: number): number {
+  return job.createdTime + (job.tasks.run?.since[task] ?? 0);
+}

@@ -5,7 +5,7 @@
 import { lasting, plural } from "../../protocol/text.ts";
 import { slotCount } from "../accounting.ts";
 import { classFor } from "../classes.ts";
-import { assignedWall } from "../columns.ts";
+import { assignedTime } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { competeOn, placesOf } from "../hosted/places.ts";
@@ -35,14 +35,14 @@ const startMs = 5_000;
 interface Situation {
   readonly line: InLine;
   readonly suitable: readonly Worker[];
-  readonly wall: number;
+  readonly time: number;
 }
 
 /** Task name → mean run time in microseconds, from the newest job that has one. */
 type RunTimes = ReadonlyMap<string, number>;
 
 /** The forecast for a ready task that is waiting only for other tasks. */
-export function forecast(state: State, job: Job, { line, suitable, wall }: Situation): Forecast {
+export function forecast(state: State, job: Job, { line, suitable, time }: Situation): Forecast {
   const own = classFor(state, job);
   const takers = suitable.filter((worker) => isEligible(state, job, own, worker));
   if (takers.length === 0 || roomBesideGang(state, job) === 0)
@@ -68,7 +68,7 @@ export function forecast(state: State, job: Job, { line, suitable, wall }: Situa
     if (left === undefined) return unmeasured(job);
     work += left;
   }
-  if (takers.every((worker) => isFullOfOverdue(state, job, worker, { known, wall }))) {
+  if (takers.every((worker) => isFullOfOverdue(state, job, worker, { known, time }))) {
     const text =
       "No estimate: the running tasks that it waits for are taking much longer than usual.";
     return { ms: null, text };
@@ -163,7 +163,7 @@ function isFullOfOverdue(
   state: State,
   waiting: Job,
   worker: Worker,
-  { known, wall }: { readonly known: RunTimes; readonly wall: number },
+  { known, time }: { readonly known: RunTimes; readonly time: number },
 ): boolean {
   if (hasRoom(worker, waiting)) return false;
   let hasOverdue = false;
@@ -172,7 +172,7 @@ function isFullOfOverdue(
     if (!job || !competeOn(worker, waiting, job)) continue;
     const meanMs = (meanMicros(job, known) ?? meanMicros(waiting, known) ?? Infinity) / 1_000;
     for (let task = first; task < first + count; task++)
-      if (wall - assignedWall(job, task) <= overdueFactor * meanMs + startMs) return false;
+      if (time - assignedTime(job, task) <= overdueFactor * meanMs + startMs) return false;
     hasOverdue = true;
   }
   return hasOverdue;

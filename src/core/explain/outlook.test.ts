@@ -70,6 +70,9 @@ describe("the forecast", () => {
       outlook(cluster.state, job, 0, cluster.time + ms, { wall: cluster.state.wall + ms }).forecast;
     expect(after(20_000)?.ms).toBe(25_000);
     expect(after(60_000)).toEqual({ ms: null, text: expect.stringContaining("longer than usual") });
+    // An outage or a clock change advances only the wall clock.
+    const wall = cluster.state.wall + 3_600_000;
+    expect(outlook(cluster.state, job, 0, cluster.time, { wall }).forecast?.ms).toBe(25_000);
   });
 
   it("counts only its queue's share of the slots", () => {

@@ -59,7 +59,7 @@ export function outlook(
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   const held = paused || takers.length === 0;
   if (held) return { line, change, forecast: null };
-  const bySlots = forecast(state, job, { line, suitable: takers, wall: wall ?? state.wall });
+  const bySlots = forecast(state, job, { line, suitable: takers, time });
   const byRates = rateForecast(state, job, { line, time, bySlots });
   return { line, change, forecast: pauseForecast(state, job, time, byRates) };
 }
