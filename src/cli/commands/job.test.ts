@@ -35,7 +35,7 @@ test("an enqueue at now leaves the time to the leader's clock", async () => {
   expect([code, sent]).toEqual([0, expect.stringContaining('"at":"now"')]);
 });
 
-test("the results of a job that lacks inputs are no success, although no task has failed", async () => {
+test("reading the results of a job that lacks inputs exits with 1, although no task has failed", async () => {
   const counts = { ...fakeJob({}).counts, failed: 0, cancelled: 0 };
   const job = fakeJob({ state: "cancelled", incomplete: true, counts });
   await using cluster = await fakeCluster({
@@ -47,7 +47,7 @@ test("the results of a job that lacks inputs are no success, although no task ha
   expect([code, stderr]).toEqual([1, expect.stringContaining("is incomplete")]);
 });
 
-test("a map that skips to a job that lacks inputs is no success", async () => {
+test("a map that skips to a job that lacks inputs exits with 1", async () => {
   const job = fakeJob({ state: "cancelled", incomplete: true });
   const end = encodeRecord({ kind: "end", at: { index: 9, n: 0 }, state: taskState.cancelled });
   await using cluster = await fakeCluster({

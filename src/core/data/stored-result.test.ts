@@ -29,7 +29,7 @@ test("a stored result is recorded when its bytes are here", () => {
   expect(cluster.state.payloads.get(hash)?.uses).toBe(1);
 });
 
-test("a stored result whose bytes are gone is no success: its task runs again, uncharged (A1)", () => {
+test("a stored result whose bytes are gone does not count as a success: its task runs again, uncharged (A1)", () => {
   const cluster = new Cluster();
   const worker = cluster.worker("w1");
   const job = cluster.submit();
