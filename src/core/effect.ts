@@ -99,6 +99,8 @@ export type Effect =
       readonly records: readonly StepRecord[];
     }
   | { readonly kind: "jobEnded"; readonly job: JobNumber }
+  /** The job ended as incomplete, but its client has since confirmed that it has all its inputs. */
+  | { readonly kind: "closedLate"; readonly job: JobNumber }
   /** The job with the id `by` retries this one, or reuses its caller's id. This one may have left the state. */
   | { readonly kind: "retried" | "idReused"; readonly job: JobNumber; readonly by: string }
   | { readonly kind: "retired"; readonly job: JobNumber }

@@ -389,6 +389,8 @@ export interface CloseRequest {
   readonly job: number;
   /** The number of parts that the client sent, if given. A mismatch is refused. */
   readonly parts: number | null;
+  /** The sender states that these parts are all the inputs, so a job that was stopped meanwhile lacks none (K1). */
+  readonly confirmsInputs?: boolean;
   readonly from?: AttemptName | undefined;
 }
 
@@ -408,12 +410,20 @@ export function close(turn: Turn, request: CloseRequest): Answer {
   }
   const unfit = job.gang && job.open && refuseSize(turn, job, job.tasks.count, false);
   if (unfit) return unfit;
-  if (job.open) emit(turn, { kind: "jobClosed", v: 1, job: job.number });
+  const isLate = request.confirmsInputs && job.stopping?.incomplete;
+  if (job.open || isLate) emit(turn, { kind: "jobClosed", v: 1, job: job.number });
   return { ok: true };
 }
 
 export function applyJobClosed(state: State, entry: JobClosed, effects: Effect[]): void {
   const job = jobNumbered(state, entry.job);
+  if (job.stopping?.incomplete) {
+    const { incomplete: _, ...stopping } = job.stopping;
+    job.stopping = stopping;
+    state.touched.jobs.add(job.number);
+    if (job.ended !== "") effects.push({ kind: "closedLate", job: job.number });
+    return;
+  }
   if (awaitsInputs(job)) state.wakeChecks.set(job.number, 0);
   job.open = false;
   noteUnderway(state, job);

@@ -91,6 +91,10 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
       if (!job || job.ended === "") return undefined;
       return { kind: "jobEnded", job: effect.job, state: job.ended, facts: factsOf(job) };
     }
+    case "closedLate": {
+      const job = state.jobs.get(effect.job);
+      return job && { ...effect, progress: factsOf(job).progress };
+    }
     case "retired":
     case "deleted":
       return { kind: effect.kind, job: effect.job };

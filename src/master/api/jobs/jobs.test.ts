@@ -261,6 +261,22 @@ describe("a retry", () => {
     },
   );
 
+  test("works for a job that failed while open, once its client confirms the last part", async () => {
+    const worker = await world.register();
+    const job = await world.submit([1], { open: true }, { onFailure: "stop" });
+    await settled();
+    await world.work(worker, job, () => failing);
+    for (const body of [{}, { parts: 0 }, { parts: 2 }])
+      await world.post(`/v1/jobs/${job}/close`, body);
+    expect((await world.get(`/v1/jobs/${job}`)).json).toMatchObject({ incomplete: true });
+    await world.post(`/v1/jobs/${job}/close`, { parts: 1 });
+    expect((await world.post(`/v1/jobs/${job}/retry`)).json).toMatchObject({ tasks: 1 });
+    await retire(job);
+    const { json } = await world.get(`/v1/jobs/${job}`);
+    expect(json).toMatchObject({ state: "failed", retired: true });
+    expect(json).not.toHaveProperty("incomplete");
+  });
+
   test("works for a job that was retired", async () => {
     const worker = await world.register();
     const job = await world.submit([1]);

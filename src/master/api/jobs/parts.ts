@@ -74,6 +74,7 @@ export async function handleClose(context: ApiContext, call: Call<"close">): Pro
   const retired = await retiredView(context, job);
   if (retired) return retired;
   const parts = call.body.parts ?? null;
-  await propose(context.master, { kind: "close", job, parts, ...sender(call) });
+  const confirmsInputs = parts !== null;
+  await propose(context.master, { kind: "close", job, parts, confirmsInputs, ...sender(call) });
   return seeJob(context, job, jobView, viewOfRow);
 }

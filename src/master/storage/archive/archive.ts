@@ -141,6 +141,7 @@ export type ArchiveEvent =
   | FactsRecorded
   | TasksMeasured
   | JobEnded
+  | JobClosedLate
   | JobRetired
   | JobTakenOver
   | Noted;
@@ -205,6 +206,12 @@ export interface JobTakenOver {
   readonly kind: "retried" | "idReused";
   readonly job: JobNumber;
   readonly by: JobId;
+}
+
+/** An ended job is no longer incomplete (K1). */
+export interface JobClosedLate extends Pick<JobFacts, "progress"> {
+  readonly kind: "closedLate";
+  readonly job: JobNumber;
 }
 
 export interface JobRetired {

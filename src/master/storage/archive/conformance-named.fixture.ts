@@ -1,4 +1,4 @@
-// Conformance cases for the figures of named tasks, and for unique names.
+// Conformance cases for the figures of named tasks, for unique names, and for changes to ended jobs.
 
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { noPhaseCounts } from "../../../core/jobs/phases.ts";
@@ -25,6 +25,25 @@ export function queryOf(names: readonly string[], more: Partial<TaskActivityQuer
 }
 
 export const namedCases: readonly ArchiveCase[] = [
+  {
+    name: "a late close updates the progress of an ended job, and keeps its link to a later job",
+    async run({ open }) {
+      await using archive = await open();
+      const { facts } = endEvent(1, "failed");
+      const usual = (JSON.parse(facts.progress) as unknown[]).slice(0, 15);
+      const progress = JSON.stringify([...usual, { incomplete: true }]);
+      const seen = async () => (await archive.job(1)).map(({ json }) => decodeJob(json))[0];
+      archive.add(1, noon, [
+        jobEvent(1),
+        { ...endEvent(1, "failed"), facts: { ...facts, progress } },
+        { kind: "idReused", job: 1, by: "later" },
+      ]);
+      const { incomplete, ...rest } = { ...(await seen()) };
+      equal(incomplete, true);
+      archive.add(2, noon, [{ kind: "closedLate", job: 1, progress: facts.progress }]);
+      deepEqual(await seen(), rest);
+    },
+  },
   {
     name: "a deleted job supersedes the nearest remaining job with its unique name, however far back",
     async run({ open }) {

@@ -36,7 +36,7 @@ import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
 import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob } from "./job-json.ts";
 import { errorGroupsOf, firstFailure, previewOf } from "./job-summaries.ts";
 import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
-import { copied, itemsOf, markSuperseded, takeOver, valueOf } from "./memory-rows.fixture.ts";
+import { amendRow, copied, itemsOf, markSuperseded, valueOf } from "./memory-rows.fixture.ts";
 import type { Block, Job } from "./memory-rows.fixture.ts";
 import {
   activityOf,
@@ -199,12 +199,9 @@ export class MemoryArchive extends MemoryTasks implements Archive {
       }
       case "retried":
       case "idReused":
-        return takeOver(this.#jobs, event);
-      case "retired": {
-        const job = this.#jobs.get(event.job);
-        if (job) job.row = { ...job.row, retired: true };
-        return;
-      }
+      case "closedLate":
+      case "retired":
+        return amendRow(this.#jobs, event);
       case "deleted":
         return; // `#apply` removes the job.
       case "note":

@@ -9,7 +9,7 @@ import { isTrait, traitsOf } from "./job-traits.ts";
 import { appOfJob } from "../../../core/apps/scope.ts";
 import { supersededBy, type Superseded } from "./namesakes.ts";
 import { withTakeover } from "./job-json.ts";
-import type { JobTakenOver } from "./archive.ts";
+import type { JobClosedLate, JobRetired, JobTakenOver } from "./archive.ts";
 
 export interface Job {
   row: JobRow;
@@ -58,7 +58,20 @@ export function markSuperseded(jobs: ReadonlyMap<number, Job>, deleted: number):
   for (const mark of supersededBy(row ? [row] : [], earlier)) takeOver(jobs, mark);
 }
 
-export function takeOver(jobs: ReadonlyMap<number, Job>, event: JobTakenOver | Superseded): void {
+export function amendRow(
+  jobs: ReadonlyMap<number, Job>,
+  event: JobTakenOver | JobClosedLate | JobRetired,
+): void {
+  if ("by" in event) return takeOver(jobs, event);
+  const job = jobs.get(event.job);
+  if (!job) return;
+  if (event.kind === "closedLate") {
+    const json = JSON.stringify({ ...decodeJob(job.row.json), incomplete: undefined });
+    job.row = { ...job.row, json };
+  } else job.row = { ...job.row, retired: true };
+}
+
+function takeOver(jobs: ReadonlyMap<number, Job>, event: JobTakenOver | Superseded): void {
   const job = jobs.get(event.job);
   if (job) job.row = { ...job.row, json: withTakeover(job.row.json, event.kind, event.by) };
 }

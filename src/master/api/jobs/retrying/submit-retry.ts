@@ -105,7 +105,7 @@ async function addRest(
     await propose(master, { kind: "part", job, part: part++, input }, input.size + 256);
     context.watch.touch(job);
   }
-  await propose(master, { kind: "close", job, parts: part });
+  await propose(master, { kind: "close", job, parts: part, confirmsInputs: true });
 }
 
 async function secure(master: Master, { source }: RetryPlan, part: RetryPart): Promise<void> {

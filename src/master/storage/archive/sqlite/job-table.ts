@@ -153,6 +153,11 @@ export class JobTable implements JobsKnown {
     this.#ports.onState(this.#groups.get(row.job_group).value[0], row.state, wall);
   }
 
+  setProgress(job: number, progress: string): void {
+    const row = this.#change(job);
+    if (row) row.progress = progress;
+  }
+
   takenOver({ kind, job, by }: JobTakenOver | Superseded): void {
     const row = this.#change(job);
     if (row) row.own = withTakeover(row.own, kind, by);

@@ -218,6 +218,8 @@ export class ArchiveStore {
       case "retried":
       case "idReused":
         return this.jobs.takenOver(event);
+      case "closedLate":
+        return this.jobs.setProgress(event.job, event.progress);
       case "retired":
         return this.jobs.retire(event.job);
       case "deleted":

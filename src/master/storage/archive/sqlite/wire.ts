@@ -68,6 +68,7 @@ const kinds = [
   "idReused",
   "note",
   "measures",
+  "closedLate",
 ] as const;
 
 /** Encoded batches. `text` is all their texts, one after the other. */
@@ -149,6 +150,8 @@ export class PackWriter {
       case "retried":
       case "idReused":
         return this.#string(event.by);
+      case "closedLate":
+        return this.#string(event.progress);
       case "retired":
       case "deleted":
         return undefined;
@@ -289,6 +292,8 @@ export class PackReader {
       case "retried":
       case "idReused":
         return { kind, job, by: this.#string() };
+      case "closedLate":
+        return { kind, job, progress: this.#string() };
       case "retired":
       case "deleted":
         return { kind, job };
