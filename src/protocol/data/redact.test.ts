@@ -47,3 +47,18 @@ test("what an error hides from JSON stays hidden", () => {
     expect(encodeValue(copy(unlisted))).not.toContain('"card"');
   }
 });
+
+test("an error loses a request's body and a rejected password, and keeps a response's body", () => {
+  const input = { password: "hunter2" };
+  const error = Object.assign(new Error("no"), {
+    options: { method: "POST", body: JSON.stringify(input) },
+    response: { method: "POST", status: 402, body: "declined" },
+    issues: [
+      { input: "hunter2", path: [{ input, key: "password", value: "hunter2" }] },
+      { input: "hunter2", path: ["users", 0, "password"] },
+      { input: "Ana", path: ["name"] },
+    ],
+  });
+  expect(encodeValue(error)).not.toContain("hunter2");
+  expect(encodeValue(error)).toMatch(/declined.*Ana/);
+});

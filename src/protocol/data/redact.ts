@@ -53,12 +53,32 @@ function wasSent(owner: object, name: string, value: unknown): boolean {
     // PostgreSQL lists every column of a row that violates a NOT NULL or CHECK constraint.
     case "detail":
       return typeof value === "string" && value.startsWith("Failing row contains");
+    // These are the options of `fetch`, as ky keeps them. Next to a status, a body is the response's.
+    case "body":
+      return isFetchOptions(owner);
     // A validator names the field whose value it has rejected.
     case "value":
-      return isSecretName(ownText(owner, "path") ?? "");
+    case "input":
+    case "originalValue":
+      return rejectedPath(owner, name).some((key) => typeof key === "string" && isSecretName(key));
     default:
       return requestParts.has(name);
   }
+}
+
+function isFetchOptions(owner: object): boolean {
+  if (ownText(owner, "method") === undefined || ownText(owner, "message") !== undefined)
+    return false;
+  return !["status", "statusCode"].some((name) => Object.hasOwn(owner, name));
+}
+
+/** A path is a text, or a list of keys or of Valibot's items. Such an item repeats the value next to its `key`. */
+function rejectedPath(owner: object, name: string): readonly unknown[] {
+  const path = ownValue(owner, "path");
+  if (Array.isArray(path))
+    return path.map((item: unknown) => ownValue(Object(item), "key") ?? item);
+  const isItem = name === "value" && Object.hasOwn(owner, "input");
+  return [path, isItem ? ownValue(owner, "key") : undefined];
 }
 
 function hasStatement(owner: object): boolean {
