@@ -49,12 +49,7 @@ import { asInSlot, memorySkein } from "./memory-skein.ts";
 import { abortError, cancelError, MemoryFlow, onCancel } from "./memory-flow.ts";
 import { MemorySteps } from "./memory-steps.ts";
 import { undoName } from "../protocol/apps/undos.ts";
-import {
-  inputRecordIn,
-  restoreTaskDefaults,
-  undoneTask,
-  type UndoWork,
-} from "../worker/slots/child/undone-task.ts";
+import { inputRecordIn, undoneTask, type UndoWork } from "../worker/slots/child/undone-task.ts";
 import type { EmittedValue, RanStep, RanTask, RunTaskOptions } from "./run-task-types.ts";
 import { withinRunTimeout } from "./run-timeout.ts";
 import { atRealDate, withDateAhead } from "./virtual-date.ts";
@@ -178,11 +173,8 @@ async function runUndo(
     ...(await undoneTask(work, { port, decode, warn, childValue })),
     keyOf: base.stepKey,
   };
-  const run = (value: never, ctx: never) => {
-    restoreTaskDefaults(value, defaultsIn(copied(input), value), work);
-    // The cast stands for the type that `defineTask` has checked.
-    return undo(value, ctx, undone as never);
-  };
+  // The cast stands for the type that `defineTask` has checked.
+  const run = (value: never, ctx: never) => undo(value, ctx, undone as never);
   const name = undoName(task.name);
   const { stepKey } = fakeTaskContext({ job: base.stepKey(name) });
   const own = {
@@ -263,7 +255,7 @@ interface Trial extends FlowPosition {
 
 interface ParsedInput {
   readonly input: unknown;
-  readonly inputRecord?: () => string;
+  readonly inputRecord?: ReturnType<typeof inputRecorder>;
 }
 
 /** Resolves to a `Halt` at a suspension. */
@@ -382,8 +374,8 @@ async function validatedInput(
   if (!validated.issues) {
     const input = validated.value;
     const defaults = defaultsIn(decode(json), input);
-    if (recorded !== undefined) restoreDefaults(input, defaults, recorded);
-    return { input, inputRecord: inputRecorder(source, input, defaults) };
+    restoreDefaults(defaults, [recorded, undoneRecord]);
+    return { input, inputRecord: inputRecorder(source, input, defaults, warn) };
   }
   const issues = issuesText(validated.issues);
   const accepted = acceptedInput(source, [undoneRecord, recorded]);

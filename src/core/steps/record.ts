@@ -95,7 +95,7 @@ function abortedJob(state: State, request: RecordStepsRequest): Job | undefined 
   return isAborted || isHolding(job, task, attempt, worker) ? job : undefined;
 }
 
-/** Such a record is only sent along with another one. */
+/** Such a record may be sent along with another one. */
 function isCompanion(type: StepRecord["type"]): boolean {
   return type === "defaults" || type === "began";
 }

@@ -13,9 +13,8 @@ import { SlotSkein } from "./slot-skein.ts";
 import { AttemptStalls } from "./slot-stalls.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
 import { isWrapOf } from "./slot-wrap.ts";
-import type { Default } from "../steps/input-defaults.ts";
 import type { Halt } from "../steps/step-halts.ts";
-import type { Drain, Suspended } from "../steps/step-port.ts";
+import type { Drain, InputRecord, Suspended } from "../steps/step-port.ts";
 import type { AbandonedFunction, AbandonedFunctions } from "./abandoned-functions.ts";
 import type { RangeOrigin } from "../../../protocol/model.ts";
 import type { FunctionEnd, StepRun } from "../steps/step-run.ts";
@@ -57,10 +56,8 @@ export interface RunnerAttempt {
   stalls?: AttemptStalls;
   /** Set once the task has asked for a step or a wait. */
   steps?: StepRun;
-  /** What the task's schema has added to the input. */
-  defaults?: readonly Default[];
   /** From `inputRecorder`. */
-  inputRecord?: () => string;
+  inputRecord?: () => InputRecord;
   /** Set for an undo. It has what its task recorded about the input. */
   undone?: { readonly inputRecord: string | undefined };
   /** The function has been called, and has not returned its promise yet. */

@@ -1,4 +1,4 @@
-// An input that its schema accepted when the job began, and rejects later.
+// An input that its schema accepted when the job began, and later rejects or parses differently.
 
 import { randomUUID } from "node:crypto";
 import { afterEach, expect, test, vi } from "vitest";
@@ -15,7 +15,7 @@ import type { StepPort } from "../steps/step-port.ts";
 let isPast = false;
 afterEach(() => void vi.restoreAllMocks());
 
-const json = JSON.stringify({ day: "2030-01-01", guests: [" Ana "], extra: 1 });
+const json = JSON.stringify({ day: "2030-01-01", guests: [" Ana "], extra: 1, none: null });
 const booking = (more = {}) =>
   z.object({
     day: z.coerce.date().refine(() => !isPast, "is past"),
@@ -30,6 +30,7 @@ const undescribed = (schema: z.ZodType) => ({
 /** Runs a first attempt, and lets the day pass. */
 async function begun(first: object) {
   const records: StepRecord[] = [];
+  const recordsAtEffect: StepRecord[] = [];
   const inputs: unknown[] = [];
   const exchange = vi.fn<StepPort["exchange"]>(async ({ add = [], after }) => {
     for (const ask of add) records.push({ value: "0", ...ask });
@@ -42,7 +43,7 @@ async function begun(first: object) {
   const run = async (input: { guests: string[] }, ctx: SlotTaskContext) => {
     undo(input);
     input.guests.push("added by the function");
-    await ctx.step("input", () => 1);
+    await ctx.step("input", () => void recordsAtEffect.push(...records));
   };
   const next = (input: object, { name = "book", attempt = 2, code = "v2" } = {}) =>
     new Promise<string>((resolve) => {
@@ -64,14 +65,13 @@ async function begun(first: object) {
   isPast = false;
   expect(await next(first, { attempt: 1, code: "v1" })).toMatch(/^succeeded/);
   isPast = true;
-  return { next, inputs, exchange, warn, records };
+  return { next, inputs, exchange, warn, records, recordsAtEffect };
 }
 
 const asUndo = { name: "book/undo", attempt: 1 };
 
 test("a resumed job and its undo get the input as first parsed, even after a deploy", async () => {
-  const { next, inputs, exchange, warn } = await begun(booking());
-  expect(exchange.mock.calls.filter(([{ add }]) => add?.length)).toHaveLength(1);
+  const { next, inputs, warn } = await begun(booking());
   expect(await next(booking())).toMatch(/^succeeded/);
   expect(await next(booking(), asUndo)).toMatch(/^succeeded/);
   expect(inputs).toStrictEqual([inputs[0], inputs[0], inputs[0]]);
@@ -147,4 +147,79 @@ test("a failure to read the records is not blamed on the input", async () => {
   const { next, exchange } = await begun(booking());
   exchange.mockRejectedValue(new Error("no leader"));
   expect(await next(booking())).toMatch(/^error .*no leader/);
+});
+
+class Entity {
+  readonly kind = "entity";
+}
+class Sealed {
+  readonly #names: string[] = [];
+  push(name: string) {
+    this.#names.push(name);
+  }
+}
+const guests = z.array(z.string());
+const keyed = z.object({ guests, key: z.string().default(randomUUID) });
+const adding = (make: () => unknown) => keyed.transform((one) => ({ ...one, added: make() }));
+const entity = (more: () => object) =>
+  keyed.transform((one) => Object.assign(new Entity(), one, more()));
+const keys = (length: number) => Array.from({ length }, () => ({ key: randomUUID() }));
+
+test.each([
+  ["by the thousand", adding(() => keys(1_000))],
+  ["that are long", adding(() => randomUUID().repeat(10))],
+  ["that replace null", keyed.extend({ none: z.null().transform(() => randomUUID()) })],
+  ["in an instance", entity(() => ({ at: new Date(), ms: Date.now() }))],
+  ["of an asynchronous schema", adding(() => keys(300)).transform(async (one) => one)],
+  ["next to one that is null", adding(() => null)],
+  ["that are set in place", z.any().transform((one) => Object.assign(one, { key: randomUUID() }))],
+])("defaults %s are the same in the replay and the undo", async (_, schema) => {
+  const { next, inputs, warn } = await begun(schema);
+  await next(schema);
+  await next(schema, asUndo);
+  expect(inputs).toStrictEqual([inputs[0], inputs[0], inputs[0]]);
+  expect(warn).not.toHaveBeenCalled();
+});
+
+test.each([
+  ["is an instance", adding(() => new Set()), "input.added"],
+  ["is frozen", adding(() => Object.freeze({ key: 1 })), "input.added.key"],
+  [
+    "may be private",
+    keyed.extend({ guests: guests.transform(() => new Sealed()) }),
+    "input.guests",
+  ],
+  ["is too long", adding(() => "x".repeat(300_000)), "input.added"],
+  ["is one of too many", adding(() => keys(3_000)), "input.added[].key"],
+])("the first step warns of a default that %s, and keeps the others", async (_, schema, field) => {
+  const { next, inputs, warn } = await begun(schema);
+  expect(warn.mock.calls.join()).toContain(`defaults for ${field}. `);
+  expect(await next(schema)).toMatch(/^succeeded/);
+  expect(inputs[1]).toHaveProperty("key", (inputs[0] as { key: string }).key);
+  expect(warn).toHaveBeenCalledTimes(1);
+});
+
+test("a constant default survives a deploy that changes it", async () => {
+  const { next, inputs } = await begun(entity(() => ({ rate: 0.1, none: "EUR" })));
+  await next(entity(() => ({ rate: 0.2, none: "USD" })));
+  expect(inputs[1]).toMatchObject({ rate: 0.1, none: "EUR" });
+});
+
+test("a record of 0.8.0 is restored", async () => {
+  const { next, records, inputs } = await begun(keyed);
+  Object.assign(records[0] ?? {}, { value: '[[["key"],"old"]]' });
+  await next(keyed);
+  expect(inputs[1]).toMatchObject({ key: "old" });
+});
+
+test("defaults survive a crash inside the first step", async () => {
+  const { next, records, recordsAtEffect, inputs } = await begun(keyed);
+  records.length = recordsAtEffect.length;
+  expect(await next(keyed)).toMatch(/^succeeded/);
+  expect(inputs[1]).toStrictEqual(inputs[0]);
+});
+
+test("a schema that supplies no default costs no request", async () => {
+  const { exchange } = await begun(z.object({ guests, day: z.coerce.date() }));
+  expect(exchange.mock.calls.filter(([{ add }]) => add?.length)).toHaveLength(1);
 });

@@ -40,7 +40,7 @@ import { Halt } from "../steps/step-halts.ts";
 import type { FunctionEnd } from "../steps/step-run.ts";
 import { endHalted, suspendSkein, untilHalt } from "./slot-steps.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
-import { inputRecordIn, restoreTaskDefaults, undoneTask } from "./undone-task.ts";
+import { inputRecordIn, undoneTask } from "./undone-task.ts";
 
 /** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
 export type PreparedTasks = Map<string, FunctionRunner>;
@@ -133,10 +133,7 @@ export class FunctionRunner {
       });
       if (runner.endsUnstarted(attempt)) return;
       attempt.undone = { inputRecord: inputRecordIn(work.records) };
-      const run = (input: unknown, ctx: unknown) => {
-        restoreTaskDefaults(input, attempt.defaults ?? [], work);
-        return task.undo?.(input, ctx, undone);
-      };
+      const run = (input: unknown, ctx: unknown) => task.undo?.(input, ctx, undone);
       const ready = { task: { ...task, run }, setup };
       new FunctionRunner(runner, ready, { hasNeighbours: this.#hasNeighbours }).#start(attempt);
     } catch (error) {
@@ -216,15 +213,20 @@ export class FunctionRunner {
     }
     const { value } = validated;
     const context = this.#contextOf(attempt);
-    const defaults = (attempt.defaults = defaultsIn(given, value));
-    attempt.inputRecord = inputRecorder(source, value, defaults);
-    if (defaults.length === 0 || !mayHaveRecords(attempt))
+    // A schema that returns its argument may have filled it in.
+    const isInPlace = typeof value === "object" && value === given;
+    const defaults = defaultsIn(isInPlace ? source.given() : given, value);
+    const report = (text: string) => warn(this.#runner, attempt, text);
+    attempt.inputRecord = inputRecorder(source, value, defaults, report);
+    if (defaults.length === 0 || !mayHaveRecords(attempt)) {
+      if (attempt.undone) restoreDefaults(defaults, [attempt.undone.inputRecord]);
       return this.#call(attempt, value, context);
+    }
     void SlotTaskContext.stepsOf(context)
       .recordedInput()
       .then(({ json: recorded }) => {
         if (attempt.steps?.isHalted || this.#runner.endsUnstarted(attempt)) return;
-        if (recorded !== undefined) restoreDefaults(value, defaults, recorded);
+        restoreDefaults(defaults, [recorded, attempt.undone?.inputRecord]);
         this.#call(attempt, value, context);
       });
   }
@@ -249,7 +251,7 @@ export class FunctionRunner {
       return this.#refuse(attempt, rejectedAgain(issues, accepted.why, { isOfApp }));
     }
     warn(this.#runner, attempt, acceptedWarning(issues));
-    attempt.defaults = defaultsIn(source.given(), accepted.value);
+    restoreDefaults(defaultsIn(source.given(), accepted.value), [attempt.undone?.inputRecord]);
     this.#call(attempt, accepted.value, context);
   }
 

@@ -6,7 +6,6 @@ import { recordsForUndo, type StepRecord } from "../../../protocol/model/steps.t
 import type { StepHost, StepPort } from "../steps/step-port.ts";
 import { unusableValue } from "../steps/step-values.ts";
 import { checkedKey } from "./slot-keys.ts";
-import { restoreDefaults, type Default } from "../steps/input-defaults.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
 /** The response of GET /v1/attempt/undo. */
@@ -67,16 +66,6 @@ async function uncollected(reader: Reader, name: string, child: string) {
     );
     return undefined;
   }
-}
-
-/** Gives the undo's input the defaults that the task's input had. `added` are those that the schema has just added. */
-export function restoreTaskDefaults(
-  input: unknown,
-  added: readonly Default[],
-  { records }: Pick<UndoWork, "records">,
-): void {
-  const recorded = inputRecordIn(records);
-  if (recorded !== undefined) restoreDefaults(input, added, recorded);
 }
 
 export function inputRecordIn(records: readonly StepRecord[]): string | undefined {

@@ -8,14 +8,20 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { isSameCode } from "./code-digest.ts";
-import { isContainer, type Default } from "./input-defaults.ts";
+import {
+  defaultsToStore,
+  isContainer,
+  type Default,
+  type Path,
+  type StoredDefault,
+} from "./input-defaults.ts";
 import { shapeOf, type DescribedSchema } from "./schema-shape.ts";
+import type { InputRecord } from "./step-port.ts";
 
 /** Every attempt with a schema pays for the copy, and every job with steps for the record. */
 const valuesMax = 2_000;
 const changesLengthMax = 4_096;
 
-type Path = readonly string[];
 type Change =
   | readonly [Path, "deleted" | "undefined"]
   | readonly [Path, "json", unknown]
@@ -42,12 +48,14 @@ export function inputRecorder(
   source: InputSource,
   parsed: unknown,
   defaults: readonly Default[],
-): () => string {
+  warn: (text: string) => void,
+): () => InputRecord {
   const copy = copyOf(parsed);
   return () => {
-    const changes = copy && changesBetween(source.given(), copy.value, defaults);
+    const stored = defaultsToStore(defaults, warn);
+    const changes = copy && changesBetween(source.given(), copy.value, stored);
     const acceptance: Acceptance = { code: source.code(), shape: shapeOf(source.schema), changes };
-    return JSON.stringify([...defaults, [[], acceptance]]);
+    return { json: JSON.stringify([...stored, [[], acceptance]]), hasDefaults: stored.length > 0 };
   };
 }
 
@@ -106,7 +114,7 @@ function copyOf(parsed: unknown): { readonly value: unknown } | undefined {
 function changesBetween(
   given: unknown,
   parsed: unknown,
-  defaults: readonly Default[],
+  defaults: readonly StoredDefault[],
 ): Change[] | undefined {
   const added = new Set<unknown>(defaults.map(([, value]) => value));
   const changes: Change[] = [];

@@ -1,53 +1,121 @@
 // A task's schema runs in every attempt, and a default such as `randomUUID` or `new Date` gives another value each
-// time. So what the schema has added to the input is recorded with the first step, and put back before a replay.
+// time. So whatever the schema supplies where the input has nothing or null is recorded before the first step, and put
+// back before a replay. What cannot be put back is reported at that step.
 
-export type Default = readonly [path: readonly string[], value: string | number | boolean];
+import { typeOf } from "../../../protocol/data/values.ts";
+import { limits } from "../../../protocol/limits.ts";
 
-/** Only so many objects are searched, because every attempt with a schema pays for it. */
-const objectsMax = 200;
+export type Path = readonly string[];
+type Plain = string | number | boolean;
+export type StoredDefault = readonly [path: Path, value: Plain];
 
-/** The values in `validated` that `given` lacks. Call it before the function can change its input. */
-export function defaultsIn(given: unknown, validated: unknown): readonly Default[] {
+export interface Default {
+  readonly path: Path;
+  /** Absent if it cannot be stored. A date is in milliseconds. */
+  readonly value?: Plain;
+  /** The object that has the field. Absent if the field cannot be set. */
+  readonly owner?: object;
+}
+
+/** It leaves room for the rest of the record. */
+const storedBytesMax = limits.partBytesMax / 2;
+const fieldsShown = 10;
+
+/** The values in `parsed` where `given` has nothing or null. Call it before the function can change its input. */
+export function defaultsIn(given: unknown, parsed: unknown): readonly Default[] {
   const found: Default[] = [];
-  let left = objectsMax;
-  const search = (from: unknown, into: object, path: readonly string[]) => {
-    for (const [name, value] of Object.entries(into)) {
-      const before: unknown = isObject(from) ? Reflect.get(from, name) : undefined;
-      if (isContainer(value)) {
-        if (left-- > 0) search(before, value, [...path, name]);
-      } else if (before === undefined && left-- > 0) {
-        const plain: unknown = value instanceof Date ? value.getTime() : value;
-        if (isPlain(plain)) found.push([[...path, name], plain]);
-      }
+  const path: string[] = [];
+  const owners: object[] = [];
+  const searchFields = (before: unknown, owner: object): void => {
+    if (owners.includes(owner)) return;
+    owners.push(owner);
+    for (const name of Object.keys(owner)) {
+      path.push(name);
+      search(isObject(before) ? Reflect.get(before, name) : undefined, Reflect.get(owner, name));
+      path.pop();
+    }
+    owners.pop();
+  };
+  const search = (before: unknown, value: unknown): void => {
+    if (value === before || isNothing(value) || typeof value === "function") return;
+    if (isContainer(value)) {
+      searchFields(before, value);
+    } else if (isNothing(before)) {
+      // An added instance is not searched, because fields such as a decimal's digits are only valid together.
+      found.push(defaultAt([...path], value, owners.at(-1)));
+    } else if (isContainer(before) && isObject(value) && typeOf(value) === "Object") {
+      // An instance without public fields may have defaults in private ones.
+      if (Object.keys(value).length === 0) found.push({ path: [...path] });
+      else searchFields(before, value);
     }
   };
-  if (isContainer(validated)) search(given, validated, []);
+  try {
+    search(given, parsed);
+  } catch {
+    // A getter that throws must not fail the job. The search is incomplete, so the whole input is reported.
+    found.push({ path: [] });
+  }
   return found;
 }
 
-/** Puts recorded defaults in the place of new ones. A field that the schema no longer adds stays as it is. */
-export function restoreDefaults(
-  validated: unknown,
-  current: readonly Default[],
-  json: string,
-): void {
-  // The slot wrote it from `defaultsIn`.
-  const recorded = new Map(
-    (JSON.parse(json) as Default[]).map(([path, value]) => [JSON.stringify(path), value]),
-  );
-  for (const [path, fresh] of current) {
-    const value = recorded.get(JSON.stringify(path));
-    const name = path.at(-1) ?? "";
-    const owner = path
-      .slice(0, -1)
-      .reduce<unknown>((one, key) => Reflect.get(Object(one), key), validated);
-    if (typeof value !== typeof fresh || !isObject(owner)) continue;
-    Reflect.set(
-      owner,
-      name,
-      Reflect.get(owner, name) instanceof Date ? new Date(Number(value)) : value,
-    );
+function defaultAt(path: Path, supplied: unknown, owner: object | undefined): Default {
+  const value = supplied instanceof Date ? supplied.getTime() : supplied;
+  if (!owner || !isPlain(value)) return { path };
+  const field = Object.getOwnPropertyDescriptor(owner, path.at(-1) ?? "");
+  return field?.writable ? { path, value, owner } : { path, value };
+}
+
+/** Returns the defaults that fit in the record, and warns of those that a replay will compute again. */
+export function defaultsToStore(
+  defaults: readonly Default[],
+  warn: (text: string) => void,
+): readonly StoredDefault[] {
+  const stored: StoredDefault[] = [];
+  const recomputed = new Set<string>();
+  let bytesLeft = storedBytesMax;
+  for (const { path, value, owner } of defaults) {
+    const bytes = Buffer.byteLength(JSON.stringify([path, value])) + 1;
+    if (value !== undefined && bytes <= bytesLeft) {
+      stored.push([path, value]);
+      bytesLeft -= bytes;
+      if (owner) continue;
+    }
+    if (recomputed.size < fieldsShown) recomputed.add(fieldAt(path));
   }
+  if (recomputed.size > 0) warn(recomputedWarning([...recomputed]));
+  return stored;
+}
+
+/** Puts recorded defaults in the place of new ones. A later record takes precedence. */
+export function restoreDefaults(
+  defaults: readonly Default[],
+  records: readonly (string | undefined)[],
+): void {
+  // `inputRecorder` wrote them.
+  const entries = records.flatMap((json) => (json ? (JSON.parse(json) as [Path, unknown][]) : []));
+  if (entries.length === 0) return;
+  const recorded = new Map(entries.map(([path, value]) => [JSON.stringify(path), value]));
+  for (const { path, value: fresh, owner } of defaults) {
+    const value = recorded.get(JSON.stringify(path));
+    if (!owner || value === fresh || typeof value !== typeof fresh) continue;
+    const name = path.at(-1) ?? "";
+    const isDate = Reflect.get(owner, name) instanceof Date;
+    Reflect.set(owner, name, isDate ? new Date(Number(value)) : value);
+  }
+}
+
+/** The items of an array share a name. */
+function fieldAt(path: Path): string {
+  const parts = path.map((name) => (/^\d+$/.test(name) ? "[]" : `.${name.slice(0, 40)}`));
+  return `input${parts.join("")}`;
+}
+
+function recomputedWarning(fields: readonly string[]): string {
+  return `Cannot keep the schema's defaults for ${fields.join(", ")}. Only strings, finite numbers, booleans and dates in writable public fields are kept, up to ${storedBytesMax / 1024} KiB. A replay or an undo computes the rest again, and may repeat an effect if they differ. Pass such values in the input, or compute them in a step.`;
+}
+
+function isNothing(value: unknown): boolean {
+  return value === undefined || value === null;
 }
 
 function isObject(value: unknown): value is object {
@@ -60,7 +128,6 @@ export function isContainer(value: unknown): value is object {
   );
 }
 
-function isPlain(value: unknown): value is Default[1] {
-  if (typeof value === "string") return value.length <= 256;
-  return typeof value === "boolean" || Number.isFinite(value);
+function isPlain(value: unknown): value is Plain {
+  return typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
 }

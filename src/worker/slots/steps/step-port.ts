@@ -73,8 +73,8 @@ export interface StepHost {
   readonly decode: (json: string) => unknown;
   /** The classes that the task has declared. */
   readonly errors?: readonly ErrorClass[] | undefined;
-  /** Returns the JSON of what the schema has made of the input, if the task has a schema. */
-  readonly inputRecord?: (() => string | undefined) | undefined;
+  /** Returns what the schema has made of the input, if the task has a schema. */
+  readonly inputRecord?: (() => InputRecord | undefined) | undefined;
   readonly finalErrors: readonly string[];
   /** The tries that each step gets. Without it, steps share the task's failures, and `isLast` decides. */
   readonly attemptsMax: number | undefined;
@@ -139,4 +139,9 @@ export function suspensionBehind(error: unknown): Suspended | undefined {
 /** A promise that never settles. Each is a new one, so that whatever awaits it can be garbage collected. */
 export function never(): Promise<never> {
   return new Promise(() => {});
+}
+
+export interface InputRecord {
+  readonly json: string;
+  readonly hasDefaults: boolean;
 }

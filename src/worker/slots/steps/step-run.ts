@@ -219,6 +219,8 @@ export class StepRun {
   }
 
   async #begin(call: Call): Promise<void> {
+    const storing = this.#doom || this.isHalted ? undefined : this.#work.recordInput();
+    if (storing) await storing;
     const isStep = call.request.type === "step";
     const ready = isStep && !this.#doom ? this.#host.port.ready?.() : undefined;
     if (ready) await ready;

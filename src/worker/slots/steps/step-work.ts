@@ -84,6 +84,7 @@ export class StepWork {
   readonly unrecorded = new Set<Call>();
   #cutOff: SkeinError | undefined;
   #hasBegun = false;
+  #storingDefaults: Promise<unknown> | undefined;
 
   constructor(options: StepWorkOptions) {
     this.#o = options;
@@ -111,7 +112,6 @@ export class StepWork {
   async begin(call: Call): Promise<boolean> {
     const { request, name } = call;
     this.#checkRoom();
-    this.#noteDefaults();
     this.reportDoubt();
     switch (request.type) {
       case "step":
@@ -142,13 +142,18 @@ export class StepWork {
     if (log.bytes > limits.stepBytesMax) throw texts.tooManyBytes();
   }
 
-  #noteDefaults(): void {
-    if (this.#hasBegun) return;
+  /** No call may begin before the returned promise resolves, because a default may be the key of its effect. */
+  recordInput(): Promise<unknown> | undefined {
+    if (this.#hasBegun) return this.#storingDefaults;
     this.#hasBegun = true;
     const { host, log } = this.#o;
-    if (host.code === undefined || log.find("defaults", texts.defaultsName)) return;
-    const value = host.inputRecord?.();
-    if (value !== undefined) log.addLater({ type: "defaults", name: texts.defaultsName, value });
+    if (host.code === undefined || log.find("defaults", texts.defaultsName)) return undefined;
+    const record = host.inputRecord?.();
+    if (!record) return undefined;
+    const ask = { type: "defaults", name: texts.defaultsName, value: record.json } as const;
+    if (record.hasDefaults) this.#storingDefaults = log.add(ask);
+    else log.addLater(ask);
+    return this.#storingDefaults;
   }
 
   async #runStep(call: Call, act: unknown): Promise<boolean> {
