@@ -233,3 +233,52 @@ test.for([
     expect(sockets).toHaveLength(dials);
   },
 );
+
+/** Each dial waits until the test settles it, as with a master that is too busy for handshakes. */
+async function poolOfSlowDials() {
+  const { server } = await poolTo(echo);
+  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const dials: { open: () => void; fail: (error: Error) => void }[] = [];
+  const dial: Dialer["dial"] = async (target) => {
+    await new Promise<void>((open, fail) => dials.push({ open, fail }));
+    return new Dialer().dial(target);
+  };
+  const pool = new HttpPool({ dial }, { idleMs });
+  onTestFinished(() => pool.destroy());
+  const send = (more: Partial<HttpRequest> = {}) =>
+    pool.request({ origin, path: "/", method: "PUT", ...more }).then(
+      ({ statusCode }) => statusCode,
+      (error: Error) => error.message,
+    );
+  return { pool, dials, send };
+}
+
+test.each([false, true])("abandoned requests cause few handshakes (fresh: %s)", async (fresh) => {
+  const { pool, dials, send } = await poolOfSlowDials();
+  for (let n = 0; n < 100; n++) {
+    const controller = new AbortController();
+    const sent = send({ fresh, signal: controller.signal });
+    controller.abort();
+    await sent;
+  }
+  for (const { open } of dials) open();
+  await vi.waitUntil(() => !pool.isBusy, 10_000);
+  expect(dials).toHaveLength(8);
+});
+
+test("requests that wait to connect fail with the dial before them, and later ones try again", async () => {
+  const { dials, send } = await poolOfSlowDials();
+  const sent = Array.from({ length: 100 }, () => send());
+  expect(dials).toHaveLength(8);
+  for (const { fail } of dials.splice(0)) fail(new Error("no response"));
+  expect(new Set(await Promise.all(sent))).toEqual(new Set(["no response"]));
+  const later = send();
+  dials[0]?.open();
+  expect(await later).toBe(200);
+});
+
+test("the limit on handshakes does not limit open connections", async () => {
+  const { send, sockets } = await poolTo((_, response) => void response.write("a"), Infinity);
+  await Promise.all(Array.from({ length: 30 }, () => send()));
+  expect(sockets).toHaveLength(30);
+});

@@ -8,6 +8,8 @@
 // - A router may tie a connection to one instance, so a connection that stays unavailable is replaced.
 // - A router may forget an idle connection without a word to either side. So none is used after `idleMs`, or after
 //   another one to the same origin was lost.
+// - A handshake costs a master far more than a request. So only a few run at once, or the retries that an overload
+//   causes would prolong it.
 // - Idle connections do not keep the process alive, so a pool need not be closed.
 
 import { setMaxListeners } from "node:events";
@@ -36,6 +38,8 @@ interface PoolOptions {
 interface Origin {
   readonly url: URL;
   readonly permits: Semaphore;
+  readonly dials: Semaphore;
+  lastDialError?: unknown;
   /** The newest is last and is taken first, so that a surplus grows old and closes. */
   readonly idle: Connection[];
   isRetired: boolean;
@@ -46,6 +50,8 @@ const headBytesMax = 256 * 1024;
 /** A router that chooses between two instances at random misses the leader this often once in 2,000 requests. */
 const resendsMax = 10;
 const resendMsMax = 200;
+/** The connections to one origin that may be opening at once. */
+const dialsMax = 8;
 /** After one such response, a router that chooses per request needs no new handshake. */
 const unavailableMax = 2;
 /**
@@ -116,7 +122,8 @@ export class HttpPool {
     const known = this.#origins.get(name);
     if (known) return known;
     const permits = new Semaphore(this.#options.connectionsMax ?? Infinity);
-    const origin = { url: new URL(name), permits, idle: [], isRetired: false };
+    const dials = new Semaphore(dialsMax);
+    const origin = { url: new URL(name), permits, dials, idle: [], isRetired: false };
     this.#origins.set(name, origin);
     return origin;
   }
@@ -127,7 +134,8 @@ export class HttpPool {
       if (exchange.isOver) return;
       // A dial outlives an aborted request, so that a retry on a slow network finds the connection open.
       const open = () => connect(this.#dialer, origin.url, this.#closing.signal);
-      let connection = this.#takeIdle(origin) ?? (await open());
+      let connection = this.#takeIdle(origin) ?? (await this.#dialInTurn(origin, exchange, open));
+      if (!connection) return;
       connection.socket.ref();
       if (mayExposeOwnToken(request, connection))
         connection = await ruleOutProxy(request, connection, open);
@@ -140,6 +148,24 @@ export class HttpPool {
       this.#open.delete(exchange);
       if (!this.isBusy) this.#open = new Set();
     }
+  }
+
+  /** Returns nothing if the request has ended while it waited. */
+  #dialInTurn(origin: Origin, exchange: Exchange, open: () => Promise<Connection>) {
+    const errorBefore = origin.lastDialError;
+    return origin.dials.run(async () => {
+      if (exchange.isOver) return undefined;
+      const idle = this.#takeIdle(origin);
+      if (idle) return idle;
+      // Otherwise the last request to a lost machine would wait for the timeouts of all the others.
+      if (origin.lastDialError !== errorBefore) throw origin.lastDialError;
+      try {
+        return await open();
+      } catch (error) {
+        origin.lastDialError = error;
+        throw error;
+      }
+    });
   }
 
   /** The wall clock also advances while a serverless function is frozen, when no timer fires. */
