@@ -7,7 +7,7 @@ import { errorOf } from "../../protocol/errors.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import { isLastAttempt, type RunnerAttempt } from "../slots/child/slot-attempt.ts";
 import { errorJson } from "../slots/common/task-errors.ts";
-import type { FunctionEnd } from "../slots/steps/step-run.ts";
+import type { FunctionEnd } from "../slots/steps/step-port.ts";
 import type { Listeners } from "./listeners.ts";
 import type { RunnerWatcher } from "./hosted-runner.ts";
 import type { FinalOutcome } from "./thread-wire.ts";

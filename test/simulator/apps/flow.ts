@@ -13,9 +13,13 @@ import { stepLabel, type FollowUp } from "../../../src/protocol/model/steps.ts";
 import type { SlotAttempt } from "../../../src/worker/slots/executor.ts";
 import { errorFields } from "../../../src/worker/slots/common/error-fields.ts";
 import { isFinalError } from "../../../src/worker/slots/common/task-errors.ts";
-import type { Invocation, StepAnswer } from "../../../src/worker/slots/steps/step-port.ts";
+import type {
+  Invocation,
+  StepAnswer,
+  FunctionEnd,
+} from "../../../src/worker/slots/steps/step-port.ts";
 import type { StepPort, StepRequest } from "../../../src/worker/slots/steps/step-port.ts";
-import { StepRun, type FunctionEnd } from "../../../src/worker/slots/steps/step-run.ts";
+import { StepRun } from "../../../src/worker/slots/steps/step-run.ts";
 import { partInput } from "../clients.ts";
 import type { SimInput } from "../executor.ts";
 import type { Process } from "../process.ts";

@@ -14,10 +14,10 @@ import { AttemptStalls } from "./slot-stalls.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
 import { isWrapOf } from "./slot-wrap.ts";
 import type { Halt } from "../steps/step-halts.ts";
-import type { Drain, InputRecord, Suspended } from "../steps/step-port.ts";
+import type { Drain, InputRecord, Suspended, FunctionEnd } from "../steps/step-port.ts";
 import type { AbandonedFunction, AbandonedFunctions } from "./abandoned-functions.ts";
 import type { RangeOrigin } from "../../../protocol/model.ts";
-import type { FunctionEnd, StepRun } from "../steps/step-run.ts";
+import type { StepRun } from "../steps/step-run.ts";
 
 export interface RunnerAttempt {
   readonly seq: number;

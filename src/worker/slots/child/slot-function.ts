@@ -37,7 +37,7 @@ import {
 } from "../steps/accepted-input.ts";
 import { defaultsIn, restoreDefaults } from "../steps/input-defaults.ts";
 import { Halt } from "../steps/step-halts.ts";
-import type { FunctionEnd } from "../steps/step-run.ts";
+import type { FunctionEnd } from "../steps/step-port.ts";
 import { endHalted, suspendSkein, untilHalt } from "./slot-steps.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { inputRecordIn, undoneTask } from "./undone-task.ts";

@@ -145,3 +145,7 @@ export interface InputRecord {
   readonly json: string;
   readonly hasDefaults: boolean;
 }
+
+/** The error that the attempt will fail with, even if its function catches it. */
+export type Doom = { readonly error: unknown };
+export type FunctionEnd = { readonly value: unknown } | { readonly error: unknown };

@@ -20,14 +20,11 @@ import { StepErrors, type Gap } from "./step-errors.ts";
 import { StepLog } from "./step-log.ts";
 import { handedOver, lacksRecords, suspended, type Halt } from "./step-halts.ts";
 import { never, suspensionBehind } from "./step-port.ts";
-import type { Drain, Invocation, StepHost } from "./step-port.ts";
+import type { Doom, Drain, FunctionEnd, Invocation, StepHost } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import { finalIfLasting } from "./step-values.ts";
 import { StepWork, type Call, type CallRequest } from "./step-work.ts";
 import { TurnTimer } from "./turn-timer.ts";
-
-type Doom = { readonly error: unknown };
-export type FunctionEnd = { readonly value: unknown } | { readonly error: unknown };
 
 const reportedRefusalsMax = 10;
 
