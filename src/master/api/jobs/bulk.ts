@@ -124,6 +124,10 @@ export async function handleRetryJobs(
       unlessSuperseded: true,
       place,
       onAlreadyRetried: () => retriedByOthers.add(id),
+    }).catch((error: unknown) => {
+      // The resend will retry this job, and newer ones must not get ahead of it.
+      if (thisTry.causesResend(error)) place.leave(error);
+      throw error;
     });
     return { job };
   };

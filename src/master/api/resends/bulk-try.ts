@@ -102,10 +102,12 @@ export class BulkTry {
     };
   }
 
-  /**
-   * A part fails as a whole after a transient error, because its sender would otherwise continue with the next. The
-   * resend then also reports the jobs that this try has changed.
-   */
+  /** A part fails as a whole after a transient error, because its sender would otherwise continue with the next. */
+  causesResend(error: unknown): error is SkeinError {
+    return this.#body.limit !== undefined && error instanceof SkeinError && error.kind.retryable;
+  }
+
+  /** If this throws, the resend also reports the jobs that this try has changed. */
   conclude(own: BulkView["items"]): BulkView {
     const id = this.#id;
     const { partlyDone } = this.#receipts;
@@ -113,18 +115,14 @@ export class BulkTry {
     const earlierIds = new Set(earlier?.map((item) => item.id));
     const items = earlier?.concat(own.filter((item) => !earlierIds.has(item.id))) ?? own;
     const done = items.filter(({ ok }) => ok);
-    const failure = this.#body.limit === undefined ? undefined : transientErrorOf(items);
+    const failure = items.map(errorOf).find((error) => this.causesResend(error));
     if (!failure) return { matched: items.length, done: done.length, dryRun: false, items };
     if (id !== undefined) partlyDone.set(id, done, done.length * itemBytes);
     throw failure;
   }
 }
 
-function transientErrorOf(items: BulkView["items"]): SkeinError | undefined {
-  for (const { code, message = "" } of items) {
-    // The item took the code from such an error.
-    const error = code === undefined ? undefined : new SkeinError(code as ErrorCode, message);
-    if (error?.kind.retryable) return error;
-  }
-  return undefined;
+function errorOf({ code, message = "" }: BulkView["items"][number]): SkeinError | undefined {
+  // The item took the code from such an error.
+  return code === undefined ? undefined : new SkeinError(code as ErrorCode, message);
 }

@@ -300,6 +300,23 @@ test("the retry of a parent that was just cancelled waits for the undo of its ch
   expect(response.status).toBe(201);
 });
 
+test("newer jobs do not overtake one that its sender will retry again, even in another group", async () => {
+  const id = await enqueue("mail");
+  const child = await invoked(id, "order");
+  for (const one of [child, id]) await fail(world, one);
+  const ids = [id];
+  for (let i = 0; i < 64; i++) ids.push(await failed("mail"));
+  const page = { filter: "task:mail state:failed", limit: 200, after: 0 };
+  const response = world.post("/v1/jobs:retry", { ...page, fromStart: true });
+  await world.clock.timerSet(firstPauseMs);
+  world.clock.jump(limits.retryWaitMs);
+  expect((await response).json).toMatchObject({ code: "stalled" });
+  expect(await jobsThat(world, "task:mail state:unfinished")).toEqual([]);
+  await succeed(world, await undoOf(child));
+  const { items } = await send("retry", { ...page, fromStart: true });
+  expect(items).toMatchObject(ids.map((one) => ({ id: one, ok: true })));
+});
+
 test("a retry behind a slow undo names it, and a task is not told to keep asking", async () => {
   const id = await enqueue("mail", { id: "7" });
   const child = await invoked(id, "order");

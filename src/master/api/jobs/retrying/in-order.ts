@@ -28,9 +28,11 @@ export async function retryInOrder<Item>(
   retryOne: RetryOne<Item>,
 ): Promise<Item[]> {
   const items: Item[] = [];
+  const nextPlace = createLine();
   for (let from = 0; from < all.length; from += jobsAtOnce) {
     for (const { jobs, locks } of await groupsOf(context, all.slice(from, from + jobsAtOnce))) {
-      items.push(...(await context.idLocks.holding([...locks], () => retryGroup(jobs, retryOne))));
+      const retryAll = () => retryGroup(jobs, nextPlace, retryOne);
+      items.push(...(await context.idLocks.holding([...locks], retryAll)));
     }
   }
   return items;
@@ -62,15 +64,27 @@ function hasRoom({ jobs, locks }: Group, more: readonly string[]): boolean {
   return large.length < largeAtOnce && !more.some((lock) => locks.has(lock));
 }
 
-async function retryGroup<Item>(jobs: readonly Match[], retryOne: RetryOne<Item>): Promise<Item[]> {
-  const retries: Promise<Item>[] = [];
-  let reached = Promise.resolve();
-  for (const job of jobs) {
-    let leave = () => {};
-    const left = new Promise<void>((resolve) => (leave = resolve));
-    retries.push(retryOne(job, { reached, leave }).finally(leave));
-    reached = reached.then(() => left);
-  }
+/** Returns a function that gives each caller the place behind the previous one. */
+function createLine(): () => PlaceInOrder {
+  let last: PlaceInOrder["reached"] = Promise.resolve(undefined);
+  return () => {
+    const reached = last;
+    let leave: PlaceInOrder["leave"] = () => {};
+    const left = new Promise<Error | undefined>((resolve) => (leave = resolve));
+    last = reached.then((blocker) => blocker ?? left);
+    return { reached, leave };
+  };
+}
+
+async function retryGroup<Item>(
+  jobs: readonly Match[],
+  nextPlace: () => PlaceInOrder,
+  retryOne: RetryOne<Item>,
+): Promise<Item[]> {
+  const retries = jobs.map((job) => {
+    const place = nextPlace();
+    return retryOne(job, place).finally(place.leave);
+  });
   // The locks must outlast all of them, even if one throws.
   await Promise.allSettled(retries);
   return Promise.all(retries);

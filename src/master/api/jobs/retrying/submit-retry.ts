@@ -20,9 +20,10 @@ export type RetrySubmit = Omit<SubmitRequest & Request, "open" | "parts" | "arch
 
 /** Lets retries be planned concurrently, and still reach the loop in order. */
 export interface PlaceInOrder {
-  /** Resolves when each earlier retry is in the loop's inbox, or has failed. */
-  readonly reached: Promise<unknown>;
-  readonly leave: () => void;
+  /** Resolves when each earlier retry is in the loop's inbox, or has failed. Its value is their first blocker. */
+  readonly reached: Promise<Error | undefined>;
+  /** All later retries fail with `blocker`. */
+  readonly leave: (blocker?: Error) => void;
 }
 
 /** The plan supplies the inputs, the dependencies and the origin, and `request` all the rest. */
@@ -58,7 +59,8 @@ export async function submitRetry(
   const spec = { ...plannedSpec(request.spec, plan), after, ifClientGone };
   const decision = { ...request, spec, open: !first.done, parts: first.items, archived };
   const bytes = first.items.reduce((sum, { size }) => sum + size, JSON.stringify(spec).length);
-  if (place) await place.reached;
+  const blocker = place && (await place.reached);
+  if (blocker) throw blocker;
   const answer = await new Promise<Submitted>((resolve) => {
     requestSubmit(context, decision, bytes, resolve);
     place?.leave();
