@@ -3,6 +3,9 @@ import { expect, test, vi } from "vitest";
 import { packageRoot } from "./package-root.ts";
 
 test("Skein's part of a bundle is built again after a failure, but not after a success", async () => {
+  // Files share a process, so another one may already have built that part.
+  vi.resetModules();
+  const { packageRoot: plugin } = await import("./package-root.ts");
   const build = vi.fn(esbuild.build).mockRejectedValueOnce(new Error("too many open files"));
   // A mock loses the function's type parameter.
   const flaky = { ...esbuild, build: build as typeof esbuild.build };
@@ -12,7 +15,7 @@ test("Skein's part of a bundle is built again after a failure, but not after a s
       bundle: true,
       write: false,
       logLevel: "silent",
-      plugins: [{ name: "root", setup: (on) => packageRoot.setup({ ...on, esbuild: flaky }) }],
+      plugins: [{ name: "root", setup: (on) => plugin.setup({ ...on, esbuild: flaky }) }],
     });
   await expect(bundle()).rejects.toThrow("too many open files");
   await bundle();
