@@ -33,13 +33,13 @@ export async function restart(world: World, desk: Desk): Promise<void> {
 export async function restore(world: World, desk: Desk): Promise<void> {
   const { cluster, providers, random, report } = world;
   const backup = cluster.backUp();
-  const known = providers.ledger.length;
+  const known = new Set(providers.ledger.filter((entry) => !desk.unacknowledged.has(entry)));
   report.say("a backup is taken");
   await pause(random.pick([300, 1_500, 3_000]));
   await desk.depositsSent();
   cluster.destroy();
   report.say("the cluster is lost, and its backup is restored");
-  for (const { order } of providers.ledger.slice(known)) desk.note(order, "rewound");
+  for (const entry of providers.ledger) if (!known.has(entry)) desk.note(entry.order, "rewound");
   await cluster.restore(backup);
   await hitUnfinished(world, desk, "restore");
 }

@@ -6,7 +6,7 @@ import type { JobView } from "../../src/protocol/views.ts";
 import type { Random } from "../simulator/random.ts";
 import type { Cluster } from "./cluster.ts";
 import { has, optionsOf, orderOf, taskOf, type Customer, type Order } from "./customers.ts";
-import type { Providers } from "./providers.ts";
+import type { Entry, Providers } from "./providers.ts";
 import type { Report } from "./report.ts";
 import { pause } from "./virtual-time.ts";
 
@@ -34,6 +34,8 @@ export class Desk {
   readonly customer: Customer;
   /** The last view of each job that was ever listed. */
   readonly seen = new Map<string, JobView>();
+  /** The ledger has these deposits, but the cluster has not acknowledged them yet. */
+  readonly unacknowledged = new Set<Entry>();
   #depositsInFlight = 0;
   readonly #world: World;
   readonly #runSeconds = new Set<number>();
@@ -89,9 +91,11 @@ export class Desk {
       const key = random.hex(12);
       const entry = { kind: "deposit", order, job, task: "web", key } as const;
       ledger.push(entry);
+      this.unacknowledged.add(entry);
       const { outcome } = await cluster.client
         .sendEvent(job, "deposit", { value: key })
         .catch(lateIfGone);
+      this.unacknowledged.delete(entry);
       report.say(`    ${order.id} deposit ${key.slice(0, 6)} to ${job.slice(0, 6)}: ${outcome}`);
       if (outcome !== "accepted") ledger.splice(ledger.indexOf(entry), 1);
     };
