@@ -164,7 +164,9 @@ test("a copy of a folder whose master is running neither uses nor stops that mas
   expect(stderr).toMatch(/No master is running.*'a\s+copy'/s);
   await project.run("skein master stop --data 'a copy'");
   const ensureCopy = "skein master --ensure --data 'a copy' --json";
-  expect((await project.run(ensureCopy, {}, 5)).stderr).toContain("stop the other one first");
+  expect((await project.run(ensureCopy, {}, 5)).stderr).toContain(
+    "To replace that master with this directory, stop it first.",
+  );
   expect(project.masters()).toEqual(masters);
   await project.run("skein master stop --data .skein");
   expect((await project.run(ensureCopy)).stdout).not.toContain(`"${original.url}"`);
