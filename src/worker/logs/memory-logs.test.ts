@@ -11,7 +11,13 @@ import { MemoryLogs } from "./memory-logs.ts";
 const address = { job: "0123456789abcdef", task: 0, attempt: 1 };
 
 function begin() {
-  const world = { isUp: true, isHeld: true, stored: [] as LogPiece[], bodies: [] as number[] };
+  const world = {
+    isUp: true,
+    failures: 0,
+    isHeld: true,
+    stored: [] as LogPiece[],
+    bodies: [] as number[],
+  };
   const logs = new MemoryLogs({
     workerId: "w",
     clock: new HandClock(1_700_000_000_000),
@@ -20,7 +26,7 @@ function begin() {
     isHeld: () => world.isHeld,
     push: {
       async push(_url, body) {
-        if (!world.isUp) return { kind: "later", afterMs: 0 };
+        if (!world.isUp || world.failures-- > 0) return { kind: "later", afterMs: 0 };
         world.bodies.push(body.length);
         world.stored.push(...decodePieces(body, crc32));
         return { kind: "stored", afterMs: 0 };
@@ -37,7 +43,7 @@ function begin() {
       logs.ended(address.job, 0, 1);
       world.isHeld = false;
     },
-    flush: () => logs.flush(["leader"], 60_000),
+    flush: (ms = 60_000) => logs.flush(["leader"], ms),
     follow: () =>
       logs.read(
         { ...address, stream: "both", from: 0, follow: true },
@@ -56,7 +62,7 @@ test("a follower and the masters get every line once, also across an outage", as
   world.print("one\n");
   world.follow();
   world.isUp = false;
-  await world.flush();
+  await world.flush(1);
   world.print("two\n");
   world.end();
   world.isUp = true;
@@ -67,6 +73,15 @@ test("a follower and the masters get every line once, also across an outage", as
     "one\ntwo\n",
     pieceFlags.ends,
   ]);
+});
+
+test("the last push is retried, because a router may choose a master that has stopped", async () => {
+  const world = begin();
+  world.print("last\n");
+  world.end();
+  world.failures = 1;
+  await world.flush();
+  expect(textOf(world.stored)).toBe("last\n");
 });
 
 test("a flood keeps only its newest output, and neither the masters nor a reader miss the gap", async () => {

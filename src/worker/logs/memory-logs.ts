@@ -155,11 +155,15 @@ export class MemoryLogs {
   /** Pushes what is left for up to `ms`. `masters` may already have closed their sessions. */
   async flush(masters: readonly string[], ms: number): Promise<void> {
     if (this.#isPushed || masters.length === 0) return;
+    const over = new AbortController();
     const pushAll = async () => {
-      do await this.#push(masters);
-      while (!this.#isPushed && this.#tries === 0);
+      while (!this.#isPushed && !over.signal.aborted) {
+        await this.#push(masters);
+        if (this.#tries > 0) await delay(pushRetry.firstMs, over.signal);
+      }
     };
-    await Promise.race([pushAll(), delay(ms)]);
+    await Promise.race([pushAll(), delay(ms, over.signal)]);
+    over.abort();
   }
 
   /** One body is in flight at a time. Returns the delay before the next. */

@@ -9,7 +9,7 @@ import { LogRecordReader } from "../../../protocol/log-record.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import type { ApiContext } from "../http/handler.ts";
 import type { AttemptEnd, StreamedAttempt } from "./streamed-attempts.ts";
-import { isComing, WorkerLog } from "./worker-log.ts";
+import { isComing, lastPushMs, WorkerLog } from "./worker-log.ts";
 
 /** `offset` is the position behind it. A value outside a step has the step "". */
 export type Found =
@@ -33,8 +33,6 @@ export interface AttemptValuesOptions {
 /** A worker is "away" if it may reconnect, and "lacks" the log if it is connected but cannot send the rest. */
 type WorkerResult = "complete" | "lacks" | "away" | "gone";
 
-/** A worker that has left may push for this long after an attempt's end, which includes a cancel's grace period. */
-const lastPushMs = 10_000;
 /** The leader turns to other work after this much of a log. */
 const turnBytes = 64 * 1024;
 

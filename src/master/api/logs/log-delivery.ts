@@ -32,7 +32,7 @@ export interface DeliveryOptions {
   readonly follow: boolean;
   /** The worker's number, if this master knows the worker. */
   readonly worker: number | undefined;
-  /** Whether the worker may reconnect, that is, it is neither lost nor gone. */
+  /** Whether the worker may still reconnect or push the rest. */
   readonly mayCome: () => Promise<boolean>;
   /** Creates the error for a log that no source has. */
   readonly nothing: (why: string, away: boolean) => Promise<SkeinError>;

@@ -2,6 +2,7 @@ import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { encodePiece, pieceFlags } from "../../../protocol/log-push.ts";
 import { encodeLogRecord, encodeLogTime, LogRecordReader } from "../../../protocol/log-record.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
 
 let world: ApiWorld;
@@ -57,6 +58,23 @@ describe("logs that workers have pushed", () => {
     expect(found).toMatchObject({ status: 200, text: "one\n" });
     expect(found.missing).toMatch(/^\[skein\] the last output may be missing/);
     expect(found.header).toContain("may be missing");
+  });
+
+  test("are followed for a little longer after their worker has left", async () => {
+    job = await world.submit([1]);
+    await settled();
+    await world.work(worker, job, () => ({ text: "1", logBytes: 8 }));
+    await push(stdout("one\n"));
+    const incarnation = world.master.loop.peek(
+      ({ workers }) => workers.get(worker)?.info.incarnation ?? "",
+    );
+    const goodbye = { reason: "it was closed", gone: true, silent: false, started: [] };
+    await propose(world.master, { kind: "loseWorker", worker, incarnation, ...goodbye });
+    const rest = `?follow=1&from=${stdout("one\n").length}`;
+    const { json } = await world.get(`/v1/jobs/${job}/tasks/0/logs${rest}`);
+    expect(json).toMatchObject({ code: "worker_away" });
+    await world.pass(11_000);
+    expect((await read(rest)).missing).toContain("the last output may be missing");
   });
 
   test("say what is missing in the middle, and go on behind it", async () => {

@@ -14,7 +14,7 @@ import { memberAttempt } from "../tasks/members.ts";
 import { noSuchTask } from "../tasks/view.ts";
 import { LogDelivery, type LoggedAttempt } from "./log-delivery.ts";
 import { isSearch, LogSearch, searchStart, type LogFilter } from "./log-search.ts";
-import { isComing } from "./worker-log.ts";
+import { hasJustLeft, isComing } from "./worker-log.ts";
 
 export async function handleLogs(
   context: ApiContext,
@@ -26,7 +26,13 @@ export async function handleLogs(
   const worker = await readState(context.master, (state) => state.workerNumbers.get(ran.worker));
   const { stream: which, grep = "", since = 0, tail, step } = query;
   const filter: LogFilter = { stream: which, grep, since, tail, step };
-  const mayCome = () => readState(context.master, (state) => isComing(state, worker));
+  const awaitsPush = query.follow === "1" && (ran.live || ran.printed > 0);
+  const mayCome = () =>
+    readState(
+      context.master,
+      (state) =>
+        isComing(state, worker) || (awaitsPush && hasJustLeft(state, worker, context.clock.wall())),
+    );
   const deliver = (from: number, follow: boolean) => {
     const wasBehind = context.master.database?.logs.isBehind;
     const nothing = async (why: string, away: boolean) => {

@@ -129,3 +129,12 @@ export function isComing(state: State, worker: number | undefined): boolean {
   const known = worker === undefined ? undefined : state.workers.get(worker);
   return known !== undefined && known.state !== "lost" && known.state !== "gone";
 }
+
+/** How long readers wait for the last push of a worker that has left. It includes a cancel's grace period. */
+export const lastPushMs = 10_000;
+
+/** A worker pushes its last output after its goodbye. */
+export function hasJustLeft(state: State, worker: number | undefined, wall: number): boolean {
+  const known = worker === undefined ? undefined : state.workers.get(worker);
+  return known?.state === "gone" && Math.abs(wall - known.changedWall) <= lastPushMs;
+}
