@@ -15,6 +15,7 @@ const regressions = [
   [6_007_040, "a deleted job ended as suspended"],
   [6_007_049, "a deleted child outlasted its parent and fired a hook"],
   [6_500_016, "a task whose success overtook its cancellation got no undo"],
+  [6_664_247, "a retry inherited a deadline from a leader whose clock was 38 minutes ahead"],
 ] as const;
 
 describe("the simulator", () => {

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { GivenOptions } from "../../protocol/model/apps.ts";
-import { withoutVersionRank } from "../../protocol/model/steps.ts";
+import { withoutMasterFacts } from "../../protocol/model/steps.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { lines } from "../cluster.fixture.ts";
 import { workerOf } from "../columns.ts";
@@ -325,7 +325,7 @@ it("an unfinished invoke keeps its rank through retries, and workers do not see 
   const began = { ...invoked, type: "child", call: { ...charge.call, versionRank: 7 } } as const;
   const inherited = recordsForRetry(recordsForRetry([invoked, began]));
   expect(inherited.map(({ call }) => call?.versionRank)).toEqual([7]);
-  expect(inherited.map(withoutVersionRank)).toEqual([invoked]);
+  expect(inherited.map(withoutMasterFacts)).toEqual([invoked]);
 });
 
 it.each(["v1", "v2"])(

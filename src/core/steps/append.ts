@@ -109,12 +109,14 @@ function fold(state: State, job: Job, steps: TaskSteps, record: StepRecord): voi
   } else if (type === "woken") steps.lastEnd = steps.count;
 }
 
-function openWait(state: State, type: WaitType, { name, value }: StepRecord): OpenWait {
+function openWait(state: State, type: WaitType, { name, value, call }: StepRecord): OpenWait {
   if (type === "child") {
     return { type, name, time: 0, wall: 0, byWall: false, child: state.jobNumbers.get(value) ?? 0 };
   }
   const wall = Number(value);
-  const time = state.time + Math.max(0, wall - state.wall);
+  // A retry may inherit a deadline from a leader whose clock was ahead.
+  const leftMs = Math.min(wall - state.wall, call?.waitMs ?? Infinity);
+  const time = state.time + Math.max(0, leftMs);
   return { type, name, time, wall, byWall: !isWallDoubted(state), child: 0 };
 }
 

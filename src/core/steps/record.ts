@@ -17,7 +17,7 @@ import { attemptOver, isHeldUpBy, runningJob, stepBody } from "../flows/children
 import type { AttemptName } from "../flows/flow.ts";
 import { lendFor } from "../flows/wait.ts";
 import { present } from "../invariants.ts";
-import { checkLevel } from "../masters/feature-level.ts";
+import { checkLevel, ninthLevel } from "../masters/feature-level.ts";
 import { levelOf, mayWrite } from "../masters/level-table.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
@@ -181,7 +181,10 @@ function recordsFor(turn: Turn, steps: TaskSteps, ask: StepAsk): StepRecord[] {
   // The wait ends here in the log, and not where its event is. Otherwise a replay could let it win a race that it lost.
   if (type === "wait" && isDecided) return call ? [recordOf("", "received")] : [];
   const wall = deadlineOf(turn, ask);
-  return wall <= turn.wall ? [recordOf(String(wall)), endOf(ask)] : [recordOf(String(wall))];
+  const begun = recordOf(String(wall));
+  if (wall <= turn.wall) return [begun, endOf(ask)];
+  if (!call || ask.at !== undefined || turn.state.featureLevel < ninthLevel) return [begun];
+  return [{ ...begun, call: { ...call, waitMs: ask.ms } }];
 }
 
 function deadlineOf({ wall }: Turn, ask: Exclude<StepAsk, { value: string }>): number {

@@ -117,6 +117,8 @@ export interface CallFacts {
   readonly timing?: StepTiming | undefined;
   /** The rank of the app's version that made the call (U11). Masters add it, and do not send it to workers. */
   readonly versionRank?: number | undefined;
+  /** The length of a wait that was given as a duration. The leader adds it, and a retry waits no longer (Q9). */
+  readonly waitMs?: number | undefined;
 }
 
 /**
@@ -196,13 +198,13 @@ export type EventOutcome = (typeof eventOutcomes)[number];
 /** The label of a child that `ctx.invoke` created. Its value is the name of the step. */
 export const stepLabel = "skein.step";
 
-/** A worker may send a record's call back, and a request cannot have a rank. */
-export function withoutVersionRank(record: StepRecord): StepRecord {
-  if (record.call?.versionRank === undefined) return record;
+/** A worker may send a record's call back, and a request cannot have the facts that masters add. */
+export function withoutMasterFacts(record: StepRecord): StepRecord {
+  if (record.call?.versionRank === undefined && record.call?.waitMs === undefined) return record;
   // The call of such a record holds nothing but the rank.
   if (record.type === "invoked")
     return { type: record.type, name: record.name, value: record.value };
-  const { versionRank: _rank, ...call } = record.call;
+  const { versionRank: _rank, waitMs: _ms, ...call } = record.call;
   return { ...record, call };
 }
 

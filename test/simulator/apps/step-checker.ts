@@ -156,7 +156,8 @@ export class StepChecker {
     const n = records.size + 1;
     const key = `${slotOf(record)} ${name}${repeatedTypes.includes(type) ? ` ${n}` : ""}`;
     this.#check(!records.has(key), `Q2: job ${job} records "${key}" twice`);
-    records.set(key, { ...record, n, attempts, dueTime: time + Number(value) - wall });
+    const leftMs = Math.min(Number(value) - wall, record.call?.waitMs ?? Infinity);
+    records.set(key, { ...record, n, attempts, dueTime: time + leftMs });
     const begun = records.get(`begun ${name}`);
     if (type !== "event" && type !== "over") return;
     const isBoth = records.has(`event ${name}`) && records.has(`over ${name}`);

@@ -17,7 +17,7 @@ import { payloadsOf, readLine } from "../data/kept-line.ts";
 import {
   firstStepTypes,
   hasStepValue,
-  withoutVersionRank,
+  withoutMasterFacts,
   type StepRecord,
 } from "../../../protocol/model/steps.ts";
 
@@ -45,7 +45,7 @@ function responseOf(
   { count, records, holdsUp }: StepsRecorded,
 ): Response | Promise<Response> {
   const withNews = (news: readonly StepRecord[]): Response => ({
-    records: news.map(version ? withoutVersionRank : forOldWorker),
+    records: news.map(version ? withoutMasterFacts : forOldWorker),
     holdsUp,
     blocked: master.journal.failure?.text ?? whyNoRoom(master),
   });
