@@ -266,15 +266,26 @@ test.each([false, true])("abandoned requests cause few handshakes (fresh: %s)", 
   expect(dials).toHaveLength(8);
 });
 
-test("requests that wait to connect fail with the dial before them, and later ones try again", async () => {
+test("requests that wait to connect time out with the dial before them, and later ones try again", async () => {
   const { dials, send } = await poolOfSlowDials();
   const sent = Array.from({ length: 100 }, () => send());
   expect(dials).toHaveLength(8);
-  for (const { fail } of dials.splice(0)) fail(new Error("no response"));
+  const timeout = Object.assign(new Error("no response"), { code: "ETIMEDOUT" });
+  for (const { fail } of dials.splice(0)) fail(timeout);
   expect(new Set(await Promise.all(sent))).toEqual(new Set(["no response"]));
   const later = send();
   dials[0]?.open();
   expect(await later).toBe(200);
+});
+
+test("a handshake that is reset fails only its own request", async () => {
+  const { dials, send } = await poolOfSlowDials();
+  const [first, ...others] = Array.from({ length: 9 }, () => send());
+  dials[0]?.fail(Object.assign(new Error("reset"), { code: "ECONNRESET" }));
+  expect(await first).toBe("reset");
+  await expect.poll(() => dials).toHaveLength(9);
+  for (const { open } of dials) open();
+  expect(new Set(await Promise.all(others))).toEqual(new Set([200]));
 });
 
 test("the limit on handshakes does not limit open connections", async () => {

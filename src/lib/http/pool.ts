@@ -39,7 +39,7 @@ interface Origin {
   readonly url: URL;
   readonly permits: Semaphore;
   readonly dials: Semaphore;
-  lastDialError?: unknown;
+  lastTimeout?: unknown;
   /** The newest is last and is taken first, so that a surplus grows old and closes. */
   readonly idle: Connection[];
   isRetired: boolean;
@@ -52,6 +52,8 @@ const resendsMax = 10;
 const resendMsMax = 200;
 /** The connections to one origin that may be opening at once. */
 const dialsMax = 8;
+/** The second is the timeout of address resolution on a local network. */
+const dialTimeoutCodes = ["ETIMEDOUT", "EHOSTUNREACH"];
 /** After one such response, a router that chooses per request needs no new handshake. */
 const unavailableMax = 2;
 /**
@@ -152,17 +154,17 @@ export class HttpPool {
 
   /** Returns nothing if the request has ended while it waited. */
   #dialInTurn(origin: Origin, exchange: Exchange, open: () => Promise<Connection>) {
-    const errorBefore = origin.lastDialError;
+    const timeoutBefore = origin.lastTimeout;
     return origin.dials.run(async () => {
       if (exchange.isOver) return undefined;
       const idle = this.#takeIdle(origin);
       if (idle) return idle;
       // Otherwise the last request to a lost machine would wait for the timeouts of all the others.
-      if (origin.lastDialError !== errorBefore) throw origin.lastDialError;
+      if (origin.lastTimeout !== timeoutBefore) throw origin.lastTimeout;
       try {
         return await open();
       } catch (error) {
-        origin.lastDialError = error;
+        if (dialTimeoutCodes.includes(Object(error).code)) origin.lastTimeout = error;
         throw error;
       }
     });
