@@ -1,5 +1,8 @@
 // The generated pages, by their paths in docs.
 
+import { readFileSync } from "node:fs";
+import { withFigures, withSpeed } from "../../bench/published/pages.ts";
+import { readResults } from "../../bench/published/results.ts";
 import { cliPage } from "./cli.ts";
 import { errorsPage } from "./errors.ts";
 import { allLimitsPage, limitsPage, readLimits } from "./limits.ts";
@@ -7,10 +10,14 @@ import { sdkPage } from "./sdk.ts";
 
 export const folder = new URL("../../docs/", import.meta.url);
 
+const read = (path: string) => readFileSync(new URL(path, folder), "utf8");
+
 export const pages: Readonly<Record<string, () => string | Promise<string>>> = {
   "reference/cli.md": cliPage,
   "reference/sdk.md": sdkPage,
   "reference/errors.md": errorsPage,
   "reference/limits.md": () => limitsPage(readLimits()),
   "reference/all-limits.md": () => allLimitsPage(readLimits()),
+  "performance.md": () => withFigures(read("performance.md"), readResults()),
+  "../README.md": () => withSpeed(read("../README.md"), readResults()),
 };
