@@ -93,7 +93,11 @@ const patterns = {
   ],
 
   /** The sweep: files that use every core, and therefore run one at a time. */
-  "sweep-serial": ["test/processes/overload.test.ts", "test/versions/other-nodes.test.ts"],
+  "sweep-serial": [
+    "test/fleet/deploys/long-*.test.ts",
+    "test/processes/overload.test.ts",
+    "test/versions/other-nodes.test.ts",
+  ],
 
   /** The sweep: all other tests that start a process, and components that the gate has no room for. */
   sweep: [
