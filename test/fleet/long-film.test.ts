@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { filmProgram, partlyRendered } from "../../examples/film/hosts.ts";
 import { findEtcd } from "../tools/find-etcd.ts";
 import { mayNetwork, Network } from "../tools/hosts.ts";
-import { createToken } from "./fleet.ts";
+import { createToken, eventually } from "./fleet.ts";
 import { ThreeServers } from "./three-servers.ts";
 
 test.skipIf(!mayNetwork || findEtcd() === undefined)(
@@ -23,13 +23,21 @@ test.skipIf(!mayNetwork || findEtcd() === undefined)(
       const args = [...picture, "--output", output, "--url", env.SKEIN_URL];
       const render = desk.startProgram(filmProgram, args, env);
       const job = await partlyRendered(servers, render, 0.1);
+      const client = servers.client(servers.without(victim)[0]);
+      // On a busy machine a worker may be suspect for a while, and then gets no tile that it could lose.
+      await eventually(async () => {
+        const { items } = await client.workers({}, { strong: true });
+        return items.some(
+          ({ hostname, state, running }) =>
+            hostname === victim.name && state === "active" && running > 0,
+        );
+      });
       await victim.powerOff();
       expect([await render.ended(300_000), render.stdout + render.stderr]).toEqual([
         0,
         expect.stringContaining("every task has one outcome, all frames are in order"),
       ]);
-      const [survivor] = servers.without(victim);
-      expect((await servers.client(survivor).job(job)).attemptsLost).toBeGreaterThan(0);
+      expect((await client.job(job)).attemptsLost).toBeGreaterThan(0);
       films.add(readFileSync(output, "base64"));
       await servers.bringBack(victim);
     }
