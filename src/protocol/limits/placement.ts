@@ -29,7 +29,7 @@ export const placementLimits = {
    */
   slotsLeast: 32,
   /**
-   * Maximum value of `--slots-max`. Each process uses at least 17 MiB.
+   * Maximum value of `--slots-max`.
    * @reached The worker does not start.
    * @user
    */
