@@ -12,7 +12,8 @@ import { replay, unpackBatches, untold } from "./golden.ts";
 const folder = new URL(".", import.meta.url);
 const releases = readdirSync(folder)
   .filter((name) => name.endsWith(".journal"))
-  .map((name) => name.replace(/\.journal$/, ""));
+  .map((name) => name.replace(/\.journal$/, ""))
+  .toSorted((a, b) => a.localeCompare(b, "en", { numeric: true }));
 
 const read = (name: string) => readFileSync(new URL(name, folder));
 
@@ -39,7 +40,7 @@ describe("golden journals", () => {
   });
 
   it("a snapshot loads all that it stores, after each batch of the newest journal", () => {
-    const batches = unpackBatches(read(`${releases.toSorted().at(-1)}.journal`));
+    const batches = unpackBatches(read(`${releases.at(-1)}.journal`));
     const state = createState(batches[0]?.journalId ?? "");
     const check = createDigestCheck(() => {});
     for (const batch of batches) {
@@ -51,7 +52,7 @@ describe("golden journals", () => {
 
   it("an entry has the feature level of the first release that wrote it", () => {
     const seen = new Set<string>();
-    for (const [before, release] of releases.toSorted().entries()) {
+    for (const [before, release] of releases.entries()) {
       const batches = unpackBatches(read(`${release}.journal`));
       for (const { kind, v } of batches.flatMap((one) => decodeEntries(one.bytes, one.format))) {
         const name = `${kind} v${v}`;

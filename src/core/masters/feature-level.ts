@@ -38,8 +38,11 @@ export const stepsLevel = 8;
 /** The level of version 0.9.0. */
 export const ninthLevel = 9;
 
+/** The level of version 0.10.0. */
+export const tenthLevel = 10;
+
 /** The levels that this version can read and write. */
-export const featureLevels = [1, ninthLevel] as const;
+export const featureLevels = [1, tenthLevel] as const;
 
 /** Only the previous release is tested on the data that this version writes (test/released/rollback.test.ts). */
 export const lowestHold = featureLevels[1] - 1;
@@ -55,6 +58,7 @@ const releases: Record<number, string> & Record<(typeof featureLevels)[1], strin
   [appsLevel]: "0.7.0",
   [stepsLevel]: "0.8.0",
   [ninthLevel]: "0.9.0",
+  [tenthLevel]: "0.10.0",
 };
 
 export function releaseOf(level: number): string {
