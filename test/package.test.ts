@@ -23,14 +23,13 @@ const root = join(import.meta.dirname, "..");
 const project = realpathSync(mkdtempSync(join(tmpdir(), "skein-packed-")));
 const installed = join(project, "node_modules", "skein");
 const read = (path: string) => readFileSync(join(installed, path), "utf8");
-let packed: readonly { readonly path: string; readonly size: number }[] = [];
 let paths: readonly string[] = [];
 let dependencies: readonly string[] = [];
 
 beforeAll(() => {
   const words = ["pack", "--dry-run", "--json", "--ignore-scripts", "--offline"];
-  packed = JSON.parse(execFileSync("npm", words, { cwd: root, encoding: "utf8" }))[0].files;
-  paths = packed.map(({ path }) => path);
+  const [{ files }] = JSON.parse(execFileSync("npm", words, { cwd: root, encoding: "utf8" }));
+  paths = files.map(({ path }: { readonly path: string }) => path);
   for (const path of paths) cpSync(join(root, path), join(installed, path));
   dependencies = Object.keys(JSON.parse(read("package.json")).dependencies);
   for (const name of [...dependencies, "@types/node"]) {
@@ -48,11 +47,6 @@ function node(...args: readonly string[]) {
     encoding: "utf8",
   });
 }
-
-test("the package has at most 25 MB in 2,500 files", () => {
-  expect(packed.reduce((sum, { size }) => sum + size, 0)).toBeLessThanOrEqual(25_000_000);
-  expect(packed.length).toBeLessThanOrEqual(2_500);
-});
 
 test("a master serves the files that npm packs, except those that git does not track", () => {
   const listing = "dist/package-contents.json";

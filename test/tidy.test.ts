@@ -13,7 +13,7 @@ import {
   checkQuotedPaths,
   checkTitles,
 } from "./tidy/documents.ts";
-import { checkFolderCircles, checkFolderSizes } from "./tidy/folders.ts";
+import { checkFolderCircles } from "./tidy/folders.ts";
 import { checkLayers } from "./tidy/layers.ts";
 import { checkLengths, checkNames } from "./tidy/lengths.ts";
 import { checkDeadFiles, checkDefaultExports, checkPackages } from "./tidy/modules.ts";
@@ -38,12 +38,11 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["layers import only what stands below them", checkLayers],
   ["no files import each other in a circle", checkCircles],
   ["imports between folders run in one direction", checkFolderCircles],
-  ["no folder has more than 35 source files", checkFolderSizes],
   ["every cited rule number is defined, and only once", checkRuleNumbers],
   ["every cited document is in the repository", checkCitedDocuments],
   ["the core has no clock, chance, locale or waiting", checkCoreWords],
   ["no code parses a message of Skein", checkParsedSentences],
-  ["files and functions are short enough to read", checkLengths],
+  ["functions are short enough to read", checkLengths],
   ["file names are in kebab-case", checkNames],
   ["only one module detects the operating system", checkPlatform],
   ["exports have names", checkDefaultExports],

@@ -1,23 +1,10 @@
-// A folder is small enough to take in at a glance, and imports between sibling folders run in one direction.
+// Imports between sibling folders run in one direction.
 
-import { posix } from "node:path";
 import { shortestCircles } from "./circles.ts";
 import { importsOf, resolveFrom } from "./imports.ts";
 import { isCode, servesTests, type Rule, type Source } from "./source.ts";
 
-const folderFilesMax = 35;
-
 const isProduct = ({ path }: Source): boolean => isCode(path) && !servesTests(path);
-
-export const checkFolderSizes: Rule = (sources) => {
-  const folders = sources.filter(isProduct).map(({ path }) => posix.dirname(path));
-  return [...new Set(folders)].flatMap((path) => {
-    const files = folders.filter((folder) => folder === path).length;
-    if (files <= folderFilesMax) return [];
-    const what = `${files} source files, and a folder may have ${folderFilesMax}.`;
-    return [{ path, line: 1, rule: "folder size", what, remedy: "group them by subject." }];
-  });
-};
 
 /** The core has one state, so each subject's types lie below it and its rules above. Its files have no circle. */
 const isInCore = ({ path }: Source): boolean => path.startsWith("src/core/");

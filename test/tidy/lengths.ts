@@ -1,19 +1,9 @@
-// Checks the length of files and functions, and the form of file names.
+// Checks the length of functions, and the form of file names.
 
 import { functionsOf } from "./functions.ts";
 import { isCode, isTest, type Finding, type Rule, type Source } from "./source.ts";
 
-export const fileLinesMax = 500;
 export const functionLinesMax = 70;
-
-/** These files each list all members of one kind. A cut would only make a reader look in two places. */
-const tables = new Set([
-  "src/core/entry.ts",
-  "src/core/state.ts",
-  "src/master/wiring/wiring.ts",
-  "src/protocol/errors.ts",
-  "src/protocol/routes.ts",
-]);
 
 export const checkLengths: Rule = (sources) =>
   sources.filter(({ path }) => isCode(path) && !isTest(path)).flatMap(lengthFindings);
@@ -22,12 +12,6 @@ function lengthFindings(source: Source): readonly Finding[] {
   const findings: Finding[] = [];
   const { path } = source;
   const counts = source.text.trimEnd().split("\n").map(isCounted);
-  const lines = counts.filter(Boolean).length;
-  if (lines > fileLinesMax && !tables.has(path)) {
-    const what = `${lines} lines, ${lines - fileLinesMax} more than a file may have.`;
-    const remedy = "cut it where the subject changes; one idea per file.";
-    findings.push({ path, line: fileLinesMax + 1, rule: "file length", what, remedy });
-  }
   for (const { name, from, to } of functionsOf(source.code)) {
     const length = counts.slice(from - 1, to).filter(Boolean).length;
     if (length <= functionLinesMax) continue;

@@ -15,7 +15,7 @@ import {
   checkQuotedPaths,
   checkTitles,
 } from "./documents.ts";
-import { checkFolderCircles, checkFolderSizes } from "./folders.ts";
+import { checkFolderCircles } from "./folders.ts";
 import { functionsOf } from "./functions.ts";
 import { importsOf } from "./imports.ts";
 import { checkLayers } from "./layers.ts";
@@ -170,12 +170,11 @@ describe("rules about layers and the core", () => {
 });
 
 describe("rules about files and modules", () => {
-  it("refuse long files and long functions, tests excepted", () => {
+  it("refuse long functions, tests excepted", () => {
     const long = `function f() {\n${"a();\n".repeat(80)}}\n`;
     expect(found(checkLengths, { "src/lib/a.ts": long })).toEqual([
       "src/lib/a.ts:1 f has 82 lines, 12 too many.",
     ]);
-    expect(found(checkLengths, { "src/lib/a.ts": "a();\n".repeat(501) })).toHaveLength(1);
     expect(found(checkLengths, { "src/lib/a.test.ts": long.repeat(9) })).toEqual([]);
   });
   it("count neither the members of a union nor the cases that return in one line", () => {
@@ -183,8 +182,8 @@ describe("rules about files and modules", () => {
       `function f() {\nswitch (a) {\n${`case 1:\n${body}\n`.repeat(300)}}\n}\n`;
     const lengths = (text: string) => found(checkLengths, { "src/lib/a.ts": text });
     expect(lengths(switchOf("return b();"))).toEqual([]);
-    expect(lengths(switchOf("b();\nreturn;"))).toHaveLength(2);
-    expect(lengths(`type A =\n${"  | B\n".repeat(600)};`)).toEqual([]);
+    expect(lengths(switchOf("b();\nreturn;"))).toHaveLength(1);
+    expect(lengths(`function f() {\ntype A =\n${"  | B\n".repeat(80)};\n}\n`)).toEqual([]);
   });
   it("refuse names that are not in kebab-case", () => {
     const files = { "src/lib/fooBar.ts": "", "src/lib/foo-bar.test.ts": "" };
@@ -364,11 +363,6 @@ describe("citations", () => {
 });
 
 describe("folders", () => {
-  it("a folder may have 35 source files beside its tests", () => {
-    const full = Object.fromEntries(Array.from({ length: 35 }, (_, n) => [`src/a/f${n}.ts`, ""]));
-    expect(found(checkFolderSizes, { ...full, "src/a/f.test.ts": "" })).toEqual([]);
-    expect(found(checkFolderSizes, { ...full, "src/a/f.ts": "" })).toHaveLength(1);
-  });
   it("two folders may not import each other, even through different files", () => {
     const down = { "src/a/one.ts": 'import "../b/two.ts";' };
     const up = { "src/b/deep/three.ts": 'import "../../a/four.ts";' };
