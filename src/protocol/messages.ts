@@ -74,6 +74,8 @@ export interface WorkerRegister {
   readonly data?: DataOffer;
   /** The manifest of `info.app`. */
   readonly manifest?: Manifest;
+  /** The worker sends `active` with its progress. Workers before 0.10.0 omit this. */
+  readonly reportsActivity?: boolean;
 }
 
 /** Reports finished attempts. `n` counts from 1 per incarnation and stays the same when a report is resent. */
@@ -105,6 +107,8 @@ export interface WorkerProgress {
   readonly tasks: readonly TaskProgress[];
   /** Only for orders with `stepsVersion: 2`. */
   readonly steps?: readonly LongStepOfTask[];
+  /** Attempts that have shown progress since the last list: output, CPU use, or a transfer or build for them. */
+  readonly active?: readonly AttemptRange[];
   readonly load: WorkerLoad;
 }
 

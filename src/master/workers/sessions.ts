@@ -26,6 +26,7 @@ import type {
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
+import { Activity } from "./activity.ts";
 import { DuplicateWorkers, numberOf } from "./duplicate-workers.ts";
 import { Conditions, lendWaitingResults } from "./conditions.ts";
 import { announcedBy, checkHello, welcome } from "./greeting.ts";
@@ -51,6 +52,7 @@ export class WorkerSessions {
   readonly #strangers: WorkersAhead;
   readonly #clones: DuplicateWorkers;
   readonly conditions: Conditions;
+  readonly activity: Activity;
   readonly lostAfterMs: number;
   readonly serving: ServingReplicas;
   #hints = new Hints();
@@ -63,6 +65,7 @@ export class WorkerSessions {
     this.#strangers = new WorkersAhead(ports);
     this.#clones = new DuplicateWorkers(ports);
     this.conditions = new Conditions(ports.clock);
+    this.activity = new Activity(ports);
     this.serving = new ServingReplicas(ports, (one) => this.#bound.get(one.worker) === one);
     this.liveness = new WorkerLiveness(ports, {
       isBound: (worker) => this.#bound.has(worker),
@@ -142,6 +145,7 @@ export class WorkerSessions {
     this.#bound.clear();
     this.recalls.clear();
     this.#hints = new Hints();
+    this.activity.clear();
     for (const session of this.#sessions.values()) {
       if (session.hello !== null) session.phase = "greeted";
       session.early.length = 0;
@@ -384,6 +388,7 @@ export class WorkerSessions {
         return;
       }
       this.#bind(session, answer.worker, info.incarnation);
+      this.activity.registered(answer.worker, message);
       enrolment?.bound(session.connection, answer.worker);
       for (const report of reports) this.#report(session, report);
       this.#settle(session, message);
@@ -476,6 +481,7 @@ export class WorkerSessions {
     const { steps } = message;
     loop.peek((state) => this.#hints.take(state, worker, message));
     if (steps) loop.peek((state) => this.#hints.takeSteps(state, worker, steps, clock.wall()));
+    this.activity.take(worker, message);
     this.serving.takeLoads(worker, message.load.replicas);
     if (this.conditions.take(worker, incarnation, message.load)) loop.poke();
     lendWaitingResults(this.#ports, worker, message.load);
@@ -491,6 +497,8 @@ export class WorkerSessions {
   #lost(worker: number, incarnation: string, reason: string): void {
     this.#hints.forgetWorker(worker);
     const session = this.#bound.get(worker);
+    // A newer incarnation may have registered meanwhile.
+    if (!session || session.incarnation === incarnation) this.activity.forget(worker);
     if (session?.incarnation !== incarnation) return;
     this.#bound.delete(worker);
     this.#ports.onWorkerGone(worker);

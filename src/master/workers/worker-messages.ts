@@ -127,6 +127,7 @@ export class WorkerMessages {
     checkRanges(list(message, "held"), "held");
     checkRanges(list(message, "started"), "started");
     for (const report of list(message, "reports")) checkReport(asFields(report, "reports"));
+    checkFlag(message, "reportsActivity");
     const { leaving, data } = message;
     if (data !== undefined) checkOffer(asFields(data, "data"));
     if (leaving !== undefined) checkWhole(asFields(leaving, "leaving"), "deadlineMs");
@@ -241,6 +242,7 @@ function checkBlock(block: Fields): void {
 
 function checkProgress(progress: Fields): void {
   checkRanges(list(progress, "started"), "started");
+  if (progress["active"] !== undefined) checkRanges(list(progress, "active"), "active");
   for (const task of list(progress, "tasks")) {
     const of = asFields(task, "tasks");
     for (const name of ["job", "task", "attempt"]) checkWhole(of, name);

@@ -107,13 +107,14 @@ export class Agent {
       stopReplicas: () => this.#attempts.replicas.cancelAll(endReasons.drained.code, false),
       end: (reason) => this.#exit(reason),
     });
-    this.#hints = new ProgressHints(
+    this.#hints = new ProgressHints({
       clock,
-      () => this.#load(),
-      (message) => {
+      load: () => this.#load(),
+      takeActive: () => this.#attempts.takeActive(),
+      send: (message) => {
         if (this.#leader !== undefined) ports.send(this.#leader, [message]);
       },
-    );
+    });
     this.#outbox = new ReportOutbox({
       clock,
       reports: this.#reports,
@@ -232,6 +233,7 @@ export class Agent {
       recorded: this.#reports.recordedMax,
       reports: inside,
       position: this.#ports.position(),
+      reportsActivity: true,
       ...(data && { data }),
       ...(this.#ports.app && { manifest: this.#ports.app.manifest }),
       ...(this.#leaving.own ? { leaving: this.#leaving.own } : {}),

@@ -24,7 +24,7 @@ import type { Reports } from "../reports/reports.ts";
 import type { AppOffer } from "../slots/executor.ts";
 import { WorkerResources } from "./amounts.ts";
 import { type WorkerJob, Jobs } from "./jobs.ts";
-import { type AttemptKey, endItem } from "./lane.ts";
+import { type AssignedAttempt, type AttemptKey, endItem } from "./lane.ts";
 import { SlotLanes, type LanesOptions } from "./lanes.ts";
 import type { WorkerDrain } from "./worker-drain.ts";
 import { ResourceLender } from "./lending.ts";
@@ -299,6 +299,18 @@ export class WorkerAttempts {
     this.#shared.ranges(held, started);
     this.replicas.ranges(held, started);
     return { held, started };
+  }
+
+  /** Lists the attempts that have shown progress since the last call. */
+  takeActive(): AttemptRange[] {
+    const active = new RangeList();
+    const visit = (one: AssignedAttempt): void => {
+      if (one.isActive) active.add(one.job.number, one.attempt, one.task);
+      one.isActive = false;
+    };
+    this.#lanes.each(visit);
+    this.#shared.each(visit);
+    return active.take();
   }
 
   /** Whether an attempt is here and has not ended. It may still be waiting for a slot. */

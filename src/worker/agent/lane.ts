@@ -178,6 +178,8 @@ export interface AssignedAttempt extends SlotAttempt {
   readonly suspectPerSlot: number | undefined;
   /** The slot reported that the attempt is running. */
   started: boolean;
+  /** It has shown progress that the leader has not been told of. */
+  isActive: boolean;
   /** If the slot drops the attempt, it returns to the leader instead of the queue. */
   recalled: boolean;
   /** The end reason, once the attempt has been cancelled. */
@@ -203,6 +205,7 @@ export function assigned(
     weight,
     suspectPerSlot,
     started: false,
+    isActive: false,
     recalled: false,
     cancelCode: undefined,
   };

@@ -76,6 +76,10 @@ export class SlotLanes {
         onDropped: (attempts) => this.#dropped(lane, attempts),
         onStarted: (given) => this.#started(lane, given),
         onProgress: (given, percent, message) => options.events.progress(given, percent, message),
+        onActive: (given) => {
+          const found = lane.find(given) ?? lane.copying.find((one) => one === given);
+          if (found) found.isActive = true;
+        },
         onLongStep: (given, step) => options.events.longStep(given, step),
         onExit: (reason) => this.#exited(lane, reason),
       }),
@@ -116,6 +120,13 @@ export class SlotLanes {
         // Start notices are throttled, so the slot's first attempt always counts as started.
         if (i === 0 || attempt.started || attempt === sleeper) add(started, attempt);
       });
+    }
+  }
+
+  /** Visits every attempt that is on a lane. */
+  each(visit: (attempt: AssignedAttempt) => void): void {
+    for (const { waiting, given, copying } of this.#withAttempts) {
+      for (const attempts of [waiting, given, copying]) attempts.forEach(visit);
     }
   }
 

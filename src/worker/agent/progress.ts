@@ -1,9 +1,11 @@
 // Sends informational updates: started attempts, task progress, long steps, and the worker's load. They are
 // not journaled, so they are coalesced to at most 10 frames per second and 4 notices per second per task.
+// The attempts that are active in other ways are listed only with the periodic load, so short attempts never are.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { JobNumber } from "../../protocol/ids.ts";
-import type { TaskProgress, WorkerLoad, WorkerProgress } from "../../protocol/messages.ts";
+import type { AttemptRange, TaskProgress } from "../../protocol/messages.ts";
+import type { WorkerLoad, WorkerProgress } from "../../protocol/messages.ts";
 import type { LongStepOfTask } from "../../protocol/model/steps.ts";
 import { RangeList } from "../reports/ranges.ts";
 
@@ -20,10 +22,16 @@ interface Notice {
   sentAt: number;
 }
 
+export interface ProgressPorts {
+  readonly clock: Clock;
+  readonly load: () => WorkerLoad;
+  readonly takeActive: () => readonly AttemptRange[];
+  readonly send: (message: WorkerProgress) => void;
+}
+
 export class ProgressHints {
   readonly #clock: Clock;
-  readonly #load: () => WorkerLoad;
-  readonly #send: (message: WorkerProgress) => void;
+  readonly #ports: ProgressPorts;
   readonly #started = new RangeList();
   readonly #tasks = new Map<string, Notice>();
   readonly #steps: LongStepOfTask[] = [];
@@ -31,10 +39,9 @@ export class ProgressHints {
   #loadTimer: CancelTimer | undefined;
   #isLoadDue = false;
 
-  constructor(clock: Clock, load: () => WorkerLoad, send: (message: WorkerProgress) => void) {
-    this.#clock = clock;
-    this.#load = load;
-    this.#send = send;
+  constructor(ports: ProgressPorts) {
+    this.#clock = ports.clock;
+    this.#ports = ports;
   }
 
   /** Sends the load immediately if a leader is connected. */
@@ -54,7 +61,7 @@ export class ProgressHints {
     this.end();
     const tell = (): void => {
       this.#loadTimer = this.#clock.after(loadMs, tell);
-      this.#flush(true);
+      this.#flush(true, this.#ports.takeActive());
     };
     this.#loadTimer = this.#clock.after(0, tell);
   }
@@ -105,7 +112,7 @@ export class ProgressHints {
     });
   }
 
-  #flush(always: boolean): void {
+  #flush(always: boolean, active: readonly AttemptRange[] = []): void {
     this.#isLoadDue = false;
     const now = this.#clock.now();
     const tasks: TaskProgress[] = [];
@@ -124,7 +131,9 @@ export class ProgressHints {
     if (later) this.#arm();
     if (!always && started.length + tasks.length + this.#steps.length === 0) return;
     const steps = this.#steps.length > 0 && { steps: this.#steps.splice(0) };
-    this.#send({ kind: "progress", started, tasks, ...steps, load: this.#load() });
+    const { send, load } = this.#ports;
+    const more = { ...steps, ...(active.length > 0 && { active }) };
+    send({ kind: "progress", started, tasks, ...more, load: load() });
   }
 }
 

@@ -276,6 +276,7 @@ export class ProcessSlot implements Slot {
   #print(entry: SentAttempt | undefined, record: LogEntry): void {
     if (!entry) return;
     this.#timers.moved();
+    this.#handlers.onActive?.(entry.given);
     this.#process.services.print(entry, record);
   }
 
