@@ -19,7 +19,6 @@ import { checkLengths, checkNames } from "./tidy/lengths.ts";
 import { checkDeadFiles, checkDefaultExports, checkPackages } from "./tidy/modules.ts";
 import { checkPlatform } from "./tidy/platform.ts";
 import { checkParsedSentences } from "./tidy/sentences.ts";
-import { checkHints } from "./tidy/hints.ts";
 import { checkSignals } from "./tidy/signals.ts";
 import { describeFinding, readRepository, type Rule } from "./tidy/source.ts";
 import { checkCertificateChecks, checkHttpClients } from "./tidy/tls.ts";
@@ -54,7 +53,6 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["only the silent first contact accepts any certificate", checkCertificateChecks],
   ["no token passes through an HTTP client that an application can patch", checkHttpClients],
   ["a pid is signaled only where its owner is proved", checkSignals],
-  ["every error says what to do", checkHints],
   ["nothing asks the registry for a package named skein", checkOwnName],
   ["the source and the documents use the field's terms", checkWordList],
   ["the lock names no registry", checkLock],

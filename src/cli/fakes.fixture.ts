@@ -3,7 +3,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { version } from "../lib/version.ts";
-import { errorKinds, isErrorCode, remedyOf, type ErrorCode } from "../protocol/errors.ts";
+import { errorKinds, isErrorCode, type ErrorCode } from "../protocol/errors.ts";
 import type { PhaseCounts } from "../protocol/model.ts";
 import type { JobView, TaskView, WorkerView } from "../protocol/views.ts";
 import type { Io, Sink } from "./process/io.ts";
@@ -101,7 +101,7 @@ export interface Ran {
 }
 
 export function problem(code: ErrorCode, detail: string): object {
-  return { code, detail, hint: remedyOf(code) };
+  return { code, detail, hint: errorKinds[code].hint };
 }
 
 export async function fakeCluster(routes: FakeRoutes): Promise<FakeCluster> {

@@ -37,14 +37,7 @@ import {
 import { isForProxy, MasterList } from "./master-list.ts";
 import { addresses } from "./paths.ts";
 import { tokenTraits } from "../protocol/access/token.ts";
-import {
-  remedyOf,
-  asWaiting,
-  isFull,
-  isOutage,
-  SkeinError,
-  waitsRetryMs,
-} from "../protocol/errors.ts";
+import { asWaiting, isFull, isOutage, SkeinError, waitsRetryMs } from "../protocol/errors.ts";
 import type { ErrorCode } from "../protocol/errors.ts";
 import { positionHeader, seenHeader } from "../protocol/headers/own-headers.ts";
 import { pulseHeader, receiptsHeader } from "../protocol/headers/own-headers.ts";
@@ -431,7 +424,7 @@ export class Caller {
       const message = `${error.message} An older copy of the cluster's data was restored.`;
       return {
         ok: false,
-        error: new SkeinError("older_copy", message, { hint: remedyOf("older_copy") }),
+        error: new SkeinError("older_copy", message),
       };
     }
     const { leader } = error.details;

@@ -10,7 +10,6 @@ import {
   fromProblem,
   isErrorCode,
   proxyBodyLimit,
-  remedyOf,
   SkeinError,
   type ErrorCode,
   type Problem,
@@ -252,7 +251,7 @@ export async function readProblem(
   const detail = `status ${status}${said === "" ? "" : `: ${said.slice(0, 200)}`}`;
   const code = retriesForeign ? "unreachable" : codeOfStatus(status);
   // A router cannot know when a master will be back.
-  return fromProblem({ code, detail, hint: remedyOf(code) }, status < 500 ? retryAfter : undefined);
+  return fromProblem({ code, detail }, status < 500 ? retryAfter : undefined);
 }
 
 function parseProblem(text: string): Partial<Problem> | undefined {

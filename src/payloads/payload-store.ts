@@ -17,7 +17,7 @@ import { Readable } from "node:stream";
 import { systemCode } from "../lib/files/no-space.ts";
 import { renameDurably } from "../lib/files/whole-file.ts";
 import { silentLog, type Log } from "../lib/log.ts";
-import { remedyOf, SkeinError } from "../protocol/errors.ts";
+import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { checkPayloadSpace, diskError, makePlaces, payloadFile } from "./payload-files.ts";
 import { scanPlaces, setAside, type Places } from "./payload-files.ts";
@@ -442,6 +442,5 @@ function differs(hash: PayloadHash, why: string): SkeinError {
   return new SkeinError(
     "payload_differs",
     `The uploaded bytes do not match payload ${hash}: ${why}`,
-    { hint: remedyOf("payload_differs") },
   );
 }

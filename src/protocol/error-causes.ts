@@ -3,7 +3,7 @@
 
 import type { ErrorCode } from "./errors.ts";
 
-/** Write full sentences. The remedy is separate: see `remedyOf`. */
+/** Write full sentences. The remedy belongs in the `hint` in errors.ts. */
 export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   bad_request:
     "The request cannot be parsed: a query parameter, header, or cursor is not valid for this route.",

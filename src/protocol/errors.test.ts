@@ -1,27 +1,26 @@
 import { inspect } from "node:util";
 import { describe, expect, it, vi } from "vitest";
-import {
-  errorKinds,
-  errorTitles,
-  fromProblem,
-  isErrorCode,
-  SkeinError,
-  toProblem,
-} from "./errors.ts";
+import { errorKinds, fromProblem, isErrorCode, SkeinError, toProblem } from "./errors.ts";
 import type { ErrorCode } from "./errors.ts";
 
 const codes = Object.keys(errorKinds) as ErrorCode[]; // the table's own keys
 
 describe("the error table", () => {
   it.each(codes)("%s says what is wrong and what to do", (code) => {
-    const { status, exit, hint } = errorKinds[code];
-    const title = errorTitles[code];
+    const { status, exit, title, hint } = errorKinds[code];
     expect(status).toBeGreaterThanOrEqual(400);
     expect(status).toBeLessThan(600);
     expect(exit).toBeGreaterThan(0);
     expect(exit).toBeLessThan(128);
     expect(title).toMatch(/^[A-Zc].*[^.]$/);
     expect(hint).toMatch(/[.]$/);
+  });
+
+  it("an error without advice of its own has the title and the hint of its code", () => {
+    expect(new SkeinError("queue_full", "The queue mail has 20 jobs.")).toMatchObject({
+      hint: "Retry later, or raise the queue's limit.",
+      kind: { title: "The queue is full" },
+    });
   });
 
   it("an error that nobody caught says nothing twice", () => {

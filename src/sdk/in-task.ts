@@ -24,9 +24,6 @@ export function connect(options: ConnectTarget = {}): unknown {
   throw new SkeinError(
     "inside_task",
     "connect() was called while a task's module was loading on a worker.",
-    {
-      hint: "Define tasks in a separate module, and call connect() in the program that imports it.",
-    },
   );
 }
 

@@ -18,7 +18,7 @@ import { closable } from "../client/resume.ts";
 import { onAbort } from "../client/wait.ts";
 import type { Given } from "../client/past-types.ts";
 import { handledIf } from "../lib/handled.ts";
-import { incompleteJob, isAttemptOver, remedyOf, SkeinError } from "../protocol/errors.ts";
+import { incompleteJob, isAttemptOver, SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { isEndState, taskState } from "../protocol/model.ts";
 import type {
@@ -201,8 +201,7 @@ export class JobHandle<out Output> {
     const ms = parseDuration(timeout);
     const over = new AbortController();
     const late = `No master reported the state of job ${this.id} within ${timeout}.`;
-    const stop = () =>
-      over.abort(new SkeinError("wait_expired", late, { hint: remedyOf("wait_expired") }));
+    const stop = () => over.abort(new SkeinError("wait_expired", late));
     signal?.throwIfAborted();
     const timer = setTimeout(stop, Math.min(ms + graceMs, timerMsMax));
     const unlink = signal && onAbort(signal, () => over.abort(signal.reason));
@@ -214,9 +213,7 @@ export class JobHandle<out Output> {
       await calls?.wait(this.id, waiting).catch(() => {});
       const job = await this.#untilEnded(endAt - performance.now(), { signal: over.signal });
       if (isEndState(job.state)) return job;
-      throw new SkeinError("wait_expired", `Job ${this.id} is ${job.state} after ${timeout}.`, {
-        hint: remedyOf("wait_expired"),
-      });
+      throw new SkeinError("wait_expired", `Job ${this.id} is ${job.state} after ${timeout}.`);
     } finally {
       clearTimeout(timer);
       unlink?.();

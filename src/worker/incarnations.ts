@@ -6,7 +6,7 @@
 import { mkdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { Log } from "../lib/log.ts";
-import { errorKinds, isErrorCode, remedyOf } from "../protocol/errors.ts";
+import { errorKinds, isErrorCode } from "../protocol/errors.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
 import type { Agent } from "./agent/agent.ts";
 import type { SessionRefusal } from "./sessions/session.ts";
@@ -19,7 +19,7 @@ export interface WorkerExit {
 
 export function exitOf({ code, message, hint }: SessionRefusal): WorkerExit {
   const isKnown = isErrorCode(code);
-  const advice = hint ?? (isKnown ? remedyOf(code) : "");
+  const advice = hint ?? (isKnown ? errorKinds[code].hint : "");
   const reason = `${code}: ${message.replace(/\.$/, "")}. ${advice}`;
   return { code: isKnown ? errorKinds[code].exit : 1, reason: reason.trimEnd() };
 }

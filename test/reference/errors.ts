@@ -1,7 +1,7 @@
 // Makes the page of errors from the table of errors and their causes.
 
 import { errorCauses } from "../../src/protocol/error-causes.ts";
-import { remedyOf, errorKinds, errorTitles, type ErrorCode } from "../../src/protocol/errors.ts";
+import { errorKinds, type ErrorCode } from "../../src/protocol/errors.ts";
 import { blocks, page } from "./markdown.ts";
 
 export function errorsPage(): string {
@@ -16,9 +16,7 @@ export function errorsPage(): string {
 }
 
 function section(code: ErrorCode): string {
-  const { status, exit, retryable } = errorKinds[code];
-  const hint = remedyOf(code);
-  const title = errorTitles[code];
+  const { title, status, exit, retryable, hint } = errorKinds[code];
   return blocks(
     `## ${code}`,
     `**${title}.** ${errorCauses[code]}`,

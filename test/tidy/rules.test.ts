@@ -22,7 +22,6 @@ import { checkLayers } from "./layers.ts";
 import { checkLengths, checkNames } from "./lengths.ts";
 import { checkDeadFiles, checkDefaultExports, checkPackages } from "./modules.ts";
 import { checkParsedSentences } from "./sentences.ts";
-import { checkHints } from "./hints.ts";
 import { checkSignals } from "./signals.ts";
 import { describeFinding, readRepository, sourceOf, type Rule } from "./source.ts";
 import { checkCertificateChecks, checkHttpClients } from "./tls.ts";
@@ -381,16 +380,6 @@ it.each([
   ["child.process.kill();", 0],
 ])("%s counts as %d signals without proof", (text, count) => {
   expect(found(checkSignals, { "src/cli/a.ts": text })).toHaveLength(count);
-});
-
-it.each([
-  ['new SkeinError("no_room", `${size(a, b)} bytes`);', 1],
-  ['new SkeinError("no_room", text, { ...(hint && { hint }) });', 1],
-  ["new SkeinError(code, text, hint ? { hint } : {});", 1],
-  ['new SkeinError("no_room", `${size(a, b)} bytes`, { hint });', 0],
-  ['new SkeinError("invalid", text);', 0],
-])("%s counts as %d errors without a hint", (text, count) => {
-  expect(found(checkHints, { "src/cli/a.ts": text })).toHaveLength(count);
 });
 
 it("one connection in one file may go without a certificate check", () => {

@@ -2,13 +2,7 @@
 
 import type { Command } from "commander";
 import { errorCauses } from "../../protocol/error-causes.ts";
-import {
-  remedyOf,
-  errorKinds,
-  errorTitles,
-  isErrorCode,
-  type ErrorCode,
-} from "../../protocol/errors.ts";
+import { errorKinds, isErrorCode, type ErrorCode } from "../../protocol/errors.ts";
 import { endReasons, type EndReason } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
@@ -35,9 +29,7 @@ export function defineExplain(explain: Command, cli: Cli): void {
       const reason = reasons.find(({ name }) => name === code);
       // If a word is both an error code and an end reason, users more likely mean the error.
       if (isErrorCode(code)) {
-        const { status, exit, retryable } = errorKinds[code];
-        const hint = remedyOf(code);
-        const title = errorTitles[code];
+        const { title, status, exit, retryable, hint } = errorKinds[code];
         if (!json) return void cli.print(errorPage(code, cli.out));
         return cli.json({ code, title, cause: errorCauses[code], hint, status, exit, retryable });
       }
@@ -50,15 +42,13 @@ export function defineExplain(explain: Command, cli: Cli): void {
 }
 
 function listAll(json: boolean, cli: Cli): void {
-  const titles = Object.entries(errorTitles);
+  const titles = Object.entries(errorKinds).map(([code, { title }]) => [code, title] as const);
   if (json) return cli.json({ items: titles.map(([code, title]) => ({ code, title })) });
   cli.print(fieldList(titles, cli.out));
 }
 
 function errorPage(code: ErrorCode, style: Style): string {
-  const { status, exit, retryable } = errorKinds[code];
-  const hint = remedyOf(code);
-  const title = errorTitles[code];
+  const { title, status, exit, retryable, hint } = errorKinds[code];
   const again = retryable
     ? "the same request may succeed later"
     : "the same request will fail again";

@@ -13,7 +13,7 @@ import { version } from "../../lib/version.ts";
 import { isWindows } from "../../lib/platform.ts";
 import { httpTransport } from "../../link/http-transport.ts";
 import { parseToken } from "../../protocol/access/token.ts";
-import { errorTitles, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { clientProtocol } from "../../protocol/messages.ts";
 import { isDrillWorker } from "../../protocol/model/drills.ts";
 import { joinedFiles } from "../../sdk/joined.ts";
@@ -190,7 +190,7 @@ async function examineCluster(
     if (!(error instanceof SkeinError)) throw error;
     const check = isNamed && error.code === "unauthorized" ? "token" : "masters";
     const localOnly = findings.length === 0 ? error.message : undefined;
-    const failure = bad(check, errorTitles[error.code], error.message, error.hint);
+    const failure = bad(check, error.kind.title, error.message, error.hint);
     return { findings: [...findings.filter((one) => one.check !== check), failure], localOnly };
   }
 }

@@ -1,7 +1,7 @@
 // Turns an error into a message (what happened, why, and how to fix it) and an exit code.
 
 import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
-import { errorTitles, SkeinError, type ErrorCode } from "../../protocol/errors.ts";
+import { SkeinError, type ErrorCode } from "../../protocol/errors.ts";
 import { visibleLines, visibleMessage } from "../../protocol/visible-text.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { PipeClosed } from "../process/io.ts";
@@ -110,8 +110,8 @@ function systemLines(error: Error, style: Style): string[] {
 
 function skeinLines(error: SkeinError, style: Style): string[] {
   const { fields = [], instance } = error.details;
-  const told = selfExplaining.has(error.code) || same(error.message, errorTitles[error.code]);
-  const what = told ? error.message : errorTitles[error.code];
+  const told = selfExplaining.has(error.code) || same(error.message, error.kind.title);
+  const what = told ? error.message : error.kind.title;
   const why = told ? undefined : error.message;
   // The request id finds the line in the master's log, which helps only with internal errors.
   const id = instance === undefined || error.kind.exit < 70 ? "" : ` (request ${instance})`;

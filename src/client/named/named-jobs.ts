@@ -139,6 +139,6 @@ function partly(
     failed,
     final: known?.details.final,
     cause: error,
-    hint: `${known?.hint ?? ""} The other jobs were enqueued. See details.failed.`.trim(),
+    hint: `${known?.hint ?? ""} The other jobs were enqueued. details.failed lists the index, id and error of each affected job.`.trim(),
   });
 }

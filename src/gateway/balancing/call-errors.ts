@@ -1,6 +1,6 @@
 // The sentences with which a gateway ends a call that no replica has answered.
 
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { count, listed, plural, timeSpan } from "../../protocol/text.ts";
 import type { Call, Replica } from "./call.ts";
@@ -15,14 +15,13 @@ export function unknownService(name: string, names: readonly string[]): SkeinErr
       ? "No services are running."
       : `Available services: ${listed(names, namesShownMax)}.`;
   const message = `No service or function is named ${JSON.stringify(name.slice(0, 128))}. ${there}`;
-  return new SkeinError("unknown_service", message, { hint: remedyOf("unknown_service") });
+  return new SkeinError("unknown_service", message);
 }
 
 export function serviceRemoved({ entry }: Service): SkeinError {
   return new SkeinError(
     "unknown_service",
     `${entry.name} was removed while this call was waiting.`,
-    { hint: remedyOf("unknown_service") },
   );
 }
 

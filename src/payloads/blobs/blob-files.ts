@@ -14,7 +14,7 @@ import type { FileHandle } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { asError } from "../../lib/as-error.ts";
 import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern } from "../../protocol/ids.ts";
 import { bufferBytes, BlockHasher, sumsLength, withBuffer, type Measured } from "./blocks.ts";
 
@@ -132,11 +132,7 @@ export async function readAt(handle: FileHandle, into: Buffer, position: number)
 /** Converts a file system error to a SkeinError, and throws it. */
 export function throwDiskError(cause: unknown): never {
   if (cause instanceof SkeinError) throw cause;
-  if (isNoSpace(cause))
-    throw new SkeinError("no_room", "The worker's disk is full.", {
-      cause,
-      hint: remedyOf("no_room"),
-    });
+  if (isNoSpace(cause)) throw new SkeinError("no_room", "The worker's disk is full.", { cause });
   throw new SkeinError("internal", `The worker's disk failed: ${asError(cause).message}`, {
     cause,
     hint: "Check the worker's disk and its log.",

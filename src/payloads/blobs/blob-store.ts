@@ -12,7 +12,7 @@ import { writeAt } from "../../lib/files/write-at.ts";
 import { renameDurably, syncFolder } from "../../lib/files/whole-file.ts";
 import { silentLog, type Log } from "../../lib/log.ts";
 import { isWindows } from "../../lib/platform.ts";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { PayloadRange, PayloadSource } from "../payload-store.ts";
 import { blobFile, isUntouched, listBlobFiles, loadSums, measureFile } from "./blob-files.ts";
 import { removeBlobFile, saveSums, stamp, throwDiskError, unlessMissing } from "./blob-files.ts";
@@ -370,7 +370,6 @@ function checkRoom(size: number, { maxBytes = Infinity }: BlobPutOptions): void 
   throw new SkeinError(
     "no_room",
     `The data exceeds the worker's available space of ${room} bytes.`,
-    { hint: remedyOf("no_room") },
   );
 }
 
@@ -383,7 +382,7 @@ function checkExpected(
     size === found.size
       ? `The uploaded bytes do not match payload ${hash}: their hash is ${found.hash}`
       : `Expected ${size} bytes, but received ${found.size}.`;
-  throw new SkeinError("payload_differs", message, { hint: remedyOf("payload_differs") });
+  throw new SkeinError("payload_differs", message);
 }
 
 /** The file is opened only when somebody reads. */

@@ -19,7 +19,7 @@ import {
   type PackageImport,
   withPackages,
 } from "../../files/bundle-packages.ts";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Labels } from "../../protocol/model.ts";
 import type { LayerPlan } from "../environments/layer-plan.ts";
@@ -316,8 +316,8 @@ function failure(file: string, error: unknown): SkeinError {
   const shown = lines.slice(0, 5);
   if (lines.length > shown.length) shown.push(`and ${lines.length - shown.length} more`);
   const text = lines.length > 0 ? shown.join("\n") : String(error);
-  const hint = hintFor(errors?.[0]) ?? remedyOf("bundle_failed");
-  return new SkeinError("bundle_failed", text, { cause: error, hint });
+  const hint = hintFor(errors?.[0]);
+  return new SkeinError("bundle_failed", text, { cause: error, ...(hint && { hint }) });
 }
 
 /** Chooses a hint for esbuild's first error. */

@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { bundleHint } from "../../files/bundle-hint.ts";
 import { withFoundPackages } from "../../files/bundle-packages.ts";
-import { isErrorCode, remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { isErrorCode, SkeinError } from "../../protocol/errors.ts";
 import { type Bundle, bundleFile, keepBundle, withoutNatives } from "./bundle.ts";
 import { isTask, withModule, type Task } from "../task.ts";
 
@@ -88,8 +88,7 @@ async function importBundle(
     if (cause instanceof Error && "code" in cause && cause.name === "SkeinError") {
       const code = String(cause.code);
       // Thrown by the bundle's own copy of the class.
-      if (isErrorCode(code))
-        throw new SkeinError(code, cause.message, { cause, hint: remedyOf(code) });
+      if (isErrorCode(code)) throw new SkeinError(code, cause.message, { cause });
     }
     const why = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
     const hint = bundleHint(cause, copy);

@@ -6,7 +6,7 @@ import { abortReason, onAbort } from "../../client/wait.ts";
 import { asError } from "../../lib/as-error.ts";
 import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
 import { encodeValue } from "../../protocol/data/encode.ts";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { callHeaders } from "../../protocol/services/calls.ts";
 import type { Task } from "../task.ts";
@@ -54,7 +54,6 @@ export async function callWithJson(
     throw new SkeinError(
       "unknown_service",
       `${JSON.stringify(name)} is not a valid function name.`,
-      { hint: remedyOf("unknown_service") },
     );
   }
   const limit = limitOf(name, options);

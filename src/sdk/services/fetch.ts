@@ -8,7 +8,7 @@ import { abortReason, onAbort } from "../../client/wait.ts";
 import { isStream } from "../../files/source.ts";
 import { asError } from "../../lib/as-error.ts";
 import type { HttpHeaders } from "../../lib/http/request.ts";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { callHeaders } from "../../protocol/services/calls.ts";
 import { serviceNameProblem } from "../../protocol/services/names.ts";
 import type { GatewayCall, GatewayCalls } from "./gateway-calls.ts";
@@ -86,7 +86,6 @@ function checkTarget(service: string, path: string): void {
     throw new SkeinError(
       "unknown_service",
       `${JSON.stringify(service)} is not a valid service name.`,
-      { hint: remedyOf("unknown_service") },
     );
   }
   if (path.startsWith("/")) return;

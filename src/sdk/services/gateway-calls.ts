@@ -12,7 +12,7 @@ import { unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
 import { InvalidRequest, type HttpHeaders } from "../../lib/http/request.ts";
 import { transportResponse } from "../../link/http-transport.ts";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { callHeaders } from "../../protocol/services/calls.ts";
 import { GatewayList, type Link } from "./gateway-list.ts";
@@ -138,9 +138,7 @@ export class GatewayCalls {
     const { items } = await this.#client.services({ signal });
     if (items.length > 0) return;
     const message = `Cannot call "${to}": the cluster has no services.`;
-    throw this.#explained(
-      new SkeinError("unknown_service", message, { hint: remedyOf("unknown_service") }),
-    );
+    throw this.#explained(new SkeinError("unknown_service", message));
   }
 
   #noGateway({ failure }: Search): SkeinError {

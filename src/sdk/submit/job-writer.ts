@@ -15,7 +15,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { Client, JobSpecInput, JobView, SubmittedView } from "../../client/index.ts";
 import { systemClock, type Clock } from "../../lib/clock.ts";
-import { incompleteJob, remedyOf, SkeinError, type ErrorCode } from "../../protocol/errors.ts";
+import { incompleteJob, SkeinError, type ErrorCode } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Dependency } from "../../protocol/model.ts";
 import { isDetached } from "../aliases.ts";
@@ -270,7 +270,7 @@ export class JobWriter {
     const mayBeWhole = this.#plan.options.key !== undefined || this.#isClaimed(job);
     if (now.open || mayBeWhole) return this.#lookLater(job);
     const message = `Job ${job.id} was closed before all its inputs were sent.`;
-    this.#failed.abort(new SkeinError("job_closed", message, { hint: remedyOf("job_closed") }));
+    this.#failed.abort(new SkeinError("job_closed", message));
   }
 
   async #send(part: InputPart, place: PartPosition): Promise<void> {
@@ -342,7 +342,7 @@ export class JobWriter {
   #keyReused({ id }: JobView, cause?: unknown): SkeinError {
     const key = JSON.stringify(this.#plan.options.key);
     const message = `The key ${key} already belongs to job ${id}, which has different or fewer inputs.`;
-    return new SkeinError("key_reused", message, { cause, hint: remedyOf("key_reused") });
+    return new SkeinError("key_reused", message, { cause });
   }
 
   #head(jobs: ReadonlySet<string>, more: { open?: boolean; payloads?: string[] }) {

@@ -17,7 +17,7 @@ import { type Fetch, fetchBlob, fetchSlice } from "../../payloads/transfer/fetch
 import { checkGrant } from "../../payloads/transfer/grants.ts";
 import { PeerClient } from "../../payloads/transfer/peer-client.ts";
 import { Traffic } from "../../payloads/transfer/traffic.ts";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { LeaderTunnel } from "../forwarding/leader-tunnel.ts";
 import { Forwarder } from "../forwarding/forwarder.ts";
 import type { ResultSource } from "../payloads/upload.ts";
@@ -157,10 +157,7 @@ const upload: NonNullable<Parameters<typeof serveBlobs>[0]["upload"]> = async (b
   const { size = 0 } = expected;
   const room = roomOf({ disk: measure(), bytes: store.usage().bytes, bytesMax });
   const maxBytes = room.bytes - uploadingBytes;
-  if (size > maxBytes)
-    throw new SkeinError("no_room", "The worker has no space for the upload.", {
-      hint: remedyOf("no_room"),
-    });
+  if (size > maxBytes) throw new SkeinError("no_room", "The worker has no space for the upload.");
   uploadingBytes += size;
   try {
     const blob = await store.put(body, { ...expected, maxBytes });

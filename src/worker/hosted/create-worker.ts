@@ -11,7 +11,7 @@ import { inRootContext } from "../../lib/root-context.ts";
 import { version } from "../../lib/version.ts";
 import { createProducer, type Producer } from "../../producer/producer.ts";
 import { workerIdPrefix } from "../../protocol/access/app-scope.ts";
-import { remedyOf, isErrorCode, SkeinError } from "../../protocol/errors.ts";
+import { isErrorCode, SkeinError } from "../../protocol/errors.ts";
 import { checkNames } from "../../protocol/policy/policy-spec.ts";
 import { type Duration, parseDuration } from "../../protocol/policy/units.ts";
 import { listed } from "../../protocol/text.ts";
@@ -360,10 +360,7 @@ class Host implements AsyncDisposable {
       this.#undo(error);
       return false;
     }
-    const error =
-      exit.kind === "died"
-        ? exit.error
-        : new SkeinError("older_copy", exit.reason, { hint: remedyOf("older_copy") });
+    const error = exit.kind === "died" ? exit.error : new SkeinError("older_copy", exit.reason);
     if (!this.#wasAccepted) throw error;
     // A restored cluster may not know the tasks, so `jobs` waits for the next registration.
     this.#offers.first();
@@ -403,5 +400,6 @@ const hints: Readonly<Record<string, string>> = {
 
 function errorOf({ code, message, hint }: SessionRefusal): SkeinError {
   const known = code === "bad_request" ? "invalid" : isErrorCode(code) ? code : "internal";
-  return new SkeinError(known, message, { hint: hint ?? hints[code] ?? remedyOf(known) });
+  const advice = hint ?? hints[code];
+  return new SkeinError(known, message, advice === undefined ? {} : { hint: advice });
 }

@@ -9,7 +9,7 @@ import { readdirSync, rmSync, statSync, utimesSync } from "node:fs";
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { writeWhole } from "../../lib/files/whole-file.ts";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { MasterHttp } from "./master-http.ts";
@@ -82,14 +82,10 @@ export class Bundles {
       (body) => body.bytes(),
     );
     if (answer.kind !== "ok") {
-      throw new SkeinError("payload_missing", `Could not fetch bundle ${hash}: ${answer.message}`, {
-        hint: remedyOf("payload_missing"),
-      });
+      throw new SkeinError("payload_missing", `Could not fetch bundle ${hash}: ${answer.message}`);
     }
     if (hashOf(answer.value) !== hash) {
-      throw new SkeinError("payload_differs", `Bundle ${hash} does not match its hash`, {
-        hint: remedyOf("payload_differs"),
-      });
+      throw new SkeinError("payload_differs", `Bundle ${hash} does not match its hash`);
     }
     return answer.value;
   }

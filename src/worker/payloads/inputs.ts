@@ -11,7 +11,7 @@ import { open } from "node:fs/promises";
 import { asError } from "../../lib/as-error.ts";
 import type { ResponseBody as Body } from "../../lib/http/response-body.ts";
 import type { Log } from "../../lib/log.ts";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern, jobIdPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import {
@@ -353,7 +353,7 @@ export async function fetchPieces(
     });
     if (answer.kind !== "ok") {
       const message = `Could not fetch part of the command's stdin: ${answer.message}`;
-      throw new SkeinError("payload_missing", message, { hint: remedyOf("payload_missing") });
+      throw new SkeinError("payload_missing", message);
     }
     start += size;
   }

@@ -4,7 +4,7 @@
 // the masters is not the task's fault. A full disk is not either, so only the task's run timeout limits that wait.
 
 import type { Clock } from "../../lib/clock.ts";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { unstoredMax, type UnstoredResult } from "../../protocol/messages.ts";
 import { sizeText } from "../../protocol/text.ts";
@@ -43,8 +43,7 @@ export class StoreDeadline {
     this.#last = now;
     if (failure.status === 507) this.#lastFull = now;
     const isBroken = now - Math.max(this.#since, this.#lastFull) >= limits.storePatienceMs;
-    if (now - this.#since >= forMs || isBroken)
-      throw new SkeinError("journal_full", why, { hint: remedyOf("journal_full") });
+    if (now - this.#since >= forMs || isBroken) throw new SkeinError("journal_full", why);
     onWaits(why);
   }
 }

@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { createReadStream, readFileSync } from "node:fs";
 import { stat } from "node:fs/promises";
-import { remedyOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { LeaderFailure, MasterHttp } from "./master-http.ts";
 
@@ -66,9 +66,7 @@ export async function upload(
   );
   if (answer.kind === "ok") return;
   const code = answer.kind === "refused" && answer.status === 413 ? "too_large" : "payload_differs";
-  throw new SkeinError(code, `A result could not be stored: ${answer.message}`, {
-    hint: remedyOf(code),
-  });
+  throw new SkeinError(code, `A result could not be stored: ${answer.message}`);
 }
 
 async function hashOf(source: ResultSource): Promise<string> {

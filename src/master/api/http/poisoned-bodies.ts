@@ -3,7 +3,7 @@
 
 import { hash } from "node:crypto";
 import type { Clock } from "../../../lib/clock.ts";
-import { remedyOf, SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 
 const poisonedMs = 60_000;
 const bodiesMax = 1_024;
@@ -20,9 +20,7 @@ export class PoisonedBodies {
     if (this.#until.size === 0) return;
     const until = this.#until.get(hash("sha256", body)) ?? 0;
     if (until <= this.#clock.now()) return;
-    throw new SkeinError("request_poisonous", "This request recently caused an internal error.", {
-      hint: remedyOf("request_poisonous"),
-    });
+    throw new SkeinError("request_poisonous", "This request recently caused an internal error.");
   }
 
   /** Remembers the body if `error` is an internal error. */

@@ -4,7 +4,7 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
 import { resendHeader } from "../../../lib/http/request.ts";
-import { remedyOf, isFull, SkeinError, toProblem } from "../../../protocol/errors.ts";
+import { isFull, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { routes } from "../../../protocol/routes.ts";
@@ -178,9 +178,7 @@ function toSkeinError(error: unknown, request: FastifyRequest): SkeinError | und
   if (code === "FST_ERR_CTP_BODY_TOO_LARGE")
     return bodyTooLarge(request.routeOptions.bodyLimit, request.routeOptions.url);
   if (code === "FST_ERR_CTP_INVALID_MEDIA_TYPE") {
-    return new SkeinError("unsupported_media", "The request's content type is not supported.", {
-      hint: remedyOf("unsupported_media"),
-    });
+    return new SkeinError("unsupported_media", "The request's content type is not supported.");
   }
   if (statusCode === undefined || statusCode >= 500) return undefined;
   return new SkeinError("bad_request", error.message);

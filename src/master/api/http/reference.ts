@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { tokenRoutes } from "../../../protocol/access/token-routes.ts";
 import { serviceRoutes } from "../../../protocol/services/service-routes.ts";
 import { errorCauses } from "../../../protocol/error-causes.ts";
-import { remedyOf, errorKinds, errorTitles, type ErrorCode } from "../../../protocol/errors.ts";
+import { errorKinds, type ErrorCode } from "../../../protocol/errors.ts";
 import { filterFields, type FieldKind } from "../../../protocol/filter-fields.ts";
 import { isUnchanged } from "./get-response.ts";
 import { answered, type Handler } from "./handler.ts";
@@ -160,8 +160,8 @@ function fieldText(name: string, kind: FieldKind): string {
 
 function errors(): string {
   const rows = Object.entries(errorKinds).map(
-    ([code, { status, retryable }]) =>
-      `<tr><th scope="row"><code>${code}</code></th><td>${status}</td><td>${escape(errorTitles[code as ErrorCode])}. ${escape(errorCauses[code as ErrorCode])} ${escape(remedyOf(code as ErrorCode))}</td>` +
+    ([code, { status, title, hint, retryable }]) =>
+      `<tr><th scope="row"><code>${code}</code></th><td>${status}</td><td>${escape(title)}. ${escape(errorCauses[code as ErrorCode])} ${escape(hint)}</td>` +
       `<td>${retryable ? "yes" : "no"}</td></tr>`,
   );
   return `<section id="s-errors" aria-labelledby="s-errors-title"><h2 id="s-errors-title">Errors</h2>

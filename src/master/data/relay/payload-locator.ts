@@ -6,7 +6,7 @@ import { addAbortSignal, type Readable } from "node:stream";
 import { json } from "node:stream/consumers";
 import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
 import type { PayloadRange, PayloadRead } from "../../../payloads/payload-store.ts";
-import { remedyOf, SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { PullOptions } from "../../masters/payloads/payload-pull.ts";
 import { openFromPeer } from "../../masters/peers/peer-http.ts";
@@ -70,14 +70,9 @@ export class PayloadLocator {
 
   #away(hash: string): SkeinError {
     const { blobs, loop } = this.#parts;
-    if (!loop.leads)
-      return new SkeinError("not_leading", "This master is not the leader.", {
-        hint: remedyOf("not_leading"),
-      });
+    if (!loop.leads) return new SkeinError("not_leading", "This master is not the leader.");
     const where = this.storeFault(hash) ?? whereText(blobs.whereabouts(hash));
-    return new SkeinError("worker_away", `Payload ${hash} is currently unavailable. ${where}`, {
-      hint: remedyOf("worker_away"),
-    });
+    return new SkeinError("worker_away", `Payload ${hash} is currently unavailable. ${where}`);
   }
 
   /** Says why the store does not send a payload that it has, and what to do. */
@@ -182,5 +177,5 @@ function until(signal: AbortSignal, read: PayloadRead | undefined): Readable | u
 export function notListedYet(): SkeinError {
   const message =
     "The leader was just elected, and a worker has not yet reported which data it has.";
-  return new SkeinError("worker_away", message, { hint: remedyOf("worker_away"), retryAfter: 1 });
+  return new SkeinError("worker_away", message, { retryAfter: 1 });
 }

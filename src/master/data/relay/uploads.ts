@@ -7,7 +7,7 @@ import { Readable } from "node:stream";
 import { asError } from "../../../lib/as-error.ts";
 import { StoreUnavailable } from "../../../lib/objects/object-store.ts";
 import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
-import { remedyOf, SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import { listsKnown, type RelayParts } from "./relay-parts.ts";
@@ -106,7 +106,7 @@ export class Uploads {
     for await (const _ of body) if (body.bytes > size) break;
     if (body.bytes !== size) {
       const message = `The uploaded data does not match payload ${hash}, which is ${size} bytes.`;
-      throw new SkeinError("payload_differs", message, { hint: remedyOf("payload_differs") });
+      throw new SkeinError("payload_differs", message);
     }
     await this.secure(hash);
     return { hash, size };
@@ -159,9 +159,7 @@ export class Uploads {
   #noRoom(what: string): SkeinError {
     const most = this.#parts.blobs.mostRoom();
     const room = most ? ` The most free space is on ${most.id}: ${sizeText(most.bytes)}.` : "";
-    return new SkeinError("no_room", `No worker has enough space for ${what}.${room}`, {
-      hint: remedyOf("no_room"),
-    });
+    return new SkeinError("no_room", `No worker has enough space for ${what}.${room}`);
   }
 
   /** Waits until a blob that the cluster has is as safe as it must be. */
@@ -171,10 +169,7 @@ export class Uploads {
       blobs.secure({ hash }, (is, error) => resolve(error ?? is)),
     );
     if (end === true) return;
-    if (!loop.leads)
-      throw new SkeinError("not_leading", "This master is no longer the leader.", {
-        hint: remedyOf("not_leading"),
-      });
+    if (!loop.leads) throw new SkeinError("not_leading", "This master is no longer the leader.");
     if (end instanceof Error) {
       // Workers of every version repeat an upload after this code for as long as it takes.
       const hint = end instanceof StoreUnavailable ? end.todo : again;

@@ -3,7 +3,7 @@
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import type { Answer, Refusal } from "../../../core/refusal.ts";
 import type { State } from "../../../core/state.ts";
-import { remedyOf, SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import type { Loop } from "./loop.ts";
 
 export type Accepted<A> = Exclude<A, Refusal>;
@@ -44,7 +44,7 @@ export function readState<T>(
 
 export function toError(refusal: Refusal): SkeinError {
   return new SkeinError(refusal.code, refusal.message, {
-    hint: refusal.hint ?? remedyOf(refusal.code),
+    ...(refusal.hint === undefined ? {} : { hint: refusal.hint }),
     ...(refusal.retryAfter === undefined ? {} : { retryAfter: refusal.retryAfter }),
     ...(refusal.leader === undefined ? {} : { leader: refusal.leader }),
     ...(refusal.failure === undefined ? {} : { failure: refusal.failure }),

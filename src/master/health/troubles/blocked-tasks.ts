@@ -12,7 +12,7 @@ import type { State } from "../../../core/state.ts";
 import { isCurrent } from "../../../core/tasks.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
-import { asWaiting, toProblem, waitsRetryMs, type SkeinError } from "../../../protocol/errors.ts";
+import { asWaiting, waitsRetryMs, type SkeinError } from "../../../protocol/errors.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { asTrouble, bad, type Problem } from "./problem.ts";
 
@@ -38,7 +38,7 @@ export class BlockedTasks {
     if (state.jobs.get(pass.job)?.spec.serves) return error;
     const key = `${pass.job}/${pass.task}`;
     this.#held.delete(key);
-    const why = `${error.message} ${toProblem(error).hint}`;
+    const why = `${error.message} ${error.hint}`;
     this.#held.set(key, { ...pass, why, at: this.#clock.now() });
     return asWaiting(error);
   }

@@ -11,7 +11,7 @@ import { asError } from "../../../lib/as-error.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import type { SavedClock } from "../../../lib/conservative-clock.ts";
 import type { StorePlace } from "../../../lib/objects/object-store.ts";
-import { remedyOf, SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { propose } from "../../deciding/loop/propose.ts";
@@ -297,7 +297,5 @@ function inDatabase(files: readonly StoredFile[]): number {
 }
 
 function notLeading(): SkeinError {
-  return new SkeinError("not_leading", "This master is not the leader.", {
-    hint: remedyOf("not_leading"),
-  });
+  return new SkeinError("not_leading", "This master is not the leader.");
 }

@@ -6,7 +6,7 @@ import { asError } from "../../../lib/as-error.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { StoreUnavailable } from "../../../lib/objects/object-store.ts";
 import type { GetOptions, ObjectBody, ObjectStore } from "../../../lib/objects/object-store.ts";
-import { remedyOf, SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import type { Done, PlaceCalls } from "./store-ports.ts";
 
 type Verb = "put" | "get" | "list" | "delete";
@@ -135,9 +135,7 @@ export async function* checked(
   }
   if (left !== 0 || (hash !== undefined && hasher.digest("hex") !== hash)) {
     const wrong = left === 0 ? "SHA-256" : "size";
-    throw new SkeinError("payload_differs", `${what} is corrupt: it has the wrong ${wrong}.`, {
-      hint: remedyOf("payload_differs"),
-    });
+    throw new SkeinError("payload_differs", `${what} is corrupt: it has the wrong ${wrong}.`);
   }
   if (last) yield last;
 }

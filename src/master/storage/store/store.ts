@@ -15,7 +15,7 @@ import {
 } from "../../../core/store/list.ts";
 import type { GetOptions, ObjectBody, ObjectStores } from "../../../lib/objects/object-store.ts";
 import type { StoreUnavailable, Versioning } from "../../../lib/objects/object-store.ts";
-import { remedyOf, SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Done, StorePorts } from "./store-ports.ts";
 import { StoreTerm } from "./store-term.ts";
@@ -175,10 +175,7 @@ export class Store {
     // The source opens only when the store begins to read, so an upload that waits holds no file.
     async function* chunks() {
       const source = await open(signal);
-      if (!source)
-        throw new SkeinError("payload_missing", `No copy of ${hash} can be read.`, {
-          hint: remedyOf("payload_missing"),
-        });
+      if (!source) throw new SkeinError("payload_missing", `No copy of ${hash} can be read.`);
       yield* checked(source, payload, `The copy of ${hash}`);
     }
     const put = (key: string, done: Done) =>
@@ -216,10 +213,7 @@ export class Store {
 
   #ask<T = void>(begin: (term: StoreTerm, done: Done<T>) => void): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (!this.#term)
-        throw new SkeinError("not_leading", "This master is not the leader.", {
-          hint: remedyOf("not_leading"),
-        });
+      if (!this.#term) throw new SkeinError("not_leading", "This master is not the leader.");
       begin(this.#term, (result) => (result instanceof Error ? reject(result) : resolve(result)));
     });
   }

@@ -7,7 +7,7 @@ import { isInstance } from "../../../lib/untrusted.ts";
 import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { parseDuration } from "../../../protocol/data/duration.ts";
-import { remedyOf, SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ServedFunction } from "../../../protocol/model/services.ts";
 import { callHeaders } from "../../../protocol/services/calls.ts";
@@ -83,7 +83,6 @@ export class FunctionCalls {
         throw new SkeinError(
           "unknown_service",
           `${this.#order.serves.service} has no function "${name}".`,
-          { hint: remedyOf("unknown_service") },
         );
       }
       const input = await this.#inputOf(prepared.task, await readBody(request));

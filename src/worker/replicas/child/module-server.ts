@@ -7,7 +7,7 @@
 
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import { remedyOf, SkeinError, toProblem } from "../../../protocol/errors.ts";
+import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { callHeaders } from "../../../protocol/services/calls.ts";
 import { healthHeader, type ReplicaOrder } from "../wire.ts";
 
@@ -68,9 +68,7 @@ export class ModuleServer {
       const what = name === undefined ? "`fetch`, so it cannot serve HTTP" : "tasks";
       return sendProblem(
         response,
-        new SkeinError("unknown_service", `${service} exports no ${what}.`, {
-          hint: remedyOf("unknown_service"),
-        }),
+        new SkeinError("unknown_service", `${service} exports no ${what}.`),
       );
     }
     if (headers[healthHeader] !== undefined) return handler(request, response, () => {});
