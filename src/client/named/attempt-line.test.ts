@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { SkeinError } from "../../protocol/errors.ts";
+import { pause } from "../wait.ts";
 import { offerAttempts } from "./attempt-line.ts";
 import { NamedJobs } from "./named-jobs.ts";
 import { streamBy } from "./named-stream.ts";
@@ -77,28 +78,48 @@ test.each([
   expect([world.ends.length, world.stalls]).toEqual([4, 0]);
 });
 
-test("only a wait that lasts is checked, until a master responds", async () => {
+const name = { job: "abc", task: 2, attempt: 3 };
+
+/** Each job takes as many milliseconds as its id says. Returns the reports, without the attempt's name. */
+function reportsOfWaits(failures = 0) {
   const patience = { during: <T>(wait: Promise<T>) => wait, failed() {} };
   const over = new AbortController().signal;
-  onTestFinished(offerAttempts(() => ({ job: "abc", over, track: patience.during, patience })));
-  const paths: string[] = [];
+  onTestFinished(offerAttempts(() => ({ name, over, track: patience.during, patience })));
+  const reports: string[] = [];
+  const query = "/result?waiter=abc&waiterTask=2&waiterAttempt=3&strong=true&";
   const jobs = new NamedJobs(
     async ({ path }) => {
-      if (paths.push(path) === 1) throw outage;
+      const report = path.replace("/v1/tasks/mail/jobs/", "").replace(query, " ");
+      if (reports.push(report) <= failures) throw outage;
       return { state: "waiting" };
     },
     {
-      async wait(job) {
-        await new Promise((resolve) => setTimeout(resolve, job.id === "quick" ? 900 : 60_000));
+      async wait(job, { signal }) {
+        await pause(Number(job.id), signal);
         return { kind: "result", job, item: { jobId: "1", state: "succeeded", result: job.id } };
       },
     },
   );
-  const results = Promise.all(["quick", "slow"].map((id) => jobs.job("mail", id).result()));
+  return { jobs, reports };
+}
+
+test("only a wait that lasts is reported, soon again after an error and rarely otherwise", async () => {
+  const { jobs, reports } = reportsOfWaits(1);
+  const results = Promise.all(["90", "7000"].map((id) => jobs.job("mail", id).result()));
   await vi.advanceTimersByTimeAsync(60_000);
-  expect(await results).toEqual(["quick", "slow"]);
-  const check = "/v1/tasks/mail/jobs/slow/result?waiter=abc&strong=true&wait=1";
-  expect(paths).toEqual([check, check]);
+  expect(await results).toEqual(["90", "7000"]);
+  expect(reports).toEqual(["7000 wait=1", "7000 wait=1", "7000 wait=1"]);
+});
+
+test("a wait that is abandoned is withdrawn, if it was reported", async () => {
+  const { jobs, reports } = reportsOfWaits();
+  const waits = [50, 500].map((ms) => {
+    const stop = new AbortController();
+    setTimeout(() => stop.abort(), ms);
+    return jobs.job("mail", `${ms}00`).result({ signal: stop.signal });
+  });
+  await Promise.allSettled([...waits, vi.advanceTimersByTimeAsync(60_000)]);
+  expect(reports).toEqual(["50000 wait=1", "50000 waiting=over"]);
 });
 
 test("an outage error that onEnd throws ends the stream, and does not repeat onEnd", async () => {
@@ -120,7 +141,7 @@ test("an outage error that onEnd throws ends the stream, and does not repeat onE
 test("a watched wait is checked until it is refused, and a retry names its job too", async () => {
   const patience = { during: <T>(wait: Promise<T>) => wait, failed() {} };
   const over = new AbortController().signal;
-  onTestFinished(offerAttempts(() => ({ job: "abc", over, track: patience.during, patience })));
+  onTestFinished(offerAttempts(() => ({ name, over, track: patience.during, patience })));
   const refusal = new SkeinError("cannot_wait", "Deadlock.");
   // A new leader may not know yet why the wait matters.
   const responses = [{ watched: true }, outage, {}, refusal];

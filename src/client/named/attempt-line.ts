@@ -12,11 +12,10 @@ import { pause, type OutageTolerance } from "../wait.ts";
 import { lineChannel, type LineRequest } from "./line-channel.ts";
 import type { Line } from "./named-job.ts";
 import type { Limit } from "./tries.ts";
-import { lineOfWaiter } from "./waiter-line.ts";
+import { lineOfWaiter, type WaiterName } from "./waiter-line.ts";
 
 export interface CallingAttempt extends Pick<Line, "track"> {
-  /** The id of its job. */
-  readonly job?: string | undefined;
+  readonly name?: WaiterName | undefined;
   readonly patience: OutageTolerance;
   /** Aborted when the attempt is aborted, is suspended or ends. */
   readonly over: AbortSignal;
@@ -35,7 +34,7 @@ export function offerAttempts(find: FindAttempt): () => void {
     const attempt = request.isAdapted ? undefined : find();
     if (!attempt || attempt.over.aborted) return;
     const { line } = request;
-    const named = attempt.job ? lineOfWaiter(line, attempt.job, attempt.over) : line;
+    const named = attempt.name ? lineOfWaiter(line, attempt.name, attempt.over) : line;
     request.line = line.isOfAttempt ? named : lineDuring(attempt, named);
     request.isAdapted = true;
   };

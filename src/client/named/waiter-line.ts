@@ -1,24 +1,41 @@
-// Tells the master which job is waiting, so that it can refuse a wait that would never end (F14).
+// Tells the leader which attempt is waiting for a job. The leader can then run the job in that attempt's place (F15),
+// and refuse a wait that would never end (F14).
 //
 // A stream of waits cannot say that: many attempts share it, and masters of 0.8.0 reject unknown members. So a wait
-// that lasts is checked on the route for one job. Older masters ignore `waiter`, and other clusters do not know the
-// id. One check is enough, unless the leader responds that it watches the wait. The check is then repeated for as long
-// as the wait lasts, which also informs the next leader.
+// that lasts is reported on the route for one job. Older masters ignore the parameters, and other clusters do not know
+// the id. The report is repeated for as long as the wait lasts, which informs the next leader, and more often if the
+// leader responds that it watches the wait for a deadlock. A wait that is abandoned is withdrawn.
 
 import { SkeinError } from "../../protocol/errors.ts";
-import type { NamedWait } from "../../protocol/job-lines.ts";
+import type { NamedResult, NamedWait } from "../../protocol/job-lines.ts";
 import { pathOf } from "../paths.ts";
 import { onAbort, pause } from "../wait.ts";
 import type { Line } from "./named-job.ts";
 import { isRetried, type Send } from "./tries.ts";
 
+export interface WaiterName {
+  /** The id of the attempt's job. */
+  readonly job: string;
+  readonly task: number;
+  readonly attempt: number;
+}
+
+/** Sends one report at a time, so that many waits do not open as many sockets. */
+interface Pace {
+  readonly afterMs: number;
+  /** The pause after each report, which limits their rate however many waits there are. */
+  readonly gapMs: number;
+  /** The last report of each connection, or of the process. */
+  readonly last: WeakMap<object, Promise<void>>;
+}
+
 /** A shorter wait costs no extra request. */
-const checkAfterMs = 1_000;
-/** Limits the repeats of a connection to 20 per second, however many waits it has. */
-const repeatGapMs = 50;
-/** A connection sends one first check and one repeat at a time, so that many waits do not open as many sockets. */
-const lastChecks = new WeakMap<Send, Promise<void>>();
-const lastRepeats = new WeakMap<Send, Promise<void>>();
+const first: Pace = { afterMs: 100, gapMs: 0, last: new WeakMap() };
+const afterError: Pace = { ...first, afterMs: 1_000 };
+const watching: Pace = { afterMs: 1_000, gapMs: 50, last: new WeakMap() };
+/** Each attempt may have a connection of its own, so this pace applies to the process. */
+const reminding: Pace = { afterMs: 5_000, gapMs: 10, last: new WeakMap() };
+const withdrawalMs = 5_000;
 
 interface Waiter {
   readonly connection: Send;
@@ -28,14 +45,15 @@ interface Waiter {
   refusal?: SkeinError;
 }
 
-/** For one call. `id` is that of the attempt's job. A wait that outlasts the attempt blocks nothing. */
-export function lineOfWaiter(line: Line, id: string, over: AbortSignal): Line {
+/** For one call. A wait that outlasts the attempt blocks nothing. */
+export function lineOfWaiter(line: Line, name: WaiterName, over: AbortSignal): Line {
   const send: Send = (request, signal) => {
     if (waiter.refusal) return Promise.reject(waiter.refusal);
     if (over.aborted) return line.send(request, signal);
+    const query = `waiter=${name.job}&waiterTask=${name.task}&waiterAttempt=${name.attempt}`;
     const path = request.waitMs
-      ? request.path.replace("/result?", `/result?waiter=${id}&`)
-      : request.path.replace(/^\/v1\/tasks\/[^/]+\/jobs\/[^/]+\/retry$/, `$&?waiter=${id}`);
+      ? request.path.replace("/result?", `/result?${query}&`)
+      : request.path.replace(/^\/v1\/tasks\/[^/]+\/jobs\/[^/]+\/retry$/, `$&?waiter=${name.job}`);
     return line.send({ ...request, path }, signal);
   };
   const waiter: Waiter = { connection: line.send, send, over };
@@ -45,91 +63,112 @@ export function lineOfWaiter(line: Line, id: string, over: AbortSignal): Line {
     // A wait may fall back to a long poll, as it does after a failover.
     async send(request, signal) {
       if (!awaited || !request.waitMs || signal.aborted) return send(request, signal);
-      const checks = startChecks(waiter, awaited, signal);
+      const reports = startReports(waiter, awaited, signal, true);
       try {
-        return await send(request, checks.signal);
+        // Responses are trusted and not validated.
+        const response = (await send(request, reports.signal)) as NamedResult;
+        if ("result" in response || "error" in response) reports.jobEnded();
+        return response;
       } catch (error) {
         throw waiter.refusal ?? error;
       } finally {
-        checks.close();
+        reports.close();
       }
     },
     async wait(job, options) {
       awaited = job;
       if (job.waits === false || options.signal?.aborted) return line.wait(job, options);
-      const checks = startChecks(waiter, job, options.signal);
+      const reports = startReports(waiter, job, options.signal);
       try {
-        return await line.wait(job, { ...options, signal: checks.signal });
+        const waited = await line.wait(job, { ...options, signal: reports.signal });
+        if (typeof waited === "object") reports.jobEnded();
+        return waited;
       } catch (error) {
         // Without a result, the caller falls back to a read, which throws the refusal.
         if (waiter.refusal) return undefined;
         throw error;
       } finally {
-        checks.close();
+        reports.close();
       }
     },
     async *stream(job, options) {
       if (options.signal?.aborted) return yield* line.stream(job, options);
-      const checks = startChecks(waiter, job, options.signal);
+      const reports = startReports(waiter, job, options.signal);
       try {
-        for await (const item of line.stream(job, { ...options, signal: checks.signal })) {
-          // The job has started, and the reader may not need its end.
-          checks.stop();
+        for await (const item of line.stream(job, { ...options, signal: reports.signal })) {
+          reports.jobStarted();
           yield item;
         }
+        reports.jobEnded();
       } catch (error) {
         throw waiter.refusal ?? error;
       } finally {
-        checks.close();
+        reports.close();
       }
     },
   };
 }
 
-/** The returned signal is aborted with the given one, and by a refusal. */
-function startChecks(waiter: Waiter, job: NamedWait, signal: AbortSignal | undefined) {
+/** The returned signal is aborted with the given one, and by a refusal. A long poll is a report itself (`isKnown`). */
+function startReports(waiter: Waiter, job: NamedWait, signal?: AbortSignal, isKnown = false) {
   const ended = new AbortController();
   const forget = signal && onAbort(signal, () => ended.abort(signal.reason));
-  let [hasBegun, isWatched, isStopped] = [false, false, false];
-  const check = async () => {
-    if (isStopped || waiter.over.aborted) return;
-    const { error, watched } = await checkOnce(waiter.send, job, ended.signal);
-    if (isStopped) return;
-    if (error?.code === "cannot_wait") {
+  let waiting: Waiting = "result";
+  let [hasBegun, isWatched] = [false, false];
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const isOver = () => waiting === "over" || waiter.over.aborted;
+  const report = async ({ gapMs }: Pace) => {
+    if (isOver()) return;
+    hasBegun = isKnown = true;
+    const { error, watched } = await reportOnce(waiter.send, job, waiting, ended.signal);
+    if (isOver()) return;
+    if (error?.code === "cannot_wait" && waiting === "result") {
       waiter.refusal = error;
       return ended.abort();
     }
-    if (isWatched || watched || isRetried(error)) timer = setTimeout(queue, checkAfterMs);
-    if (isWatched) await pause(repeatGapMs, undefined);
-    if (watched) isWatched = true;
+    isWatched = waiting === "result" && (isWatched || watched === true);
+    schedule(isWatched ? watching : isRetried(error) ? afterError : reminding);
+    if (gapMs > 0) await pause(gapMs, undefined);
   };
-  const queue = () => {
-    hasBegun = true;
-    const last = isWatched ? lastRepeats : lastChecks;
-    last.set(waiter.connection, Promise.resolve(last.get(waiter.connection)).then(check));
+  const schedule = (pace: Pace) => {
+    timer = setTimeout(() => inTurn(waiter, pace, () => report(pace)), pace.afterMs);
   };
-  let timer = setTimeout(queue, checkAfterMs);
-  const stop = () => {
-    isStopped = true;
-    clearTimeout(timer);
+  schedule(first);
+  const withdraw = () => reportOnce(waiter.send, job, "over", AbortSignal.timeout(withdrawalMs));
+  return {
+    signal: ended.signal,
+    /** The reader of a stream may not need the job's end, so its wait is no longer refused. */
+    jobStarted: () => void (waiting = "items"),
+    jobEnded: () => void (isKnown = false),
+    close() {
+      waiting = "over";
+      clearTimeout(timer);
+      forget?.();
+      // An abort creates an error with a stack, which a quick wait should not pay for.
+      if (hasBegun) ended.abort();
+      if (isKnown && !waiter.over.aborted)
+        inTurn(waiter, first, async () => void (await withdraw()));
+    },
   };
-  const close = () => {
-    stop();
-    forget?.();
-    // An abort creates an error with a stack, which a quick wait should not pay for.
-    if (hasBegun) ended.abort();
-  };
-  return { signal: ended.signal, stop, close };
 }
 
-/** Makes the shortest possible wait. */
-async function checkOnce(
+function inTurn({ connection }: Waiter, pace: Pace, send: () => Promise<void>): void {
+  const owner = pace === reminding ? pace : connection;
+  pace.last.set(owner, Promise.resolve(pace.last.get(owner)).then(send));
+}
+
+type Waiting = "result" | "items" | "over";
+
+/** Makes the shortest possible wait. Older masters refuse only a request with `wait`. */
+async function reportOnce(
   send: Send,
   { task, id }: NamedWait,
+  waiting: Waiting,
   signal: AbortSignal,
 ): Promise<{ readonly error?: SkeinError; readonly watched?: boolean }> {
   try {
-    const path = `${pathOf("namedResult", { task, id })}?strong=true&wait=1`;
+    const query = waiting === "result" ? "wait=1" : `waiting=${waiting}`;
+    const path = `${pathOf("namedResult", { task, id })}?strong=true&${query}`;
     // Responses are trusted and not validated.
     const response = (await send({ method: "GET", path, waitMs: 1 }, signal)) as { watched?: true };
     return { watched: response.watched === true };

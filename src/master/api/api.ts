@@ -51,7 +51,6 @@ import { ClientWatch } from "./jobs/client-watch.ts";
 import { LinkServer } from "./link/link-server.ts";
 import { bindPeerLogRoutes } from "./logs/peer-logs.ts";
 import { drainOutbox } from "./named/outbox.ts";
-import { WatchedWaits } from "./watched-waits.ts";
 
 export interface Api {
   /** The server is not listening yet. The caller handles upgrades, after calling `checkAuth`. */
@@ -105,7 +104,6 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     requests: new TokenRequests(master, clock, passes, derived),
     open: new OpenRequests(),
     poisoned: new PoisonedBodies(clock),
-    waits: new WatchedWaits(),
     idLocks: new IdLocks(),
     receipts: new Receipts(clock),
     searches: new Searches(),

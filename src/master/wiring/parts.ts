@@ -18,6 +18,7 @@ import type { Loop } from "../deciding/loop/loop.ts";
 import type { JournalTail } from "../deciding/loop/tail.ts";
 import type { PeerFiles } from "../deciding/recovery/peer-files.ts";
 import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
+import type { WatchedWaits } from "../deciding/watched-waits.ts";
 import type { Metrics } from "../health/metrics/metrics.ts";
 import type { Series } from "../health/metrics/series.ts";
 import type { WorkerEnds } from "../health/troubles/worker-ends.ts";
@@ -117,6 +118,8 @@ export interface Master {
   readonly tail: JournalTail;
   /** Notifies waiting requests and streams of new outcomes. */
   readonly hub: OutcomeHub;
+  /** The jobs that running attempts are waiting for. Only a leader knows. */
+  readonly waits: WatchedWaits;
   /** The memory of this master and its standbys, which limits the state. */
   readonly memory: MemoryBudget;
 

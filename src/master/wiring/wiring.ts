@@ -45,6 +45,7 @@ import { readInStep } from "../deciding/recovery/load-state.ts";
 import { PeerFiles } from "../deciding/recovery/peer-files.ts";
 import type { LoadedState } from "../deciding/state-machine/state-machine.ts";
 import { backlogSampler } from "../health/metrics/backlogs.ts";
+import { WatchedWaits } from "../deciding/watched-waits.ts";
 import { Metrics } from "../health/metrics/metrics.ts";
 import { traceQueued } from "../health/metrics/queued-spans.ts";
 import { Series } from "../health/metrics/series.ts";
@@ -162,6 +163,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     loop,
     tail: wireTail(wiring),
     hub: new OutcomeHub(() => void loop.hurry()),
+    waits: new WatchedWaits(() => loop.peek((state) => state)),
     memory: wireMemory(wiring),
     // Other masters
     leadership: wireLeadership(wiring),
@@ -327,8 +329,9 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
   };
 }
 
-function endTerm({ tail, sessions, services, planner, store, database }: Master): void {
+function endTerm({ tail, sessions, services, planner, store, database, waits }: Master): void {
   tail.resume();
+  waits.clear();
   database?.logs.deposed();
   sessions.deposed();
   services.deposed();

@@ -11,7 +11,6 @@ import type { JournalEnd } from "../../access/journal-end.ts";
 import type { Passes } from "../../access/passes.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { Receipts } from "../resends/receipts.ts";
-import type { WatchedWaits } from "../watched-waits.ts";
 import type { LineSink } from "./body-stream.ts";
 import type { IdLocks } from "./id-locks.ts";
 import type { Searches } from "./searches.ts";
@@ -40,7 +39,6 @@ export interface ApiContext {
   /** The streams and long polls that must end when the master stops. */
   readonly open: OpenRequests;
   readonly poisoned: PoisonedBodies;
-  readonly waits: WatchedWaits;
   readonly idLocks: IdLocks;
   readonly receipts: Receipts;
   readonly searches: Searches;

@@ -90,7 +90,7 @@ async function admitted(
 
 /** Announces an attempt's wait for a job, and returns whether the attempt sleeps. */
 export async function proposeWait(
-  { master, waits }: ApiContext,
+  { master }: ApiContext,
   pass: PassAttempt,
   child: number,
 ): Promise<boolean> {
@@ -98,7 +98,7 @@ export async function proposeWait(
   const verdict = master.loop.peek((state) => {
     // The state already shows a wait for a child.
     const isOwn = state.jobs.get(pass.job)?.flow?.families.get(pass.task)?.waits.has(child);
-    return isOwn ? undefined : waits.report(state, pass.job, child);
+    return isOwn ? undefined : master.waits.report(pass, child);
   });
   if (typeof verdict === "object") throw toError(verdict);
   return asleep;

@@ -19,6 +19,7 @@ import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts"
 import { sizeText } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { toError } from "../../deciding/loop/propose.ts";
+import type { Waiter } from "../../deciding/watched-waits.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { leadProof } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
@@ -39,7 +40,7 @@ export async function handleNamedResult(
   context: ApiContext,
   call: Call<"namedResult">,
 ): Promise<JsonText> {
-  const isWatched = watchWait(context, call, call.query.waiter);
+  const isWatched = watchWait(context, call);
   const job = await handleNamedJob(context, { ...call });
   if (isWatched && !isEndState(job.state))
     return new JsonText(JSON.stringify({ jobId: job.id, state: job.state, watched: true }));
@@ -86,10 +87,11 @@ export async function findNamedWaits(
   const isConfirmed = await confirmForWaits(context, bearer, waits);
   const all = await findVisible(context, bearer, waits);
   return (stream) => {
+    const mayBlock = master.loop.peek((state) => state.heldKeys.size + state.outstanding.size > 0);
     for (const [i, job] of waits.entries()) {
       const found = all[i];
       // The route for one job reports a refusal. Nothing is recorded, because the attempts of a slot share a stream.
-      const mayWait = job.waits !== false && !waitOf(master, bearer, job)?.refusal;
+      const mayWait = job.waits !== false && !(mayBlock && waitOf(master, bearer, job)?.refusal);
       const number = mayWait ? found?.number : undefined;
       stream.followResult(job.id, number, async (ended) => {
         const now = found && { ...found, state: ended ?? found.state };
@@ -119,37 +121,42 @@ async function confirmForWaits(
   return () => true;
 }
 
+type WaitQuery = Omit<Call<"namedResult">["query"], "plain">;
+
 /** Returns whether the wait could become part of a deadlock. @throws SkeinError `cannot_wait` */
 function watchWait(
-  { master, waits }: ApiContext,
-  { bearer, params, query }: Pick<Call<"namedJob">, "bearer" | "params" | "query">,
-  waiterId?: string,
+  { master }: ApiContext,
+  { bearer, params, query }: Pick<Call<"namedJob">, "bearer" | "params"> & { query: WaitQuery },
 ): boolean {
-  const wait = query.wait ? waitOf(master, bearer, params, waiterId) : undefined;
-  if (wait?.refusal) throw toError(wait.refusal);
+  const { waiting = query.wait ? "result" : undefined } = query;
+  const wait = waiting && waitOf(master, bearer, params, query);
+  if (waiting === "result" && wait?.refusal) throw toError(wait.refusal);
   // A false name could fail the wait of another job, so it takes the right to cancel jobs.
   if (!wait || !isAmong(bearer, may.produce)) return false;
-  const verdict = master.loop.peek((state) => waits.report(state, wait.from, wait.to));
+  const { loop, waits } = master;
+  if (waiting === "over") waits.withdraw(wait.from, wait.to);
+  if (waiting === "items") waits.note(wait.from, wait.to);
+  if (waiting !== "result") return false;
+  const verdict = loop.peek(() => waits.report(wait.from, wait.to));
   if (typeof verdict === "object") throw toError(verdict);
   return verdict === "watched";
 }
 
-/** A pass tells which job is waiting, and other tokens may name it (F14). */
+/** A pass tells which attempt is waiting, and other tokens may name it (F14). */
 function waitOf(
   { loop }: Master,
   { pass, scope }: Bearer,
   { task, id }: CallerRef,
-  waiterId?: string,
-): { from: number; to: number; refusal: Refusal | undefined } | undefined {
+  { waiter: waiterId, waiterTask, waiterAttempt }: WaitQuery = {},
+): { from: Waiter; to: number; refusal: Refusal | undefined } | undefined {
   if ((!pass && !waiterId) || loop.rebuilding) return undefined;
   return loop.peek((state) => {
-    if (state.heldKeys.size === 0 && state.outstanding.size === 0) return undefined;
     const waiter = state.jobs.get(pass?.job ?? state.jobNumbers.get(waiterId ?? "") ?? 0);
     const awaited = waiter && jobOfCaller(state, task, id);
     if (!awaited || checkTaskScope(scope, awaited.spec)) return undefined;
     if (!pass && checkTaskScope(scope, waiter.spec)) return undefined;
-    const refusal = checkEndlessWait(state, waiter, awaited);
-    return { from: waiter.number, to: awaited.number, refusal };
+    const from = pass ?? { job: waiter.number, task: waiterTask, attempt: waiterAttempt };
+    return { from, to: awaited.number, refusal: checkEndlessWait(state, waiter, awaited) };
   });
 }
 

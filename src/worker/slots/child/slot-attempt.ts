@@ -147,7 +147,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
   if (attempt.skein) return attempt.skein;
   const traceparent = attempt.trace?.traceparent;
   const skein = new SlotSkein({
-    job: attempt.job.job,
+    attempt: { job: attempt.job.job, task: attempt.task, attempt: attempt.attempt },
     name: attempt.job.name,
     traceparent,
     scope: host.scope,

@@ -9,6 +9,7 @@
 import { setImmediate } from "node:timers/promises";
 import { isGeneratorObject } from "node:util/types";
 import { offerAttempts } from "../../../client/named/attempt-line.ts";
+import type { WaiterName } from "../../../client/named/waiter-line.ts";
 import { namedQueue } from "../../../client/named/queue.ts";
 import { enqueueSql } from "../../../client/named/sql.ts";
 import type { NamedJob } from "../../../client/named/types.ts";
@@ -53,8 +54,8 @@ export interface SlotSkeinOptions {
   readonly scope: SkeinScope;
   /** The name of the task or the service, for messages. */
   readonly name: string;
-  /** The id of the attempt's job. Absent for a replica. */
-  readonly job?: string;
+  /** Absent for a replica. */
+  readonly attempt?: WaiterName;
   readonly traceparent: string | undefined;
   readonly files: AttemptFiles;
   readonly pass?: AttemptPass | undefined;
@@ -146,8 +147,8 @@ export class SlotSkein {
       const found = find();
       // A loop or a server that the task has left running would otherwise delay its success forever.
       if (!found || found.#returned.signal.aborted) return undefined;
-      const { job, stalls: patience } = found.#o;
-      return patience && { job, patience, track: found.track, over: found.#over.signal };
+      const { attempt: name, stalls: patience } = found.#o;
+      return patience && { name, patience, track: found.track, over: found.#over.signal };
     });
   }
 

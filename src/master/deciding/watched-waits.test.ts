@@ -11,7 +11,7 @@ let cluster: SettlingCluster;
 let waits: WatchedWaits;
 beforeEach(() => {
   cluster = new SettlingCluster(assertState);
-  waits = new WatchedWaits();
+  waits = new WatchedWaits(() => cluster.state);
 });
 
 type Wait = readonly [Job, Job];
@@ -19,7 +19,7 @@ const submit = (spec: Partial<JobSpec> = {}) => cluster.submit({ spec });
 const keyed = (key: string) => submit(held(key));
 
 function report([from, to]: Wait): string | undefined {
-  const verdict = waits.report(cluster.state, from.number, to.number);
+  const verdict = waits.report({ job: from.number }, to.number);
   return typeof verdict === "object" ? verdict.code : verdict;
 }
 
@@ -68,7 +68,7 @@ test.each(Object.entries(cycles))(
       expect(cycle.map(report)).toEqual(watched);
       expect(cycle.map(report)).toEqual(watched.with(-1, "cannot_wait"));
       cluster.reload();
-      waits = new WatchedWaits();
+      waits = new WatchedWaits(() => cluster.state);
     }
   },
 );
@@ -113,4 +113,23 @@ test("a wait that was repeated and then abandoned does not fail the other job's 
   cluster.wait(1);
   expect(cluster.phases(b)).toBe("running");
   expect([second, first, second].map(report)).toEqual(["watched", "watched", "cannot_wait"]);
+});
+
+test("an attempt awaits a job until it withdraws the wait, or either of them ends", () => {
+  const [waiter, a, b, c] = [submit(attempts(2)), submit(), submit(), submit()];
+  const first = { job: waiter.number, task: 0, attempt: 1 };
+  const awaited = () => [...waits.awaitedBy(waiter.number, 0)];
+  for (const { number } of [a, b, c]) waits.report(first, number);
+  expect(awaited()).toEqual([a.number, b.number, c.number]);
+  waits.withdraw(first, a.number);
+  cluster.fail(b);
+  expect(awaited()).toEqual([c.number]);
+  cluster.fail(waiter);
+  cluster.wait(1);
+  expect(awaited()).toEqual([]);
+  // The requests of the first attempt may arrive late.
+  waits.report(first, a.number);
+  waits.report({ ...first, attempt: 2 }, c.number);
+  waits.withdraw(first, c.number);
+  expect(awaited()).toEqual([c.number]);
 });
