@@ -108,6 +108,7 @@ test("a trouble has the threshold of the alert with its name (X14)", () => {
     DataUnreadable: 0,
     ScheduleStopped: 0,
     TaskFailing: 0,
+    WorkStalled: 0,
     UndoFailed: 0,
     TokenEnding: pastLimits.tokenEndingMs / 1_000,
   });

@@ -27,6 +27,14 @@ groups:
         annotations:
           summary: 'A job in queue {{ $labels.queue }} has had ready tasks for {{ $value | humanizeDuration }}.'
           runbook_url: docs/runbooks.md#skeinoldestpending
+      - alert: SkeinWorkStalled
+        expr: max by (queue) (skein_queue_stalled{job="skein"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Work in queue {{ $labels.queue }} is waiting for something that makes no progress.'
+          runbook_url: docs/runbooks.md#skeinworkstalled
       - alert: SkeinArchiveTrouble
         expr: skein_archive_ok{job="skein"} == 0 or skein_archive_lag_batches{job="skein"} > 10000
         for: 5m

@@ -51,6 +51,8 @@ import { traceQueued } from "../health/metrics/queued-spans.ts";
 import { Series } from "../health/metrics/series.ts";
 import { WorkerEnds } from "../health/troubles/worker-ends.ts";
 import { watchedProblems } from "../health/troubles/cluster-problems.ts";
+import { ProgressWatch } from "../health/progress/progress-watch.ts";
+import { archivedDuration } from "../health/progress/usual-durations.ts";
 import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
 import { DigestDisputes } from "../masters/leading/disputes.ts";
 import { handOverIfCutOff } from "../masters/leading/hand-over.ts";
@@ -298,6 +300,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
         metrics.performed(state, durable, loop.leads);
         parts().workerEnds.performed(state, durable.effects);
         parts().troubles.evidence.performed(state, durable.effects);
+        parts().troubles.progress.performed(state, durable.effects);
         if (durable.bytes.length > 0) parts().troubles.stalls.performed(state);
         if (loop.leads) traceQueued(state, durable);
       });
@@ -721,7 +724,16 @@ function wireTroubles(wiring: Wiring): Troubles {
   const { identity, loop, metrics, dir, workersDir, log, parts, clock } = wiring;
   const sampleBacklog = backlogSampler(clock, wiring.stores.archive);
   const stranded = new StrandedJobs((worker, warning) => parts().sessions.sendTo(worker, warning));
+  const progress = new ProgressWatch({
+    clock,
+    activeAt: (...attempt) => parts().sessions.activity.lastAt(...attempt),
+    isStarted: (...attempt) => parts().sessions.isStarted(...attempt),
+    awaitedBy: (...task) => parts().waits.awaitedBy(...task),
+    ailing: (state) => parts().sessions.conditions.ailing(state),
+    recallDuration: (task) => archivedDuration(parts().archive, task, clock.wall()),
+  });
   return watchTroubles({
+    progress,
     clock,
     loop,
     log,
@@ -731,6 +743,8 @@ function wireTroubles(wiring: Wiring): Troubles {
     ownDir: dir,
     sample(state) {
       sampleBacklog(state);
+      const canCommit = !parts().journal.failure;
+      progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit });
       if (loop.leads) stranded.look(state, clock.now());
     },
     live: () => standbysOf(parts()),

@@ -62,6 +62,28 @@ export const pastLimits = {
    */
   waitedMoments: 32,
 
+  // Stalled work
+
+  /**
+   * How long work that is due can go without progress, if its task is usually quick.
+   * @reached `skein status` reports a stall. The work is not interrupted.
+   * @user
+   */
+  stallMs: 60_000,
+  /**
+   * The same, as a multiple of the task's usual duration, which is the 95th percentile of its recent attempts. The
+   * longer of the two applies.
+   * @reached `skein status` reports a stall.
+   * @user
+   */
+  stallFactor: 5,
+  /**
+   * Replaces `stallMs` for a task whose usual duration is unknown.
+   * @reached `skein status` reports a stall.
+   * @user
+   */
+  stallUnknownMs: 900_000,
+
   // Troubles and incidents
 
   /**

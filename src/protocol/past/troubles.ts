@@ -12,6 +12,7 @@ export const troubleSubjects = {
   UndoFailed: "task",
   QueuePaused: "queue",
   NothingFits: "task",
+  WorkStalled: "queue",
   ArchiveTrouble: "master",
   IdsForgotten: "master",
   FolderDeleted: "master",
@@ -74,6 +75,13 @@ export interface FactsOf {
   };
   /** `wall` and `by` are absent if no master saw the pause. `by` is empty in a cluster without an audit. */
   readonly QueuePaused: { readonly reason: string; readonly wall?: number; readonly by?: string };
+  /** The oldest attempt in the way. `attempt` is 0 if the job has none, and `app` is empty unless the job is named. */
+  readonly WorkStalled: {
+    readonly app: string;
+    readonly job: string;
+    readonly task: number;
+    readonly attempt: number;
+  };
   readonly ArchiveTrouble: { readonly refusesSubmits: boolean };
   /** `isJournal` says that the engine's quota runs out, and not a disk. */
   readonly DiskFull: { readonly isJournal: boolean; readonly refusesSubmits: boolean };

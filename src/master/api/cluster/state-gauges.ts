@@ -85,6 +85,17 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
     },
     () => [[see((state) => shareOf(memoryUse(state, master.memory.masters())))]],
   );
+  metrics.registry.gauge(
+    {
+      name: "skein_queue_stalled",
+      help: `1 for each queue whose work waits for something that makes no progress. ${sameOnAll}`,
+      labels: ["queue"],
+    },
+    () =>
+      see(({ troubles }) => [...troubles.values()])
+        .filter(({ name }) => name === "WorkStalled")
+        .map(({ about }): GaugeSample => [1, about]),
+  );
   addDataMetrics(metrics.registry, master);
   addServiceMetrics(metrics.registry, master);
   addAppMetrics(metrics.registry, master);

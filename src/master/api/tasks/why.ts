@@ -17,6 +17,7 @@ import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { endsAttempt, succeededLate } from "../../storage/archive/ended-attempts.ts";
 import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
+import type { Stall } from "../../health/progress/progress-watch.ts";
 import { whyNoRoom } from "../../health/troubles/of-database.ts";
 import { memoryReasons } from "../../health/troubles/of-memory.ts";
 import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
@@ -36,6 +37,7 @@ import { policyOf } from "../../../core/apps/policy.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
 import { withCache } from "./why-cache.ts";
+import { withStall } from "./why-stalled.ts";
 import { withUndo } from "./why-undo.ts";
 import { withRetryAdvice } from "./why-retry.ts";
 
@@ -44,6 +46,7 @@ type Outcome = NonNullable<TaskRecord["outcome"]>;
 interface Live extends Explanation, Outlook {
   readonly phase?: WhyView["phase"];
   readonly stuck: boolean;
+  readonly stall: Stall | undefined;
   readonly id: string;
   readonly running: boolean;
   /** The job's `retry.attempts`. Only the task's own failures count against it. */
@@ -116,6 +119,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         mayAsk: found.spec.onFailure === "ask",
         isGang: found.gang !== undefined,
         stuck,
+        stall: master.troubles.progress.stallOf(state, time, found, task),
         ...phaseView(found, task),
         ...said,
         ...ahead,
@@ -156,13 +160,14 @@ function alive(master: Master, live: Live, task: number, record: TaskRecord): Wh
   if (record.outcome)
     return ended(taskName(live.id, task), record.outcome, attemptsOf(record, live));
   const stopped = journalReason(master, live);
-  return {
+  const view: WhyView = {
     ...whyView(live.id, task, stopped ? whileStopped(live, stopped) : live),
     state: live.running ? "running" : live.state,
     ...(live.phase && { phase: live.phase }),
     stuck: live.stuck || (stopped !== undefined && live.state === "ready"),
     attempts: attemptsOf(record, live),
   };
+  return stopped ? view : withStall(view, live.stall);
 }
 
 /** While nothing is started, there is no forecast, and more room would not help. */

@@ -259,6 +259,11 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (about, was) => `Task ${listed(about)} ${was} waiting for a worker that can run it`,
     remedy: ({ about }, { remedies }) => about.flatMap((task) => remedies.get(task) ?? []),
   },
+  WorkStalled: {
+    sentence: (about, was) => `Work in queue ${listed(about)} ${was} stalled`,
+    blocksTasks: true,
+    remedy: ({ hint }) => [say("Unblock the work, starting with the oldest job in its way.", hint)],
+  },
   ServiceShort: {
     sentence: (about, was) => `Service ${listed(about)} ${was} short of replicas`,
     remedy: ({ about }) =>

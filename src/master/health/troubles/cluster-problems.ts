@@ -1,6 +1,7 @@
 // Lists the problems that keep work from running, or soon will. `skein status`, `skein doctor` and the
 // dashboard's overview show them, and the leader journals those that last (X11). A cluster is healthy only if there
-// are none. The files `of-….ts` in this folder find them, and nothing else judges health.
+// are none. The files `of-….ts` in this folder find them, and nothing else judges health. Most of them diagnose a
+// known cause. `ofProgress` judges by the outcome, so a new kind of stall needs no finder of its own.
 
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
@@ -16,6 +17,7 @@ import { ofFailures } from "./of-failures.ts";
 import { ofLeader } from "./of-leader.ts";
 import { ofMemory } from "./of-memory.ts";
 import { ofTokens } from "./of-owners.ts";
+import { ofProgress } from "./of-progress.ts";
 import { ofSchedules } from "./of-schedules.ts";
 import { ofSelf } from "./of-self.ts";
 import { ofStandbys, ofUnreachable } from "./of-standbys.ts";
@@ -76,6 +78,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     data: found.data,
     blobs: blobProblems(master, state),
     stuck: found.stuck.slice(0, eachMax),
+    stalled: found.stalled.slice(0, eachMax),
     failures: found.failures.slice(0, eachMax),
     undos: found.undos.slice(0, eachMax),
     lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),
@@ -144,6 +147,7 @@ function findWatched(master: Master, state: State, time: number) {
     data: unreadableBlobs(master),
     held: master.troubles.held.problems(state),
     stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
+    stalled: ofProgress(state, time, master.troubles.progress),
     failures: ofFailures(state, evidence.attempts.failing(state), master.clock.now(), named),
     undos: ofUndos(state),
     queues: ofQueues(state, evidence.pauses),

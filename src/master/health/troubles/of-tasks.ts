@@ -1,5 +1,5 @@
 // Finds tasks that wait for something other than a busy worker: for a worker that does not exist, or in a paused
-// or full queue. Waiting for busy workers is normal, however long it takes (X13).
+// or full queue. Waiting for busy workers is normal for as long as their work makes progress (X29).
 
 import { isPausedFor } from "../../../core/environments/failed-builds.ts";
 import { explain } from "../../../core/explain/explain.ts";

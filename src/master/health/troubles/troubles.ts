@@ -4,6 +4,7 @@ import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { isLinux } from "../../../lib/platform.ts";
 import type { Metrics } from "../metrics/metrics.ts";
+import type { ProgressWatch } from "../progress/progress-watch.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import { DiskSpace, type Folders } from "./disk-space.ts";
 import { Evidence } from "./evidence.ts";
@@ -18,12 +19,14 @@ export interface Troubles {
   readonly disk: DiskSpace;
   readonly stalls: Stalls;
   readonly held: BlockedTasks;
+  readonly progress: ProgressWatch;
   stop(): void;
 }
 
 export interface TroublesOptions extends Folders, Pick<WatchPorts, "loop" | "log" | "own"> {
   readonly clock: Clock;
   readonly metrics: Pick<Metrics, "lookAtSpeed">;
+  readonly progress: ProgressWatch;
   /** Is called once per second, so that its caller needs no timer of its own. */
   readonly sample: (state: State) => void;
   readonly live: () => readonly Standby[];
@@ -32,7 +35,7 @@ export interface TroublesOptions extends Folders, Pick<WatchPorts, "loop" | "log
 }
 
 export function watchTroubles(options: TroublesOptions): Troubles {
-  const { clock, loop, log, own, metrics, live, problems } = options;
+  const { clock, loop, log, own, metrics, progress, live, problems } = options;
   const evidence = loop.peek((state) => new Evidence(clock, state));
   const stalls = new Stalls({ clock, loop, own, countsSleep: !isLinux });
   const continued = () => stalls.continued();
@@ -54,5 +57,5 @@ export function watchTroubles(options: TroublesOptions): Troubles {
     stalls.stop();
     watch.stop();
   };
-  return { watch, evidence, disk, stalls, held: new BlockedTasks(clock), stop };
+  return { watch, evidence, disk, stalls, held: new BlockedTasks(clock), progress, stop };
 }

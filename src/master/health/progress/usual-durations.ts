@@ -1,0 +1,100 @@
+// Learns how long an attempt of each task usually takes. Every master counts the durable batches, so a new leader
+// knows what the old one knew.
+//
+// - "Usually" is the 95th percentile. The mean would make every slow input look like a hang, and the maximum would
+//   let one hang that ended well hide the next.
+// - Only attempts that succeeded or were suspended count, because a failure is often much quicker.
+
+import type { Effect } from "../../../core/effect.ts";
+import { noPhaseCounts } from "../../../core/jobs/phases.ts";
+import type { Job, Kind, State } from "../../../core/state.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
+import { addDuration, quantileMs, type Durations } from "../../storage/archive/named/durations.ts";
+import type { TaskActivityReads } from "../../storage/archive/named/task-activity.ts";
+
+/** Asks the archive for a named task's usual duration. Null means that it has no recent attempt. */
+export type RecallDuration = (task: string) => Promise<number | null>;
+
+export async function archivedDuration(
+  archive: TaskActivityReads,
+  task: string,
+  now: number,
+): Promise<number | null> {
+  const tasks = [{ task, app: "", failing: null, unfinished: noPhaseCounts() }];
+  const { items } = await archive.taskActivity({ tasks, span: "24h", now, limit: 1 });
+  return items[0]?.run.p95 ?? null;
+}
+
+interface History {
+  durations: Durations;
+  runs: number;
+  isRecalled?: true;
+}
+
+/** At this many runs, the weight of all earlier ones is halved. */
+const runsMax = 1_000;
+
+export class UsualDurations {
+  readonly #named = new Map<string, History>();
+  /** A submitted task is named after its program, so only jobs with equal settings are comparable. */
+  readonly #submitted = new WeakMap<Kind, History>();
+  readonly #recall: RecallDuration;
+
+  constructor(recall: RecallDuration) {
+    this.#recall = recall;
+  }
+
+  performed(state: State, effect: Effect): void {
+    if (effect.kind === "attempt") {
+      if (effect.reason !== endReasons.suspended.code) return;
+      const job = state.jobs.peek(effect.job);
+      if (job) addRuns(this.#historyOf(job.kind), effect.micros, 1);
+    } else if (effect.kind === "outcomes" && effect.worker !== 0) {
+      const job = state.jobs.peek(effect.job);
+      if (!job) return;
+      const history = this.#historyOf(job.kind);
+      countEnds(effect.block, (code, micros, times) => {
+        if ((code & ~storedBit) === 0) addRuns(history, micros, times);
+      });
+    }
+  }
+
+  /** Returns null without a history. After a restart, the archive supplies that of a named task a moment later. */
+  of({ kind }: Job): number | null {
+    const { code, task } = kind.spec;
+    const history = this.#historyOf(kind);
+    if (code.kind === "app" && history.runs === 0 && !history.isRecalled) {
+      history.isRecalled = true;
+      this.#recall(task).then(
+        (ms) => addRuns(history, (ms ?? 0) * 1_000, 1),
+        // An unreadable archive is reported elsewhere, and the task only lacks a history.
+        () => {},
+      );
+    }
+    return quantileMs(history.durations, 0.95);
+  }
+
+  #historyOf(kind: Kind): History {
+    const { code, task } = kind.spec;
+    const known = code.kind === "app" ? this.#named.get(task) : this.#submitted.get(kind);
+    if (known) return known;
+    const history = { durations: [], runs: 0 };
+    if (code.kind === "app") this.#named.set(task, history);
+    else this.#submitted.set(kind, history);
+    if (this.#named.size > limits.activeTasksMax)
+      this.#named.delete(this.#named.keys().next().value ?? "");
+    return history;
+  }
+}
+
+function addRuns(history: History, micros: number, count: number): void {
+  // A cached result has no run time.
+  if (micros <= 0) return;
+  addDuration(history.durations, micros, count);
+  history.runs += count;
+  if (history.runs < runsMax) return;
+  history.runs /= 2;
+  history.durations = history.durations.map((value, at) => (at % 2 === 0 ? value : value / 2));
+}

@@ -1,0 +1,275 @@
+// Describes one moment as a graph of who waits for whom: attempts, jobs, the ready tasks of a job, and the groups of
+// attempts that use up a limit. Nodes are created on demand, so a look visits only what its starting points wait for.
+
+import { classFor } from "../../../core/classes.ts";
+import { assignedTime } from "../../../core/columns.ts";
+import { isStuck } from "../../../core/explain/stuck.ts";
+import { awaitsInputs } from "../../../core/flows/children.ts";
+import { isAsleep } from "../../../core/flows/families.ts";
+import { lacksWhatSleepersKeep } from "../../../core/flows/sleep.ts";
+import { placesOf } from "../../../core/hosted/places.ts";
+import { probationLeft } from "../../../core/hosted/suspects.ts";
+import { frontOf } from "../../../core/job-line.ts";
+import { keyLimitRoom, queueLimitRoom, workerFilters } from "../../../core/placement/filters.ts";
+import { roomBesideGang } from "../../../core/placement/gang-reservation.ts";
+import { keyPaceOf } from "../../../core/rates/rates.ts";
+import { awaitsPairedEnd, keyBlockerOf } from "../../../core/settling/held-keys.ts";
+import { holderAheadOf } from "../../../core/settling/key-sharing.ts";
+import { isSettled, outstandingBelow } from "../../../core/settling/settled.ts";
+import { awaitedUndoIn } from "../../../core/settling/successors.ts";
+import type { Job, State, Worker } from "../../../core/state.ts";
+import { allSteps, suspendedIn } from "../../../core/steps/steps.ts";
+import { taskState } from "../../../protocol/model.ts";
+import type { Attempt } from "./silences.ts";
+import type { Graph, Standing } from "./wait-graph.ts";
+
+export type Node =
+  | { readonly kind: "attempt"; readonly job: Job; readonly attempt: Attempt }
+  | { readonly kind: "job" | "ready"; readonly job: Job }
+  | { readonly kind: "group"; readonly attempts: readonly Attempt[]; readonly isMoving: boolean };
+
+export interface Moment {
+  readonly state: State;
+  readonly time: number;
+  readonly attempts: readonly Attempt[];
+  /** Whether the attempt has been silent for longer than it may. */
+  readonly isOverdue: (attempt: Attempt) => boolean;
+  /** Workers that cannot start anything: worker number → reason. */
+  readonly ailing: ReadonlyMap<number, string>;
+}
+
+const moving = { is: "moving" } as const;
+const notDue = { is: "notDue" } as const;
+
+/** A job may have any number of children. The oldest start first, so they stand for the rest. */
+const edgesMax = 1_000;
+
+export class WaitsFor implements Graph<Node> {
+  readonly #moment: Moment;
+  readonly #nodes = new Map<string, Node>();
+  #byGroup: Map<string, Attempt[]> | undefined;
+  /** A measure of the work done so far. */
+  visits = 0;
+
+  constructor(moment: Moment) {
+    this.#moment = moment;
+  }
+
+  attempt(attempt: Attempt): Node {
+    const { job, task } = attempt;
+    return this.#node(`attempt ${job.number}/${task}`, () => ({ kind: "attempt", job, attempt }));
+  }
+
+  job(job: Job): Node {
+    return this.#node(`job ${job.number}`, () => ({ kind: "job", job }));
+  }
+
+  ready(job: Job): Node {
+    return this.#node(`ready ${job.number}`, () => ({ kind: "ready", job }));
+  }
+
+  readonly standingOf = (node: Node): Standing<Node> => {
+    this.visits++;
+    switch (node.kind) {
+      case "attempt":
+        return this.#ofAttempt(node.attempt);
+      case "job":
+        return this.#ofJob(node.job);
+      case "ready":
+        return this.#ofReady(node.job);
+      case "group":
+        return node.isMoving ? moving : { waitsFor: node.attempts.map((one) => this.attempt(one)) };
+    }
+  };
+
+  /** Attempts come before jobs, and the oldest first. */
+  readonly compare = (a: Node, b: Node): number => {
+    const [[rankA, ageA], [rankB, ageB]] = [orderOf(a), orderOf(b)];
+    return rankA - rankB || ageA - ageB;
+  };
+
+  #ofAttempt(attempt: Attempt): Standing<Node> {
+    const { state, isOverdue } = this.#moment;
+    const { job, task, worker, isQueued, silence } = attempt;
+    if (isQueued) return waitingFor(this.#groups(placesGroup(worker, job)));
+    if (!isOverdue(attempt)) return moving;
+    const awaited = this.#jobs(silence?.awaited ?? []);
+    if (awaited.length > 0) return { waitsFor: awaited };
+    // It may be polling its children, or waiting for the other members of its gang.
+    const children = take(outstandingBelow(state, job)).filter(
+      ({ ended, spec }) => ended === "" && spec.childOf?.task === task,
+    );
+    const members = job.gang ? this.#groups(`job ${job.number}`) : [];
+    return { is: "stuck", waitsFor: [...children.map((one) => this.job(one)), ...members] };
+  }
+
+  #ofJob(job: Job): Standing<Node> {
+    const { state } = this.#moment;
+    const attempts = this.#groups(`job ${job.number}`);
+    if (job.ended !== "") {
+      const below = take(outstandingBelow(state, job)).filter((one) => !isSettled(state, one));
+      return waitingFor([...attempts, ...below.map((one) => this.job(one))]);
+    }
+    if (job.spec.serves) return notDue;
+    const has = (byte: number) => (job.tasks.counts[byte] ?? 0) > 0;
+    const parts: Standing<Node>[] = [{ waitsFor: attempts }];
+    if (has(taskState.ready)) parts.push({ waitsFor: [this.ready(job)] });
+    if (has(taskState.backoff)) parts.push(this.#ofBackoff(job));
+    if (has(taskState.waiting)) parts.push(this.#ofWaiting(job));
+    const isExcused = job.open || parts.some(({ is }) => is === "notDue");
+    return waitingFor(
+      parts.flatMap(({ waitsFor = [] }) => waitsFor),
+      isExcused,
+    );
+  }
+
+  /** Only a wait for a child is due. A retry, a manual retry, a sleep and a wait for an event are not. */
+  #ofBackoff(job: Job): Standing<Node> {
+    const waits = take(allSteps(job)).flatMap((one) => (one.isSuspended ? one.waits : []));
+    const children = waits.flatMap(({ child }) => child || []);
+    const isRetrying = (job.tasks.counts[taskState.backoff] ?? 0) > suspendedIn(job);
+    return waitingFor(this.#jobs(children), isRetrying || children.length < waits.length);
+  }
+
+  #ofWaiting(job: Job): Standing<Node> {
+    const { state, time } = this.#moment;
+    if (job.wakeTime > time || awaitsInputs(job)) return notDue;
+    const upstream = take(job.waitsFor)
+      .concat(job.pairedWith)
+      .flatMap((number) => state.jobs.get(number) ?? [])
+      .filter((one) => one.ended === "" || awaitedUndoIn(state, job, one));
+    const holder = awaitsPairedEnd(state, job) ? undefined : keyBlockerOf(state, job);
+    return { waitsFor: [...upstream, ...(holder ? [holder] : [])].map((one) => this.job(one)) };
+  }
+
+  /** The narrowest limit that is reached decides. Progress elsewhere in a busy queue does not free a key. */
+  #ofReady(job: Job): Standing<Node> {
+    const { state } = this.#moment;
+    const { queue: name, concurrency } = job.spec;
+    const queue = state.queues.get(name);
+    if (!queue || queue.paused || queue.pace?.waits || job.outgrown?.halts) return notDue;
+    const key = concurrency ? [`key ${concurrency.key}`] : [];
+    if (concurrency) {
+      if (state.keyPauses.has(concurrency.key) || keyPaceOf(state, job)?.waits) return notDue;
+      const holder = holderAheadOf(state, job);
+      if (holder) return { waitsFor: [this.job(holder)] };
+      if (keyLimitRoom(state, job) === 0) return waitingFor(this.#groups(...key));
+    }
+    if (queueLimitRoom(queue) === 0) return waitingFor(this.#groups(`queue ${name}`));
+    const gang = roomBesideGang(state, job) === 0 && state.jobs.get(state.gangs.reserving);
+    if (gang) return { waitsFor: [this.ready(gang)] };
+    if (!job.gang) {
+      const front = frontOf(classFor(state, job).open) ?? job;
+      return front === job ? this.#ofWorkers(job) : { waitsFor: [this.ready(front)] };
+    }
+    if (isStuck(state, job, this.#moment.ailing)) return notDue;
+    // A gang needs room for all members, so any attempt that shares a limit or a worker with it may be in the way.
+    const { is, waitsFor = [] } = this.#ofWorkers(job);
+    if (is === "moving") return moving;
+    const isPaced = queue.pace !== null || Boolean(keyPaceOf(state, job));
+    const sharing = this.#groups(`queue ${name}`, ...key);
+    return waitingFor([...waitsFor, ...sharing], is === "notDue" || isPaced);
+  }
+
+  #ofWorkers(job: Job): Standing<Node> {
+    const { state, time, ailing } = this.#moment;
+    const own = classFor(state, job);
+    const task = Math.max(0, job.tasks.state.indexOf(taskState.ready, job.tasks.readyFrom));
+    const waitsFor: Node[] = [];
+    let [fits, hasBackoff] = [false, false];
+    for (const worker of state.workers.values()) {
+      this.visits++;
+      if (ailing.has(worker.number)) continue;
+      const filter = workerFilters.find(
+        ({ refuses }) => refuses(state, job, own, worker, time, task) !== undefined,
+      );
+      if (filter && (!filter.passing || filter.name === "state")) continue;
+      fits = true;
+      if (endsByItself.has(filter?.name) || probationLeft(job, worker, time) > 0) hasBackoff = true;
+      else if (filter || job.gang) {
+        const needsSleepers =
+          filter?.name === "asleep" ||
+          filter?.name === "suspects" ||
+          lacksWhatSleepersKeep(state, job, worker);
+        const name = needsSleepers ? `worker ${worker.number}` : placesGroup(worker, job);
+        const [group] = this.#groups(name);
+        if (group?.kind === "group" && group.isMoving) return moving;
+        if (group) waitsFor.push(group);
+      }
+    }
+    // Work that no worker fits has its own report.
+    return waitingFor(waitsFor, !fits || hasBackoff);
+  }
+
+  #jobs(numbers: readonly number[]): Node[] {
+    const jobs = numbers.flatMap((number) => this.#moment.state.jobs.get(number) ?? []);
+    return jobs.map((job) => this.job(job));
+  }
+
+  /** Leaves out the groups that have no attempt. */
+  #groups(...names: readonly string[]): Node[] {
+    const { attempts: all, isOverdue } = this.#moment;
+    const byGroup = (this.#byGroup ??= groupsOf(all));
+    return names.flatMap((name) => {
+      const attempts = byGroup.get(name);
+      if (!attempts) return [];
+      return this.#node(`group ${name}`, () => {
+        const isMoving = attempts.some((one) => !one.isQueued && !isOverdue(one));
+        return { kind: "group", attempts, isMoving };
+      });
+    });
+  }
+
+  #node(key: string, create: () => Node): Node {
+    const node = this.#nodes.get(key) ?? create();
+    this.#nodes.set(key, node);
+    return node;
+  }
+}
+
+/** These filters keep a task off a worker for a limited time, as a backoff does. */
+const endsByItself: ReadonlySet<string | undefined> = new Set(["version", "environment", "retry"]);
+
+/** Work that is due and has nothing in its way should have started, whatever the reason is that it has not. */
+function waitingFor(waitsFor: readonly Node[], isExcused = false): Standing<Node> {
+  if (isExcused) return { is: "notDue", waitsFor };
+  return waitsFor.length > 0 ? { waitsFor } : { is: "stuck" };
+}
+
+function groupsOf(attempts: readonly Attempt[]): Map<string, Attempt[]> {
+  const groups = new Map<string, Attempt[]>();
+  for (const attempt of attempts) {
+    const { job, task, worker, isQueued } = attempt;
+    const { queue, concurrency } = job.spec;
+    const names = [`job ${job.number}`, `worker ${worker.number}`];
+    if (concurrency) names.push(`key ${concurrency.key}`);
+    // An attempt that sleeps has lent its place.
+    if (!isAsleep(job, task)) {
+      names.push(`queue ${queue}`);
+      if (!isQueued) names.push(placesGroup(worker, job));
+    }
+    for (const name of names) {
+      const group = groups.get(name);
+      if (group) group.push(attempt);
+      else groups.set(name, [attempt]);
+    }
+  }
+  return groups;
+}
+
+/** The attempts that compete with the job for the worker's capacity. */
+function placesGroup({ number, hosted }: Worker, job: Job): string {
+  return `places ${number} ${hosted ? placesOf(hosted, job).key : ""}`;
+}
+
+function orderOf(node: Node): [rank: number, age: number] {
+  if (node.kind === "group") return [3, 0];
+  if (node.kind !== "attempt") return [2, node.job.number];
+  return [Number(node.attempt.isQueued), assignedTime(node.job, node.attempt.task)];
+}
+
+function take<T>(items: Iterable<T>): T[] {
+  const first: T[] = [];
+  for (const item of items) if (first.push(item) === edgesMax) break;
+  return first;
+}

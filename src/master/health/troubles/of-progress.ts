@@ -1,0 +1,127 @@
+// Words the stalls that the rule of progress has found (X29). One that blocks other work is a trouble of the queue
+// whose work waits. An attempt that hangs with nothing behind it is only a warning.
+
+import { attemptOf, isHeld } from "../../../core/columns.ts";
+import { explain } from "../../../core/explain/explain.ts";
+import type { Job, State } from "../../../core/state.ts";
+import type { Trouble } from "../../../core/troubles/trouble.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
+import { taskState } from "../../../protocol/model.ts";
+import { count, duration, shortId } from "../../../protocol/text.ts";
+import type { ProgressWatch, Stall } from "../progress/progress-watch.ts";
+import { asTrouble, bad, warn, type Problem } from "./problem.ts";
+
+export function ofProgress(state: State, time: number, watch: ProgressWatch): Problem[] {
+  const byQueue = new Map<string, Stall>();
+  const blamed = new Set<string>();
+  const byTask = new Map<string, { readonly oldest: Stall; all: number }>();
+  for (const stall of watch.stalls) {
+    const { task } = stall.job.spec;
+    if (stall.blocked) {
+      blamed.add(task);
+      if (!byQueue.has(stall.blocked.spec.queue)) byQueue.set(stall.blocked.spec.queue, stall);
+    } else if (!blamed.has(task)) {
+      const hung = byTask.get(task) ?? { oldest: stall, all: 0 };
+      if (hung.all++ === 0) byTask.set(task, hung);
+    }
+  }
+  const inherited = [...state.troubles.values()].filter(
+    ({ name, about }) => name === "WorkStalled" && !byQueue.has(about),
+  );
+  const first = <T>(all: Iterable<T>) => [...all].slice(0, pastLimits.troublesEachMax);
+  return [
+    ...first(byQueue).map(([queue, stall]) => blocking(state, time, queue, stall)),
+    ...inherited.flatMap((trouble) => continued(state, watch, trouble)),
+    ...first(byTask.values()).map(({ oldest, all }) => hanging(oldest, all)),
+  ];
+}
+
+/** The name by which commands take the task that is to blame. */
+export function blamedName({ job, attempt }: Stall): string {
+  return attempt && job.tasks.count > 1 ? `${shortId(job.id)}/${attempt.task}` : shortId(job.id);
+}
+
+/** "job 4f2a (charge) has made no progress for 1m 10s on worker w1, and usually takes 5 ms" */
+export function silenceText(stall: Stall): string {
+  const { job, attempt, silentMs, usualMs, isDeadlock } = stall;
+  const what = attempt && job.tasks.count > 1 ? "task" : "job";
+  const where = attempt ? ` on worker ${attempt.worker.info.id}` : "";
+  const silent = `${what} ${blamedName(stall)} (${job.spec.task}) has made no progress for ${duration(silentMs)}${where}`;
+  if (isDeadlock) return `${silent}, because it is in a deadlock with the work that it waits for`;
+  return attempt && usualMs !== null ? `${silent}, and usually takes ${duration(usualMs)}` : silent;
+}
+
+export interface Remedy {
+  readonly text: string;
+  readonly command: string;
+}
+
+export function remedyOf(stall: Stall): Remedy {
+  const { job, attempt, isDeadlock } = stall;
+  const name = blamedName(stall);
+  const cancel = `skein ${name.includes("/") ? "task" : "job"} cancel ${name}`;
+  if (isDeadlock) {
+    const text = `Cancel ${name}, or raise the limit that the awaited job has reached. A task that waits with ctx.invoke holds no place.`;
+    return { text, command: cancel };
+  }
+  if (!attempt) return { text: `Find out why ${name} cannot start.`, command: `skein why ${name}` };
+  const { id } = attempt.worker.info;
+  if (isHeld(job.tasks, attempt.task)) {
+    const text = `Restart worker ${id}, because it has not stopped ${name}, which has ended.`;
+    return { text, command: `skein worker get ${id}` };
+  }
+  const [limit, report] =
+    job.spec.code.kind === "command"
+      ? ["--timeout", "print"]
+      : ["timeouts.run", "call ctx.progress"];
+  const text = `If ${name} hangs, cancel it or restart its worker, and set ${limit}. If it is only slow, let it ${report}.`;
+  return { text, command: cancel };
+}
+
+function blocking(state: State, time: number, queue: string, stall: Stall): Problem {
+  const { job, attempt, isDeadlock } = stall;
+  const { text: remedy, command } = remedyOf(stall);
+  const advice = attempt || isDeadlock ? remedy : whyNotStarted(state, time, job);
+  const text = `Work in queue "${queue}" is stalled: ${silenceText(stall)}. ${advice}`;
+  const facts = {
+    app: (job.spec.code.kind === "app" && state.definitions.get(job.spec.task)?.app.name) || "",
+    job: job.id,
+    task: attempt?.task ?? 0,
+    attempt: attempt ? attemptOf(job.tasks, attempt.task) : 0,
+  };
+  return asTrouble(bad(text, command, linkTo(stall)), { name: "WorkStalled", about: queue, facts });
+}
+
+/** The job may have changed since the look that found it. */
+function whyNotStarted(state: State, time: number, { number }: Job): string {
+  const job = state.jobs.get(number);
+  if (!job) return "";
+  const task = Math.max(0, job.tasks.state.indexOf(taskState.ready, job.tasks.readyFrom));
+  return explain(state, job, task, time).verdict;
+}
+
+function hanging(oldest: Stall, all: number): Problem {
+  const { text: remedy, command } = remedyOf(oldest);
+  const silent = silenceText(oldest).replace(/^./, (first) => first.toUpperCase());
+  const others = all > 1 ? ` In all, ${count(all)} attempts of this task are stalled.` : "";
+  return warn(`${silent}.${others} ${remedy}`, command, linkTo(oldest));
+}
+
+/** A new leader measures every silence from its election. A failover must not make a hung attempt look healthy. */
+function continued(state: State, watch: ProgressWatch, trouble: Trouble): Problem[] {
+  const { about, text, hint, facts = {} } = trouble;
+  const [id, task, attempt] = [
+    String(facts["job"]),
+    Number(facts["task"]),
+    Number(facts["attempt"]),
+  ];
+  const job = state.jobs.get(state.jobNumbers.get(id) ?? 0);
+  if (!job || attemptOf(job.tasks, task) !== attempt || !watch.isUndecided(state, job, task))
+    return [];
+  const known = { app: String(facts["app"]), job: id, task, attempt };
+  return [asTrouble(bad(text, hint, `/jobs/${id}`), { name: "WorkStalled", about, facts: known })];
+}
+
+function linkTo({ job, attempt }: Stall): string {
+  return attempt ? `/jobs/${job.id}/${attempt.task}` : `/jobs/${job.id}`;
+}
