@@ -40,7 +40,7 @@ const registrationsMax = 3;
 
 export async function lookUpForApp({ url, app, token }: AppLookUp, env: Environment) {
   const held = parseToken(token ?? "")?.secret;
-  const published = await readPublished({ url, env, hasWorked: held !== undefined });
+  const published = await readPublished({ url, env });
   const visit = await Visit.begin(published, app, env);
   const { pin, derivation, databaseId } = published;
   if (held) await visit.confirm();
@@ -61,7 +61,7 @@ export async function lookUpForCli(
   env: Environment,
 ): Promise<CliAccess> {
   const givenToken = () => secretVariable(env, "SKEIN_TOKEN");
-  const published = await readPublished({ url, env, givenToken, hasWorked: held !== undefined });
+  const published = await readPublished({ url, env, givenToken });
   const visit = await Visit.begin(published, undefined, env);
   const accessBy = (generation: string, isPending = false) => {
     const secret = published.derivation.secret(undefined, generation);

@@ -30,15 +30,13 @@ export interface Published {
 interface Source {
   readonly url: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** This URL has led to the primary before, so a replica is probably part of a failover. */
-  readonly hasWorked: boolean;
   /** Called only if the database lacks the cluster's token. An application must not hold that token. */
   readonly givenToken?: () => string | undefined;
 }
 
 /** @throws SkeinError `unreachable` if the same URL may work later */
 export async function readPublished(source: Source): Promise<Published> {
-  const { url, env, hasWorked } = source;
+  const { url, env } = source;
   const parse = (text: string) => parsePostgresUrl(text, env);
   try {
     await using database = connect(
@@ -54,7 +52,8 @@ export async function readPublished(source: Source): Promise<Published> {
         { hint: "" },
       );
     if (!(error instanceof DatabaseFailure)) throw error;
-    const isLasting = error.kind === "refused" || (error.kind === "read_only" && !hasWorked);
+    // A read-only database may be a replica that is about to be promoted.
+    const isLasting = error.kind === "refused";
     const hint =
       error.code === "42501"
         ? "Connect with the masters' role, or grant it to this one: `GRANT masters_role TO this_role`. Or use an address and a token instead."

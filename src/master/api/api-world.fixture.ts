@@ -16,7 +16,7 @@ import { inputsOf } from "../../core/parts.ts";
 import { createState } from "../../core/state.ts";
 import { MemoryStore, openMemoryJournal, type MemoryJournal } from "../../journal/memory.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
-import { createLog, type Log, type LogFields } from "../../lib/log.ts";
+import { createLog, silentLog, type Log, type LogFields } from "../../lib/log.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -29,6 +29,7 @@ import { MemoryArchive } from "../storage/archive/memory-archive.fixture.ts";
 import { openHistory, type History } from "../storage/history/history.ts";
 import { Registry } from "../health/metrics/registry.ts";
 import { propose } from "../deciding/loop/propose.ts";
+import { StateMachine } from "../deciding/state-machine/state-machine.ts";
 import type { Master } from "../wiring/parts.ts";
 import { InlineLogs } from "../storage/logs/inline-logs.fixture.ts";
 import { KeptLogs } from "../storage/logs/kept-logs.ts";
@@ -142,6 +143,7 @@ export class ApiWorld {
     const snapshots = { serve() {}, appended() {} };
     const stores = { journal, archive, payloads, logStore: logs, history, snapshots, objects: {} };
     const wall = () => clock.wall();
+    let loads = 0;
     const wired = await wire({
       clock,
       identity,
@@ -155,11 +157,8 @@ export class ApiWorld {
       usage: { usage, dispatchMax: () => 20_000 },
       log,
       others: () => [],
-      loadState: async () => ({
-        state: createState(journal.journalId),
-        hash: "0".repeat(64),
-        doubts: 0,
-      }),
+      // At first, the batches are left to the tail, so that they are performed too.
+      loadState: () => replayed(journal, clock, loads++ > 0),
       halt: (why) => log.error("halted", { why }),
     });
     const others: Others = { live: [], newsAgeMs: 0, stepsDown: [] };
@@ -367,6 +366,15 @@ export class ApiWorld {
         });
     });
   }
+}
+
+async function replayed(journal: MemoryJournal, clock: HandClock, isRebuild: boolean) {
+  const empty = { state: createState(journal.journalId), hash: "0".repeat(64), doubts: 0 };
+  if (!isRebuild) return empty;
+  const machine = new StateMachine(empty, clock, silentLog);
+  const batches = await journal.readAfter(0, Infinity);
+  for (const batch of batches) machine.fold(batch);
+  return { ...empty, state: machine.state, hash: batches.at(-1)?.hash ?? empty.hash };
 }
 
 function stopParts(master: Master): void {

@@ -375,6 +375,7 @@ function wireTail({ stores, loop, log, halt, clock }: Wiring): JournalTail {
     readAfter: (index, done) => void readInStep(journal, archive, index).then(done, done),
     highestHead: () => journal.highestHead,
     head: (done) => void journal.head().then(({ index }) => done(index), done),
+    refusal: () => journal.refusal?.text,
     overtaken: (why) => loop.overtaken(why),
     halt,
   });

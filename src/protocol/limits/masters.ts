@@ -98,6 +98,11 @@ export const masterLimits = {
    */
   readyLagMs: 5_000,
   /**
+   * How long a master's calls to its journal may fail or hang before it reports that it is not ready.
+   * @reached `/readyz` returns 503, and `skein status` shows the last error.
+   */
+  journalOutageMs: 5_000,
+  /**
    * Maximum skew between the masters' wall clocks, which are used for display and schedules.
    * @reached Both masters log a warning.
    */

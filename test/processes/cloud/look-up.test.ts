@@ -140,14 +140,14 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
       expect((await list(token)).stdout).toContain("database-cli");
     });
 
-    test("refuses a replica, and a copy that leads to the original's masters", async () => {
+    test("waits out a replica, and refuses a copy that leads to the original's masters", async () => {
       const url = postgres.journalUrl();
       await start(url);
       const { token } = await forShop(url);
       await using copy = await postgres.synchronousStandby();
       await postgres.set("synchronous_standby_names", "");
       const ofCopy = url.replace(`:${postgres.port}/`, `:${copy.port}/`);
-      await expectFailure(ofCopy, "invalid", /read-only replica/);
+      await expectFailure(ofCopy, "unreachable", /read-only replica/);
       await copy.promote();
       await expectFailure(ofCopy, "unreachable", /is a copy/);
       await expect(forShop(ofCopy, token)).rejects.toThrow("is a copy");

@@ -312,7 +312,11 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): voi
       help: "1 for each active warning from the journal engine.",
       labels: ["kind"],
     },
-    () => (master.journal.warnings ?? []).map(({ kind, topic }) => [1, topic ?? kind]),
+    () => {
+      const kinds: string[] = (master.journal.warnings ?? []).map((one) => one.topic ?? one.kind);
+      if (master.loop.journalWatch.unknownCommits !== undefined) kinds.push("unknown_commits");
+      return kinds.map((kind) => [1, kind]);
+    },
   );
   one("skein_state_bytes", "Estimated bytes of memory used by jobs and tasks.", () =>
     see(({ bytes }) => bytes),

@@ -3,7 +3,7 @@
 
 import { onInterval } from "../../../lib/deadline.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { freshLeader } from "../../masters/leading/known-leader.ts";
+import { freshLeader, journalFailure } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 
 const lookMs = 500;
@@ -20,12 +20,12 @@ export function checkNotRefused(master: Master): void {
 
 /** For the routes that diagnose a cluster. Their reads wait until the state is durable. @throws SkeinError `stalled` */
 export function unlessJournalFails<T>(
-  { journal, clock }: Pick<Master, "journal" | "clock">,
+  master: Pick<Master, "journal" | "loop" | "clock">,
   read: Promise<T>,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const cancel = onInterval(clock, lookMs, () => {
-      if (!journal.failure) return;
+    const cancel = onInterval(master.clock, lookMs, () => {
+      if (!journalFailure(master)) return;
       cancel();
       reject(stalled());
     });

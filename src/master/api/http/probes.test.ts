@@ -52,7 +52,7 @@ describe("with a token", () => {
   test("?verbose lists what was looked at", async () => {
     const { text } = await world.get("/readyz?verbose");
     expect(text).toBe(
-      "ready\nleader: good\nstate: good\nlag: good\narchive: good\nleaving: good\n",
+      "ready\njournal: good\nleader: good\nstate: good\nlag: good\narchive: good\nleaving: good\n",
     );
     expect((await world.get("/livez?verbose")).text).toBe("alive\nloop: good\n");
   });

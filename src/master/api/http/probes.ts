@@ -2,8 +2,9 @@
 // process and their headers reveal nothing about the cluster.
 //
 //   /livez    the event loop is running
-//   /readyz   the master leads or follows a leader, is up to date, can write its archive, awaits no repair of it,
-//             and is not stopping. On PostgreSQL, a standby needs no leader, but must be able to take over (L13)
+//   /readyz   the master leads or follows a leader, can use its journal (J13), is up to date, can write its archive,
+//             awaits no repair of it, and is not stopping. On PostgreSQL, a standby needs no leader, but must be able
+//             to take over (L13)
 //   /leaderz  the master leads, has heard from the journal within its lease, and is not stopping
 //
 // A probe without a token gets a one-word response, because a supervisor usually has no token. If a token is
@@ -15,7 +16,7 @@ import { may } from "../../../protocol/access/may.ts";
 import { awaitsRepair } from "../../../protocol/masters/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { bearerOf, isAmong } from "../../access/bearer.ts";
-import { freshLeader } from "../../masters/leading/known-leader.ts";
+import { freshLeader, journalFailure } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 
 interface Check {
@@ -83,6 +84,7 @@ function readiness(master: Probed): Check[] {
   const gap = isRepairing ? "it is incomplete, and awaits a repair" : undefined;
   const lag = `its state may be ${seconds(ageMs)} old, which exceeds ${seconds(limits.readyLagMs)}`;
   return [
+    journalCheck(master),
     { name: "leader", trouble: stopped ?? (loop.leads ? undefined : troubleOfStandby(master)) },
     { name: "state", trouble: loop.rebuilding ? "it is being rebuilt" : undefined },
     { name: "lag", trouble: ageMs < limits.readyLagMs ? undefined : lag },
@@ -92,6 +94,11 @@ function readiness(master: Probed): Check[] {
     },
     { name: "leaving", trouble: master.isLeaving ? "this master is shutting down" : undefined },
   ];
+}
+
+function journalCheck(master: Probed): Check {
+  const failure = master.loop.journalWatch.outage && journalFailure(master);
+  return { name: "journal", trouble: failure && `${failure.text} ${failure.todo}` };
 }
 
 function troubleOfStandby(master: Probed): string | undefined {
@@ -105,13 +112,15 @@ function troubleOfStandby(master: Probed): string | undefined {
 }
 
 /** A leader that is cut off from the journal cannot learn that it was deposed, so its lease counts too. */
-function leading({ loop, leadership, isLeaving }: Probed): Check[] {
+function leading(master: Probed): Check[] {
+  const { loop, leadership, isLeaving } = master;
   const isFresh = leadership.newsAgeMs() <= limits.leaseMs;
   return [
     {
       name: "leads",
       trouble: loop.leads && !loop.halted ? undefined : "this master is not the leader",
     },
+    journalCheck(master),
     { name: "lease", trouble: isFresh ? undefined : "the journal did not respond in time" },
     { name: "leaving", trouble: isLeaving ? "this master is shutting down" : undefined },
   ];

@@ -10,7 +10,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { routes } from "../../../protocol/routes.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import { bearerOf } from "../../access/bearer.ts";
-import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
+import { adviceOnEngine, journalFailure } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { closeAfter } from "./lingering-close.ts";
 import { isProxied } from "./proxied.ts";
@@ -107,12 +107,12 @@ const ofJournal: ReadonlySet<ErrorCode> = new Set(["stalled", "not_leading", "ou
 
 /** The last of three machines fails in these ways, and their usual advice leads nowhere. */
 export function withEngineAdvice(
-  master: Pick<Master, "journal" | "leadership">,
+  master: Pick<Master, "journal" | "loop" | "leadership">,
   error: SkeinError,
 ): SkeinError {
   const { code, details } = error;
   if (!ofJournal.has(code)) return error;
-  const { failure } = master.journal;
+  const failure = journalFailure(master);
   const advice = failure?.todo ?? adviceOnEngine(master);
   if (advice === undefined) return error;
   const isSaid = !failure || error.message.includes(failure.text);

@@ -34,7 +34,9 @@ import { TurnTimer } from "./turn-timer.ts";
 import { wallLookMs, WallWatch } from "./wall-watch.ts";
 
 /** The loop that owns these turns. It decides how to recover from a failure. */
-interface Owner {
+interface Owner extends Pick<LoopPorts, "append" | "read"> {
+  /** Whether only another commit can show that the journal has recovered (J13). */
+  needsCommit(): boolean;
   /** True while the loop is halted or rebuilding its state. */
   paused(): boolean;
   rebuild(why: string): void;
@@ -68,6 +70,9 @@ interface PendingResignation {
   readonly done: (resigned: boolean) => void;
 }
 
+/** How often a lone leader retries a failing journal. Each refusal costs a rebuild, so this is slower than a renewal. */
+const probeMs = 3_000;
+
 export class LeaderTurns {
   readonly #machine: StateMachine;
   readonly #inbox: Inbox;
@@ -93,7 +98,7 @@ export class LeaderTurns {
     this.#inbox = inbox;
     this.#ports = ports;
     this.#owner = owner;
-    this.#appender = new Appender(ports);
+    this.#appender = new Appender({ clock: ports.clock, append: owner.append, read: owner.read });
     this.#wallWatch = new WallWatch(ports.clock);
     this.#timer = new TurnTimer(
       ports.clock,
@@ -244,8 +249,15 @@ export class LeaderTurns {
   }
 
   #renewsIn(): number {
-    if (!this.#renews) return Infinity;
+    if (!this.#renews) return this.#probesIn();
     return this.#appendAt + limits.renewMs - this.#ports.clock.now();
+  }
+
+  /** A master that is not ready gets no requests, so without a probe its outage would never end. */
+  #probesIn(): number {
+    return this.#owner.needsCommit()
+      ? this.#appendAt + probeMs - this.#ports.clock.now()
+      : Infinity;
   }
 
   /**

@@ -27,10 +27,12 @@ import {
 } from "../state-machine/state-machine.ts";
 import { Candidacy } from "./candidacy.ts";
 import { Inbox, redirect } from "./inbox.ts";
+import { JournalWatch } from "./journal-watch.ts";
 import { LeaderTurns } from "./leader-turns.ts";
 import { noBatch, type LoopPorts } from "./loop-ports.ts";
 
 export class Loop {
+  readonly journalWatch: JournalWatch;
   readonly #machine: StateMachine;
   readonly #inbox: Inbox;
   readonly #turns: LeaderTurns;
@@ -55,7 +57,11 @@ export class Loop {
       () => !this.leads && !this.#halted,
       () => ports.leaderElsewhere(),
     );
+    this.journalWatch = new JournalWatch(ports.clock, ports.log);
     this.#turns = new LeaderTurns(this.#machine, this.#inbox, ports, {
+      append: (expected, batch, done) => this.#append(expected, batch, done),
+      read: (index, done) => this.#readContested(index, done),
+      needsCommit: () => this.journalWatch.needsCommit,
       paused: () => this.#halted || this.#rebuilding,
       rebuild: (why) => this.#rebuild(why),
       halt: (why) => this.#halt(why),
@@ -65,7 +71,7 @@ export class Loop {
       clock,
       log,
       append: (expected, batch, done) =>
-        ports.append(expected, batch, (result) => (this.#halted ? undefined : done(result))),
+        this.#append(expected, batch, (result) => (this.#halted ? undefined : done(result))),
       look: (done) => ports.look(done),
       next: () => this.#state.index + 1,
       ready: () => !this.leads && !this.#halted && !this.#rebuilding,
@@ -231,6 +237,7 @@ export class Loop {
     if (this.#halted) return;
     this.#machine.adopt(loaded);
     this.#rebuilding = false;
+    this.journalWatch.reached(loaded.state.index);
     this.#candidacy.followed(loaded.state.index);
     if (this.leads && !this.#machine.isLedBy(this.#identity)) this.#turns.depose();
     const held = this.#afterRebuild.splice(0);
@@ -253,6 +260,7 @@ export class Loop {
       return this.#halt(asError(error));
     }
     const { index, wall, encoded: bytes } = batch;
+    this.journalWatch.reached(index);
     if (this.#machine.isLedBy(this.#identity)) this.#turns.startLease(this.#candidacy.since);
     this.#candidacy.followed(index);
     this.#ports.perform({ index, wall, effects, recalls: [], bytes, elected: false });
@@ -288,6 +296,24 @@ export class Loop {
   /** Rebuilds a follower's state from a snapshot, because the next batch has been trimmed or the archive is replaced. */
   overtaken(why: string): void {
     if (!this.#rebuilding && !this.leads && !this.#halted) this.#rebuild(why);
+  }
+
+  // ── the journal ────────────────────────────────────────────────────────────────────────
+
+  #append(...[expected, batch, done]: Parameters<LoopPorts["append"]>): void {
+    this.journalWatch.appending(batch.index);
+    this.#ports.append(expected, batch, (result) => {
+      this.journalWatch.appendEnded(batch.index, result);
+      done(result);
+    });
+  }
+
+  #readContested(...[index, done]: Parameters<LoopPorts["read"]>): void {
+    this.#ports.read(index, (found) => {
+      if (found instanceof Error) this.journalWatch.readFailed(found.message);
+      else if (found !== undefined) this.journalWatch.reached(index);
+      done(found);
+    });
   }
 
   // ── failing ────────────────────────────────────────────────────────────────────────────

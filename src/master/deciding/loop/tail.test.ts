@@ -3,6 +3,7 @@ import type { StoredBatch } from "../../../journal/journal.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { JournalWatch } from "./journal-watch.ts";
 import { JournalTail } from "./tail.ts";
 
 function master({ leads = false } = {}) {
@@ -10,6 +11,7 @@ function master({ leads = false } = {}) {
   const journal = { head: 0, seen: 0, calls: 0 };
   const loop = {
     leads,
+    journalWatch: new JournalWatch(clock, silentLog),
     appliedIndex: 0,
     durableIndex: 0,
     follow: ({ index }: StoredBatch) => void (loop.appliedIndex = index),

@@ -28,6 +28,8 @@ export interface TailPorts {
   highestHead?(): number | undefined;
   /** Index of the journal's head. */
   head(done: (index: number | Error) => void): void;
+  /** Why the journal would refuse an append, if a call to `head` has revealed that. */
+  refusal?(): string | undefined;
   /** The next batch has been trimmed, so the state must be rebuilt. */
   overtaken(why: string): void;
   halt(why: Error): void;
@@ -61,7 +63,7 @@ export class JournalTail {
     this.#ports = ports;
     this.#answeredAt = ports.clock.now();
     this.#headAt = ports.clock.now();
-    this.#poll = new Deadline(ports.clock, () => this.#pollIfDue());
+    this.#poll = new Deadline(ports.clock, (lateMs) => this.#pollIfDue(lateMs));
     this.resume();
   }
 
@@ -104,8 +106,9 @@ export class JournalTail {
     this.#read();
   }
 
-  #pollIfDue(): void {
+  #pollIfDue(lateMs: number): void {
     const { clock, loop } = this.#ports;
+    if (lateMs > tailMs) loop.journalWatch.stalled(lateMs);
     if (loop.leads) {
       this.#poll.byTick(restTickMs);
       return this.#watchHead();
@@ -123,6 +126,7 @@ export class JournalTail {
     if (loop.leads || loop.rebuilding || loop.halted) return this.#done();
     this.#reading = true;
     const asked = this.#ports.clock.now();
+    loop.journalWatch.reading();
     this.#ports.readAfter(loop.appliedIndex, (batches) => {
       this.#reading = false;
       if (this.#stopped) return;
@@ -153,10 +157,14 @@ export class JournalTail {
     if (this.#reading || (hasAppended && clock.now() - this.#headAskedAt < headMsMax)) return;
     this.#reading = true;
     this.#headAskedAt = clock.now();
+    loop.journalWatch.reading();
     this.#ports.head((index) => {
       this.#reading = false;
       if (index instanceof Error) this.#failed(index);
-      else loop.headSeen(index);
+      else {
+        loop.journalWatch.readSucceeded(this.#ports.refusal?.());
+        loop.headSeen(index);
+      }
       this.#done();
     });
   }
@@ -169,12 +177,14 @@ export class JournalTail {
   #answered(asked: number): void {
     const now = this.#ports.clock.now();
     this.#answeredAt = now;
+    this.#ports.loop.journalWatch.readSucceeded();
     if (this.#failing || now - asked > limits.leaseMs) this.#steadySince = now;
     if (this.#failing) this.#ports.log.info("journal is readable again");
     this.#failing = false;
   }
 
   #failed(error: Error): void {
+    this.#ports.loop.journalWatch.readFailed(error.message);
     if (error instanceof JournalHalt) {
       if (error.kind === "trimmed") this.#ports.overtaken(error.message);
       else this.#ports.halt(error);

@@ -6,7 +6,7 @@
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import { shortId } from "../../../protocol/text.ts";
-import { adviceOnEngine, freshLeader } from "../../masters/leading/known-leader.ts";
+import { adviceOnEngine, freshLeader, journalFailure } from "../../masters/leading/known-leader.ts";
 import { isLinked, standbysOf } from "../../masters/peers/addresses.ts";
 import { archiveLimit } from "../../storage/disk/archive-limit.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -167,6 +167,7 @@ function ofOwnProcess(master: Master, { index }: State): Problem[] {
     snapshotTrouble: master.snapshots.trouble,
     archive,
     warnings: journal.warnings ?? [],
+    unknownCommits: loop.journalWatch.unknownCommits,
     share: ownShare ?? share,
     space: troubles.disk.space,
     slowAppends: metrics.slowAppends.spell,
@@ -185,7 +186,7 @@ function standsBy(master: Master): string {
 
 /** An idle leader has no append that would stall. */
 function ofJournal(master: Master): Problem[] {
-  const { failure } = master.journal;
+  const failure = journalFailure(master);
   if (!failure || isAmongWarnings(master)) return [];
   return [bad(`${failure.text} ${failure.todo}`, null, "/masters")];
 }

@@ -24,6 +24,8 @@ export interface SelfFacts {
   readonly snapshotTrouble?: string | undefined;
   readonly archive: Pick<Archive, "trouble" | "watermark" | "queuedBytes">;
   readonly warnings: NonNullable<Journal["warnings"]>;
+  /** The last error, while commits keep having unknown outcomes. */
+  readonly unknownCommits?: string | undefined;
   /** How full the journal, its disk or the archive's queue is, from 0 to 1. */
   readonly share: number;
   readonly space: Space | undefined;
@@ -45,6 +47,7 @@ export function ofSelf(facts: SelfFacts): Problem[] {
     ...ofDisk(facts),
     ...ofSnapshots(facts),
     ...ofArchive(facts),
+    ...ofCommits(facts),
     ...ofEngine(facts),
     ...ofSpeed(facts),
   ];
@@ -125,6 +128,14 @@ function ofArchive({ id, archive, index }: SelfFacts): Problem[] {
   const text = `The archive of ${id} is ${count(behind)} batches behind, and ${queued}.`;
   const patienceMs = pastLimits.troubleReturnMs;
   return [asTrouble(patient(warn(text, null, link)), { ...trouble, patienceMs, size: behind })];
+}
+
+function ofCommits({ id, unknownCommits }: SelfFacts): Problem[] {
+  if (unknownCommits === undefined) return [];
+  const what = `The commits of ${id} repeatedly have an unknown outcome, and verifying each one delays all work.`;
+  const todo = "Check the connection to the journal, including any proxy or instrumentation.";
+  const text = `${what} ${todo} The last error was: ${unknownCommits.replace(/\.$/, "")}.`;
+  return [asTrouble(bad(text, null, link), { name: "JournalEngine", about: id })];
 }
 
 /** All masters share the engine, so the leader speaks for them, except about their own credentials. */

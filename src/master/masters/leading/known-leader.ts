@@ -1,8 +1,10 @@
-// What a master that stands by can say about the leader: who it is, or why there is none.
+// What a master can say about the leader and the journal: who leads, or why nobody can.
 
 import type { Leader } from "../../../core/state.ts";
+import type { Journal } from "../../../journal/journal.ts";
 import { withoutMajority } from "../../../lib/journal-file.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { lasting } from "../../../protocol/text.ts";
 import type { Master } from "../../wiring/parts.ts";
 
 const ifSilent: Readonly<Record<string, string>> = {
@@ -10,6 +12,11 @@ const ifSilent: Readonly<Record<string, string>> = {
   postgres:
     "PostgreSQL is not responding. Check that it is running, is reachable and has free disk space. The masters will then resume automatically.",
 };
+
+const ifRefused =
+  "Free up space for the journal, or make it writable. The master then resumes automatically.";
+const ifFileHangs =
+  "Check the journal's disk, and whether another program holds its lock. The master then resumes automatically.";
 
 /** The other master that leads, if this one has fresh news of it. */
 export function freshLeader({
@@ -27,12 +34,26 @@ export function holdsLease({ loop, leadership }: Pick<Master, "loop" | "leadersh
   return loop.leads && leadership.newsAgeMs() <= limits.leaseMs;
 }
 
-/** Returns the advice if the journal's server fails, or has been silent for longer than an election in etcd takes. */
-export function adviceOnEngine({
+/** Why this master cannot use its journal. The engine's own diagnosis comes sooner and has the better remedy. */
+export function journalFailure({
   journal,
-  leadership,
-}: Pick<Master, "journal" | "leadership">): string | undefined {
-  const { failure } = journal;
+  loop,
+}: Pick<Master, "journal" | "loop">): Journal["failure"] {
+  const { outage } = loop.journalWatch;
+  if (journal.failure || !outage) return journal.failure;
+  const { lastedMs, why = "it does not respond", isRefusal } = outage;
+  return {
+    text: `This master has been unable to use its journal for ${lasting(lastedMs)}: ${why.replace(/\.$/, "")}.`,
+    todo: isRefusal ? ifRefused : (ifSilent[journal.engine] ?? ifFileHangs),
+  };
+}
+
+/** Returns the advice if the journal's server fails, or has been silent for longer than an election in etcd takes. */
+export function adviceOnEngine(
+  master: Pick<Master, "journal" | "loop" | "leadership">,
+): string | undefined {
+  const { journal, leadership } = master;
+  const failure = journalFailure(master);
   if (failure) return `${failure.text} ${failure.todo}`;
   const advice = ifSilent[journal.engine];
   return advice && leadership.newsAgeMs() > limits.suspectAfterMs ? advice : undefined;
