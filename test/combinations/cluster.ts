@@ -2,7 +2,7 @@
 
 import { createClient, type WholeClient } from "../../src/client/client.ts";
 import { namedJobsOf } from "../../src/client/named/over-client.ts";
-import { MemoryStore } from "../../src/journal/memory.ts";
+import { MemoryJournal, MemoryStore } from "../../src/journal/memory.ts";
 import { Dialer } from "../../src/lib/tls/dialer.ts";
 import { nodeTransport } from "../../src/link/node-transport.ts";
 import { expireByQueue } from "../../src/master/storage/disk/queue-retention.ts";
@@ -11,6 +11,7 @@ import { Host } from "./host.ts";
 import { startMaster, token, type RunningMaster } from "./master.ts";
 import type { Providers } from "./providers.ts";
 import type { Report } from "./report.ts";
+import { shopTasks } from "./shop.ts";
 import { closeAllServers } from "./virtual-network.ts";
 import { pause } from "./virtual-time.ts";
 
@@ -53,7 +54,9 @@ export class Cluster {
 
   async addHost(): Promise<void> {
     const access = { masters: [this.#now.master.url], token };
-    const host = new Host(`w${this.#allHosts.length + 1}`, this.version, access, this.#providers);
+    const host = new Host(`w${this.#allHosts.length + 1}`, this.version, access, {
+      tasks: (caller) => shopTasks(caller, this.#providers),
+    });
     this.#allHosts.push(host);
     await host.accepted.promise;
     this.hosts.push(host);
@@ -106,7 +109,11 @@ export class Cluster {
 }
 
 async function connect(store: MemoryStore, port: number, report: Report): Promise<Connected> {
-  const master = await startMaster(store, port, (line) => report.fault("internal error", line));
+  const journal = new MemoryJournal(store, { latencyMs: 2 });
+  const master = await startMaster({ id: "m1", journal, port, report });
+  // A journaled trouble would shift the timing of the recorded seeds. The seeds in `liveness` keep the watch.
+  master.parts.troubles.stop();
+  while (!master.parts.loop.leads) await pause(20);
   const { transport } = nodeTransport(new Dialer(), 8);
   const client = createClient({ masters: [master.url], token, transport });
   // A retry waits until the job's attempts have stopped, which takes over a minute if most workers vanished (L8).

@@ -8,10 +8,14 @@ import { HostedLife } from "../../src/worker/hosted/hosted-life.ts";
 import { HostedRunner } from "../../src/worker/hosted/hosted-runner.ts";
 import { hostedTasks } from "../../src/worker/hosted/hosted-tasks.ts";
 import { Offers } from "../../src/worker/hosted/offers.ts";
-import type { ClusterAccess, FromThread } from "../../src/worker/hosted/thread-wire.ts";
+import type { ClusterAccess, FromThread, ToRunner } from "../../src/worker/hosted/thread-wire.ts";
 import type { TaskDefinition } from "../../src/worker/slots/child/slot-scope.ts";
-import type { Caller, Providers } from "./providers.ts";
-import { shopTasks } from "./shop.ts";
+import type { Caller } from "./providers.ts";
+
+export interface App {
+  readonly tasks: (caller: Caller) => readonly object[];
+  readonly limits?: readonly (readonly [of: { queue: string } | { task: string }, limit: number])[];
+}
 
 export class Host implements Caller {
   readonly id: string;
@@ -21,13 +25,15 @@ export class Host implements Caller {
   isDead = false;
   readonly #runner: HostedRunner;
   readonly #life: HostedLife;
+  #withheld: ToRunner[] | undefined;
 
-  constructor(id: string, version: number, access: ClusterAccess, providers: Providers) {
+  constructor(id: string, version: number, access: ClusterAccess, app: App) {
     this.id = id;
     this.version = version;
     const offers = new Offers("shop", `v${version}`);
     // `createWorker` passes tasks to its slot in the same way.
-    for (const task of shopTasks(this, providers)) offers.handle(task as TaskDefinition);
+    for (const task of app.tasks(this)) offers.handle(task as TaskDefinition);
+    for (const [of, limit] of app.limits ?? []) offers.setLimit(of, limit);
     const tasks = hostedTasks({ version: `v${version}` }, (name) => offers.find(name));
     this.#runner = new HostedRunner(tasks, (bytes) =>
       inOtherThread(() => this.#life.receive({ kind: "frame", bytes })),
@@ -45,11 +51,25 @@ export class Host implements Caller {
     this.#life.receive({ kind: "leave", graceMs });
   }
 
+  /** The worker keeps taking jobs and responding to pings, but calls no handler until the result is called. */
+  withholdJobs(): () => void {
+    const withheld: ToRunner[] = (this.#withheld = []);
+    return () => {
+      this.#withheld = undefined;
+      for (const message of withheld) this.#runner.take(message);
+    };
+  }
+
+  #run(message: ToRunner): void {
+    if (this.#withheld && message.kind !== "ping") this.#withheld.push(message);
+    else this.#runner.take(message);
+  }
+
   #take(message: FromThread): void {
     if (message.kind === "outcomes" || message.kind === "problem" || message.kind === "locate")
       return;
     if (message.kind === "accepted") return this.accepted.resolve();
-    if (message.kind !== "exit" && message.kind !== "refused") return this.#runner.take(message);
+    if (message.kind !== "exit" && message.kind !== "refused") return this.#run(message);
     if (message.kind === "refused" || message.exit.kind !== "left")
       throw new Error(`${this.id} was rejected: ${JSON.stringify(message)}`);
     this.isDead = true;

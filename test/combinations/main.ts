@@ -1,4 +1,5 @@
 // Runs seeds of the combinations: `npm run sim:combinations -- --seeds 1..2000`, or `--seeds 17,40 --trace`.
+// `npm run sim:liveness` takes the same options.
 
 import { parseArgs } from "node:util";
 import { countPairs } from "./pairs.ts";
@@ -8,6 +9,7 @@ import { failuresIn, runSeeds, seedsFrom } from "./run.ts";
 const options = {
   seeds: { type: "string", default: "1..2000" },
   trace: { type: "boolean" },
+  liveness: { type: "boolean" },
   build: { type: "string" },
   without: { type: "string", multiple: true },
 } as const;
@@ -39,9 +41,22 @@ function printTotals(): void {
     const examples = found.slice(0, 5).map(({ seed }) => seed);
     console.log(`${kind}: ${found.length} seeds, such as ${examples.join(", ")}`);
   }
+  if (runOptions.liveness) printSituations();
+  else printPairs();
+  console.log(`${failures.length} of ${results.length} seeds failed.`);
+}
+
+function printSituations(): void {
+  const all = results.flatMap(({ situations }) => situations);
+  for (const situation of new Set<string>(all.toSorted()))
+    console.log(
+      `${String(all.filter((one) => one === situation).length).padStart(6)}  ${situation}`,
+    );
+}
+
+function printPairs(): void {
   const pairs = [...countPairs(results)].toSorted(([, a], [, b]) => a - b);
   const covered = pairs.filter(([, count]) => count > 0).length;
   const rarest = pairs.slice(0, 5).map(([pair, count]) => `${pair} (${count})`);
   console.log(`${covered} of ${pairs.length} pairs occurred. The rarest: ${rarest.join(", ")}`);
-  console.log(`${failures.length} of ${results.length} seeds failed.`);
 }

@@ -14,16 +14,24 @@ export type FaultKind =
   | "key violated"
   | "retried out of order"
   | "never ends"
+  | "silent stall"
+  | "avoidable stall"
+  | "false alarm"
+  | "ready without a journal"
+  | "never recovers"
   | "internal error";
 
 export interface SeedResult {
   readonly seed: number;
   readonly faults: readonly { readonly kind: FaultKind; readonly text: string }[];
   readonly pairs: readonly Pair[];
+  /** What a seed of liveness was about, and how it ended. */
+  readonly situations: readonly string[];
   readonly trace: readonly string[];
 }
 
 export class Report {
+  readonly situations: string[] = [];
   readonly #faults: SeedResult["faults"][number][] = [];
   readonly #pairs = new Set<Pair>();
   readonly #trace: string[] = [];
@@ -42,6 +50,7 @@ export class Report {
   }
 
   resultOf(seed: number): SeedResult {
-    return { seed, faults: this.#faults, pairs: [...this.#pairs], trace: this.#trace };
+    const { situations } = this;
+    return { seed, faults: this.#faults, pairs: [...this.#pairs], situations, trace: this.#trace };
   }
 }

@@ -29,17 +29,22 @@ const withoutCollections: Plugin = {
   },
 };
 
-export interface RunOptions {
+export interface SeedOptions {
+  /** Plays the scenario with faults that never heal, in place of the shop's. */
+  readonly liveness?: boolean | undefined;
+  /** The features that no job gets, because another build lacks them. */
+  readonly without?: readonly string[] | undefined;
+}
+
+export interface RunOptions extends SeedOptions {
   /** The folder of another build of Skein, to test in place of this source. */
   readonly build?: string | undefined;
-  /** The features that no job gets, because that build lacks them. */
-  readonly without?: readonly string[] | undefined;
   readonly onResult?: (result: SeedResult) => void;
 }
 
 export async function runSeeds(
   seeds: readonly number[],
-  { build, without, onResult }: RunOptions = {},
+  { build, onResult, ...seedOptions }: RunOptions = {},
 ): Promise<SeedResult[]> {
   const code = await bundleHarness(entry, [
     withoutCollections,
@@ -49,7 +54,7 @@ export async function runSeeds(
   while (results.length < seeds.length) {
     const thread = new Worker(code, {
       eval: true,
-      workerData: without,
+      workerData: seedOptions,
       execArgv: [],
       env: {},
       resourceLimits: { maxYoungGenerationSizeMb: 192 },
@@ -73,9 +78,9 @@ function importingFrom(build: string): Plugin {
   return {
     name: "other build",
     setup(bundler) {
-      bundler.onResolve({ filter: /^\.\.\/\.\.\/src\/.*\.ts$/ }, ({ path }) => {
+      bundler.onResolve({ filter: /^(\.\.\/){2,3}src\/.*\.ts$/ }, ({ path }) => {
         if (path.endsWith(".fixture.ts")) return undefined;
-        return { path: resolve(build, path.replace("../../src", "dist").replace(/ts$/, "js")) };
+        return { path: resolve(build, path.replace(/^[./]+src/, "dist").replace(/ts$/, "js")) };
       });
       // In 0.8.0, the transport had another name and signature.
       bundler.onLoad({ filter: /link\/node-transport\.js$/ }, ({ path }) => {
@@ -94,9 +99,10 @@ export function seedsFrom(first: number, count: number): number[] {
 
 /** Describes each seed that has failed, with the command that repeats it. */
 export function failuresIn(results: readonly SeedResult[]): string[] {
-  return results.flatMap(({ seed, faults: [first] }) =>
-    first
-      ? `npm run sim:combinations -- --seeds ${seed} --trace  # ${first.kind}: ${first.text}`
-      : [],
-  );
+  return results.flatMap(({ seed, situations, faults: [first] }) => {
+    const script = situations.length > 0 ? "sim:liveness" : "sim:combinations";
+    return first
+      ? `npm run ${script} -- --seeds ${seed} --trace  # ${first.kind}: ${first.text}`
+      : [];
+  });
 }

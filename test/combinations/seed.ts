@@ -5,23 +5,24 @@ import { closeAllServers } from "./virtual-network.ts";
 import { inspect } from "node:util";
 import { newJobId } from "../../src/master/api/jobs/submit.ts";
 import { Random } from "../simulator/random.ts";
+import { playLiveness } from "./liveness/scenario.ts";
 import { Report, type SeedResult } from "./report.ts";
+import type { SeedOptions } from "./run.ts";
 import { play } from "./scenario.ts";
 
-const runMsMax = 1_000_000;
+const runMsMax = 3_000_000;
 
-/** No job gets the features in `without`. */
 export async function checkSeed(
   seed: number,
-  without: readonly string[] = [],
+  { liveness = false, without = [] }: SeedOptions,
 ): Promise<SeedResult> {
-  const random = new Random(`combinations ${seed}`);
+  const random = new Random(`${liveness ? "liveness" : "combinations"} ${seed}`);
   const report = new Report();
   const onError = (error: unknown) => report.fault("internal error", inspect(error));
   process.on("uncaughtException", onError);
   await inVirtualTime(random.fork("runtime"), runMsMax, () => {
     discardJobIds();
-    return play(random, report, without);
+    return liveness ? playLiveness(random, report) : play(random, report, without);
   }).catch(onError);
   closeAllServers();
   process.off("uncaughtException", onError);

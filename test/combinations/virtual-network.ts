@@ -13,12 +13,23 @@ const servers = new Map<number, VirtualServer>();
 /** Ports are not reused between seeds, because Skein caches by address. */
 let lastPort = 10_000;
 
+/** Withholds what travels to a server, or from it. As TCP would, it delivers that when it heals. */
+export interface Partition {
+  readonly direction: "inbound" | "outbound";
+  /** Connections whose first request contains this text are not affected. */
+  readonly spares?: string | undefined;
+}
+
 class VirtualSocket extends Duplex {
   readonly remoteAddress = "127.0.0.1";
   readonly remotePort = 1;
   readonly #timeline = virtual.timeline;
   readonly #latencyMs: number;
   peer: VirtualSocket | undefined;
+  /** Node's HTTP server uses the name `server`. */
+  listener: VirtualServer | undefined;
+  isAccepted = false;
+  firstBytes: Buffer | undefined;
 
   constructor(latencyMs: number) {
     super({ allowHalfOpen: false });
@@ -29,6 +40,7 @@ class VirtualSocket extends Duplex {
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
     const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk));
+    this.firstBytes ??= bytes;
     this.#deliver((peer) => peer.push(bytes));
     done();
   }
@@ -48,12 +60,23 @@ class VirtualSocket extends Duplex {
   }
 
   #deliver(arrive: (peer: VirtualSocket) => void): void {
-    this.#timeline.after(this.#latencyMs, "", () => {
+    const deliver = () => {
       if (this.peer?.destroyed === false) arrive(this.peer);
+    };
+    this.#timeline.after(this.#latencyMs, "", () => {
+      if (this.#isPartitioned) this.listener?.withheld.push(deliver);
+      else deliver();
     });
   }
 
-  // A connection here is either open or cut, and never silent.
+  get #isPartitioned(): boolean {
+    const { direction, spares } = this.listener?.partition ?? {};
+    if (direction !== (this.isAccepted ? "outbound" : "inbound")) return false;
+    const request = (this.isAccepted ? this.peer : this)?.firstBytes;
+    return spares === undefined || !request?.includes(spares);
+  }
+
+  // Only Skein's own timers notice a silent connection here.
   readonly setTimeout = () => this;
   readonly setKeepAlive = () => this;
   readonly setNoDelay = () => this;
@@ -62,6 +85,8 @@ class VirtualSocket extends Duplex {
 }
 
 export class VirtualServer extends EventEmitter {
+  partition: Partition | undefined;
+  readonly withheld: (() => void)[] = [];
   readonly #sockets: Duplex[] = [];
   #port = 0;
 
@@ -84,6 +109,11 @@ export class VirtualServer extends EventEmitter {
     return { port: this.#port };
   }
 
+  heal(): void {
+    this.partition = undefined;
+    for (const deliver of this.withheld.splice(0)) deliver();
+  }
+
   /** Also cuts its connections. */
   close(): void {
     servers.delete(this.#port);
@@ -104,7 +134,8 @@ function connect({ port }: { readonly port: number }): Duplex {
     if (!server)
       return void near.destroy(Object.assign(new Error("refused"), { code: "ECONNREFUSED" }));
     near.peer = new VirtualSocket(latencyMs);
-    near.peer.peer = near;
+    near.listener = server;
+    Object.assign(near.peer, { peer: near, listener: server, isAccepted: true });
     server.emit("connection", near.peer);
     near.emit("connect");
   });

@@ -1,0 +1,117 @@
+// An application whose jobs follow the script in their input, and the outside world that it calls.
+
+import type { NamedJobOptions } from "../../../src/client/named/types.ts";
+import type { Producer } from "../../../src/producer/producer.ts";
+import { defineTask } from "../../../src/sdk/define-task.ts";
+import { defer } from "../../../src/sdk/deferred.ts";
+import type { TaskContext } from "../../../src/sdk/task-context.ts";
+import type { Report } from "../report.ts";
+import { pause } from "../virtual-time.ts";
+
+/** Only an order has an undo. */
+export const taskNames = ["order", "invoice", "mail"] as const;
+export type TaskName = (typeof taskNames)[number];
+
+export interface Job {
+  readonly id: string;
+  readonly task: TaskName;
+  readonly options?: Pick<
+    NamedJobOptions,
+    "queue" | "concurrency" | "timeouts" | "retry" | "delay"
+  >;
+  readonly act: Act;
+}
+
+export const signs = ["progress", "step", "checkpoint", "output"] as const;
+
+export type Act =
+  /** Works for this long, and gives a sign of progress after each part. */
+  | { readonly kind: "work"; readonly partsMs: readonly number[]; readonly sign?: Sign }
+  /** Calls the provider, which does not respond until it is repaired. */
+  | { readonly kind: "call"; readonly isAbortable: boolean }
+  | { readonly kind: "sleep" | "wait for an event"; readonly ms: number }
+  | { readonly kind: "fail once" }
+  /** An order fails, and its undo does the rest. */
+  | { readonly kind: "step" | "undo"; readonly act: Act }
+  | { readonly kind: "invoke" | "enqueue and await"; readonly job: Job }
+  | { readonly kind: "await"; readonly task: TaskName; readonly id: string };
+
+type Sign = (typeof signs)[number];
+type Context = TaskContext<undefined>;
+
+/** What a user sees of the jobs without asking Skein. */
+export class Outside {
+  /** The ids of the jobs that were enqueued and have not ended. */
+  readonly unfinished = new Set<string>();
+  readonly started = new Set<string>();
+  readonly providerRepaired = defer<void>();
+}
+
+export function appTasks(outside: Outside, jobs: () => Producer, report: Report): object[] {
+  const end = ({ id }: Job, how: string) => {
+    if (outside.unfinished.delete(id)) report.say(`    ${id} ${how}`);
+  };
+
+  async function run(job: Job, ctx: Context, act = job.act): Promise<void> {
+    outside.started.add(job.id);
+    report.say(`    ${job.id} runs as ${ctx.job.slice(0, 6)} on ${ctx.worker}`);
+    if (job.options?.timeouts && act.kind === "call")
+      ctx.signal.addEventListener("abort", () => end(job, "has timed out"));
+    await perform(act, ctx);
+    end(job, "has finished");
+  }
+
+  async function perform(act: Act, ctx: Context): Promise<unknown> {
+    switch (act.kind) {
+      case "work":
+        return work(act, ctx);
+      case "call":
+        return new Promise((resolve, reject) => {
+          void outside.providerRepaired.promise.then(resolve);
+          if (act.isAbortable)
+            ctx.signal.addEventListener("abort", () => reject(ctx.signal.reason));
+        });
+      case "sleep":
+        return ctx.sleep("sleep", `${act.ms}ms`);
+      case "wait for an event":
+        return ctx.waitFor("approval", { timeout: `${act.ms}ms` });
+      case "fail once":
+        if (ctx.failures === 0) throw new Error("the first attempt fails");
+        return undefined;
+      case "step":
+        return ctx.step("step", async () => void (await perform(act.act, ctx)));
+      case "undo":
+        throw Object.assign(new Error("the order is rejected"), { final: true });
+      case "invoke":
+        return ctx.invoke("child", tasks[act.job.task], act.job, act.job.options).catch(tolerate);
+      case "enqueue and await": {
+        const { id, task, options } = act.job;
+        await jobs().enqueue(task, act.job, { ...options, id });
+        return perform({ kind: "await", task, id }, ctx);
+      }
+      case "await":
+        return jobs().job(act.task, act.id).result({ signal: ctx.signal }).catch(tolerate);
+    }
+  }
+
+  /** A job outlives the failure of one that it waits for. */
+  const tolerate = (error: Error) => report.say(`    a wait has failed: ${error.message}`);
+  const undo = (job: Job, ctx: Context) =>
+    job.act.kind === "undo" ? run(job, ctx, job.act.act) : undefined;
+  const main = (job: Job, ctx: Context): Promise<void> => run(job, ctx);
+  const tasks = {
+    order: defineTask({ name: "order", run: main, undo }),
+    invoice: defineTask({ name: "invoice", run: main }),
+    mail: defineTask({ name: "mail", run: main }),
+  };
+  return Object.values(tasks);
+}
+
+async function work({ partsMs, sign }: Act & { kind: "work" }, ctx: Context): Promise<void> {
+  for (const [i, ms] of partsMs.entries()) {
+    await (sign === "step" ? ctx.step(`part ${i}`, () => pause(ms)) : pause(ms));
+    if (sign === "progress") ctx.progress((100 * (i + 1)) / partsMs.length);
+    if (sign === "checkpoint") await ctx.checkpoint(i + 1, i);
+    if (sign === "output") ctx.log.info(`part ${i} is done`);
+  }
+}
