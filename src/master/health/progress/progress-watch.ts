@@ -5,13 +5,12 @@
 // Owns: the stalls of the latest look. Only the leader looks.
 //
 // - A look starts from the attempts, and from the first job of each line. It never walks along a line, so waiting jobs
-//   cost nothing.
+//   cost nothing. That reaches every cycle, because the core refuses those that need neither of the two (F14).
 // - A stall with no attempt to blame has no silence to go by. It counts once every look has found it for long enough.
 
 import { policyOf } from "../../../core/apps/policy.ts";
 import type { Effect } from "../../../core/effect.ts";
 import { frontOf, jobsIn } from "../../../core/job-line.ts";
-import { phaseOf } from "../../../core/jobs/phases.ts";
 import { lineOf } from "../../../core/settling/held-keys.ts";
 import { jobsAbove } from "../../../core/settling/settled.ts";
 import { stateOf } from "../../../core/columns.ts";
@@ -52,8 +51,6 @@ const restMaxMs = 10_000;
 const servedMs = 3_000;
 /** The first job behind a key may be delayed, so a few are tried. */
 const followersMax = 100;
-/** The number of unsettled children and undos that one look checks. */
-const childrenPerLook = 500;
 /** A replaced attempt starts over, so this many attempts in a row each get the full time. */
 const attemptsMax = 3;
 
@@ -64,7 +61,6 @@ export class ProgressWatch {
   #stalls: readonly Stall[] = [];
   /** By job: for how long it has been stalled with no attempt to blame. */
   #idle = new Map<number, { readonly ms: number; readonly attempts: number }>();
-  #children: { readonly of: State; readonly next: Iterator<Job> } | undefined;
   #term = 0;
   #tickedAt = 0;
   #passedMs = 0;
@@ -140,7 +136,7 @@ export class ProgressWatch {
       ...frontsOf(state, time).map((job) => graph.ready(job)),
       ...[...overdue, ...queued].map((one) => graph.attempt(one)),
       ...[...new Set(overdue.map(({ job }) => job))].flatMap((job) => behind(state, graph, job)),
-      ...[...suspected, ...this.#someChildren(state)].map((job) => graph.job(job)),
+      ...suspected.map((job) => graph.job(job)),
     ]);
     const causes = stalledIn(graph, starts);
     this.#countIdle(causes.values(), passedMs);
@@ -199,28 +195,6 @@ export class ProgressWatch {
     const blocked = isAlone ? undefined : start.job;
     return { job, attempt, isDeadlock: isCycle, silentMs, usualMs: this.#usual.of(job), blocked };
   }
-
-  /**
-   * A job otherwise waits only for older ones, so a cycle without any attempt includes a child or an undo that cannot
-   * start. Nothing leads to such a cycle, so the looks check them in rotation.
-   */
-  #someChildren(state: State): Job[] {
-    if (this.#children?.of !== state) this.#children = { of: state, next: childrenIn(state) };
-    const found: Job[] = [];
-    for (let left = childrenPerLook; left > 0; left--) {
-      const { done, value } = this.#children.next.next();
-      if (done) {
-        this.#children = undefined;
-        break;
-      }
-      if (phaseOf(value) === "blocked") found.push(value);
-    }
-    return found;
-  }
-}
-
-function* childrenIn({ outstanding }: State): Generator<Job> {
-  for (const children of outstanding.values()) yield* children;
 }
 
 function isWaiting({ isQueued, silence }: Attempt): boolean {

@@ -1,0 +1,69 @@
+// A cluster on the pure core with only the rule of progress, in virtual time. No diagnosis runs, and an attempt hangs
+// until the test ends it.
+
+import { workerOf } from "../../../core/columns.ts";
+import { HostedCluster } from "../../../core/hosted/hosted.fixture.ts";
+import type { AnswerOf, Request } from "../../../core/machine.ts";
+import type { Job } from "../../../core/state.ts";
+import { ofProgress } from "../troubles/of-progress.ts";
+import type { Problem } from "../troubles/problem.ts";
+import { ProgressWatch } from "./progress-watch.ts";
+
+export class ProgressCluster extends HostedCluster {
+  /** The jobs whose attempts have output, report progress or use CPU all the time. */
+  readonly active = new Set<Job>();
+  /** What the attempts of each job await through a producer. */
+  readonly awaits = new Map<Job, Job[]>();
+  readonly archived = new Map<string, number>();
+  canCommit = true;
+  watch = this.#newWatch();
+
+  override ask<R extends Request>(request: R): AnswerOf<R> {
+    const answer = super.ask(request);
+    this.watch.performed(this.state, this.effects);
+    return answer;
+  }
+
+  /** Lets seconds pass, and returns every level that a look has reported meanwhile. `each` runs before each look. */
+  run(seconds: number, each?: (second: number) => void): string[] {
+    const levels = new Set<string>();
+    for (let second = 0; second < seconds; second++) {
+      this.wait(1_000);
+      each?.(second);
+      this.watch.tick(this.state, this.time, { term: this.state.term, canCommit: this.canCommit });
+      for (const { level } of this.problems()) levels.add(level);
+    }
+    return [...levels];
+  }
+
+  problems(): Problem[] {
+    return ofProgress(this.state, this.time, this.watch);
+  }
+
+  succeed(job: Job, ms = 5, task = 0): void {
+    this.report(workerOf(job.tasks, task), job, [{ task, micros: ms * 1_000 }]);
+  }
+
+  /** Gives a named task a history. It needs a free place. */
+  teach(task: string, ms = 5): void {
+    for (const job of this.enqueue(task)) this.succeed(job, ms);
+  }
+
+  /** The master restarts with nothing in its memory. */
+  restart(): void {
+    this.watch = this.#newWatch();
+  }
+
+  #newWatch(): ProgressWatch {
+    const jobOf = (number: number) => this.job(number);
+    return new ProgressWatch({
+      clock: { now: () => this.time },
+      activeAt: (_worker, job) => (this.active.has(jobOf(job)) ? this.time : undefined),
+      isStarted: (worker, [job]) => this.workerOf(worker).active.has(job),
+      awaitedBy: (job) =>
+        (this.awaits.get(jobOf(job)) ?? []).flatMap((one) => (one.ended ? [] : one.number)),
+      ailing: () => new Map(),
+      recallDuration: async (task) => this.archived.get(task) ?? null,
+    });
+  }
+}
