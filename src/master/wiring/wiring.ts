@@ -56,7 +56,7 @@ import { archivedDuration } from "../health/progress/usual-durations.ts";
 import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
 import { DigestDisputes } from "../masters/leading/disputes.ts";
 import { handOverIfCutOff } from "../masters/leading/hand-over.ts";
-import { holdsLease } from "../masters/leading/known-leader.ts";
+import { holdsLease, journalFailure } from "../masters/leading/known-leader.ts";
 import { Leadership } from "../masters/leading/leadership.ts";
 import { RouterWatch } from "../masters/leading/router-watch.ts";
 import { StoppedWriters } from "../masters/leading/stopped-writer.ts";
@@ -744,7 +744,7 @@ function wireTroubles(wiring: Wiring): Troubles {
     ownDir: dir,
     sample(state) {
       sampleBacklog(state);
-      const canCommit = !parts().journal.failure;
+      const canCommit = !journalFailure(parts());
       progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit });
       if (loop.leads) stranded.look(state, clock.now());
     },

@@ -38,14 +38,19 @@ export async function handleBeginDrill(
 /** The faults of an app's own code can stay reported for days, and make no hand-over risky. */
 function isOfApp({ name, facts }: Pick<Trouble, "name" | "facts">): boolean {
   if (name === "TaskFailing") return facts?.["isNamed"] === true;
-  return name === "ManyTasksFailing" || name === "UndoFailed" || name === "ScheduleStopped";
+  return (
+    name === "ManyTasksFailing" ||
+    name === "UndoFailed" ||
+    name === "ScheduleStopped" ||
+    name === "WorkStalled"
+  );
 }
 
 /** Returns a standby that has applied all batches so far. @throws SkeinError `conflict` if a hand-over is risky */
 async function successorOf(master: Master): Promise<string> {
   const { index, isAlone, texts } = await readState(master, (state, time) => {
     const present = shownProblems(master, state, time).filter(
-      ({ troubles = [] }) => !troubles.some(isOfApp),
+      ({ troubles = [], isOfOneTask }) => !isOfOneTask && !troubles.some(isOfApp),
     );
     const open = [...state.troubles.values()].filter((trouble) => !isOfApp(trouble));
     const all = present.length > 0 ? present : open;

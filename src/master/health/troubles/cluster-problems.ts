@@ -43,7 +43,9 @@ const eachMax = 3;
 /** Lists the cluster's problems, roughly worst first. */
 export function problemsOf(master: Master, state: State, time: number): ClusterProblem[] {
   const shown = shownProblems(master, state, time);
-  return shown.map(({ troubles: _troubles, isPatient: _isPatient, ...problem }) => problem);
+  return shown.map(({ level, text, hint, link, failures }) => {
+    return { level, text, hint, link, ...(failures !== undefined && { failures }) };
+  });
 }
 
 /** The same problems, with the troubles that they stand for. */

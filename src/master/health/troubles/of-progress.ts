@@ -48,7 +48,9 @@ export function silenceText(stall: Stall): string {
   const where = attempt ? ` on worker ${attempt.worker.info.id}` : "";
   const silent = `${what} ${blamedName(stall)} (${job.spec.task}) has made no progress for ${duration(silentMs)}${where}`;
   if (isDeadlock) return `${silent}, because it is in a deadlock with the work that it waits for`;
-  return attempt && usualMs !== null ? `${silent}, and usually takes ${duration(usualMs)}` : silent;
+  return attempt && usualMs !== null
+    ? `${silent}, and usually takes ${duration(Math.max(1, usualMs))}`
+    : silent;
 }
 
 export interface Remedy {
@@ -72,9 +74,9 @@ export function remedyOf(stall: Stall): Remedy {
   }
   const [limit, report] =
     job.spec.code.kind === "command"
-      ? ["--timeout", "print"]
+      ? ["--timeout", "print its progress"]
       : ["timeouts.run", "call ctx.progress"];
-  const text = `If ${name} hangs, cancel it or restart its worker, and set ${limit}. If it is only slow, let it ${report}.`;
+  const text = `If ${name} hangs, cancel it or restart its worker, and set ${limit}. If it is only slow, have it ${report}.`;
   return { text, command: cancel };
 }
 
@@ -104,7 +106,7 @@ function hanging(oldest: Stall, all: number): Problem {
   const { text: remedy, command } = remedyOf(oldest);
   const silent = silenceText(oldest).replace(/^./, (first) => first.toUpperCase());
   const others = all > 1 ? ` In all, ${count(all)} attempts of this task are stalled.` : "";
-  return warn(`${silent}.${others} ${remedy}`, command, linkTo(oldest));
+  return { ...warn(`${silent}.${others} ${remedy}`, command, linkTo(oldest)), isOfOneTask: true };
 }
 
 /** A new leader measures every silence from its election. A failover must not make a hung attempt look healthy. */

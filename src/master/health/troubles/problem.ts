@@ -21,6 +21,8 @@ export interface Problem extends ProblemText {
   readonly troubles?: readonly Observation[];
   /** It is normal for a moment, so `skein status` shows it only once its trouble has lasted. */
   readonly isPatient?: true;
+  /** It says nothing about the cluster itself, so it does not keep a drill from running. */
+  readonly isOfOneTask?: true;
 }
 
 /** A trouble as one look finds it. */
