@@ -46,6 +46,15 @@ export function statFields(pid: number | string): string[] | undefined {
   return text?.slice(text.lastIndexOf(")") + 2).split(" ");
 }
 
+/** The kernel's id of the calling thread. Linux only. */
+export function ownThreadId(): number | undefined {
+  try {
+    return Number(readlinkSync("/proc/thread-self").split("/").at(-1));
+  } catch {
+    return undefined; // There is no /proc.
+  }
+}
+
 /** False only if the process is known to have started none that still runs. Linux only. */
 export function mayHaveChildren(pid: number): boolean {
   return read(`/proc/${pid}/task/${pid}/children`) !== "";

@@ -30,6 +30,7 @@ import { busyController } from "./payloads/busy-signal.ts";
 import { fetchPieces } from "./payloads/inputs.ts";
 import { findResults, type FoundResult, Results } from "./payloads/results.ts";
 import { UnstoredResults } from "./payloads/store-failures.ts";
+import { watchTransfers } from "./payloads/transfer-watch.ts";
 import { ReplicaExecutor } from "./replicas/replica-executor.ts";
 import { hashesIn } from "./reports/reports.ts";
 import { FileSpool, type FoundSpool, loadSpool } from "./reports/spool.ts";
@@ -374,6 +375,10 @@ class WorkerProcess implements Life {
         results: this.#data.results,
         blobs: this.#data.blobs,
         resolveInput: this.#data.resolveInput,
+        haveTransfersAdvanced: watchTransfers({
+          requests: () => this.#link.http.advances,
+          blobBytes: () => this.#data.blobs.movedBytes,
+        }),
         machine: () => this.#condition(),
         port: () => this.#data.port.place,
         onExit: (reason) => this.#end({ code: 0, reason }),

@@ -13,6 +13,7 @@ const bufferBytesMax = 128 * 1024;
 
 /** Read it once, or cancel it. Ending the iteration early cancels it. */
 export class ResponseBody implements AsyncIterable<Buffer> {
+  receivedBytes = 0;
   readonly #source: Source;
   readonly #signal: AbortSignal | undefined;
   #chunks: Buffer[] = [];
@@ -28,6 +29,7 @@ export class ResponseBody implements AsyncIterable<Buffer> {
 
   /** Returns false if the source must pause. */
   push(chunk: Buffer): boolean {
+    this.receivedBytes += chunk.length;
     this.#chunks.push(chunk);
     this.#roomBytes -= chunk.length;
     this.#wake?.();

@@ -117,6 +117,15 @@ export class FakeSlot implements Slot {
     this.#handlers.onProgress(this.running, percent);
   }
 
+  /** Says that the running attempt has printed or used the CPU. */
+  works(): void {
+    if (this.running) this.#handlers.onActive?.(this.running);
+  }
+
+  transfers(on: boolean): void {
+    if (this.running) this.#handlers.onTransfer?.(this.running, on);
+  }
+
   /** Says that a shared slot is blocked, or no longer is. */
   takes(isTaking: boolean): void {
     this.#handlers.onTaking?.(isTaking);
@@ -271,6 +280,7 @@ export class World {
     },
   };
   readonly results = new FakeResults();
+  areTransfersAdvancing = false;
   exit: string | undefined;
   readonly agent: Agent;
   readonly devices: DevicePool;
@@ -294,6 +304,7 @@ export class World {
       spool: this.spool,
       results: this.results,
       resolveInput: options.resolveInput ?? (() => () => {}),
+      haveTransfersAdvanced: () => this.areTransfersAdvancing,
       log: silentLog,
       send: (session, messages) => {
         for (const message of messages) this.sent.push({ session, message });

@@ -47,6 +47,8 @@ export interface AgentPorts {
   readonly results: ResultKeeper;
   readonly blobs?: Blobs;
   readonly resolveInput: ResolveInput;
+  /** Whether the worker's work on data has advanced since the last call. */
+  readonly haveTransfersAdvanced?: () => boolean;
   readonly log: Log;
   readonly send: (session: SessionNumber, messages: readonly WorkerMessage[]) => void;
   /** Closes a session after an invalid order. The worker then reconnects and registers again. */

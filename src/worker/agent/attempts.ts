@@ -48,6 +48,7 @@ export interface AttemptsOptions extends Omit<
   readonly outbox: ReportOutbox;
   readonly results: ResultKeeper;
   readonly hints: ProgressHints;
+  readonly haveTransfersAdvanced?: () => boolean;
   readonly leaving: Pick<WorkerDrain, "rests">;
   /** Asks the agent for a turn, in which it calls `dispatch` and `report`. */
   readonly onChange: () => void;
@@ -304,8 +305,10 @@ export class WorkerAttempts {
   /** Lists the attempts that have shown progress since the last call. */
   takeActive(): AttemptRange[] {
     const active = new RangeList();
-    const visit = (one: AssignedAttempt): void => {
-      if (one.isActive) active.add(one.job.number, one.attempt, one.task);
+    const isMoving = this.#o.haveTransfersAdvanced?.() === true;
+    const visit = (one: AssignedAttempt, isFetching: boolean): void => {
+      const isServed = isMoving && (isFetching || one.transfers > 0);
+      if (one.isActive || isServed) active.add(one.job.number, one.attempt, one.task);
       one.isActive = false;
     };
     this.#lanes.each(visit);

@@ -131,6 +131,11 @@ export class Lane {
     return first === given ? first : this.given.find((one) => one === given);
   }
 
+  /** Like `find`, but also among the attempts whose results are being copied. */
+  findAny(given: SlotAttempt): AssignedAttempt | undefined {
+    return this.find(given) ?? this.copying.find((one) => one === given);
+  }
+
   /** Takes an attempt that ended or was dropped; undefined when the slot does not have it. */
   end(given: SlotAttempt): AssignedAttempt | undefined {
     const found = this.find(given);
@@ -180,6 +185,8 @@ export interface AssignedAttempt extends SlotAttempt {
   started: boolean;
   /** It has shown progress that the leader has not been told of. */
   isActive: boolean;
+  /** The number of its slot's waits for the worker to fetch or store data. */
+  transfers: number;
   /** If the slot drops the attempt, it returns to the leader instead of the queue. */
   recalled: boolean;
   /** The end reason, once the attempt has been cancelled. */
@@ -206,6 +213,7 @@ export function assigned(
     suspectPerSlot,
     started: false,
     isActive: false,
+    transfers: 0,
     recalled: false,
     cancelCode: undefined,
   };

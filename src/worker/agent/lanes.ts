@@ -77,8 +77,12 @@ export class SlotLanes {
         onStarted: (given) => this.#started(lane, given),
         onProgress: (given, percent, message) => options.events.progress(given, percent, message),
         onActive: (given) => {
-          const found = lane.find(given) ?? lane.copying.find((one) => one === given);
+          const found = lane.findAny(given);
           if (found) found.isActive = true;
+        },
+        onTransfer: (given, on) => {
+          const found = lane.findAny(given);
+          if (found) found.transfers += on ? 1 : -1;
         },
         onLongStep: (given, step) => options.events.longStep(given, step),
         onExit: (reason) => this.#exited(lane, reason),
@@ -123,10 +127,11 @@ export class SlotLanes {
     }
   }
 
-  /** Visits every attempt that is on a lane. */
-  each(visit: (attempt: AssignedAttempt) => void): void {
-    for (const { waiting, given, copying } of this.#withAttempts) {
-      for (const attempts of [waiting, given, copying]) attempts.forEach(visit);
+  /** Visits every attempt that is on a lane. A slot that has run nothing yet may be waiting for its code. */
+  each(visit: (attempt: AssignedAttempt, isFetching: boolean) => void): void {
+    for (const { waiting, given, copying, proven } of this.#withAttempts) {
+      for (const attempt of waiting) visit(attempt, true);
+      for (const attempt of [...given, ...copying]) visit(attempt, !proven && !attempt.started);
     }
   }
 

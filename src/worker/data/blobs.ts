@@ -302,6 +302,11 @@ export class Blobs {
     this.#sayStock();
   }
 
+  /** The bytes that were sent and received, as of the last tick. */
+  get movedBytes(): number {
+    return this.#traffic.sentBytes + this.#traffic.receivedBytes;
+  }
+
   #sayStock(): void {
     const { room } = this;
     const traffic = { fetching: this.fetches.progress, ...this.#traffic };

@@ -22,6 +22,8 @@ export interface BuildMeans {
   readonly tasks: SlotExecutor;
   readonly secrets: Labels;
   readonly print: (bytes: Uint8Array) => void;
+  /** Called when the build has printed or used the CPU. */
+  readonly onActive: () => void;
   /** Kills the build. */
   readonly signal: AbortSignal;
 }
@@ -66,6 +68,7 @@ export function runBuild(order: BuildOrder, means: BuildMeans): Promise<BuildFai
         onDropped: () => {},
         onStarted: () => {},
         onProgress: () => {},
+        onActive: means.onActive,
         onExit: (reason) => {
           signal.removeEventListener("abort", stop);
           for (const mask of Object.values(masks)) print(mask.push(new Uint8Array(), true));

@@ -28,6 +28,8 @@ export interface BuildsOptions {
 export interface Waiter {
   readonly given: SlotAttempt;
   print(bytes: Uint8Array): void;
+  /** The build, or one that it waits for, has printed or used the CPU. */
+  advanced(): void;
   done(failure: BuildFailure | undefined): void;
 }
 
@@ -169,7 +171,8 @@ export class Builds {
       output.push(bytes);
       print(build, bytes);
     };
-    const failure = await runBuild(build, { tasks, secrets, signal, print: onOutput });
+    const onActive = () => this.#advanced(build);
+    const failure = await runBuild(build, { tasks, secrets, signal, print: onOutput, onActive });
     if (failure) return failure;
     await removeTree(downloadsOf(folder));
     const variables = await readVariables(folder, Object.keys(secrets));
@@ -177,6 +180,12 @@ export class Builds {
     const usedAt = tasks.support.clock.wall();
     await room.admit({ folder, base: earlier.at(-1)?.folder, bytes, variables, usedAt });
     return undefined;
+  }
+
+  #advanced(build: Build): void {
+    for (const one of this.#builds.values()) {
+      if (one === build || !one.running) for (const waiter of one.waiters) waiter.advanced();
+    }
   }
 
   #end(build: Build, failure: BuildFailure | undefined): void {

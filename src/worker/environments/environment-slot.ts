@@ -79,6 +79,7 @@ export class EnvironmentSlot implements Slot {
       given,
       done,
       print: (bytes) => this.#print(given, bytes),
+      advanced: () => this.#handlers.onActive?.(given),
     });
     this.#held.set(given, leave);
     if (!leave && !this.#real) this.#start();

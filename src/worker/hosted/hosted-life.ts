@@ -20,6 +20,7 @@ import { busyController } from "../payloads/busy-signal.ts";
 import { InputResolver } from "../payloads/inputs.ts";
 import { Results } from "../payloads/results.ts";
 import { UnstoredResults } from "../payloads/store-failures.ts";
+import { watchTransfers } from "../payloads/transfer-watch.ts";
 import { processInfo } from "../process-info.ts";
 import type { Spool } from "../reports/reports.ts";
 import { SeenPosition } from "../sessions/seen.ts";
@@ -125,6 +126,7 @@ export class HostedLife {
         spool: noSpool,
         results,
         resolveInput: inputs.resolve,
+        haveTransfersAdvanced: watchTransfers({ requests: () => http.advances }),
         machine: () => this.#condition(),
         onExit: () => void this.#end({ kind: "left" }),
       },

@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createServer, type RequestListener } from "node:http";
+import { createServer, type RequestListener, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { silentLog as log } from "../../lib/log.ts";
@@ -38,4 +38,29 @@ test("a router's empty 404 does not mean that an input is gone", async () => {
   await using http = new MasterHttp({ urls, token: "token", dialer: new Dialer(), log });
   const answer = await http.request({ method: "GET", path: "/" }, (body) => body.text());
   expect(answer.kind).toBe("ok");
+});
+
+test("requests advance with each part of a body, and not with failures", async () => {
+  const responses: ServerResponse[] = [];
+  const url = await serve((_, response) => responses.push(response));
+  const urls = { leader: () => url, all: () => [url] };
+  await using http = new MasterHttp({ urls, token: "token", dialer: new Dialer(), log });
+  const answer = http.request({ method: "GET", path: "/" }, (body) => body.text());
+  await expect.poll(() => responses.length).toBe(1);
+  responses[0]?.writeHead(500).end("broken");
+  await expect.poll(() => responses.length).toBe(2);
+  expect(http.advances).toBe(0);
+  responses[1]?.write("half");
+  await expect.poll(() => http.advances).toBe(4);
+  responses[1]?.end();
+  await answer;
+
+  const before = http.advances;
+  const bytes = new Uint8Array(2 ** 20);
+  const put = { method: "PUT", path: "/", bytes: bytes.length, body: () => bytes } as const;
+  const stored = http.request(put, (body) => body.text());
+  await expect.poll(() => responses.length).toBe(3);
+  expect(http.advances).toBeGreaterThan(before);
+  responses[2]?.req.resume().on("end", () => responses[2]?.end());
+  await stored;
 });

@@ -4,6 +4,7 @@
 // The leader is tried first. Only its "not found" is final, since a standby may be behind. Transient failures
 // are retried: connection errors, 5xx, 429, and 401 during a token change.
 
+import { Readable } from "node:stream";
 import { delay, linkAbortController } from "../../lib/abort.ts";
 import { backoffMs } from "../../lib/backoff.ts";
 import { HttpPool } from "../../lib/http/pool.ts";
@@ -66,15 +67,24 @@ const retry = { firstMs: 200, maxMs: 5_000 };
 /** A request that transfers nothing for this long is aborted and retried. */
 const silenceMs = 30_000;
 const leaderLookMs = 50;
+const chunkBytes = 256 * 1_024;
 const passing = new Set([401, 403, 408, 421, 425, 429]);
 
 export class MasterHttp implements AsyncDisposable {
   readonly #o: MasterHttpOptions;
   readonly #http: HttpPool;
+  /** The responses whose bodies are being read. */
+  readonly #reading = new Set<ResponseBody>();
+  #advances = 0;
 
   constructor(options: MasterHttpOptions) {
     this.#o = options;
     this.#http = new HttpPool(options.dialer, { connectionsMax: 8, idleMs });
+  }
+
+  /** A number that grows while requests advance. A failed request adds only what it has uploaded. */
+  get advances(): number {
+    return [...this.#reading].reduce((sum, body) => sum + body.receivedBytes, this.#advances);
   }
 
   /** Sends further requests on new connections. */
@@ -145,10 +155,10 @@ export class MasterHttp implements AsyncDisposable {
         headers,
         signal: watch.signal,
         silenceMs,
-        body: body?.(),
+        body: this.#counted(body?.()),
       });
       const status = response.statusCode;
-      if (status < 300) return { kind: "ok", value: await read(response.body) };
+      if (status < 300) return { kind: "ok", value: await this.#read(response.body, read) };
       const said = (await response.body.excerpt(2_000)).trim();
       const message = `${url} responded with ${status}: ${said}`;
       const isFromProxy = !response.headers["content-type"]?.includes("problem+json");
@@ -177,9 +187,32 @@ export class MasterHttp implements AsyncDisposable {
     }
   }
 
+  /** Large bytes become a stream, because one write would show no advance until its end. */
+  #counted(given: HttpRequest["body"]): HttpRequest["body"] {
+    const isLarge = given instanceof Uint8Array && given.length > chunkBytes;
+    const body = isLarge ? Readable.from(chunksOf(given), { highWaterMark: 1 }) : given;
+    if (!(body instanceof Readable)) return body;
+    // A listener would otherwise start the flow before the request reads.
+    return body.pause().on("data", (chunk: Uint8Array) => (this.#advances += chunk.length));
+  }
+
+  async #read<T>(body: ResponseBody, read: (body: ResponseBody) => Promise<T>): Promise<T> {
+    this.#reading.add(body);
+    try {
+      return await read(body);
+    } finally {
+      this.#reading.delete(body);
+      this.#advances += body.receivedBytes + 1;
+    }
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#http.destroy();
   }
+}
+
+function* chunksOf(bytes: Uint8Array): Iterable<Uint8Array> {
+  for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes);
 }
 
 function problemIn(said: string): Pick<LeaderFailure, "code" | "detail"> {

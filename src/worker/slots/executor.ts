@@ -55,8 +55,10 @@ export interface SlotHandlers {
   /** Names the running attempt, at most once every 50 ms. Short attempts are not reported. */
   readonly onStarted: (given: SlotAttempt) => void;
   readonly onProgress: (given: SlotAttempt, percent: number, message?: string) => void;
-  /** The attempt has printed or used the CPU, or a transfer or build for it has advanced. This may be very frequent. */
+  /** The attempt has printed or used the CPU, or a build for it has advanced. This may be very frequent. */
   readonly onActive?: (given: SlotAttempt) => void;
+  /** The attempt begins or ends a wait for the worker to fetch or store data. Such waits may overlap. */
+  readonly onTransfer?: (given: SlotAttempt, on: boolean) => void;
   /** Repeated while a step's function runs, from its first second on. */
   readonly onLongStep?: (given: SlotAttempt, step: LongStep) => void;
   /** A shared slot stops accepting attempts because it is retiring or blocked, or resumes once it is unblocked. */

@@ -5,7 +5,7 @@
 // - It reports an attempt that has been running for a while, which starts the attempt's timeouts.
 // - It sends rows that the main thread could not send because a task is blocking it (rows.ts).
 // - It returns the attempts that are queued behind such a task.
-// - It samples the memory of an attempt that has been running for a while.
+// - It samples the memory of an attempt that has been running for a while, and reports its use of the CPU.
 //
 // The main thread updates cells in shared memory, which costs almost nothing per task. This thread polls them
 // every 10 ms and sleeps after half a second without work. In a shared slot, its only work is unsent rows.
@@ -14,8 +14,9 @@ import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
 import { encodeSlotFrame, SlotFrameReader } from "./common/frames.ts";
 import { killSlot } from "./common/kill-slot.ts";
+import { CpuWatch, readCpu } from "./child/cpu-watch.ts";
 import { PeakSampler } from "./child/use-meter.ts";
-import { cell, cellBytes, claim, RowWatch } from "./common/rows.ts";
+import { cell, cellBytes, claim, phase as phases, RowWatch } from "./common/rows.ts";
 import type { FromSlot, SlotWithdraw } from "./common/wire.ts";
 
 const { shared, fd, isShared } = workerData as {
@@ -40,6 +41,7 @@ let seenSeq = 0;
 let seenAt = 0;
 let firstSeenAt = 0;
 let saidSeq = 0;
+let cpu: CpuWatch | undefined;
 
 socket.on("error", () => killSlot(cells));
 socket.on("close", () => killSlot(cells));
@@ -85,9 +87,10 @@ function lookAtAttempt(seq: number): void {
   if (seq !== seenSeq) {
     seenSeq = seq;
     seenAt = firstSeenAt = now;
+    cpu = undefined;
     return;
   }
-  if (seq !== 0) peaks.look(seq, now - firstSeenAt);
+  if (seq !== 0) measure(seq, now - firstSeenAt);
   // Each phase (load, setup, run) gets its own notice.
   const phase = Atomics.load(cells, cell.phase);
   const said = seq * 4 + phase;
@@ -95,6 +98,17 @@ function lookAtAttempt(seq: number): void {
   if (Math.floor(saidSeq / 4) === seq) seenAt = now;
   saidSeq = said;
   send({ kind: "running", seq, phase, forMs: now - seenAt });
+}
+
+function measure(seq: number, ageMs: number): void {
+  peaks.look(seq, ageMs);
+  if (!isShared && (cpu ??= new CpuWatch()).look(ageMs, readOwnCpu))
+    send({ kind: "computing", seq });
+}
+
+function readOwnCpu() {
+  const runsFunctions = Atomics.load(cells, cell.measured) !== 0;
+  return readCpu(peaks.marked, runsFunctions || Atomics.load(cells, cell.phase) === phases.files);
 }
 
 function send(message: FromSlot): void {

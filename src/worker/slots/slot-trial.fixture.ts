@@ -64,6 +64,8 @@ export class Trial {
   readonly ends: TrialEnd[] = [];
   readonly dropped: SlotAttempt[] = [];
   readonly started: number[] = [];
+  /** The tasks that have shown progress other than by `ctx.progress`. */
+  readonly active = new Set<number>();
   /** What a shared slot has said about taking attempts. */
   readonly takes: boolean[] = [];
   readonly progress: { task: number; percent: number; message: string | undefined }[] = [];
@@ -126,6 +128,7 @@ export class Trial {
       },
       onStarted: ({ task }) => this.started.push(task),
       onProgress: ({ task }, percent, message) => this.progress.push({ task, percent, message }),
+      onActive: ({ task }) => this.active.add(task),
       onTaking: (isTaking) => this.takes.push(isTaking),
       onExit: (reason) => {
         this.exit = reason;

@@ -114,6 +114,11 @@ export class PeakSampler {
     this.#isSampling = false;
   }
 
+  /** The slot's processes as of the last scan, including those that have lost their parents. */
+  get marked(): number[] {
+    return this.#strays.of(process.env[cookieName] ?? "0", 0);
+  }
+
   #processesOf(root: number): number[] {
     // A slot has a dozen threads, but starts processes from the first.
     const tree = root !== process.pid || mayHaveChildren(root) ? treeOf(root) : [root];

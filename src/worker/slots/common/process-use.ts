@@ -5,7 +5,7 @@ import { statFields } from "../../../lib/proc.ts";
 import { treeOf } from "./process-tree.ts";
 
 /** /proc counts in hundredths of a second on every architecture that Node supports. */
-const tickMs = 10;
+export const tickMs = 10;
 
 /** The processor time of a process and its descendants, including those that have ended. */
 export function cpuMsOf(root: number): number | undefined {

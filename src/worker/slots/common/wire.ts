@@ -263,6 +263,12 @@ export interface SlotUsed {
   readonly peakBytes: number;
 }
 
+/** The running attempt has used the CPU in the last few seconds. */
+export interface SlotComputing {
+  readonly kind: "computing";
+  readonly seq: number;
+}
+
 /** Captured output of an attempt. */
 export interface SlotLog {
   readonly kind: "log";
@@ -350,6 +356,7 @@ export type FromSlot =
   | SlotQuestion
   | SlotRead
   | SlotUsed
+  | SlotComputing
   | SlotLog
   | SlotProgress
   | SlotLongStep

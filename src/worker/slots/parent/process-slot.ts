@@ -75,6 +75,7 @@ export class ProcessSlot implements Slot {
       onUncacheable: handlers.onUncacheable,
       onInterrupted: handlers.onInterrupted,
       onCopying: handlers.onCopying,
+      onTransfer: handlers.onTransfer,
       onStored: (item) => {
         handlers.onOutcomes([item]);
         this.#feed();
@@ -219,6 +220,10 @@ export class ProcessSlot implements Slot {
         const entry = this.#queue.find(message.seq);
         if (entry) entry.used = message;
         return;
+      }
+      case "computing": {
+        const entry = this.#queue.find(message.seq);
+        return entry && this.#handlers.onActive?.(entry.given);
       }
       case "leaving":
         this.#leaving ??= message.reason;

@@ -64,6 +64,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       onUncacheable: handlers.onUncacheable,
       onInterrupted: handlers.onInterrupted,
       onCopying: handlers.onCopying,
+      onTransfer: handlers.onTransfer,
       onStored: (item) => handlers.onOutcomes([item]),
       abort: (entry, verdict) => this.#abort(entry, verdict),
       onWaiting: (entry, isWaiting) => this.#timeouts.waiting(entry, "data", isWaiting),
@@ -187,6 +188,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       case "outputs":
       case "group":
       case "used":
+      case "computing":
         return;
       default:
         message satisfies never;

@@ -4,7 +4,7 @@
 import { limits } from "../../../protocol/limits.ts";
 import type { LogEntry } from "../../../protocol/log-record.ts";
 import type { AttemptLogs } from "../../logs/attempt-logs.ts";
-import type { SlotAttempt, SlotOutcome } from "../executor.ts";
+import type { SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
 import { decodeRows, printCode, type Row } from "../common/rows.ts";
 import type { SlotLog, SlotOutputs, SlotValue, ToSlot } from "../common/wire.ts";
 import { interrupted, type SentAttempt } from "./attempt-queue.ts";
@@ -32,6 +32,7 @@ export interface ServiceHandlers extends Omit<AnswerHandlers, "send" | "onStall"
   /** An outcome that may have come before. */
   readonly onRow: (row: Row) => void;
   readonly onCopying?: ((given: SlotAttempt) => void) | undefined;
+  readonly onTransfer?: SlotHandlers["onTransfer"];
   readonly onInterrupted?: ((given: SlotAttempt) => void) | undefined;
   readonly onStored: (item: SlotOutcome) => void;
 }
@@ -69,6 +70,10 @@ export class SlotServices {
       ...handlers,
       isApp,
       send,
+      onWaiting: (entry, isWaiting) => {
+        handlers.onTransfer?.(entry.given, isWaiting);
+        handlers.onWaiting(entry, isWaiting);
+      },
       onStall: (entry, stall) => this.stalls.note(entry, stall),
     });
     this.uploads = new ResultUploads(support, {
@@ -134,6 +139,8 @@ export class SlotServices {
   store(entry: SentAttempt, message: SlotValue | SlotOutputs): SlotOutcome | undefined {
     const { verdict } = entry;
     if (!verdict?.overSuccess) {
+      // This wait ends with the attempt.
+      this.#handlers.onTransfer?.(entry.given, true);
       this.uploads.begin(entry, message);
       return undefined;
     }
