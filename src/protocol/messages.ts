@@ -485,6 +485,8 @@ export interface LogStop {
 export interface MasterWarning {
   readonly kind: "warning";
   readonly message: string;
+  /** A worker ignores a warning whose id it has seen. Workers before 0.10.0 do not. */
+  readonly id?: string;
 }
 
 /** An isolated master has lost the journal or the leader, so it may not know where the cluster has moved (H11). */

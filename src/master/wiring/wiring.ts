@@ -92,7 +92,9 @@ import type { Master, Stores } from "./parts.ts";
 import { wireRepair } from "./repair-wiring.ts";
 import { storedPayloads, wireStore } from "./store-wiring.ts";
 import { AppPayloads } from "../access/app-payloads.ts";
+import { StallWarnings } from "../workers/stall-warnings.ts";
 import { StrandedJobs } from "../workers/stranded-jobs.ts";
+import type { SendWarning } from "../workers/warning-schedule.ts";
 
 export interface WiringOptions extends Pick<
   Master,
@@ -724,7 +726,8 @@ function wirePlanner({ usage, loop, clock }: Wiring): Planner {
 function wireTroubles(wiring: Wiring): Troubles {
   const { identity, loop, metrics, dir, workersDir, log, parts, clock } = wiring;
   const sampleBacklog = backlogSampler(clock, wiring.stores.archive);
-  const stranded = new StrandedJobs((worker, warning) => parts().sessions.sendTo(worker, warning));
+  const send: SendWarning = (worker, warning) => parts().sessions.sendTo(worker, warning);
+  const warnings = [new StrandedJobs(send), new StallWarnings(send)];
   const progress = new ProgressWatch({
     clock,
     activeAt: (...attempt) => parts().sessions.activity.lastAt(...attempt),
@@ -746,7 +749,7 @@ function wireTroubles(wiring: Wiring): Troubles {
       sampleBacklog(state);
       const canCommit = !journalFailure(parts());
       progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit });
-      if (loop.leads) stranded.look(state, clock.now());
+      if (loop.leads) for (const one of warnings) one.look(state, clock.now());
     },
     live: () => standbysOf(parts()),
     problems: (state) => watchedProblems(parts(), state, loop.time()),

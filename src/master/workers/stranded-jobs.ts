@@ -8,37 +8,29 @@ import type { State } from "../../core/state.ts";
 import { undoneName } from "../../protocol/apps/undos.ts";
 import type { MasterWarning } from "../../protocol/messages.ts";
 import { plural } from "../../protocol/text.ts";
+import { type SendWarning, WarningSchedule } from "./warning-schedule.ts";
 
 /** Another process of the app may be restarting, or this one may still be adding its handlers. */
 const patienceMs = 10_000;
 
-/** Returns false if the worker has no session with this master as its leader. */
-type Send = (worker: number, warning: MasterWarning) => boolean;
-
 export class StrandedJobs {
-  readonly #send: Send;
-  /** When each incarnation is due to be warned about each task, or Infinity once it has been. */
-  #due = new Map<string, number>();
+  readonly #schedule: WarningSchedule;
 
-  constructor(send: Send) {
-    this.#send = send;
+  constructor(send: SendWarning) {
+    this.#schedule = new WarningSchedule(send);
   }
 
   /** Call this once per second. It visits the names that have jobs, and no job. */
   look(state: State, now: number): void {
-    const before = this.#due;
-    this.#due = new Map();
+    this.#schedule.beginLook();
     for (const task of state.kinds.byTask.keys()) {
       const definition = state.definitions.get(task);
       if (!definition || isLive(definition.version)) continue;
       const jobs = Object.values(workOfNamedTask(state, task).jobs).reduce((a, b) => a + b);
       if (jobs === 0) continue;
-      for (const { hosted, info, number } of workersOf(state, definition.app.name)) {
-        if (!hosted) continue;
-        const key = `${number} ${info.incarnation} ${task}`;
-        const dueAt = before.get(key) ?? now + patienceMs;
-        const isSent = now >= dueAt && this.#send(number, warningOf(definition, jobs));
-        this.#due.set(key, isSent ? Infinity : dueAt);
+      const times = { now, firstMs: patienceMs, repeatMs: Infinity };
+      for (const worker of workersOf(state, definition.app.name)) {
+        if (worker.hosted) this.#schedule.offer(worker, task, warningOf(definition, jobs), times);
       }
     }
   }

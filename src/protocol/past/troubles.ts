@@ -81,6 +81,8 @@ export interface FactsOf {
     readonly job: string;
     readonly task: number;
     readonly attempt: number;
+    /** The app of the work that waits, or "". */
+    readonly waitingApp?: string;
   };
   readonly ArchiveTrouble: { readonly refusesSubmits: boolean };
   /** `isJournal` says that the engine's quota runs out, and not a disk. */

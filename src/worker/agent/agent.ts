@@ -10,11 +10,13 @@
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
+import { limits } from "../../protocol/limits.ts";
 import type {
   LeaderOrder,
   MasterDrain,
   MasterMessage,
   MasterVerdict,
+  MasterWarning,
   WorkerLoad,
   WorkerMessage,
   WorkerPort,
@@ -77,6 +79,8 @@ export class Agent {
   readonly #reports: Reports;
   readonly #outbox: ReportOutbox;
   readonly #hints: ProgressHints;
+  /** The ids of the latest warnings. */
+  readonly #warned = new Set<string>();
   #term = 0;
   #leader: SessionNumber | undefined;
   readonly #leaving: WorkerDrain;
@@ -193,7 +197,7 @@ export class Agent {
       case "relieved":
         return this.#ports.blobs?.obey(session, message);
       case "warning":
-        return this.#ports.log.warn(message.message);
+        return this.#warn(message);
       case "welcome":
       case "masters":
       case "isolation":
@@ -204,6 +208,15 @@ export class Agent {
       default:
         message satisfies never;
     }
+  }
+
+  #warn({ message, id }: MasterWarning): void {
+    const isRepeated = id !== undefined && this.#warned.delete(id);
+    if (id !== undefined) this.#warned.add(id);
+    // No more troubles than this are open, so the id that was repeated least recently is of one that has ended.
+    const [oldest = ""] = this.#warned;
+    if (this.#warned.size > limits.troublesMax) this.#warned.delete(oldest);
+    if (!isRepeated) this.#ports.log.warn(message);
   }
 
   #lead(session: SessionNumber, term: number): void {

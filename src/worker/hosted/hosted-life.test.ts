@@ -67,6 +67,18 @@ test("a blocked application is ailing, disconnects after five minutes, and retur
   expect(master.ofKind("register")[1]?.held).toEqual([{ job: 1, first: 0, count: 1, attempt: 1 }]);
 });
 
+test("a stall is one problem, however often the leader repeats it", async () => {
+  const { master, posted, until, order } = await begin();
+  await until("accepted");
+  for (const id of ["first", "first", "second", "first"])
+    master.send(master.sockets.at(-1) as never, { kind: "warning", message: `${id} stall`, id });
+  await order();
+  expect(posted.filter(({ kind }) => kind === "problem")).toEqual([
+    { kind: "problem", type: "warning", message: "First stall." },
+    { kind: "problem", type: "warning", message: "Second stall." },
+  ]);
+});
+
 test("time at a breakpoint is not a block", async () => {
   const { clock, life, posted, until, order } = await begin();
   await until("accepted");

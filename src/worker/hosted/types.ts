@@ -124,7 +124,7 @@ export interface JobEvent {
 /** The value of a `problem` event. */
 export interface WorkerProblem {
   /**
-   * - "warning": the worker handles it, such as a lost connection.
+   * - "warning": the worker keeps running. Examples are a lost connection, and a stall that blocks jobs.
    * - "refused": the cluster has rejected a `handle` or `setConcurrency` after `start`, which is now undone.
    * - "abortIgnored": a function is still running 30 s after its abort, and its job may now run beside it.
    * - "listener": a listener has thrown.

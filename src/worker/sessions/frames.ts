@@ -318,7 +318,7 @@ const checks: { readonly [kind in SentMessage["kind"]]: Check } = {
   }),
   logStop: fields({ request: isCount }),
   isolation: fields({ isIsolated: isBoolean }),
-  warning: fields({ message: isString }),
+  warning: fields({ message: isString, id: maybe(isString) }),
   refuse: fields({ code: isString, message: isString }),
   fetch: fields({
     term: isCount,

@@ -86,12 +86,17 @@ function blocking(state: State, time: number, queue: string, stall: Stall): Prob
   const advice = attempt || isDeadlock ? remedy : whyNotStarted(state, time, job);
   const text = `Work in queue "${queue}" is stalled: ${silenceText(stall)}. ${advice}`;
   const facts = {
-    app: (job.spec.code.kind === "app" && state.definitions.get(job.spec.task)?.app.name) || "",
+    app: appOf(state, job),
+    waitingApp: appOf(state, stall.blocked),
     job: job.id,
     task: attempt?.task ?? 0,
     attempt: attempt ? attemptOf(job.tasks, attempt.task) : 0,
   };
   return asTrouble(bad(text, command, linkTo(stall)), { name: "WorkStalled", about: queue, facts });
+}
+
+function appOf(state: State, job: Job | undefined): string {
+  return (job?.spec.code.kind === "app" && state.definitions.get(job.spec.task)?.app.name) || "";
 }
 
 /** The job may have changed since the look that found it. */

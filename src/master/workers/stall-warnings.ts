@@ -1,0 +1,51 @@
+// Tells hosted workers about the stalls that concern their app. An application has no operator who reads `skein status`.
+//
+// A warning has the id of its trouble, and a worker emits each id once. So the leader simply repeats it, which covers
+// a lost connection and a failover. A worker before 0.10.0 would emit every copy, and gets one from each leader.
+
+import { versionOf } from "../../core/apps/ranks.ts";
+import type { State, Worker } from "../../core/state.ts";
+import { troubleKey, type Trouble } from "../../core/troubles/trouble.ts";
+import type { MasterWarning } from "../../protocol/messages.ts";
+import { type SendWarning, WarningSchedule } from "./warning-schedule.ts";
+
+const repeatMs = 10_000;
+
+export class StallWarnings {
+  readonly #schedule: WarningSchedule;
+
+  constructor(send: SendWarning) {
+    this.#schedule = new WarningSchedule(send);
+  }
+
+  /** Call this once per second. */
+  look(state: State, now: number): void {
+    this.#schedule.beginLook();
+    for (const trouble of state.troubles.values()) {
+      if (trouble.name !== "WorkStalled") continue;
+      const warning = warningOf(trouble);
+      for (const worker of state.workers.values()) {
+        if (!worker.hosted || !concerns(state, trouble, worker)) continue;
+        const emitsCopies = /^0\.\d\./.test(worker.info.version);
+        const times = { now, firstMs: 0, repeatMs: emitsCopies ? Infinity : repeatMs };
+        this.#schedule.offer(worker, warning.id, warning, times);
+      }
+    }
+  }
+}
+
+function warningOf(trouble: Trouble): Required<MasterWarning> {
+  const { text, hint, since } = trouble;
+  // The worker ends the last sentence.
+  const message = hint === null ? text.replace(/\.$/, "") : `${text} Command: \`${hint}\``;
+  return { kind: "warning", message, id: `${troubleKey(trouble)} ${since}` };
+}
+
+/** Apps may share a queue's name and nothing else, so one that neither blocks nor waits is not told. */
+function concerns(state: State, { about, facts = {} }: Trouble, worker: Worker): boolean {
+  const app = worker.info.app?.name;
+  if (facts["app"] === app) return true;
+  if (facts["app"] && facts["waitingApp"] !== app) return false;
+  const tasks = versionOf(state, worker)?.byName.values() ?? [];
+  return [...tasks].some(({ queue }) => queue === about);
+}
