@@ -11,6 +11,7 @@
 //   the same places. Its attempts still count toward their queues' shares.
 
 import { timesReserved } from "../protocol/compute/mixing.ts";
+import { awakeSlotsMax } from "../protocol/compute/process-limit.ts";
 import { freePlaces, placesOf, roomOnHosted, usePlaces } from "./hosted/places.ts";
 import { broken, jobNumbered, present } from "./invariants.ts";
 import { amountEach, isShared, openPlaces, perSlotOf, placesByMemory, share } from "./sharing.ts";
@@ -27,11 +28,28 @@ export function fitCount(worker: Worker, job: Job, most: number): number {
 /** How many more slots with the job's needs fit into what is free. */
 export function freeSlots(worker: Worker, job: Job, most: number): number {
   if (worker.hosted) return Math.min(most, roomOnHosted(worker, worker.hosted, job));
-  const slots = job.spec.serves ? most : worker.slotsMax - worker.slotsUsed;
+  const slots = job.spec.serves ? most : slotsMaxNow(worker) - worker.slotsUsed;
   return fitByAmounts(worker, job.amounts, Math.max(0, Math.min(most, slots)));
 }
 
-/** The same, without regard to the worker's limit of slots. */
+/** The most slots that may be awake now. Sleepers and replicas lower it if the worker is short of open files. */
+export function slotsMaxNow(worker: Worker): number {
+  const { slotsMax, slotsUsed, activeCount, info } = worker;
+  const { processesMax = Infinity } = info;
+  if (awakeSlotsMax(processesMax - activeCount) >= slotsMax) return slotsMax;
+  let kept = -slotsUsed;
+  for (const job of worker.alone) kept += worker.active.get(job) ?? 0;
+  for (const { slots } of worker.sharing.values()) kept += slots;
+  return Math.min(slotsMax, awakeSlotsMax(processesMax - kept));
+}
+
+/** Whether a higher `--slots-max` would not help, because the worker's limit on open files allows no more. */
+export function isShortOfFiles(worker: Worker): boolean {
+  const { slotsMax, info } = worker;
+  return slotsMaxNow(worker) < slotsMax || slotsMax >= awakeSlotsMax(info.processesMax ?? Infinity);
+}
+
+/** Like `freeSlots`, without regard to the worker's limit of slots. */
 export function fitByAmounts(worker: Worker, amounts: readonly Amount[], most: number): number {
   let fit = most;
   for (const [name, amount] of amounts) {

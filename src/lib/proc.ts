@@ -71,6 +71,23 @@ export function switchesOf(pid: number): string | undefined {
   return counts?.join(" ");
 }
 
+/** This process's limit on open files. Node has raised it to the hard limit at its start. Windows has none. */
+export function openFilesLimit(): number | undefined {
+  const soft = isLinux
+    ? /^Max open files\s+(\S+)/m.exec(read("/proc/self/limits") ?? "")?.[1]
+    : askShellForLimit();
+  return soft === "unlimited" ? Infinity : Number(soft) || undefined;
+}
+
+function askShellForLimit(): string | undefined {
+  if (isWindows) return undefined;
+  try {
+    return execFileSync("/bin/sh", ["-c", "ulimit -n"], { encoding: "utf8", stdio: "pipe" }).trim();
+  } catch {
+    return undefined; // There is no shell.
+  }
+}
+
 /** An id that changes with every boot. Linux only. */
 export function bootId(): string | undefined {
   return read("/proc/sys/kernel/random/boot_id")?.trim();

@@ -76,6 +76,8 @@ export interface WorkerRegister {
   readonly manifest?: Manifest;
   /** The worker sends `active` with its progress. Workers before 0.10.0 omit this. */
   readonly reportsActivity?: boolean;
+  /** See `WorkerInfo`. It travels outside `info`, which a leader before 0.10.0 would journal without obeying it. */
+  readonly processesMax?: number;
 }
 
 /** Reports finished attempts. `n` counts from 1 per incarnation and stays the same when a report is resent. */

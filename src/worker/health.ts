@@ -8,6 +8,7 @@
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { JobDescriptor } from "../protocol/messages.ts";
+import { lacksOpenFiles } from "./open-files.ts";
 import type { Executor, Slot, SlotHandlers } from "./slots/executor.ts";
 
 export interface HealthOptions {
@@ -144,7 +145,7 @@ export function ailmentOf(reason: string): string {
     return `${node} no longer exists; restart the worker with the installed Node`;
   if (/ENOSPC|EDQUOT/.test(reason)) return "its disk is full, or has no inodes left";
   if (/EROFS/.test(reason)) return "its disk is read-only";
-  if (/EMFILE|ENFILE/.test(reason)) return "it has reached the open file limit (ulimit -n)";
+  if (lacksOpenFiles(reason)) return "it has reached the open file limit (ulimit -n)";
   if (/EAGAIN|ENOMEM|pthread_create|Resource temporarily unavailable/.test(reason)) {
     return "it cannot start more processes (ulimit -u, or memory)";
   }

@@ -1,18 +1,24 @@
 // What a worker tells the masters about itself and its machine.
 
 import { availableParallelism } from "node:os";
+import { openFilesLimit } from "../lib/proc.ts";
 import { deviceAmounts } from "../protocol/compute/devices.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Amounts } from "../protocol/model.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
 import { detectAmounts } from "./machine.ts";
+import { limitSlots, type SlotLimits } from "./open-files.ts";
 import { labelsOf, type WorkerOptions } from "./options.ts";
 import { processInfo } from "./process-info.ts";
 
 /** The default is enough for tasks that need a fraction of a processor, and never cuts what `--cpus` offers. */
-export function slotsMaxOf({ slotsMax }: WorkerOptions, amounts: Amounts): number {
+export function slotsWantedBy({ slotsMax }: WorkerOptions, amounts: Amounts): number {
   const byCores = availableParallelism() * limits.slotsPerCore;
   return slotsMax ?? Math.max(limits.slotsLeast, byCores, Math.ceil((amounts["cpu"] ?? 0) / 1_000));
+}
+
+export function slotLimitsOf(options: WorkerOptions, amounts: Amounts): SlotLimits {
+  return limitSlots(slotsWantedBy(options, amounts), openFilesLimit());
 }
 
 export function infoOf(options: WorkerOptions, incarnation: string, address: string): WorkerInfo {
@@ -21,7 +27,7 @@ export function infoOf(options: WorkerOptions, incarnation: string, address: str
     ...processInfo(options, incarnation, address),
     amounts,
     ...(options.devices && { devices: options.devices }),
-    slotsMax: slotsMaxOf(options, amounts),
+    slotsMax: slotLimitsOf(options, amounts).slotsMax,
     ...(options.takes && { takes: options.takes }),
     labels: labelsOf(options),
   };

@@ -6,6 +6,7 @@ import { randomBytes } from "node:crypto";
 import { join, resolve } from "node:path";
 import { systemClock, type Clock } from "../lib/clock.ts";
 import { ConservativeClock } from "../lib/conservative-clock.ts";
+import { openFilesLimit } from "../lib/proc.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import type { MasterWelcome } from "../protocol/messages.ts";
@@ -18,12 +19,13 @@ import { AppSlots } from "./apps/app-slots.ts";
 import { openData, type OpenedData, WorkerData } from "./data/worker-data.ts";
 import { Environments } from "./environments/environments.ts";
 import { Health } from "./health.ts";
-import { infoOf, slotsMaxOf } from "./info.ts";
+import { infoOf, slotLimitsOf, slotsWantedBy } from "./info.ts";
 import { exitOf, Incarnations } from "./incarnations.ts";
 import type { Life, RunningWorker, WorkerExit } from "./incarnations.ts";
 import { LeaderLink } from "./leader-link.ts";
 import { LogShipper } from "./logs/log-shipper.ts";
 import { MachineMonitor, warnWithoutInit } from "./machine.ts";
+import { warnIfCapped } from "./open-files.ts";
 import { checkOptions, type WorkerOptions } from "./options.ts";
 import { Bundles } from "./payloads/bundles.ts";
 import { busyController } from "./payloads/busy-signal.ts";
@@ -71,7 +73,10 @@ export async function startWorker(given: WorkerOptions): Promise<RunningWorker> 
   try {
     const outcomes = [spoolFile(options), resultsFolder(options)];
     const asideDir = join(dataDir, "set-aside");
-    return new Incarnations(await begin(), { log, outcomes, asideDir, begin, lock });
+    const first = await begin();
+    if (options.ownsProcess)
+      warnIfCapped(slotsWantedBy(options, first.info.amounts), openFilesLimit(), log);
+    return new Incarnations(first, { log, outcomes, asideDir, begin, lock });
   } catch (error) {
     await lock[Symbol.asyncDispose]();
     throw error;
@@ -365,7 +370,7 @@ class WorkerProcess implements Life {
     const { info, found, spool } = this.#parts;
     const { support } = this.#executor;
     return this.#link.createAgent(
-      { info, slotsMax: slotsMaxOf(this.#o, info.amounts), predecessor: found.reports },
+      { info, ...slotLimitsOf(this.#o, info.amounts), predecessor: found.reports },
       {
         executor: withCache(this.#health, { http: this.#link.http, data: this.#data, support }),
         stepping: this.#executor,

@@ -93,10 +93,9 @@ async function examineHere(
   { env, machine = ownMachine }: DoctorIo,
 ): Promise<Finding[]> {
   const dir = inProject(options, env).data ?? defaultDataDir(env);
-  const [place, token, files, names, loopback, owner] = await Promise.all([
+  const [place, token, names, loopback, owner] = await Promise.all([
     machine.placeOf(dir),
     machine.tokenFile(dir, env),
-    machine.openFilesLimit(),
     machine.lookups(masters.map(local.hostOf).filter((host) => host !== "")),
     machine.loopbackTrouble(),
     portOwner(machine),
@@ -119,7 +118,7 @@ async function examineHere(
     local.checkDiskFree(place),
     local.checkDiskSpeed(syncMs),
     ...(isWindows ? [local.uncheckedAccess(dir)] : modes),
-    local.checkOpenFiles(files),
+    local.checkOpenFiles(machine.openFilesLimit()),
     local.checkMemory(capacity),
     local.checkCpu(capacity),
     local.checkInit(machine.firstProgram()),

@@ -2,16 +2,16 @@
 
 import { lookup } from "node:dns/promises";
 import { constants as fsConstants } from "node:fs";
-import { access, open, readFile, rm, stat, statfs } from "node:fs/promises";
+import { access, open, rm, stat, statfs } from "node:fs/promises";
 import { createConnection, createServer, type AddressInfo } from "node:net";
 import { dirname, join } from "node:path";
 import { capacity } from "../../lib/capacity.ts";
 import { fileSystemOf } from "../../lib/files/file-systems.ts";
-import { firstProgram } from "../../lib/proc.ts";
+import { firstProgram, openFilesLimit } from "../../lib/proc.ts";
 import { networkReason } from "../connection/network-reason.ts";
 import type { Lookup, DataDirFacts, TokenFile } from "./local-checks.ts";
 
-export { capacity, firstProgram };
+export { capacity, firstProgram, openFilesLimit };
 
 /** The measurements as an interface, so that tests can supply a fake machine. */
 export interface MachineProbe {
@@ -93,18 +93,6 @@ export async function modesOf(paths: readonly string[]): Promise<{ path: string;
     ),
   );
   return (await Promise.all(found)).flat();
-}
-
-/** Linux only. */
-export async function openFilesLimit(): Promise<number | undefined> {
-  const text = await textOf("/proc/self/limits");
-  const soft = /^Max open files\s+(\S+)/m.exec(text)?.[1];
-  if (soft === undefined) return undefined;
-  return soft === "unlimited" ? Infinity : Number(soft);
-}
-
-async function textOf(file: string): Promise<string> {
-  return readFile(file, "utf8").catch(() => "");
 }
 
 export async function lookups(hosts: readonly string[]): Promise<Lookup[]> {

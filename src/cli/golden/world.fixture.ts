@@ -487,7 +487,7 @@ export const machine: MachineProbe = {
   },
   syncTime: async () => 0.4,
   tokenFile: async () => ({ path: "~/token", mode: 0o100600, inEnvironment: true }),
-  openFilesLimit: async () => 1_024,
+  openFilesLimit: () => 1_024,
   capacity: () => {
     const cgroup = { cgroupCpus: undefined, cgroupMemoryBytes: undefined };
     return { cpus: 8, memoryBytes: 16 * 2 ** 30, ...cgroup };

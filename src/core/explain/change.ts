@@ -4,7 +4,7 @@
 import { toolWords } from "../../protocol/compute/tools.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Amounts, Labels } from "../../protocol/model.ts";
-import { fitByAmounts } from "../accounting.ts";
+import { fitByAmounts, isShortOfFiles } from "../accounting.ts";
 import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";
 import { asleepMaxOn } from "../flows/crowds.ts";
@@ -30,6 +30,7 @@ export type Change =
   /** Restart a worker with the labels that it lacks. */
   | { readonly kind: "label"; readonly worker: string; readonly labels: Labels }
   /** Restart a worker with a higher limit of slots. */
+  | { readonly kind: "openFiles"; readonly worker: string }
   | { readonly kind: "slotsMax"; readonly worker: string; readonly to: number }
   /** Raise the concurrency of a queue or task in the process of a hosted worker. */
   | ({ readonly kind: "concurrency"; readonly app: string; readonly to: number } & Pick<
@@ -126,6 +127,7 @@ function changeOfPlaces(job: Job, able: readonly Refused[], line: InLine): Chang
 function changeOfLimit(job: Job, able: readonly Refused[], line: InLine): Change | undefined {
   const limited = able.find(({ by }) => by.length === 1 && by[0] === "slots")?.worker;
   if (limited) {
+    if (isShortOfFiles(limited)) return { kind: "openFiles", worker: limited.info.id };
     const wanted = Math.ceil((limited.aheadCount + line.tasks + 1) / perSlotOf(job));
     const more = fitByAmounts(limited, job.amounts, wanted);
     const to = Math.min(limits.slotsMax, limited.slotsUsed + more);

@@ -1,6 +1,7 @@
 // Each sleeping task keeps a process, so a worker takes only so many parents that are alike (F8). Tasks are alike
 // if they have the same class and run the same task. No other task is held back by them.
 
+import { asleepSlotsMax } from "../../protocol/compute/process-limit.ts";
 import type { WorkerNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { placesOf } from "../hosted/places.ts";
@@ -44,7 +45,7 @@ export function asleepMaxOn(job: Job, worker: Worker): number {
   if (worker.hosted) return limits.asleepMax * Math.max(1, placesOf(worker.hosted, job).limit);
   const memory = memoryOf(job);
   const byMemory = memory === 0 ? Infinity : (worker.total.get("memory") ?? 0) / (4 * memory);
-  return Math.min(limits.asleepMax, Math.ceil(byMemory)) * perSlotOf(job);
+  return Math.min(asleepSlotsMax(worker.info.processesMax), Math.ceil(byMemory)) * perSlotOf(job);
 }
 
 /** Whether any worker has enough sleeping tasks like the job's. */

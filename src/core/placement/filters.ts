@@ -3,7 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { lasting, plural } from "../../protocol/text.ts";
-import { fitByAmounts } from "../accounting.ts";
+import { fitByAmounts, isShortOfFiles, slotsMaxNow } from "../accounting.ts";
 import { failedBuildOf, isPausedFor } from "../environments/failed-builds.ts";
 import { firstOf } from "../job-line.ts";
 import {
@@ -236,10 +236,15 @@ export const workerFilters: readonly WorkerFilter[] = [
     name: "slots",
     passing: true,
     refuses(_state, job, _own, worker) {
-      if (job.spec.serves || worker.hosted || worker.slotsUsed < worker.slotsMax) return undefined;
+      if (job.spec.serves || worker.hosted) return undefined;
+      const most = slotsMaxNow(worker);
+      if (worker.slotsUsed < most) return undefined;
       if (openPlaces(worker, job) > 0) return undefined;
-      const processes = worker.slotsMax === 1 ? "process" : "processes";
-      return `at its limit of ${worker.slotsMax} ${processes} (--slots-max)`;
+      const processes = most === 1 ? "process" : "processes";
+      if (most < worker.slotsMax)
+        return "at its limit on open files (ulimit -n), which sleeping tasks and replicas also use";
+      const limit = isShortOfFiles(worker) ? "open files, ulimit -n" : "--slots-max";
+      return `at its limit of ${most} ${processes} (${limit})`;
     },
   },
 ];

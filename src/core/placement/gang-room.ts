@@ -33,7 +33,7 @@ export function fullBerths(state: State, job: Job, workers: readonly Worker[]): 
       const used = state.services.size > 0 ? usedByReplicas(state, worker) : nothing;
       return {
         worker,
-        count: fitCount({ ...worker, used, slotsUsed: 0 }, job, membersMax(worker)),
+        count: fitCount({ ...worker, used, slotsUsed: 0, activeCount: 0 }, job, membersMax(worker)),
       };
     })
     .filter(({ count }) => count > 0);

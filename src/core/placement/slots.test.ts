@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../cluster.fixture.ts";
-import { pastLevel, appsLevel } from "../masters/feature-level.ts";
+import { pastLevel, appsLevel, tenthLevel } from "../masters/feature-level.ts";
 import { outlook } from "../explain/outlook.ts";
 import { FlowCluster, needs } from "../flows/flows.fixture.ts";
 import { openTurn } from "../machine.ts";
@@ -52,4 +52,35 @@ test("the limit holds from the moment at which no master would count otherwise",
   const turn = openTurn(cluster.state, 1, cluster.time, cluster.state.wall);
   emit(turn, { kind: "featureLevel", v: 1, level: appsLevel });
   expect(cluster.letters(cluster.submit({ spec: small }))).toBe("r");
+});
+
+function shortOfFiles(level = tenthLevel) {
+  const cluster = new FlowCluster();
+  cluster.state.featureLevel = level;
+  const info = { ...cluster.workerOf(cluster.join("w1", { cpu: 9_000 })).info, slotsMax: 8 };
+  cluster.ask({ kind: "register", info, processesMax: 12, otherAnswers: false, started: [] });
+  return cluster;
+}
+
+test("why names the limit on open files, if that is what caps the slots", () => {
+  const cluster = shortOfFiles();
+  const job = cluster.submit({ tasks: 9, spec: small });
+  expect(cluster.why(job, 8)).toContain("limit of 8 processes (open files, ulimit -n)");
+  const { change } = outlook(cluster.state, job, 8, cluster.time);
+  expect(change).toEqual([{ kind: "openFiles", worker: "w1" }]);
+});
+
+test("parents and their children together stay within the open files", () => {
+  const cluster = shortOfFiles();
+  const parents = cluster.submit({ tasks: 50, spec: small });
+  const spec = { ...small, task: "child" };
+  for (let task = 0; task < 8; task++) cluster.child(parents, { task, tasks: 5, spec });
+  expect(cluster.letters(parents).slice(8)).toBe("r".repeat(42));
+  const { activeCount, slotsUsed } = cluster.workerOf(1);
+  expect(slotsUsed).toBeGreaterThan(0);
+  expect(activeCount).toBeLessThanOrEqual(12);
+});
+
+test("a cluster that is held at level 9 does not store the number of processes", () => {
+  expect(shortOfFiles(tenthLevel - 1).workerOf(1).info).not.toHaveProperty("processesMax");
 });

@@ -15,7 +15,7 @@ import type { WorkerRegistered } from "../entry.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import { idleWorker, type State, type Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { checkLevel, appsLevel } from "../masters/feature-level.ts";
+import { checkLevel, appsLevel, tenthLevel } from "../masters/feature-level.ts";
 import { loseWorker } from "./lose-worker.ts";
 import { reportBlocks, type ReportedBlock } from "../jobs/report.ts";
 import { changeTo, deadlineOf, isAway, isDraining, isSilent, keepsOut } from "./worker.ts";
@@ -31,6 +31,8 @@ export interface RegisterRequest {
   readonly info: WorkerInfo;
   /** The app that the worker runs. It decides `info.app`. */
   readonly manifest?: Manifest | undefined;
+  /** It becomes part of `info` if every master would obey it. */
+  readonly processesMax?: number | undefined;
   /** Whether the session of the previously known incarnation still responds. */
   readonly otherAnswers: boolean;
   /** The highest report number that the worker knows to be recorded. The leader may have forgotten it. */
@@ -49,7 +51,9 @@ export interface RegisterRequest {
 
 export function register(turn: Turn, request: RegisterRequest): Answer<{ worker: number }> {
   const { state } = turn;
-  const { info, manifest } = request;
+  const { manifest, processesMax } = request;
+  const isLimited = processesMax && state.featureLevel >= tenthLevel;
+  const info = isLimited ? { ...request.info, processesMax } : request.info;
   const forbidden = checkScope(state, info, manifest);
   if (forbidden) return forbidden;
   if (isDrillWorker(info.id) && !isDrillOpen(state, drillOf(info.id))) {

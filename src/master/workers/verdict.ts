@@ -46,7 +46,9 @@ export function withData(messages: readonly SentMessage[]): SentMessage[] {
 }
 
 /** The request that is decided first for a registration. Its reports follow separately. */
-export function registration({ info, manifest, reports, recorded, leaving }: WorkerRegister) {
+export function registration(message: WorkerRegister) {
+  const { manifest, reports, recorded, leaving, processesMax } = message;
+  const { processesMax: _claimed, ...info } = message.info;
   const ends = firstBlocks(reports, limits.partBytesMax);
   return {
     kind: "register",
@@ -54,6 +56,7 @@ export function registration({ info, manifest, reports, recorded, leaving }: Wor
     manifest,
     ends,
     recorded,
+    processesMax,
     ...(leaving ? { leaving } : {}),
   } as const;
 }

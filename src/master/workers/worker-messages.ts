@@ -128,6 +128,7 @@ export class WorkerMessages {
     checkRanges(list(message, "started"), "started");
     for (const report of list(message, "reports")) checkReport(asFields(report, "reports"));
     checkFlag(message, "reportsActivity");
+    if (message["processesMax"] !== undefined) checkWhole(message, "processesMax");
     const { leaving, data } = message;
     if (data !== undefined) checkOffer(asFields(data, "data"));
     if (leaving !== undefined) checkWhole(asFields(leaving, "leaving"), "deadlineMs");

@@ -51,6 +51,8 @@ export interface WorkerInfo {
   readonly devices?: Devices;
   /** The maximum number of concurrent attempts, regardless of their needs. Absent before 0.7.0. */
   readonly slotsMax?: number;
+  /** How many slots its limit on open files allows, including sleeping ones. The leader sets it, from feature level 10 on. */
+  readonly processesMax?: number;
   /** Absent if it accepts jobs of every queue and priority. */
   readonly takes?: Takes;
   /** The version of an app that it runs. The manifest is stored once per version, not per worker. */

@@ -254,6 +254,7 @@ export interface WorldOptions {
   readonly devices?: WorkerInfo["devices"];
   readonly hosted?: WorkerInfo["hosted"];
   readonly slotsMax?: number;
+  readonly processesMax?: number;
   readonly predecessor?: readonly WorkerReport[];
   readonly resolveInput?: ResolveInput;
   readonly blobs?: (ports: AgentPorts) => NonNullable<AgentPorts["blobs"]>;
@@ -322,9 +323,9 @@ export class World {
     };
     const { amounts = { cpu: 1_000 }, hosted } = options;
     const info = { ...infoOf(amounts), ...(hosted && { hosted }) };
-    const { slotsMax = 16, predecessor = [] } = options;
+    const { slotsMax = 16, processesMax, predecessor = [] } = options;
     const blobs = options.blobs && { blobs: options.blobs(ports) };
-    this.agent = new Agent({ info, slotsMax, predecessor }, { ...ports, ...blobs });
+    this.agent = new Agent({ info, slotsMax, processesMax, predecessor }, { ...ports, ...blobs });
   }
 
   later(fire: () => void): void {

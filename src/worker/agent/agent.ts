@@ -68,6 +68,7 @@ export interface AgentPorts {
 export interface AgentOptions {
   readonly info: WorkerInfo;
   readonly slotsMax: number;
+  readonly processesMax?: number | undefined;
   /** Reports that an earlier incarnation left in the spool. */
   readonly predecessor: readonly WorkerReport[];
 }
@@ -76,6 +77,7 @@ export class Agent {
   readonly #attempts: WorkerAttempts;
   readonly #ports: AgentPorts;
   #info: WorkerInfo;
+  readonly #processesMax: number | undefined;
   readonly #reports: Reports;
   readonly #outbox: ReportOutbox;
   readonly #hints: ProgressHints;
@@ -88,7 +90,8 @@ export class Agent {
   #ended = false;
   #saidGoodbye = false;
 
-  constructor({ info, slotsMax, predecessor }: AgentOptions, ports: AgentPorts) {
+  constructor({ info, slotsMax, processesMax, predecessor }: AgentOptions, ports: AgentPorts) {
+    this.#processesMax = processesMax;
     this.#ports = ports;
     this.#info = info;
     const { clock } = ports;
@@ -136,6 +139,7 @@ export class Agent {
     this.#attempts = new WorkerAttempts({
       ...ports,
       slotsMax,
+      processesMax,
       amounts: info.amounts,
       hosted: info.hosted,
       reports: this.#reports,
@@ -249,6 +253,7 @@ export class Agent {
       reports: inside,
       position: this.#ports.position(),
       reportsActivity: true,
+      ...(this.#processesMax && { processesMax: this.#processesMax }),
       ...(data && { data }),
       ...(this.#ports.app && { manifest: this.#ports.app.manifest }),
       ...(this.#leaving.own ? { leaving: this.#leaving.own } : {}),

@@ -11,6 +11,8 @@
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { mixesInProcess } from "../../protocol/compute/mixing.ts";
+import { awakeSlotsMax } from "../../protocol/compute/process-limit.ts";
+import { lacksOpenFiles } from "../open-files.ts";
 import type { Executor, SlotHandlers } from "../slots/executor.ts";
 import type { NeedList, WorkerResources } from "./amounts.ts";
 import type { Lease, FirstAttempt, DevicePool } from "./devices.ts";
@@ -25,6 +27,8 @@ export interface LanePoolOptions {
   readonly devices?: DevicePool | undefined;
   /** The maximum number of slot processes that are awake, however small their needs. */
   readonly slotsMax: number;
+  /** The maximum including those whose attempts sleep, as far as the limit on open files allows. */
+  readonly processesMax?: number | undefined;
   readonly handlersOf: (lane: Lane) => SlotHandlers;
   /** Called when the backoff is over and a slot may start again. */
   readonly onRetry: () => void;
@@ -71,9 +75,14 @@ export class LanePool {
     return this.#lanes.size - this.#asleep.size + this.sharedSlots;
   }
 
+  get #awakeMax(): number {
+    const { slotsMax, processesMax = Infinity } = this.#o;
+    return Math.min(slotsMax, awakeSlotsMax(processesMax - this.#asleep.size));
+  }
+
   /** Lanes that have woken may exceed the limit. */
   get hasFreeSlot(): boolean {
-    return this.#awakeCount - this.#idle.size < this.#o.slotsMax;
+    return this.#awakeCount - this.#idle.size < this.#awakeMax;
   }
 
   get slots(): { readonly slots: number; readonly busy: number } {
@@ -109,7 +118,8 @@ export class LanePool {
   /** Starts a slot, stopping idle ones to make room. Returns undefined if none can start now. */
   startLane(job: WorkerJob, first: FirstAttempt | undefined): Lane | undefined {
     const isMember = first?.round !== undefined;
-    const { executor, slotsMax } = this.#o;
+    const { executor } = this.#o;
+    const slotsMax = this.#awakeMax;
     if (!this.mayStart()) return undefined;
     this.makeRoom(job.needs);
     while (this.#idle.size > 0 && this.#awakeCount >= slotsMax) this.#stopLongestIdle();
@@ -151,7 +161,7 @@ export class LanePool {
   /** Stops idle slots for a shared slot, whose amounts are taken already. */
   makeRoomForBooked(needs: NeedList): void {
     this.makeRoom(needs.map(([name]) => [name, 0]));
-    while (this.#idle.size > 0 && this.#awakeCount > this.#o.slotsMax) this.#stopLongestIdle();
+    while (this.#idle.size > 0 && this.#awakeCount > this.#awakeMax) this.#stopLongestIdle();
   }
 
   newSlotId(): number {
@@ -294,7 +304,9 @@ export class LanePool {
   }
 
   /** Counts a slot that exited without running anything. Returns the delay before the next start. */
-  slotFailed(): number {
+  slotFailed(reason: string): number {
+    // Idle slots would otherwise keep the descriptors for minutes.
+    if (lacksOpenFiles(reason)) for (const lane of this.#idle) this.#stop(lane);
     const waitMs = Math.min(5_000, startRetryMs * 2 ** ++this.#failures);
     this.#startAfter = this.#o.clock.now() + waitMs;
     return waitMs;

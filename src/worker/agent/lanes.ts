@@ -333,7 +333,7 @@ export class SlotLanes {
       events.ended(silent.map((attempt) => endOutcome(attempt, attempt.cancelCode ?? code, text)));
     }
     if (failed) {
-      const waitMs = this.#pool.slotFailed();
+      const waitMs = this.#pool.slotFailed(reason);
       log.warn("slot exited before running any task", { slot: lane.id, reason, waitMs });
       if (this.#pool.keepsFailing) for (const attempt of unstarted) attempt.recalled = true;
     }

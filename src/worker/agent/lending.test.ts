@@ -227,3 +227,30 @@ describe("attempts that were sent ahead", () => {
     expect(flow.starts).toEqual(["1/0#1", "3/0#1"]);
   });
 });
+
+describe("a worker that is short of open files", () => {
+  const small = { cpu: 10 };
+
+  test("counts the processes of sleepers", () => {
+    const flow = new Flow({ slotsMax: 4, processesMax: 6 });
+    flow.send(named("parent", jobOf(1, small)), 4);
+    flow.lend(true, { ...at(1), count: 4 });
+    flow.send(named("child", jobOf(2, small)), 10);
+    expect(flow.alive).toHaveLength(5);
+    expect(flow.registrations()[0]?.processesMax).toBe(6);
+  });
+
+  test("stops its idle slots when a new one cannot start", () => {
+    const flow = new Flow();
+    flow.send(jobOf(1, small));
+    flow.finish(1);
+    const other = {
+      ...jobOf(2, small),
+      code: { kind: "function", bundle: "b".repeat(64) },
+    } as const;
+    flow.tell(1, startOf(1, [other], rangeOf(2, 0, 1)));
+    flow.slots[1]?.die("spawn node EMFILE");
+    flow.turn();
+    expect(flow.slots[0]?.alive).toBe(false);
+  });
+});

@@ -7,7 +7,7 @@
 // - The queue starts strictly in order, and the children are at its end. So attempts that were sent ahead go
 //   back to the leader if they would block the children, or would only add to a crowd of sleepers.
 
-import { limits } from "../../protocol/limits.ts";
+import { asleepSlotsMax } from "../../protocol/compute/process-limit.ts";
 import type { AttemptRange } from "../../protocol/messages.ts";
 import type { RangeList } from "../reports/ranges.ts";
 import type { WorkerResources } from "./amounts.ts";
@@ -21,6 +21,7 @@ import type { WaitingResults } from "./waiting-results.ts";
 export interface LendingOptions {
   readonly pool: Pick<LanePool, "all" | "asleep" | "sleep" | "wake">;
   readonly room: WorkerResources;
+  readonly processesMax?: number | undefined;
   readonly waiting: WaitingResults;
   readonly orders: OrderQueue;
   readonly shared: Pick<SharedLanes, "lend" | "wakeOthers" | "slotsAsleep">;
@@ -96,7 +97,7 @@ export class ResourceLender {
     const lanes = [...pool.asleep].filter((one) => one.sleeper?.owner.profile === job.profile);
     const slots = lanes.length + shared.slotsAsleep(job);
     const memory = slots * (job.descriptor.needs.amounts["memory"] ?? 0);
-    if (slots >= limits.asleepMax) return true;
+    if (slots >= asleepSlotsMax(this.#o.processesMax)) return true;
     return memory > 0 && memory * 4 >= this.#o.room.capacityOf("memory");
   }
 }

@@ -248,6 +248,11 @@ export function toStep(change: Change): WhyView["change"][number] {
         text: `Restart worker ${change.worker} with ${labelWords(change.labels) || "this version of Skein"}.`,
         command: `skein worker --id ${change.worker}${labelOptions(change.labels)}`,
       };
+    case "openFiles":
+      return {
+        text: `Restart worker ${change.worker} with a higher limit on open files, or start another worker.`,
+        command: `ulimit -n 65536 && skein worker --id ${change.worker}`,
+      };
     case "slotsMax":
       return {
         text: `Restart worker ${change.worker} with a limit of ${change.to} processes, if it has enough memory, or start another worker.`,

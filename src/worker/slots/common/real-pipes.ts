@@ -14,9 +14,12 @@ import { Socket } from "node:net";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { platform } from "../../../lib/platform.ts";
+import { openFilesLimit } from "../../../lib/proc.ts";
 
 /** Running `mkfifo` costs as much as a short command, so each run creates many pipes. */
-const batch = 32;
+const batchMax = 32;
+/** A batch takes at most a sixteenth of the limit on open files, because each pipe has two ends. */
+const filesPerPipeMin = 32;
 
 interface Pipe {
   readonly read: number;
@@ -118,7 +121,7 @@ export class RealPipes {
 
   #make(folder: string): void {
     // If the first pair was not enough, this system may be unable to reopen pipes.
-    const length = this.#reuses && this.#made === 0 ? 2 : batch;
+    const length = this.#reuses && this.#made === 0 ? 2 : batchSize();
     const names = Array.from({ length }, () => join(folder, `pipe-${this.#made++}`));
     try {
       execFileSync("mkfifo", ["-m", "600", ...names], { stdio: ["ignore", "ignore", "pipe"] });
@@ -131,6 +134,11 @@ export class RealPipes {
       for (const name of names) rmSync(name, { force: true });
     }
   }
+}
+
+function batchSize(): number {
+  const affordable = Math.floor((openFilesLimit() ?? Infinity) / filesPerPipeMin);
+  return Math.max(2, Math.min(batchMax, affordable));
 }
 
 /** Whether a link in /proc/<pid>/fd with this target is one of these pipes. */

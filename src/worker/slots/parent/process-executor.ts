@@ -9,6 +9,7 @@ import type { JobId, PayloadHash, TaskNumber } from "../../../protocol/ids.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import type { StdinPiece } from "../../../protocol/model.ts";
 import type { Executor, Slot, SlotHandlers } from "../executor.ts";
+import { lacksOpenFiles } from "../../open-files.ts";
 import { AttemptLogs } from "../../logs/attempt-logs.ts";
 import { readLog, type LogFilePart, type LogQuery } from "../../logs/log-reader.ts";
 import { LogRetention } from "../../logs/log-retention.ts";
@@ -207,7 +208,10 @@ class ProcessExecutor implements SlotExecutor {
     } catch (error) {
       // No process is running. The agent learns of the failure through the usual `onExit`.
       const reason = `the slot could not be started: ${(error as Error).message}`;
-      this.#options.log.error("failed to start a slot; check the data directory", { error });
+      const remedy = lacksOpenFiles(reason)
+        ? "raise the limit on open files (ulimit -n), or lower --slots-max"
+        : "check the data directory";
+      this.#options.log.error(`failed to start a slot; ${remedy}`, { error });
       return deadSlot(id, handlers, reason);
     }
   }
