@@ -5,7 +5,7 @@ import { limitSlots, warnIfCapped } from "./open-files.ts";
 test("the limit on open files caps the slots, and leaves at least one", () => {
   const limits = [16, 64, 128, 256, 1_024, 65_536, Infinity, undefined];
   expect(limits.map((files) => limitSlots(200, files).slotsMax)).toEqual([
-    1, 1, 6, 17, 81, 200, 200, 200,
+    1, 1, 6, 15, 71, 200, 200, 200,
   ]);
 });
 
@@ -13,8 +13,8 @@ test("a capped worker names a limit that is enough, and any other is silent", ()
   const log = { ...silentLog, warn: vi.fn() };
   for (const files of [256, 4_096, undefined]) warnIfCapped(200, files, log);
   expect(log.warn.mock.calls).toEqual([
-    [expect.stringMatching(/256 open files allows 17 tasks .* `ulimit -n 4096`/)],
+    [expect.stringMatching(/256 open files allows 15 tasks .* `ulimit -n 4096`/)],
   ]);
-  warnIfCapped(17, 256, log);
+  warnIfCapped(15, 256, log);
   expect(log.warn).toHaveBeenCalledOnce();
 });

@@ -4,8 +4,11 @@ import type { Log } from "../lib/log.ts";
 import { awakeSlotsMax } from "../protocol/compute/process-limit.ts";
 import { plural } from "../protocol/text.ts";
 
-/** Four pipes and the file of unsent rows, and both ends of a task's connection through the worker's tunnel. */
-const filesPerSlot = 7;
+/**
+ * A slot takes five: four pipes and the file of unsent rows. A task that calls the cluster adds two for each connection
+ * through the worker's tunnel. It keeps one connection, and briefly has a second.
+ */
+const filesPerSlot = 8;
 /** The event loops of the worker's threads, its lock, spool and ports, and its sessions with the masters. */
 const ownFiles = 40;
 /** This share is left for spare pipes, transfers and logs, which grow with the number of slots. */

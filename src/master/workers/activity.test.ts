@@ -81,11 +81,15 @@ describe("on a worker that is too old to report activity", () => {
     expect(lastAt(job)).toBe(90_000);
   });
 
-  it("an attempt in a shared slot progresses with ctx.progress", () => {
+  it("an attempt in a shared slot progresses with ctx.progress and with its output", () => {
     const job = cluster.submit({ spec: { perSlot: 4 } });
     expect([cluster.letters(job), lastAt(job)]).toEqual(["a", undefined]);
     activity.take(worker, { tasks: [{ job: job.number, task: 0, attempt: 1, percent: 5 }] });
     now = 90_000;
     expect(lastAt(job)).toBe(1_000);
+    activity.takeOutput([{ job: job.id, task: 0, attempt: 2 }]);
+    expect(lastAt(job)).toBe(1_000);
+    activity.takeOutput([{ job: job.id, task: 0, attempt: 1 }]);
+    expect(lastAt(job)).toBe(90_000);
   });
 });

@@ -5,12 +5,13 @@
 // - Unlike a hint, an entry is never evicted while its attempt runs, because that would raise a false alarm. The
 //   entries of ended attempts are swept when their worker next reports, or dropped with the worker.
 // - Workers before 0.10.0 report neither CPU use nor output, so an attempt in its own process always counts as
-//   progressing there.
+//   progressing there. In a shared slot, it has `ctx.progress`, its pushed logs, and the time of its builds.
 
 import type { State } from "../../core/state.ts";
-import { attemptOf } from "../../core/columns.ts";
+import { attemptOf, workerOf } from "../../core/columns.ts";
 import { isCurrent } from "../../core/tasks.ts";
 import type { Clock } from "../../lib/clock.ts";
+import type { LogPiece } from "../../protocol/log-push.ts";
 import type { WorkerProgress, WorkerRegister } from "../../protocol/messages.ts";
 import type { Loop } from "../deciding/loop/loop.ts";
 
@@ -28,6 +29,11 @@ interface WorkerActivity {
   readonly reportsActivity: boolean;
   readonly entries: Map<string, Entry>;
   sweptAt: number;
+  isBuilding: boolean;
+}
+
+interface Said extends Pick<WorkerProgress, "tasks" | "active"> {
+  readonly load?: Pick<WorkerProgress["load"], "preparing">;
 }
 
 export interface ActivityPorts {
@@ -50,7 +56,7 @@ export class Activity {
     const entry = own.entries.get(keyOf(job, task));
     if (!entry && own.reportsActivity) return undefined;
     return this.#ports.loop.peek((state) => {
-      if (!own.reportsActivity && hasOwnProcess(state, worker, job, task))
+      if (!own.reportsActivity && isUnobserved(state, worker, { job, task }, own))
         return this.#ports.clock.now();
       return entry && isRunning(state, worker, entry) ? entry.at : undefined;
     });
@@ -64,12 +70,13 @@ export class Activity {
   /** A worker that reconnects keeps its entries, because its attempts continue. */
   registered(worker: number, { reportsActivity }: Pick<WorkerRegister, "reportsActivity">): void {
     const entries = this.#workers.get(worker)?.entries ?? new Map<string, Entry>();
-    const sweptAt = -Infinity;
-    this.#workers.set(worker, { reportsActivity: reportsActivity === true, entries, sweptAt });
+    const fresh = { sweptAt: -Infinity, isBuilding: false };
+    this.#workers.set(worker, { reportsActivity: reportsActivity === true, entries, ...fresh });
   }
 
-  take(worker: number, { tasks, active = [] }: Pick<WorkerProgress, "tasks" | "active">): void {
+  take(worker: number, { tasks, active = [], load }: Said): void {
     const own = this.#workers.get(worker);
+    if (own) own.isBuilding = load?.preparing !== undefined;
     if (!own || own.entries.size + tasks.length + active.length === 0) return;
     const at = this.#ports.clock.now();
     this.#ports.loop.peek((state) => {
@@ -84,6 +91,21 @@ export class Activity {
       own.sweptAt = at;
       for (const [key, entry] of own.entries) {
         if (!isRunning(state, worker, entry)) own.entries.delete(key);
+      }
+    });
+  }
+
+  /** Takes the output that a worker has pushed. It is read only if a worker does not report its activity. */
+  takeOutput(pieces: Iterable<Pick<LogPiece, "job" | "task" | "attempt">>): void {
+    if ([...this.#workers.values()].every(({ reportsActivity }) => reportsActivity)) return;
+    const at = this.#ports.clock.now();
+    this.#ports.loop.peek((state) => {
+      for (const { job: id, task, attempt } of pieces) {
+        const job = state.jobs.get(state.jobNumbers.get(id) ?? 0);
+        if (!job || task >= job.tasks.count) continue;
+        const [worker, entry] = [workerOf(job.tasks, task), { job: job.number, task, attempt, at }];
+        if (isRunning(state, worker, entry))
+          this.#workers.get(worker)?.entries.set(keyOf(job.number, task), entry);
       }
     });
   }
@@ -107,8 +129,15 @@ function isRunning(state: State, worker: number, entry: Omit<Entry, "at">): bool
   return isCurrent(job, entry.task, entry.attempt, worker);
 }
 
-function hasOwnProcess(state: State, worker: number, number: number, task: number): boolean {
-  const job = state.jobs.get(number);
-  if (!job || job.spec.perSlot || state.workers.get(worker)?.info.hosted) return false;
-  return isRunning(state, worker, { job: number, task, attempt: attemptOf(job.tasks, task) });
+/** Whether the attempt may progress in a way that a worker before 0.10.0 does not report. */
+function isUnobserved(
+  state: State,
+  worker: number,
+  of: Pick<Entry, "job" | "task">,
+  { isBuilding }: WorkerActivity,
+): boolean {
+  const job = state.jobs.get(of.job);
+  if (!job || state.workers.get(worker)?.info.hosted) return false;
+  if (job.spec.perSlot && !(isBuilding && job.spec.environment)) return false;
+  return isRunning(state, worker, { ...of, attempt: attemptOf(job.tasks, of.task) });
 }

@@ -93,6 +93,7 @@ export class Site {
     const job = { ...trialJob, code, environment: { layers }, ...more };
     const given = { job, task: this.#count++, attempt: 1, fence: 0, input: Buffer.from("null") };
     const events: string[] = [];
+    const activity = { count: 0 };
     let resolve: (outcome: SlotOutcome) => void;
     const end = new Promise<SlotOutcome>((done) => (resolve = done)).then((outcome) => ({
       reason: endReason(outcome.code).name,
@@ -106,9 +107,10 @@ export class Site {
       onDropped: () => events.push("dropped"),
       onStarted: () => {},
       onProgress: () => {},
+      onActive: () => activity.count++,
       onExit: () => events.push("exit"),
     });
-    return { slot, given, end, events, stderr: () => this.#stderr(given.task) };
+    return { slot, given, end, events, activity, stderr: () => this.#stderr(given.task) };
   }
 
   /** What the task has printed so far. */

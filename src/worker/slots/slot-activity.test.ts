@@ -6,6 +6,7 @@ const shell = { argv: ["sh", "-c", "{}"], env: {}, stdin: "none" } as const;
 const module = `import { execSync } from "node:child_process";
   export const t = task("t", (how, ctx) => {
     if (how === "child") execSync("while :; do :; done");
+    if (how === "large") return "x".repeat(100_000);
     if (how === "print") console.log("hello");
     if (how === "log") ctx.log.info("hello");
     if (how === "emit") ctx.emit("hello");
@@ -22,6 +23,12 @@ test.for([undefined, 4])("output is progress, with perSlot %s", async (perSlot) 
     trial.give(how);
     await trial.until(() => trial.active.has(0));
   }
+});
+
+test.for([undefined, 4])("storing a result is a transfer, with perSlot %s", async (perSlot) => {
+  await using trial = new Trial({ module, job: perSlot ? { perSlot } : {} });
+  await trial.until(() => trial.ready);
+  expect([(await trial.one("large")).stored, trial.transfers]).toEqual([true, [true]]);
 });
 
 test.runIf(isLinux)("using the CPU is progress, and waiting is not (Linux only)", async () => {

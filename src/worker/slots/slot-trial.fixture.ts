@@ -66,6 +66,8 @@ export class Trial {
   readonly started: number[] = [];
   /** The tasks that have shown progress other than by `ctx.progress`. */
   readonly active = new Set<number>();
+  /** The beginnings and ends of waits for data. */
+  readonly transfers: boolean[] = [];
   /** What a shared slot has said about taking attempts. */
   readonly takes: boolean[] = [];
   readonly progress: { task: number; percent: number; message: string | undefined }[] = [];
@@ -129,6 +131,7 @@ export class Trial {
       onStarted: ({ task }) => this.started.push(task),
       onProgress: ({ task }, percent, message) => this.progress.push({ task, percent, message }),
       onActive: ({ task }) => this.active.add(task),
+      onTransfer: (_given, on) => this.transfers.push(on),
       onTaking: (isTaking) => this.takes.push(isTaking),
       onExit: (reason) => {
         this.exit = reason;

@@ -23,6 +23,15 @@ async function pidOf({ stderr }: ReturnType<Site["start"]>): Promise<number> {
   return Number(/pid (\d+)/.exec(await stderr())?.[1]);
 }
 
+test("a build that prints is progress for its attempts, and for those whose builds wait behind it", async () => {
+  await using site = new Site();
+  const prints = "while sleep 0.1; do echo still here; done";
+  const silent = "sleep 600";
+  const all = [prints, prints, silent, "true"].map((script) => site.start([script]));
+  const areActive = () => all.map(({ activity }) => activity.count > 0);
+  await expect.poll(areActive).toEqual([true, true, false, true]);
+});
+
 test("commands, functions and shared slots wait for one build, and get its programs and variables", async () => {
   await using site = new Site();
   const layers = [
