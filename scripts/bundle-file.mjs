@@ -2,7 +2,6 @@
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join, relative, sep } from "node:path";
 import { build, transform } from "esbuild";
-import { reindent } from "./reindent.mjs";
 
 export const root = join(import.meta.dirname, "..");
 /** Function names stay, for stack traces. */
@@ -13,8 +12,7 @@ const texts = new Map();
 /** Writes a bundle, and returns the paths of its modules. */
 export async function bundle(file, options) {
   const { code, inputs } = await bundled(dirname(file), options);
-  // One space still sets the top-level declarations apart.
-  await writeFile(file, options.minifyWhitespace ? code : reindent(code, () => " "));
+  await writeFile(file, code);
   return inputs;
 }
 

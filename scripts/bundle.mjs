@@ -75,8 +75,6 @@ const require = process.getBuiltinModule("node:module").createRequire(__filename
     entryPoints: [join(root, "dist", `${entry}.js`)],
     external: installed,
     banner: { js },
-    // These are large, because they repeat much of the master's or the slot's bundle.
-    ...(/^(master|worker\/replicas)\//.test(entry) && compact),
   });
 }
 

@@ -1,0 +1,20 @@
+// Prints the sizes of the built package and of the manual, so that a review sees them grow. Neither has a limit.
+import { execSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { globSync } from "tinyglobby";
+
+const root = join(import.meta.dirname, "..");
+const count = (number) => number.toLocaleString("en-US");
+const megabytes = (bytes) => `${(bytes / 1e6).toFixed(1)} MB`;
+
+const packed = execSync("npm pack --dry-run --json --ignore-scripts --offline", { cwd: root, encoding: "utf8" });
+const [{ size, unpackedSize, entryCount }] = JSON.parse(packed);
+console.log(`package: ${megabytes(size)} to download, ${megabytes(unpackedSize)} in ${count(entryCount)} files`);
+console.log(`manual: ${wordsIn("docs/*.md")} words, and ${wordsIn("docs/reference/*.md")} in the reference`);
+
+/** Counts as `wc -w` does, including code and tables. */
+function wordsIn(pattern) {
+  const pages = globSync(pattern, { cwd: root, absolute: true, ignore: ["docs/PLAN.md"] });
+  return count(pages.flatMap((page) => readFileSync(page, "utf8").trim().split(/\s+/)).length);
+}
