@@ -3,7 +3,6 @@
 
 import { chunksOf } from "../link/link.ts";
 import { Links } from "../link/links.ts";
-import { enableGetterWarnings } from "../protocol/data/plain-json.ts";
 import { linkHeader } from "../protocol/routes/link.ts";
 import { byFetch, type Exchange } from "./fetch-send.ts";
 import { isFetchDirect } from "./direct-fetch.ts";
@@ -16,7 +15,6 @@ const shared = new Map<string, Links>();
 const sharedMax = 256;
 
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
-  enableGetterWarnings();
   return producerOver(options, isNode() ? byLink : byFetch);
 }
 

@@ -7,14 +7,12 @@ import { namedQueue } from "../client/named/queue.ts";
 import { enqueueSql } from "../client/named/sql.ts";
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { checkInputSize } from "../protocol/apps/input-size.ts";
-import { enableGetterWarnings } from "../protocol/data/plain-json.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { Skein } from "../sdk/index.ts";
 
 const inMemory = new WeakSet<Skein>();
 
 export function memorySkein(enqueued: JobToEnqueue[]): Skein {
-  enableGetterWarnings();
   const jobs = new NamedJobs(async ({ path, body = "" }) => {
     if (path !== "/v1/enqueue") throw noCluster("read or change a job");
     // `NamedJobs` wrote it, and gave each job an id.

@@ -1,7 +1,6 @@
 // Sends the calls about named jobs through a client, which takes any token and knows the way to the leader.
 
 import type { Added } from "../../protocol/added.ts";
-import { enableGetterWarnings } from "../../protocol/data/plain-json.ts";
 import { isOutage, type SkeinError } from "../../protocol/errors.ts";
 import type { StreamOptions, TaskStream } from "../task-stream.ts";
 import { WaitMultiplexer } from "../wait-multiplexer.ts";
@@ -35,7 +34,6 @@ export function namedJobsOf(
   task?: InTask,
   traceparent?: string,
 ): NamedJobs {
-  enableGetterWarnings();
   // The client tries once, because only `NamedJobs` knows who still waits.
   const send: Send = (request, signal) => client.request(request, { signal, retryMs: 0 });
   const openWait = openWaitWith(client, 0);

@@ -23,13 +23,6 @@ interface Walk {
   readonly converts?: true;
 }
 
-let checkGetters: typeof warnOfGetters | undefined;
-
-/** Makes `toPlain` warn of lost getters. Only the producer for edge runtimes omits this call, to keep its bundle small. */
-export function enableGetterWarnings(): void {
-  checkGetters = warnOfGetters;
-}
-
 /**
  * Returns the value with each `toJSON` applied once. The other parts are not copied, so serialize it immediately.
  *
@@ -53,7 +46,7 @@ function plainPart(given: unknown, walk: Walk): unknown {
   if (typeof value !== "object") refuse(walk, `is ${described(value)}`);
   const isList = Array.isArray(value);
   if (!isList) checkRecord(value, walk);
-  if (walk.converts) checkGetters?.(Object(given), value);
+  if (walk.converts) warnOfGetters(Object(given), value);
   // As in JSON, the result of a `toJSON` is not converted again.
   let copy: object | undefined;
   if (hasToJson(value)) copy = isList ? [...value] : { ...value, toJSON: undefined };

@@ -3,7 +3,7 @@
 import { SkeinError, type ErrorCode } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { EndState, TaskError } from "../model.ts";
-import { enableGetterWarnings, toPlain } from "./plain-json.ts";
+import { toPlain } from "./plain-json.ts";
 
 /** What `job.stream()` yields. Pass its `cursor` as `after` to resume behind it. */
 export type StreamItem<Value = unknown> =
@@ -35,7 +35,6 @@ export function emittedJson(value: unknown): string {
     const hint = "Pass a JSON value, such as a string, an object or null.";
     throw refusal("bad_input", "ctx.emit cannot send undefined.", hint);
   }
-  enableGetterWarnings();
   const json = JSON.stringify(toPlain(value, "The value of ctx.emit"));
   // A UTF-16 unit takes at most three bytes.
   if (json.length * 3 <= limits.emitBytesMax) return json;
