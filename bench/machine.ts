@@ -4,7 +4,7 @@ import { arch, cpus, release } from "node:os";
 import type { Release } from "../test/released/releases.ts";
 
 /** The release that this version is compared with. */
-export const lastRelease: Release = "0.8.0";
+export const lastRelease: Release = "0.9.0";
 
 export function describeMachine(): string {
   const [cpu] = cpus();

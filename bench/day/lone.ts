@@ -63,13 +63,11 @@ async function loneJobs(plan: Plan): Promise<Row[]> {
       BullMQ: { atMost: 2.25, target: 1.8 },
     }),
     ...ratioRows(measured(steady, "server CPU per job", "ms", "serverCpu"), {
-      [lastRelease]: { atMost: 1 },
+      [lastRelease]: { atMost: 1.05 },
     }),
     ...ratioRows(
       measured(steady, "private memory of the servers and the app", "MiB", "privateMib"),
-      {
-        [lastRelease]: { atMost: 0.85, target: 0.7 },
-      },
+      { [lastRelease]: { atMost: 1.05 } },
     ),
   ];
 }

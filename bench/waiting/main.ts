@@ -89,7 +89,7 @@ async function measure(
             what: `master startup ÷ ${lastRelease}`,
             unit: "×",
             ...medianOf(own.starts.map((seconds) => seconds / oldStart)),
-            ...atMost(0.25),
+            ...atMost(1.05),
           },
         ]
       : []),

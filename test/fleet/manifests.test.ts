@@ -120,8 +120,8 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
   });
 
   test("holds the feature level with a variable, which an older image ignores", async () => {
-    const { env } = (await renderChart(["masters.featureLevel=8"])).container("master");
-    expect(env).toContainEqual({ name: "SKEIN_FEATURE_LEVEL", value: "8" });
+    const { env } = (await renderChart(["masters.featureLevel=9"])).container("master");
+    expect(env).toContainEqual({ name: "SKEIN_FEATURE_LEVEL", value: "9" });
   });
 
   test("keeps its own security context beside a read-only root, and yields to a given /tmp and HOME", async () => {

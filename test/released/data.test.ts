@@ -10,7 +10,7 @@ import { ProcessCluster } from "../processes/process-cluster.ts";
 import { askAll, recordedFor } from "./ask.ts";
 import { batchesOf, releases, unpackData, type Release } from "./releases.ts";
 import { expectShopToContinue, startShopWorker } from "./shop.ts";
-import { expectAppToContinue, storedToken } from "./travel.ts";
+import { expectAppToContinue } from "./stored-apps.ts";
 
 /** What each data directory holds besides its recorded responses, and how its unfinished work ends. */
 const stories: Record<Release, (cluster: ProcessCluster) => Promise<void>> = {
@@ -20,7 +20,8 @@ const stories: Record<Release, (cluster: ProcessCluster) => Promise<void>> = {
     await startShopWorker(cluster);
     await expectShopToContinue(cluster);
   },
-  "0.8.0": (cluster) => expectAppToContinue("app.cjs", cluster, storedToken(cluster)),
+  "0.8.0": (cluster) => expectAppToContinue({ release: "0.8.0", file: "app.cjs" }, cluster),
+  "0.9.0": (cluster) => expectAppToContinue({ release: "0.9.0", file: "app.cjs" }, cluster),
 };
 
 test.for(releases)(

@@ -1,38 +1,13 @@
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
-import { expect, test } from "vitest";
-import { interfaceOf } from "./interface.ts";
-import { installRelease, releases } from "./releases.ts";
+// The previous release offers what all earlier ones did, so the gate compares only that one with today's.
+// long-interface.test.ts compares the others directly.
 
-test.for(releases)(
-  "every command, flag, exit code, route and field of %s is there",
-  async (release) => {
-    using installed = installRelease(release);
-    const then = await interfaceIn(join(installed.folder, "dist"), "js");
-    const now = await interfaceIn(join(import.meta.dirname, "..", "..", "src"), "ts");
-    expect(then.offers.length).toBeGreaterThan(1_500);
-    const offered = new Set(now.offers);
-    expect(then.offers.filter((line) => !offered.has(line))).toEqual([]);
+import { test } from "vitest";
+import { expectInterfaceToHold } from "./compare-interface.ts";
+import { expectTypesToHold } from "./compare-types.ts";
+import { previousRelease } from "./releases.ts";
 
-    // No existing route has a new required parameter or field.
-    const known = then.offers.filter((line) => /^[A-Z]+ \S+$/.test(line));
-    const isNewRoute = (line: string) => !known.some((route) => line.startsWith(`${route} `));
-    // An old program never sends a new field, so that field may require its parts. It must be optional itself.
-    const isInNewField = (line: string) => {
-      const [, field] = /^(.* \.\w+) \.\w+$/.exec(line) ?? [];
-      return field !== undefined && !then.offers.some((old) => old.startsWith(`${field} `));
-    };
-    const asks = now.asks.filter((line) => !isNewRoute(line) && !isInNewField(line));
-    expect(asks.filter((line) => !then.asks.includes(line))).toEqual([]);
-  },
-);
+test(`every command, flag, exit code, route and field of ${previousRelease} is there`, () =>
+  expectInterfaceToHold(previousRelease));
 
-/** Modules have moved between folders since the first release, so they are found by their names. */
-function interfaceIn(folder: string, extension: string) {
-  const all = readdirSync(folder, { recursive: true, encoding: "utf8" });
-  return interfaceOf((layer, name) => {
-    const path = all.find((one) => new RegExp(`^${layer}/(.+/)?${name}\\.${extension}$`).test(one));
-    if (path === undefined) throw new Error(`${folder} has no module ${name} in ${layer}`);
-    return import(join(folder, path));
-  });
-}
+test(`a type of ${previousRelease} can be read and written as it was`, () =>
+  expectTypesToHold(previousRelease));

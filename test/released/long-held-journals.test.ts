@@ -30,12 +30,9 @@ const old: typeof current = {
 
 const seedsEach = 2;
 const snapshotBatches = 25;
-/** Held keys need the newest level. */
-const runs = workloads
-  .filter((workload) => workload !== "held keys")
-  .flatMap((workload) =>
-    Array.from({ length: seedsEach }, (_, n) => ({ workload, seed: firstSeeds[workload] + n })),
-  );
+const runs = workloads.flatMap((workload) =>
+  Array.from({ length: seedsEach }, (_, n) => ({ workload, seed: firstSeeds[workload] + n })),
+);
 
 test.for(runs)(
   "the previous release reads a held cluster: $workload, seed $seed",

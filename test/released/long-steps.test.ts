@@ -5,9 +5,11 @@ import { version as today } from "../../src/lib/version.ts";
 import { expectFlowToFinish, type Mix } from "./mixed-steps.ts";
 
 const mixes: Mix[] = [
-  { old: "0.7.0", master: today, first: today, second: "0.7.0" },
-  { old: "0.7.0", master: "0.7.0", first: "0.7.0", second: today },
   ...(["0.7.0", "0.8.0"] as const).flatMap((old) => [
+    { old, master: today, first: today, second: old },
+    { old, master: old, first: old, second: today },
+  ]),
+  ...(["0.7.0", "0.8.0", "0.9.0"] as const).flatMap((old) => [
     { old, master: today, first: old, second: old },
     { old, master: today, first: old, second: today },
     { old, master: old, first: today, second: today },

@@ -38,10 +38,12 @@ await begin(deploy);
 await worker.close();
 
 async function finish(n) {
+  assert.equal((await jobs.job("measure", `next-${n}`).view()).state, "waiting");
   await jobs.job("trip", `paid-${n}`).send("paid", n);
   await jobs.job("trip", `cancelled-${n}`).cancel();
   for (let earlier = 1; earlier <= n; earlier++)
     assert.deepEqual(await jobs.job("trip", `paid-${earlier}`).result(), [true, 60_000, earlier]);
+  assert.equal(await jobs.job("measure", `next-${n}`).result(), 4);
   const emitted = [];
   for await (const item of jobs.job("trip", `paid-${n}`).stream()) emitted.push(item);
   assert.match(JSON.stringify(emitted), new RegExp(`booked paid-${n}`));
@@ -51,7 +53,9 @@ async function finish(n) {
 }
 
 async function begin(n) {
-  for (const id of [`paid-${n}`, `cancelled-${n}`]) await jobs.enqueue("trip", id, { id });
+  for (const id of [`paid-${n}`, `cancelled-${n}`])
+    await jobs.enqueue("trip", id, { id, concurrency: { key: id, hold: true } });
+  await jobs.enqueue("measure", "next", { id: `next-${n}`, concurrency: { key: `paid-${n}`, hold: true } });
   await jobs.enqueue("measure", "x".repeat(Number(inputBytes)), { id: `later-${n}`, delay: "1d" });
   await jobs.schedule("often", { every: "1s" }, "tick", n);
   for (const id of [`paid-${n}`, `cancelled-${n}`])

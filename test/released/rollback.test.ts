@@ -16,12 +16,13 @@ const old = installRelease(previousRelease);
 afterAll(() => old[Symbol.dispose]());
 
 const hold = String(lowestHold);
-const previous = { version: previousRelease, cli: old.cli, hold, inputBytes: 1_000 };
-// The previous release accepts no input of this size, but must run it.
-const held = { version, cli, hold, inputBytes: 1_000_000, featureLevel: lowestHold };
+const previous = { version: previousRelease, cli: old.cli, hold, featureLevel: lowestHold };
+const held = { ...previous, version, cli };
 const raised = { ...held, hold: "", featureLevel: lowestHold + 1 };
-type Stage = typeof previous | typeof held;
+type Stage = typeof held;
 
+/** An input of this size is stored outside the journal. */
+const inputBytes = 1_000_000;
 const patient = { timeout: 60_000 };
 
 test("an application with `data` is upgraded, rolled back and upgraded again in one folder", async () => {
@@ -78,9 +79,10 @@ test.for(["SQLite", "PostgreSQL (needs PostgreSQL)"])(
       }
       const status = await skein.client.status();
       expect(status).toMatchObject(statusOf(stage));
-      // The previous release must also read the tokens that were derived from the database.
-      const derived = journal && apps[n] === held && { LEDGER: ledger, DATABASE_URL: journal };
-      if (derived) expect(await node([cli, "status", "--database"], derived)).toContain("held at");
+      // Each version must also accept the tokens that the other has derived from the database.
+      const derived = journal && n > 0 && { LEDGER: ledger, DATABASE_URL: journal };
+      if (derived && stage === held)
+        expect(await node([cli, "status", "--database"], derived)).toContain("held at");
       await deploy(n + 1, apps[n] ?? stage, derived || env);
       // The next master then depends on a snapshot or a cluster checkpoint that this one has written.
       const trimmed = async () => {
@@ -89,10 +91,8 @@ test.for(["SQLite", "PostgreSQL (needs PostgreSQL)"])(
       };
       await expect.poll(trimmed, patient).toBeGreaterThan(status.journal.index);
       if (!postgres) continue;
-      if (n > 0) expect(await skein.job("measure", `row-${n - 1}`).result()).toBe(n - 1);
-      await enqueue(n, `row-${n}`);
-      if (stage === raised) await enqueue(300_000, "large");
-      else await expect(enqueue(300_000, "large")).rejects.toThrow("256 KiB");
+      if (n > 0) expect(await skein.job("measure", `row-${n - 1}`).result()).toBe(300_000 + n - 1);
+      await enqueue(300_000 + n, `row-${n}`);
     }
     expectEffects(ledger, apps);
     expect(cluster.errors).toEqual([]);
@@ -125,16 +125,15 @@ test("two masters are upgraded and rolled back one at a time, and the level rise
   await expect(restart(1, held)).rejects.toThrow(`cannot be held at ${hold}`);
 });
 
-function statusOf(stage: Stage) {
-  const level = "featureLevel" in stage && { featureLevel: stage.featureLevel };
-  return { master: { version: stage.version }, ...level };
+function statusOf({ version, featureLevel }: Stage) {
+  return { master: { version }, featureLevel };
 }
 
 async function deploy(n: number, stage: Stage, env: NodeJS.ProcessEnv): Promise<void> {
   const app = readFileSync(join(import.meta.dirname, "rollback-app.mjs"), "utf8");
   const skein = stage === previous ? old.folder : undefined;
   await using project = await projectOf(new Map([["app.mjs", app]]), skein);
-  const own = { ...env, INPUT_BYTES: String(stage.inputBytes) };
+  const own = { ...env, INPUT_BYTES: String(inputBytes) };
   await node(["app.mjs", String(n)], own, project.folder);
 }
 
@@ -146,7 +145,7 @@ async function node(args: readonly string[], env: NodeJS.ProcessEnv = {}, cwd?: 
 }
 
 function expectEffects(ledger: string, apps: readonly Stage[]): void {
-  const expected = apps.flatMap(({ inputBytes }, place) => {
+  const expected = apps.flatMap((_, place) => {
     const n = place + 1;
     const finished = [`ship paid-${n}`, `undo cancelled-${n}`, `later-${n} ${inputBytes}`];
     return [`book paid-${n}`, `book cancelled-${n}`, ...(n < apps.length ? finished : [])];

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { version as today } from "../../src/lib/version.ts";
 import * as records from "../../src/protocol/log-record.ts";
 import { expectFlowToFinish, type Mix } from "./mixed-steps.ts";
-import { installRelease } from "./releases.ts";
+import { installRelease, previousRelease } from "./releases.ts";
 
 test("a released reader skips the names of steps and emitted values, and keeps its offsets", async () => {
   using installed = installRelease("0.7.0");
@@ -24,7 +24,7 @@ test("a released reader skips the names of steps and emitted values, and keeps i
   ]);
 });
 
-const old = "0.8.0";
+const old = previousRelease;
 const mixes: Mix[] = [
   { old, master: today, first: today, second: old },
   { old, master: old, first: old, second: today },

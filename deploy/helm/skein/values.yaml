@@ -28,7 +28,7 @@ masters:
   # Runs `skein master --database`, for applications that pass `database` to createWorker. existingSecret then needs only
   # DATABASE_URL. Set the replicas of workers and gateways to 0, or add their tokens as docs/reference/hosting.md says.
   database: false
-  # Holds the feature level, so that `helm rollback` can undo an upgrade: 8 for Skein 0.8.0. Clear it to raise the level.
+  # Holds the feature level, so that `helm rollback` can undo an upgrade: 9 for Skein 0.9.0. Clear it to raise the level.
   featureLevel: ""
   # The memory limit determines how large a backlog the masters accept. Without one, a request of 500Mi or more does.
   resources:

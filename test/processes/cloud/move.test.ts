@@ -1,6 +1,7 @@
 import { cpSync, existsSync, mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { lowestHold } from "../../../src/core/masters/feature-level.ts";
 import { openJournal } from "../../../src/journal/index.ts";
 import { silentLog as log } from "../../../src/lib/log.ts";
 import { moveBack } from "../../../src/master/storage/moving/move-back.ts";
@@ -108,11 +109,11 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
   });
 
   test("the start command that a move suggests keeps a held feature level", async () => {
-    await using held = await start({ env: () => ({ SKEIN_FEATURE_LEVEL: "8" }) });
+    await using held = await start({ env: () => ({ SKEIN_FEATURE_LEVEL: `${lowestHold}` }) });
     await held.killAll();
     const env = { DATABASE_URL: postgres.journalUrl() };
     const { stderr } = await skein(["journal", "move", "--database", "--data", held.dir], env);
-    expect(stderr).toContain("skein master --database --feature-level 8");
+    expect(stderr).toContain(`skein master --database --feature-level ${lowestHold}`);
   });
 
   test.skipIf(!weed.path)(

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Closer } from "../../../src/lib/closer.ts";
 import { installRelease, storedFile } from "../../released/releases.ts";
 import { expectShopToContinue, startShopWorker } from "../../released/shop.ts";
-import { expectAppToContinue } from "../../released/travel.ts";
+import { projectWith, runReader } from "../../released/stored-apps.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { ProcessCluster } from "../process-cluster.ts";
 
@@ -139,24 +139,19 @@ describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => 
   });
 });
 
-describe.skipIf(!hasPostgres())("0.8.0 on PostgreSQL (needs PostgreSQL)", () => {
-  test("a master on an empty disk continues the suspended flows, and reads the outbox", async () => {
+describe.skipIf(!hasPostgres())("0.9.0 on PostgreSQL (needs PostgreSQL)", () => {
+  test("an application with only the database's URL continues its held keys, large input and undo", async () => {
     await using server = await Postgres.start();
-    await server.restore(storedFile("0.8.0", "postgres.sql").toString());
-    await server.query(`select skein.enqueue('greet', '"outbox"', id => 'row')`);
+    await server.restore(storedFile("0.9.0", "postgres.sql").toString());
+    await server.query(`select skein.enqueue('stamp', '7', id => 'row')`);
     const journal = server.journalUrl({ schema: "skein" });
     await using cluster = await ProcessCluster.start({ workers: 0, journal });
     await using skein = await cluster.connect();
-    await expect.poll(() => skein.job("greet", "row").view()).toMatchObject({ queue: "mail" });
 
-    // The dump has only the hash of the app's token.
-    await skein.client.revokeTokens("travel");
-    const { token } = await skein.client.createToken({
-      name: "travel",
-      role: "app",
-      queues: ["*"],
-    });
-    await expectAppToContinue("app.cjs", cluster, token);
-    expect(await skein.job("greet", "row").result({ timeout: "1m" })).toBe("new hello outbox");
+    const app = { release: "0.9.0", file: "app.cjs" } as const;
+    await using project = await projectWith(app);
+    await runReader(project, app, { DATABASE_URL: journal });
+    expect(await skein.job("stamp", "row").result({ timeout: "1m" })).toBe("new 7");
+    expect(cluster.errors).toEqual([]);
   });
 });

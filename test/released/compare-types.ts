@@ -3,15 +3,9 @@
 import { readFileSync } from "node:fs";
 import { mkdir, symlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { expect, test } from "vitest";
+import { expect } from "vitest";
 import { projectOf } from "../tools/document-programs.ts";
-import {
-  entryPointsOf,
-  installRelease,
-  publicTypesOf,
-  releases,
-  type Release,
-} from "./releases.ts";
+import { entryPointsOf, installRelease, publicTypesOf, type Release } from "./releases.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 
@@ -42,6 +36,7 @@ const known: Record<Release, readonly string[]> = {
   "0.6.0": ["write TaskOptions"],
   "0.7.0": [],
   "0.8.0": [],
+  "0.9.0": [],
 };
 
 /** The arguments of the generic types, unless they are one object. */
@@ -66,7 +61,7 @@ const plainAppTypes = `import type { JobToEnqueue } from "../client/named/types.
   export type InputAnd<Input, Options> = [input: Input, options?: Options];
   export type JobOf<App> = JobToEnqueue<string, App>;`;
 
-test.for(releases)("a type of %s can be read and written as it was", async (release) => {
+export async function expectTypesToHold(release: Release): Promise<void> {
   using installed = installRelease(release);
   const entryPoints = [...entryPointsOf(installed.folder)];
   expect([...entryPointsOf(root)]).toEqual(expect.arrayContaining(entryPoints));
@@ -102,7 +97,7 @@ test.for(releases)("a type of %s can be read and written as it was", async (rele
   expect(new Set(lines.map((line) => checks[line - 1]?.name)), said).toEqual(
     new Set(known[release]),
   );
-});
+}
 
 /** A program reads the added members that its release has as if they were required. It knows no others. */
 function asRead(release: ReadonlyMap<string, string>): string {
