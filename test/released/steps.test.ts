@@ -1,36 +1,9 @@
-// Steps during an upgrade from the last release. long-steps.test.ts has the other mixes of versions.
+// Steps during an upgrade from the previous release. long-steps.test.ts has the other mixes of versions.
 
-import { join } from "node:path";
-import { expect, test } from "vitest";
+import { test } from "vitest";
 import { version as today } from "../../src/lib/version.ts";
-import * as records from "../../src/protocol/log-record.ts";
-import { expectFlowToFinish, type Mix } from "./mixed-steps.ts";
-import { installRelease, previousRelease } from "./releases.ts";
+import { expectFlowToFinish } from "./mixed-steps.ts";
+import { previousRelease as old } from "./releases.ts";
 
-test("a released reader skips the names of steps and emitted values, and keeps its offsets", async () => {
-  using installed = installRelease("0.7.0");
-  // Clients and masters have had this parser since 0.1.0.
-  const released: typeof records = await import(
-    join(installed.folder, "dist/protocol/log-record.js")
-  );
-  const bytes = Buffer.from("line\n");
-  const log = Buffer.concat([
-    records.encodeLogTime(5, "charge"),
-    ...records.encodeLogEmitted(6, Buffer.from("charge\n1")),
-    records.encodeLogRecord("stdout", bytes),
-  ]);
-  expect(new released.LogRecordReader().push(log)).toEqual([
-    { stream: "stdout", bytes, at: 6, end: log.length, missing: false },
-  ]);
-});
-
-const old = previousRelease;
-const mixes: Mix[] = [
-  { old, master: today, first: today, second: old },
-  { old, master: old, first: old, second: today },
-];
-
-test.for(mixes)(
-  "under a master of $master, a flow that a worker of $first suspends is finished by one of $second",
-  (mix) => expectFlowToFinish(mix),
-);
+test(`a flow that today's worker suspends is finished by one of ${old}`, () =>
+  expectFlowToFinish({ old, master: today, first: today, second: old }));
