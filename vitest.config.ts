@@ -38,6 +38,7 @@ export default defineConfig({
       project("smoke", 45, withProcesses),
       project("seeds", 10, inVirtualTime),
       project("releases", 20, withProcesses),
+      project("slow-unit", 20, { setupFiles: ["test/no-process.ts"] }),
       project("components", 20, withProcesses),
       project("clusters", 45, withProcesses),
       project("sweep-seeds", 10, inVirtualTime),

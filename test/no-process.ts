@@ -1,4 +1,4 @@
-// Keeps `npm test` short: a unit test that starts a process fails, and is told where it belongs.
+// Keeps processes within the gate's cap: a unit test that starts a process fails, and is told where it belongs.
 
 import childProcess from "node:child_process";
 import { syncBuiltinESMExports } from "node:module";

@@ -19,12 +19,12 @@ const patterns = {
 
   /** The gate: the programs, types and data of each release. */
   releases: [
-    "test/released/{data,hosted,interface,packed-jobs,program,steps,types}.test.ts",
+    "test/released/{data,hosted,interface,packed-jobs,program,steps}.test.ts",
     "test/processes/cloud/released.test.ts",
   ],
 
-  /** The gate: components that start a process, need a real timer, or cost too much for `npm test`. */
-  components: [
+  /** The gate: tests without a process that need a real timer, or take too long for `npm test`. */
+  "slow-unit": [
     // These use real timers.
     "src/cli/{commands/drain,commands/masters,data/transfer,doctor/any-master,program,task-output/job-lines}.test.ts",
     "src/cli/connection/first-contact.test.ts",
@@ -45,7 +45,10 @@ const patterns = {
     "src/protocol/data/exact-json.test.ts",
     "src/master/storage/snapshots/snapshot-keeper.test.ts",
     "src/payloads/transfer/fetch-blob.test.ts",
-    // These start a process.
+  ],
+
+  /** The gate: components that start a process. */
+  components: [
     "src/sdk/bundling/bundle.test.ts",
     "src/testing/{cluster,run-task}.test.ts",
     "src/worker/slots/{app-slot,command-slot}.test.ts",
@@ -64,7 +67,7 @@ const patterns = {
     "src/sdk/laptop.test.ts",
     "src/worker/hosted/port-link.test.ts",
     "src/worker/slots/{child/slot-trace,parent/result-uploads,parent/slot-folder,common/real-pipes}.test.ts",
-    "test/values/{awkward-values,calls,held-keys}.test.ts",
+    "test/values/{awkward-values,calls,endless-waits,held-keys}.test.ts",
     "test/{deploy,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
   ],
 
@@ -80,7 +83,7 @@ const patterns = {
     "test/processes/{backup,etcd-journal}.test.ts",
     "test/processes/cloud/outbox.test.ts",
     "test/processes/data/task-files.test.ts",
-    "test/processes/hosted/{crashes,database}.test.ts",
+    "test/processes/hosted/database.test.ts",
     "test/processes/jobs/flow-soak.test.ts",
     "test/processes/services/under-load.test.ts",
   ],
@@ -103,7 +106,7 @@ const patterns = {
   /** The sweep: all other tests that start a process, and components that the gate has no room for. */
   sweep: [
     "test/{acceptance,browser,connections,faults,fleet,fuzz,operations,processes,released,versions}/**/*.test.ts",
-    "test/{chaos/rounds,incidents/round,past/damage,values/endless-waits}.test.ts",
+    "test/{chaos/rounds,incidents/round,past/damage}.test.ts",
     "bench/failover/world.test.ts",
     "src/cli/{commands/ui,compiled,invocation/database-flag,tunnel/tunnel,up,watch/watch}.test.ts",
     "src/{core/footprint,gateway/proxy,lib/port/accept-bursts,worker/worker}.test.ts",
@@ -119,9 +122,21 @@ const patterns = {
 
 export type Project = keyof typeof patterns;
 
-export const npmTest: readonly Project[] = ["unit", "smoke"];
-export const gate: readonly Project[] = [...npmTest, "seeds", "releases", "components", "clusters"];
+export const gate: readonly Project[] = [
+  "unit",
+  "smoke",
+  "seeds",
+  "releases",
+  "slow-unit",
+  "components",
+  "clusters",
+];
 export const sweep: readonly Project[] = ["sweep-seeds", "sweep-serial", "sweep"];
+
+const inProcess: readonly Project[] = ["unit", "seeds", "slow-unit", "sweep-seeds"];
+
+/** Only the files of such a project have rows in the cost table. */
+export const startsProcesses = (project: Project): boolean => !inProcess.includes(project);
 
 export function globsOf(project: Project): { include: string[]; exclude: string[] } {
   const earlier = Object.values(patterns).slice(0, Object.keys(patterns).indexOf(project));

@@ -5,8 +5,15 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { deflateSync } from "node:zlib";
-import { caps, coreSeconds, costsPath, formatCost, readCosts } from "./costs.ts";
-import { filesOf, gate, npmTest, root, sweep } from "./projects.ts";
+import {
+  coreSeconds,
+  costsPath,
+  formatCost,
+  gateCap,
+  inProcessSeconds,
+  readCosts,
+} from "./costs.ts";
+import { filesOf, gate, root, startsProcesses, sweep } from "./projects.ts";
 
 /** The result of `calibrate` on the reference machine, an AMD EPYC with Node 20. */
 const referenceMs = 12.7;
@@ -23,7 +30,7 @@ const costs = new Map(readCosts());
 for (const [file, cost] of readCosts(log)) {
   costs.set(file, { ...cost, cpuSeconds: cost.cpuSeconds * speed });
 }
-const rows = filesOf([...gate, ...sweep])
+const rows = filesOf([...gate, ...sweep].filter(startsProcesses))
   .toSorted()
   .flatMap((file) => {
     const cost = costs.get(file);
@@ -33,11 +40,16 @@ writeFileSync(costsPath, header + rows.join(""));
 // Recording the log again could overwrite newer measurements.
 rmSync(log);
 
-const total = (projects: typeof gate) => Math.round(coreSeconds(costs, filesOf(projects)));
+const total = (files: readonly string[]) => Math.round(coreSeconds(costs, files));
+const processTotal = (projects: typeof gate) => total(filesOf(projects.filter(startsProcesses)));
+const inProcess = filesOf(gate.filter((project) => !startsProcesses(project)));
 console.log(`This machine has ${speed.toFixed(2)} times the speed of the reference machine.`);
-console.log(`npm test: ${total(npmTest)} of ${caps.npmTest} core seconds`);
-console.log(`the gate: ${total(gate)} of ${caps.gate}`);
-console.log(`the sweep: ${total(sweep)}`);
+console.log(
+  `the gate, with processes: ${processTotal(gate)} of ${gateCap - inProcessSeconds} core seconds`,
+);
+if (inProcess.every((file) => costs.has(file)))
+  console.log(`the gate, without: ${total(inProcess)} of ${inProcessSeconds}`);
+console.log(`the sweep, with processes: ${processTotal(sweep)}`);
 console.log("Review and commit test/suites/costs.txt.");
 
 function measure(files: readonly string[]): void {

@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { sourceOf } from "../tidy/source.ts";
-import { caps, coreSeconds, readCosts } from "./costs.ts";
-import { filesOf, gate, globsOf, npmTest, root, sweep } from "./projects.ts";
+import { coreSeconds, gateCap, inProcessSeconds, readCosts } from "./costs.ts";
+import { filesOf, gate, globsOf, root, startsProcesses, sweep } from "./projects.ts";
 import { shardsOf } from "./sequencer.ts";
 
 const read = (path: string) => readFileSync(join(root, path), "utf8");
@@ -14,21 +14,19 @@ const gateFiles = filesOf(gate);
 const sweepFiles = filesOf(sweep);
 const listedProjects = gate.filter((project) => project !== "unit");
 
-test.each([
-  ["every file other than a unit test", filesOf([...listedProjects, ...sweep]), 0],
-  ["all but ten unit tests", filesOf(["unit"]), 10],
-])("a cost is recorded for %s", (_, files, missingMax) => {
+test("a cost is recorded for every file that starts processes, and for no other", () => {
+  const files = filesOf([...gate, ...sweep].filter(startsProcesses));
   const missing = files.filter((file) => !costs.has(file));
-  const remedy = `Run \`npm run costs -- ${missing.join(" ")}\``;
-  expect(missing.length, remedy).toBeLessThanOrEqual(missingMax);
+  expect(missing, `Run \`npm run costs -- ${missing.join(" ")}\``).toEqual([]);
+  const others = [...costs.keys()].filter((file) => !files.includes(file));
+  expect(others, "Remove these rows from test/suites/costs.txt").toEqual([]);
 });
 
-test.each([
-  ["npm test", filesOf(npmTest), caps.npmTest],
-  ["the gate", gateFiles, caps.gate],
-])("%s stays within its cap", (_, files, cap) => {
-  const remedy = "Move a file to the sweep in test/suites/projects.ts";
-  expect(coreSeconds(costs, files), remedy).toBeLessThanOrEqual(cap);
+test("the gate stays within its cap", () => {
+  const seconds = inProcessSeconds + coreSeconds(costs, filesOf(gate.filter(startsProcesses)));
+  expect(seconds, "Move a file to the sweep in test/suites/projects.ts").toBeLessThanOrEqual(
+    gateCap,
+  );
 });
 
 test.each(listedProjects)("the project %s lists existing files by name", (project) => {
@@ -78,6 +76,14 @@ describe("the sweep's shards", () => {
     const shards = shardsOf(sweepFiles, count, costs);
     for (const shard of shards) expect(shard).toEqual(expect.arrayContaining(fresh));
     expect(withoutFresh(shards.flat()).toSorted()).toEqual(withoutFresh(sweepFiles).toSorted());
+  });
+
+  test("have at most one long file of seeds each, although those have no rows", () => {
+    const isLong = (file: string) => /mutants-\d|combinations\/more-seeds/.test(file);
+    const counts = shardsOf(filesOf(["sweep-seeds"]), 8, costs).map(
+      (shard) => shard.filter(isLong).length,
+    );
+    expect(Math.max(...counts)).toBe(1);
   });
 
   test("are balanced by cost, whatever the order in which the files are found", () => {
