@@ -52,6 +52,15 @@ export interface PeerStanding {
   /** The limits of the standby's process and of its heap. Masters before 0.8.0 neither send nor read them. */
   readonly memoryBytes?: number;
   readonly heapBytes?: number;
+  /** Absent if the standby could not take over. Masters up to 0.9.0 neither send nor read it. */
+  readonly reach?: WorkerReach | undefined;
+}
+
+/** The workers that can reach a master (L8). */
+export interface WorkerReach {
+  readonly workers: number;
+  /** How many of them the journal shows as silent or lost, or does not know. */
+  readonly unserved: number;
 }
 
 /** A trouble about its sender. It has ages instead of times, because the clocks may differ. */
@@ -124,7 +133,7 @@ export interface PeerFetch {
   readonly after: number;
 }
 
-/** Asks which of these silent workers have a session with the standby (L8). */
+/** Asks which of these silent workers have a session with the standby. Only leaders up to 0.9.0 send it. */
 export interface PeerWhoHears {
   readonly kind: "whoHears";
   readonly ask: number;

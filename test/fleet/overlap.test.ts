@@ -103,6 +103,20 @@ describe.skipIf(!mayNetwork || !hasPostgres())("masters apart (need root and Pos
     expect(await mastersAt(first)).toMatchObject({ term: 3 });
   });
 
+  test("a leader that only the database can reach yields to the standby that its worker reaches", async () => {
+    const first = await startMaster("cut", "accept", { SKEIN_PUBLIC_URL: "" });
+    const second = await startMaster("cut", "accept", { SKEIN_PUBLIC_URL: "" });
+    const { line } = JSON.parse(await first.exec("invite --json")) as { line: string };
+    const worker = await platform.run("worker", line.split(" "), () => ({}));
+    onTestFinished(() => worker.host.powerOff());
+    await worker.process.says(/ joined /);
+    first.host.sh("nft insert rule ip apart inward iifname eth0 tcp dport 7420 drop");
+    await expect.poll(() => probe(second, "leaderz"), { timeout: 60_000 }).toBe("leader\n");
+    expect(await second.exec("run -n -- echo served")).toBe("served\n");
+    expect((await mastersAt(second)).term).toBe(2);
+    expect(await second.exec("incident list --json")).toContain("WorkersSilent");
+  });
+
   test("a stopped standby and a stopped predecessor are forgotten", async () => {
     const first = await startMaster("stopped");
     await stop(await startMaster("stopped"));

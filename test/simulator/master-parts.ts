@@ -4,6 +4,7 @@ import type { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
 import type { PerformingParts } from "../../src/master/deciding/perform.ts";
 import type { ReadGate } from "../../src/master/deciding/loop/read-gate.ts";
 import type { JournalTail } from "../../src/master/deciding/loop/tail.ts";
+import type { ReachWatch } from "../../src/master/masters/leading/reach-watch.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EngineLink } from "./journal.ts";
 import type { MasterStore } from "./objects/master-store.ts";
@@ -25,6 +26,7 @@ export interface Parts extends PerformingParts {
   readonly store?: MasterStore;
   readonly tail: JournalTail;
   readonly watch: ClientWatch;
+  readonly reachWatch: ReachWatch;
   readonly gate: ReadGate;
   begin(): void;
 }

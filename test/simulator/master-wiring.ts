@@ -4,11 +4,12 @@
 import { noBlobs } from "../../src/core/data/blob-facts.ts";
 import { silentLog, type Log } from "../../src/lib/log.ts";
 import { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
-import { handOverIfCutOff } from "../../src/master/masters/leading/hand-over.ts";
+import { handOverIfCutOff, offeredReach } from "../../src/master/masters/leading/hand-over.ts";
 import { OutcomeHub } from "../../src/master/deciding/hub.ts";
 import { AbsentMasters } from "../../src/master/masters/leading/absences.ts";
 import { DigestDisputes } from "../../src/master/masters/leading/disputes.ts";
 import { Leadership } from "../../src/master/masters/leading/leadership.ts";
+import { ReachWatch } from "../../src/master/masters/leading/reach-watch.ts";
 import { admit } from "../../src/master/deciding/loop/admission.ts";
 import type { Durable } from "../../src/master/deciding/loop/loop-ports.ts";
 import { Loop } from "../../src/master/deciding/loop/loop.ts";
@@ -69,7 +70,6 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     identity,
     headTerm,
     dial: ({ address }, done) => world.dialWorker({ node: master.id, process }, address, done),
-    onBraked: (silent) => handOverIfCutOff(parts, silent),
     onLogChunk: () => {},
     onWorkerGone: () => {},
     ...withBlobs,
@@ -93,6 +93,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     loop,
     tail,
     leadership,
+    reachWatch: new ReachWatch(clock),
     repair: wireRepair(world, life, loop),
     peers,
     sessions,
@@ -247,6 +248,7 @@ function createPeers(
       snapshot: master.disk.newest?.index ?? 0,
       doubts: parts().loop.doubts,
       ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
+      ...offeredReach(parts()),
     }),
     heard: (workers) => parts().loop.peek((state) => parts().sessions.hears(state, workers)),
     dial: (address, events) => {
@@ -265,7 +267,10 @@ function createPeers(
       const request = { kind: "joinMaster", id, incarnation, addresses, levels } as const;
       parts().loop.request(request, 256, () => {});
     },
-    onStanding: () => disputes.heard(),
+    onStanding: (standby) => {
+      disputes.heard();
+      handOverIfCutOff({ ...parts(), clock: process.clock }, standby);
+    },
     onHave: (standby, hashes, applied) => copies?.spread.had(standby, hashes, applied),
     fetch: (hash, _from, done) => copies?.fetch(hash, done),
     onRefused: (_code, message) => world.fail(`${process.name} was refused: ${message}`),

@@ -55,9 +55,10 @@ import { ProgressWatch } from "../health/progress/progress-watch.ts";
 import { archivedDuration } from "../health/progress/usual-durations.ts";
 import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
 import { DigestDisputes } from "../masters/leading/disputes.ts";
-import { handOverIfCutOff } from "../masters/leading/hand-over.ts";
 import { holdsLease, journalFailure } from "../masters/leading/known-leader.ts";
+import { handOverIfCutOff, offeredReach } from "../masters/leading/hand-over.ts";
 import { Leadership } from "../masters/leading/leadership.ts";
+import { ReachWatch } from "../masters/leading/reach-watch.ts";
 import { RouterWatch } from "../masters/leading/router-watch.ts";
 import { StoppedWriters } from "../masters/leading/stopped-writer.ts";
 import { PayloadCopies } from "../masters/payloads/payload-copies.ts";
@@ -172,6 +173,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     // Other masters
     leadership: wireLeadership(wiring),
     stoppedWriters: wireStoppedWriters(wiring),
+    reachWatch: new ReachWatch(clock),
     ...discovery,
     peers,
     nearest,
@@ -491,6 +493,7 @@ function peersPorts(wiring: Wiring): PeersPorts {
       wall: clock.wall(),
       troubles: parts().troubles.watch.offered(),
       ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
+      ...offeredReach(parts()),
       memoryBytes: parts().memory.own.bytes,
       heapBytes: parts().memory.own.heapBytes,
     }),
@@ -502,12 +505,14 @@ function peersPorts(wiring: Wiring): PeersPorts {
       const master = { id, incarnation, addresses, levels };
       loop.request({ kind: "joinMaster", ...master }, 256, () => {});
     },
-    onStanding: ({ memory, incarnation, isUnreachable }) => {
+    onStanding: (standby) => {
+      const { memory, incarnation, isUnreachable } = standby;
       // An announcement may have been copied with the database, so only a connection counts.
       if (!isUnreachable) loop.peek((state) => confirmMaster(parts(), state, incarnation));
       if (memory) parts().memory.heard(memory);
       disputes.heard();
       stores.snapshots.standbysMoved();
+      handOverIfCutOff(parts(), standby);
     },
     onGoodbye: (id) => parts().troubles.evidence.saidGoodbye(id),
     onHave: (standby, hashes, applied) => parts().copies.had(standby, hashes, applied),
@@ -549,7 +554,6 @@ function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessi
     dial: exitDial(networkId()),
     isBypassed: () => parts().router.isBypassed,
     refusesSessions: () => wiring.settings.publicUrl !== undefined && !holdsLease(parts()),
-    onBraked: (silent) => handOverIfCutOff(parts(), silent),
     onForbidden: (detail, from) =>
       parts().refusals.add({ code: "forbidden", detail }, { what: "hello", ...from }),
     onLogChunk: (worker, chunk) => logs.chunk(worker, chunk),

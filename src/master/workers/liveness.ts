@@ -177,8 +177,6 @@ export class WorkerLiveness {
     this.#brakeUntil = until;
     const text = this.#ports.loop.peek((state) => brakeText(state, state.time));
     if (text !== undefined) this.#ports.log.warn(text);
-    const workers = this.#ports.loop.peek(regularWorkers).map(({ number }) => number);
-    this.#ports.onBraked?.(workers.filter((worker) => this.#watches.get(worker)?.silent));
   }
 
   /** An election restarts every deadline, so only a session shows that a worker is back. */

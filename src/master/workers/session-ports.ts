@@ -65,8 +65,6 @@ export interface SessionsPorts extends OrderSecrets {
   isBypassed?(): boolean;
   /** Whether this leader refuses the sessions of its public port, because its lease has expired (D21). */
   refusesSessions?(): boolean;
-  /** Called once per brake (L8), with the workers that went silent. */
-  onBraked?(silent: readonly number[]): void;
   /** Called when a worker says hello under an id that is not its token's. */
   onForbidden?(why: string, from: { readonly remote: string; readonly by: string }): void;
   onLogChunk(worker: number, chunk: LogChunk): void;
@@ -86,6 +84,7 @@ export interface WorkerSession {
   phase: "dialled" | "greeted" | "registering" | "active" | "closed";
   /** Messages that arrived behind a registration that is not decided yet. */
   readonly early: WorkerMessage[];
+  readonly openedAt: number;
   heardAt: number;
   /** The last report that was not allowed to wait for another batch. */
   urgentReport?: number;

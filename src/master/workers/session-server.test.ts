@@ -33,6 +33,7 @@ beforeEach(async () => {
   server = createServer();
   // These tests do not cover how sessions handle a message.
   const sessions = {
+    invalid() {},
     opened: (opened: WorkerConnection) => (connection = opened),
     heard() {},
     received: (_wire: unknown, message: WorkerMessage) => received.push(message),

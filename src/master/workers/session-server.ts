@@ -110,7 +110,10 @@ function serve(
   options: SessionServerOptions,
 ): void {
   const { sessions, clock, log } = options;
-  const failed = (error: unknown) => refuse(wire, error, log);
+  const failed = (error: unknown) => {
+    sessions.invalid(connection);
+    refuse(wire, error, log);
+  };
   const gate = new PayloadGate<WorkerMessage>({
     copies: options.copies,
     named: (message) => storedBy(message, options),

@@ -33,6 +33,7 @@ import { announcedBy, checkHello, welcome } from "./greeting.ts";
 import { Hints } from "./hints.ts";
 import { lossBytes, WorkerLiveness } from "./liveness.ts";
 import { newOrderMessages, type AssignedRange } from "./orders.ts";
+import { Reach } from "./reach.ts";
 import { Recalls } from "./recalls.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
@@ -49,6 +50,7 @@ export class WorkerSessions {
   readonly #bound = new Map<number, WorkerSession>();
   readonly liveness: WorkerLiveness;
   readonly recalls: Recalls;
+  readonly reach: Reach;
   readonly #strangers: WorkersAhead;
   readonly #clones: DuplicateWorkers;
   readonly conditions: Conditions;
@@ -62,6 +64,7 @@ export class WorkerSessions {
     this.#ports = ports;
     this.lostAfterMs = ports.lostAfterMs ?? limits.lostAfterMs;
     this.recalls = new Recalls(ports.clock);
+    this.reach = new Reach(ports.clock, () => this.#sessions.values());
     this.#strangers = new WorkersAhead(ports);
     this.#clones = new DuplicateWorkers(ports);
     this.conditions = new Conditions(ports.clock);
@@ -141,6 +144,7 @@ export class WorkerSessions {
   deposed(): void {
     for (const worker of this.#bound.keys()) this.#ports.onWorkerGone(worker);
     this.liveness.deposed();
+    this.reach.deposed();
     this.#ports.blobs?.deposed();
     this.#bound.clear();
     this.recalls.clear();
@@ -267,6 +271,7 @@ export class WorkerSessions {
       incarnation: "",
       phase: "dialled",
       early: [],
+      openedAt: this.#ports.clock.now(),
       heardAt: this.#ports.clock.now(),
     });
   }
@@ -309,6 +314,12 @@ export class WorkerSessions {
     else if (message.kind === "leaving") this.#leaves(session, message.deadlineMs);
     else if (message.kind === "goodbye")
       this.liveness.lose(session.worker, session.incarnation, message.reason, "goodbye");
+  }
+
+  /** The worker has sent a frame that this master cannot accept. */
+  invalid(connection: WorkerConnection): void {
+    const hello = this.#sessions.get(connection)?.hello;
+    if (hello && this.#ports.loop.leads) this.reach.rejected(hello.id);
   }
 
   closed(connection: WorkerConnection, reason: string): void {
@@ -381,6 +392,7 @@ export class WorkerSessions {
       if (session.phase !== "registering") return this.#ousted(info);
       if (!answer.ok) {
         if (answer.code === "not_leading") return;
+        this.reach.rejected(info.id);
         if (answer.code === "worker_id_in_use" && other) this.#clones.refuse(session, other);
         else if (isFinalRefusal(answer, message))
           this.#refuse(session, answer.code, `${answer.message} ${answer.hint}`);
@@ -450,6 +462,7 @@ export class WorkerSessions {
       if (session.phase !== "registering" || this.#bound.get(worker) !== session) return;
       if (!verdict) return session.connection.close("another process replaced this worker");
       session.phase = "active";
+      this.reach.accepted(message.info.id);
       const send = (data: boolean) => session.connection.send(data ? withData(verdict) : verdict);
       if (blobs?.term) blobs.term.enrolment.verdict(session.connection, send);
       else send(false);

@@ -103,6 +103,11 @@ export const masterLimits = {
    */
   journalOutageMs: 5_000,
   /**
+   * How long clearly more workers may reach a standby than the leader. It is short enough that none of them is lost.
+   * @reached The leader hands over to that standby.
+   */
+  cutOffMs: 5_000,
+  /**
    * Maximum skew between the masters' wall clocks, which are used for display and schedules.
    * @reached Both masters log a warning.
    */

@@ -1,13 +1,19 @@
 // A leader hands over when it is told to stop or to step down (L6), and when it finds that it is the one that is cut
-// off: many workers go silent at once while a standby still hears them (L8), or the router prefers a standby (L14).
+// off: its workers reach only a standby (L8), or the router prefers a standby (L14).
 
 import type { Actor } from "../../../core/audit.ts";
-import { regularWorkers } from "../../../core/on-worker.ts";
 import type { Answer } from "../../../core/refusal.ts";
 import { delay } from "../../../lib/abort.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { PeerStanding } from "../../../protocol/peer-messages.ts";
+import { plural } from "../../../protocol/text.ts";
 import type { Master } from "../../wiring/parts.ts";
+import type { Standby } from "../peers/peer-ports.ts";
 import type { AnnouncedStandby } from "../peers/presence.ts";
+
+type SteppingDown = Pick<Master, "leadership" | "database" | "presence"> & {
+  readonly isLeaving?: boolean;
+};
 
 /** The successor needs only one append. After this time, the standbys are left to notice by themselves. */
 const handOverMs = 2_000;
@@ -37,7 +43,11 @@ async function leave({ loop, leadership, peers }: Master): Promise<void> {
 }
 
 /** Hands over to a standby, and keeps running as one. */
-export async function stepDown(master: Master, to: string | null, actor?: Actor): Promise<Answer> {
+export async function stepDown(
+  master: SteppingDown,
+  to: string | null,
+  actor?: Actor,
+): Promise<Answer> {
   const { leadership, database, presence } = master;
   // The successor may be unable to ask for the last logs, and would assume that this master has stopped.
   if (presence?.standbys?.length) await presence.announce();
@@ -58,31 +68,34 @@ export async function handOverIfBypassed(
   if ((await stepDown(master, to)).ok) router.yielded();
 }
 
-/**
- * Hands over to a standby that hears at least half of the silent workers, and more workers in total than this
- * leader. This happens once per brake, and only in the term in which the brake began. Otherwise two masters
- * that each hear half of the workers would pass the lead back and forth.
- */
+/** Call this for each report of a standby, whether it came over a connection or through the database. */
 export function handOverIfCutOff(
-  { loop, peers, leadership, sessions }: Pick<Master, "loop" | "peers" | "leadership" | "sessions">,
-  silent: readonly number[],
+  master: SteppingDown & Pick<Master, "loop" | "sessions" | "reachWatch" | "log" | "clock">,
+  standby: Standby,
 ): void {
-  const brake = loop.peek((state) => {
-    const began = state.brakeUntil - limits.brakeMs;
-    const own = state.leader !== null && state.leader.electedAt <= began;
-    const working = regularWorkers(state).filter(({ state: is }) => is !== "lost" && is !== "gone");
-    return own ? { working: working.map(({ number }) => number) } : undefined;
+  const { loop, sessions, reachWatch, log, clock } = master;
+  if (!loop.leads || loop.rebuilding || master.isLeaving) return;
+  const { term, leader } = loop.peek((state) => state);
+  const own = () => loop.peek((state) => sessions.reach.count(state));
+  if (!reachWatch.judge(term, standby, own)) return;
+  const workers = plural(standby.reach?.unserved ?? 0, "worker");
+  const text = `${workers} could reach standby ${standby.id} but not leader ${leader?.id}, which therefore handed over.`;
+  log.warn(text);
+  // The hand-over ends the silence before it has lasted long enough to be a trouble, and would hide its own cause.
+  const since = Math.floor(clock.wall()) - limits.cutOffMs;
+  const hint = "skein master list";
+  const trouble = { name: "WorkersSilent", about: "", level: "warn", text, hint, since } as const;
+  loop.request({ kind: "setTrouble", trouble, until: null }, 512, () => {
+    if (loop.leads && loop.peek((state) => state.term) === term) void stepDown(master, standby.id);
   });
-  if (!brake) return;
-  const { working } = brake;
-  const own = loop.peek((state) => sessions.hears(state, working)).length;
-  peers.whoHears(working, (heard) => {
-    const wanted = new Set(silent);
-    const better = [...heard].filter(([, workers]) => {
-      const ofSilent = workers.filter((worker) => wanted.has(worker)).length;
-      return ofSilent * 2 >= silent.length && workers.length > own;
-    });
-    const [best] = better.toSorted(([, a], [, b]) => b.length - a.length);
-    if (best) leadership.stepDown(best[0], () => {});
-  });
+}
+
+/** What a standby reports about its workers. One that could not serve them reports nothing. */
+export function offeredReach(
+  master: SteppingDown & Pick<Master, "loop" | "sessions">,
+): Pick<PeerStanding, "reach"> {
+  const { loop, sessions, leadership } = master;
+  const isUnfit = master.isLeaving || loop.rebuilding || loop.journalWatch.outage !== undefined;
+  if (isUnfit || !leadership.mayLead()) return {};
+  return { reach: loop.peek((state) => sessions.reach.count(state)) };
 }

@@ -36,6 +36,7 @@ const fromStandby: Checks<FromStandby> = {
       if (message[name] !== undefined) checkWhole(message, name);
     if (message["troubles"] !== undefined) checkTroubles(list(message, "troubles"));
     if (message["gaps"] !== undefined) checkGaps(asFields(message["gaps"], "gaps"));
+    if (message["reach"] !== undefined) checkReach(asFields(message["reach"], "reach"));
   },
   have(message) {
     checkHashes(message);
@@ -139,6 +140,10 @@ function checkGaps(gaps: Fields): void {
     throw wrong("repair", repair, "running, pending or impossible");
   }
   if (gaps["error"] !== undefined) checkText(gaps, "error", Infinity);
+}
+
+function checkReach(reach: Fields): void {
+  for (const name of ["workers", "unserved"]) checkWhole(reach, name);
 }
 
 function checkFacts(facts: Fields): void {

@@ -15,6 +15,7 @@ import type {
   PeerStanding,
   PeerTrouble,
   ToStandby,
+  WorkerReach,
 } from "../../../protocol/peer-messages.ts";
 import type { MasterIdentity } from "../../deciding/state-machine/state-machine.ts";
 
@@ -29,6 +30,7 @@ export interface StandbyProgress {
   readonly doubts: number;
   readonly troubles?: readonly PeerTrouble[];
   readonly gaps?: ArchiveGaps | undefined;
+  readonly reach?: WorkerReach | undefined;
 }
 
 export interface Standby extends StandbyProgress {
@@ -46,9 +48,6 @@ export interface Standby extends StandbyProgress {
   /** It has no connection to the leader, which knows it only from the database (L13). */
   readonly isUnreachable?: true;
 }
-
-/** The workers that each standby hears, by standby id. */
-export type WorkersHeard = ReadonlyMap<string, readonly number[]>;
 
 /** One end of a connection between masters. It hides frames, sequence numbers and sockets. */
 export interface PeerConnection<Message> {
@@ -93,7 +92,7 @@ export interface PeersPorts {
   /** The feature level of this master's state. */
   level(): number;
   standing(): Omit<PeerStanding, "kind">;
-  /** Returns those of the workers that this master currently hears. */
+  /** Returns those of the workers that this master currently hears. Only leaders up to 0.9.0 ask. */
   heard(workers: readonly number[]): readonly number[];
   dial(address: string, events: DialEvents): PeerConnection<FromStandby>;
   /** Standby: there is evidence that this term's leader no longer leads. Called once per term. */
@@ -140,10 +139,11 @@ export function progressOf(
   master: string,
   said: PeerStanding,
 ): StandbyProgress & Pick<Standby, "memory"> {
-  const { applied, watermark, snapshot, doubts, troubles, gaps } = said;
+  const { applied, watermark, snapshot, doubts, troubles, gaps, reach } = said;
   const { memoryBytes: bytes, heapBytes } = said;
   const memory = bytes && heapBytes ? { memory: { master, bytes, heapBytes } } : {};
-  return { applied, watermark, snapshot, doubts, ...(troubles && { troubles }), ...memory, gaps };
+  const progress = { applied, watermark, snapshot, doubts, gaps, reach };
+  return { ...progress, ...(troubles && { troubles }), ...memory };
 }
 
 export function identityOf(ports: Identified): PeerIdentity {

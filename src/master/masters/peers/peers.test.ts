@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
+import type { DialEvents, PeersPorts } from "./peer-ports.ts";
 import { Fellow, Net } from "./peers.fixture.ts";
 
 let net: Net;
@@ -252,27 +253,28 @@ test("a standby copies what it is asked to and says what it has", () => {
   expect(leader.had).toEqual(["b one at 1", "b two at 6"]);
 });
 
-test("standbys say which silent workers they hear; one that is silent itself holds nothing up", () => {
-  const third = new Fellow(net, "c");
-  leader.elect(1, standby, third);
+test("a standby's report says how many workers reach it, and an older one's does not", () => {
+  leader.elect(1, standby);
   net.clock.pass(100);
-  standby.hears = [2, 3];
+  expect(leader.peers.live()[0]?.reach).toBeUndefined();
+  const reach = { workers: 3, unserved: 2 };
+  standby.standing = { ...standby.standing, reach };
+  net.clock.pass(2 * limits.peerBeatMs);
+  expect(leader.standings.at(-1)?.reach).toEqual(reach);
+});
+
+test("a standby still tells a leader of 0.9.0 which silent workers it hears", () => {
   const heard: unknown[] = [];
-  leader.peers.whoHears([1, 2], (found) => heard.push([...found]));
-  net.clock.pass(10);
-  expect(heard).toEqual([
-    [
-      ["b", [2]],
-      ["c", []],
-    ],
-  ]);
-  for (const link of net.links.slice(1)) link.isSilent = true;
-  leader.peers.whoHears([3], (found) => heard.push([...found]));
-  net.clock.pass(limits.peerBeatMs);
-  expect(heard[1]).toEqual([["b", [3]]]);
-  const alone = new Fellow(net, "d");
-  alone.peers.whoHears([1], (found) => heard.push([...found]));
-  expect(heard[2]).toEqual([]);
+  let asker: DialEvents | undefined;
+  const dial: PeersPorts["dial"] = (_, events) => {
+    asker = events;
+    return { remote: "a", send: (messages) => void heard.push(...messages), close() {} };
+  };
+  const asked = new Fellow(net, "c", { dial });
+  asked.hears = [2, 3];
+  leader.elect(1, asked);
+  asker?.received([{ kind: "whoHears", ask: 7, workers: [1, 2] }]);
+  expect(heard).toEqual([{ kind: "hears", ask: 7, workers: [2] }]);
 });
 
 test("a master of another cluster is refused in words, said once", () => {

@@ -15,7 +15,7 @@ import { Deadline } from "../../../lib/deadline.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { FromStandby, ToStandby } from "../../../protocol/peer-messages.ts";
 import { LeaderLink } from "./leader-link.ts";
-import type { PeerConnection, PeersPorts, Standby, WorkersHeard } from "./peer-ports.ts";
+import type { PeerConnection, PeersPorts, Standby } from "./peer-ports.ts";
 import { Standbys } from "./standbys.ts";
 
 export type { Standby, StandbyProgress } from "./peer-ports.ts";
@@ -60,11 +60,6 @@ export class Peers {
    */
   fetch(standby: string, hashes: readonly string[], after: number): boolean {
     return this.#standbys.fetch(standby, hashes, after);
-  }
-
-  /** Asks the standbys which of these workers they hear. Reports what arrives within half a second. */
-  whoHears(workers: readonly number[], done: (heard: WorkersHeard) => void): void {
-    this.#standbys.whoHears(workers, done);
   }
 
   /** Time since the connection to the leader was cut. Infinity while it is open, or if it never was. */

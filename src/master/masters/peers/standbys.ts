@@ -16,7 +16,7 @@ import type {
   ToStandby,
 } from "../../../protocol/peer-messages.ts";
 import { commonProtocol, compareClocks, identityOf, progressOf, standbyOf } from "./peer-ports.ts";
-import type { PeerConnection, PeersPorts, Standby, WorkersHeard } from "./peer-ports.ts";
+import type { PeerConnection, PeersPorts, Standby } from "./peer-ports.ts";
 
 interface Session {
   readonly connection: PeerConnection<ToStandby>;
@@ -26,12 +26,6 @@ interface Session {
   heardAt: number;
   /** The latest differences between its clock and this master's. */
   clocks: readonly number[];
-}
-
-interface PendingQuery {
-  readonly answers: Map<string, readonly number[]>;
-  readonly asked: Set<string>;
-  readonly finish: () => void;
 }
 
 /** One notification covers all batches within this time. */
@@ -44,8 +38,6 @@ export class Standbys {
   readonly #ports: PeersPorts;
   readonly #sessions = new Map<PeerConnection<ToStandby>, Session>();
   readonly #byId = new Map<string, Session>();
-  readonly #asks = new Map<number, PendingQuery>();
-  #lastAsk = 0;
   /** The value of `leads()` that the standbys were last sent. */
   #leads = 0;
   #index = 0;
@@ -103,23 +95,6 @@ export class Standbys {
       session.connection.send([{ kind: "fetch", hashes: hashes.slice(at, at + fetchMax), after }]);
     }
     return true;
-  }
-
-  whoHears(workers: readonly number[], done: (heard: WorkersHeard) => void): void {
-    const ask = ++this.#lastAsk;
-    const answers = new Map<string, readonly number[]>();
-    const asked = new Set(this.live().map(({ id }) => id));
-    const finish = () => {
-      if (!this.#asks.delete(ask)) return;
-      cancel();
-      done(answers);
-    };
-    const cancel = this.#ports.clock.after(limits.peerBeatMs, finish);
-    this.#asks.set(ask, { answers, asked, finish });
-    for (const id of asked) {
-      this.#byId.get(id)?.connection.send([{ kind: "whoHears", ask, workers }]);
-    }
-    if (asked.size === 0) finish();
   }
 
   tick(stall: number): void {
@@ -196,7 +171,7 @@ export class Standbys {
       case "have":
         return this.#ports.onHave(standby, message.hashes, message.applied);
       case "hears":
-        return this.#hears(standby.id, message.ask, message.workers);
+        return; // This version never asks.
       case "goodbye":
         this.#ports.onGoodbye?.(standby.id);
         return this.#drop(session, message.reason);
@@ -270,13 +245,6 @@ export class Standbys {
     this.#ports.onStanding(session.standby);
   }
 
-  #hears(id: string, number: number, workers: readonly number[]): void {
-    const ask = this.#asks.get(number);
-    if (!ask?.asked.delete(id)) return;
-    ask.answers.set(id, workers);
-    if (ask.asked.size === 0) ask.finish();
-  }
-
   #drop(session: Session, reason: string): void {
     this.#forget(session);
     session.connection.close(reason);
@@ -287,8 +255,5 @@ export class Standbys {
     const id = session.standby?.id;
     if (id === undefined || this.#byId.get(id) !== session) return;
     this.#byId.delete(id);
-    for (const ask of [...this.#asks.values()]) {
-      if (ask.asked.delete(id) && ask.asked.size === 0) ask.finish();
-    }
   }
 }

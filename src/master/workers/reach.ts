@@ -1,0 +1,98 @@
+// Counts the workers that can reach this master, whatever its role. The leader compares its own count with each
+// standby's, to find out that it is the one that is cut off (L8).
+//
+// - Only traffic in both directions counts, because a worker that gets no response runs nothing.
+// - A worker that the leader rejects has reached it. Any other leader would reject it too.
+
+import type { State } from "../../core/state.ts";
+import { isSilent } from "../../core/workers/worker.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { WorkerReach } from "../../protocol/peer-messages.ts";
+import type { WorkerSession } from "./session-ports.ts";
+
+/** A rejected worker reconnects within 30 s. */
+const rejectedMs = 45_000;
+/** An application that cannot register its token asks again within this time. */
+const applicantMs = 15_000;
+/** A count visits every session, and a standby composes its `standing` for each payload that it copies. */
+const recountMs = 200;
+
+export class Reach {
+  readonly #clock: Pick<Clock, "now">;
+  readonly #sessions: () => Iterable<WorkerSession>;
+  /** These map a worker's id, or the hash of a token, to the time until which it counts. */
+  readonly #rejected = new Map<string, number>();
+  readonly #applicants = new Map<string, number>();
+  #counted: { readonly at: number; readonly reach: WorkerReach } | undefined;
+
+  constructor(clock: Pick<Clock, "now">, sessions: () => Iterable<WorkerSession>) {
+    this.#clock = clock;
+    this.#sessions = sessions;
+  }
+
+  /** This leader has received the worker's registration, but has not accepted it. */
+  rejected(id: string): void {
+    this.#remember(this.#rejected, id, rejectedMs);
+  }
+
+  accepted(id: string): void {
+    this.#rejected.delete(id);
+  }
+
+  deposed(): void {
+    this.#rejected.clear();
+  }
+
+  /** An application has asked for its first token. It can open no session until a leader has registered that. */
+  applied(tokenHash: string): void {
+    this.#remember(this.#applicants, tokenHash, applicantMs);
+  }
+
+  count(state: State): WorkerReach {
+    const now = this.#clock.now();
+    if (!this.#counted || now - this.#counted.at >= recountMs)
+      this.#counted = { at: now, reach: this.#recount(state, now) };
+    return this.#counted.reach;
+  }
+
+  #recount(state: State, now: number): WorkerReach {
+    const ids = new Set(this.#current(this.#rejected));
+    for (const session of this.#sessions())
+      if (session.hello && isTwoWay(session, now)) ids.add(session.hello.id);
+    const applicants = this.#current(this.#applicants).filter((hash) => !state.tokens.has(hash));
+    let unserved = applicants.length;
+    for (const id of ids) if (!isServed(state, id)) unserved++;
+    return { workers: ids.size + applicants.length, unserved };
+  }
+
+  #remember(untils: Map<string, number>, key: string, ms: number): void {
+    untils.delete(key);
+    untils.set(key, this.#clock.now() + ms);
+    this.#expire(untils);
+  }
+
+  #current(untils: Map<string, number>): string[] {
+    this.#expire(untils);
+    return [...untils.keys()];
+  }
+
+  /** The entries are in the order in which they expire. */
+  #expire(untils: Map<string, number>): void {
+    for (const [key, until] of untils) {
+      if (until > this.#clock.now()) return;
+      untils.delete(key);
+    }
+  }
+}
+
+/** A worker registers only in response to the leader, and closes a session on which it hears nothing. */
+function isTwoWay({ phase, openedAt, heardAt }: WorkerSession, now: number): boolean {
+  if (phase === "closed" || now - heardAt > limits.suspectAfterMs) return false;
+  return phase !== "greeted" || heardAt - openedAt > limits.suspectAfterMs;
+}
+
+function isServed({ workers, workerNumbers }: State, id: string): boolean {
+  const worker = workers.get(workerNumbers.get(id) ?? 0);
+  return !!worker && worker.state !== "lost" && worker.state !== "gone" && !isSilent(worker);
+}
