@@ -108,7 +108,9 @@ function whyNotStarted(state: State, time: number, { number }: Job): string {
 }
 
 function hanging(oldest: Stall, all: number): Problem {
-  const { text: remedy, command } = remedyOf(oldest);
+  const remedy = remedyOf(oldest).text;
+  // Nothing waits for it, and it may only be slow, so the hint is not the command that cancels it.
+  const command = `skein why ${blamedName(oldest)}`;
   const silent = silenceText(oldest).replace(/^./, (first) => first.toUpperCase());
   const others = all > 1 ? ` In all, ${count(all)} attempts of this task are stalled.` : "";
   return { ...warn(`${silent}.${others} ${remedy}`, command, linkTo(oldest)), isOfOneTask: true };
