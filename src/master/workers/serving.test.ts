@@ -52,6 +52,7 @@ beforeEach(async () => {
     incarnation,
     phase: "active",
     early: [],
+    openedAt: 0,
     heardAt: 0,
   };
 });
