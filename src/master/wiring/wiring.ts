@@ -173,7 +173,6 @@ export async function wire(options: WiringOptions): Promise<Master> {
     // Other masters
     leadership: wireLeadership(wiring),
     stoppedWriters: wireStoppedWriters(wiring),
-    reachWatch: new ReachWatch(clock),
     ...discovery,
     peers,
     nearest,
@@ -455,13 +454,16 @@ function lookNow({ tail, clock }: Master, done: (answered: boolean) => void): vo
   tail.look(() => done(tail.answeredAt >= asked));
 }
 
-function wirePeers(wiring: Wiring): Pick<Master, "peers" | "presence" | "absences" | "router"> {
+function wirePeers(
+  wiring: Wiring,
+): Pick<Master, "peers" | "presence" | "absences" | "router" | "reachWatch"> {
   const ports = peersPorts(wiring);
   return {
     peers: new Peers(ports),
     presence: wirePresence(wiring, ports),
     absences: wireAbsences(wiring),
     router: new RouterWatch(wiring.clock),
+    reachWatch: new ReachWatch(wiring.clock),
   };
 }
 
