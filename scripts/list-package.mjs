@@ -21,7 +21,8 @@ const { packages, ...lock } = JSON.parse(read("package-lock.json"));
 const needed = neededOf(packages);
 const dependencies = exactVersionsOf(needed);
 const { name, version, optionalDependencies, bin, engines } = manifest;
-const code = find(["dist/**/*.{js,cjs,mjs,d.cts}", "dist/dashboard/**"]);
+const unused = unusedModules();
+const code = find(["dist/**/*.{js,cjs,mjs,d.cts}", "dist/dashboard/**"]).filter((path) => !unused.includes(path));
 const types = publicTypes();
 const contents = {
   manifest: { ...manifest, dependencies },
@@ -51,17 +52,31 @@ function exactVersionsOf(entries) {
   return Object.fromEntries(named.map(([name, { version }]) => [name, version]));
 }
 
+/** The modules that no entry point reaches. They have only types, or run only from the bundle of `skein/worker`. */
+function unusedModules() {
+  const exported = JSON.stringify(manifest.exports).match(/dist\/[^"]+\.js(?=")/g) ?? [];
+  // src/sdk/bundling/package-root.ts computes the path of in-task.js.
+  const used = reachedFrom(find([...exported, "dist/cli/main.js", "dist/sdk/in-task.js"]), ".js");
+  return find(["dist/**/*.js", "!dist/dashboard/**"]).filter((path) => !used.has(path));
+}
+
 /** The declarations that the entry points reach. The others are only for the next incremental build. */
 function publicTypes() {
-  const paths = new Set(Object.values(manifest.exports).flatMap(({ types }) => (types ? posix.join(types) : [])));
+  const exported = Object.values(manifest.exports).flatMap(({ types }) => (types ? posix.join(types) : []));
+  return [...reachedFrom(exported, ".d.ts")];
+}
+
+/** Follows every relative path in quotes: those of imports, and the URLs of threads and child processes. */
+function reachedFrom(entries, extension) {
+  const paths = new Set(entries);
   for (const path of paths) {
     for (const [, name] of String(read(path)).matchAll(/"(\.[^"]+)\.[jt]s"/g)) {
-      const other = posix.join(path, "..", `${name}.d.ts`);
+      const other = posix.join(path, "..", name + extension);
       // An example in a comment may name a file that does not exist.
       if (existsSync(join(root, other))) paths.add(other);
     }
   }
-  return [...paths];
+  return paths;
 }
 
 function otherFiles() {
@@ -75,7 +90,8 @@ function otherFiles() {
 /** npm tests every file against every rule, so the code is named by its kind. */
 function ignoreRules() {
   const kept = ["*/", "*.js", "*.cjs", "*.mjs", "*.d.cts", "/dashboard/**", "/package-contents.json"];
-  return ["*", ...[...kept, ...types.map((path) => path.slice("dist".length))].map((rule) => `!${rule}`)];
+  const inDist = (path) => path.slice("dist".length);
+  return ["*", ...[...kept, ...types.map(inDist)].map((rule) => `!${rule}`), ...unused.map(inDist)];
 }
 
 function withHash(path) {
