@@ -220,6 +220,11 @@ export function firstReady(columns: Columns): number {
   return found < columns.count ? found : -1;
 }
 
+/** The first ready task, or 0, for a reader that must not move the cursor. */
+export function peekFirstReady({ state, readyFrom }: Columns): number {
+  return Math.max(0, state.indexOf(taskState.ready, readyFrom));
+}
+
 /** How many tasks from `first` on are ready with the same latest attempt, at most `most`. */
 export function readyRun(columns: Columns, first: number, most: number): number {
   const attempt = attemptOf(columns, first);

@@ -53,6 +53,7 @@ import { WorkerEnds } from "../health/troubles/worker-ends.ts";
 import { watchedProblems } from "../health/troubles/cluster-problems.ts";
 import { ProgressWatch } from "../health/progress/progress-watch.ts";
 import { archivedDuration } from "../health/progress/usual-durations.ts";
+import { blockingStalls } from "../health/troubles/of-progress.ts";
 import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
 import { DigestDisputes } from "../masters/leading/disputes.ts";
 import { holdsLease, journalFailure } from "../masters/leading/known-leader.ts";
@@ -733,7 +734,7 @@ function wireTroubles(wiring: Wiring): Troubles {
   const { identity, loop, metrics, dir, workersDir, log, parts, clock } = wiring;
   const sampleBacklog = backlogSampler(clock, wiring.stores.archive);
   const send: SendWarning = (worker, warning) => parts().sessions.sendTo(worker, warning);
-  const warnings = [new StrandedJobs(send), new StallWarnings(send)];
+  const [stranded, stallWarnings] = [new StrandedJobs(send), new StallWarnings(send)];
   const progress = new ProgressWatch({
     clock,
     activeAt: (...attempt) => parts().sessions.activity.lastAt(...attempt),
@@ -755,7 +756,9 @@ function wireTroubles(wiring: Wiring): Troubles {
       sampleBacklog(state);
       const canCommit = !journalFailure(parts());
       progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit });
-      if (loop.leads) for (const one of warnings) one.look(state, clock.now());
+      if (!loop.leads) return;
+      stranded.look(state, clock.now());
+      stallWarnings.look(state, clock.now(), blockingStalls(state, loop.time(), progress));
     },
     live: () => standbysOf(parts()),
     problems: (state) => watchedProblems(parts(), state, loop.time()),

@@ -32,7 +32,7 @@ interface WorkerActivity {
   isBuilding: boolean;
 }
 
-interface Said extends Pick<WorkerProgress, "tasks" | "active"> {
+interface ActivityReport extends Pick<WorkerProgress, "tasks" | "active"> {
   readonly load?: Pick<WorkerProgress["load"], "preparing">;
 }
 
@@ -74,7 +74,7 @@ export class Activity {
     this.#workers.set(worker, { reportsActivity: reportsActivity === true, entries, ...fresh });
   }
 
-  take(worker: number, { tasks, active = [], load }: Said): void {
+  take(worker: number, { tasks, active = [], load }: ActivityReport): void {
     const own = this.#workers.get(worker);
     if (own) own.isBuilding = load?.preparing !== undefined;
     if (!own || own.entries.size + tasks.length + active.length === 0) return;

@@ -22,9 +22,9 @@ function world() {
     const trouble = { name: "WorkStalled", about: "mail", ...words, facts, since };
     cluster.state.troubles.set(troubleKey(trouble), trouble);
   };
-  const toldAt = (second: number) => {
+  const toldAt = (second: number, stalls = [...cluster.state.troubles.values()]) => {
     send.mockClear();
-    warnings.look(cluster.state, second * 1_000);
+    warnings.look(cluster.state, second * 1_000, stalls);
     return send.mock.calls.map(([worker]) => cluster.workerOf(worker).info.id);
   };
   return { send, join, stall, toldAt };
@@ -58,10 +58,17 @@ test("a worker that connects later is told, and each stall keeps its id", () => 
   expect(sentAt(12)?.id).not.toBe(first?.id);
 });
 
+test("a worker that starts after a stall is not told, although its trouble is still open", () => {
+  const { join, stall, toldAt } = world();
+  stall("shop", "shop");
+  join("shop", "mail");
+  expect(toldAt(0, [])).toEqual([]);
+});
+
 test("a worker that would emit every copy gets one", () => {
   const { send, join, stall, toldAt } = world();
   join("shop", "mail", "0.9.0");
   stall("shop", "shop");
   send.mockReturnValueOnce(false);
-  expect([0, 1, 2, 600].map(toldAt)).toEqual([["shop"], ["shop"], [], []]);
+  expect([0, 1, 2, 600].map((second) => toldAt(second))).toEqual([["shop"], ["shop"], [], []]);
 });

@@ -18,11 +18,13 @@ export class StallWarnings {
     this.#schedule = new WarningSchedule(send);
   }
 
-  /** Call this once per second. */
-  look(state: State, now: number): void {
+  /** Call this once per second, with the stalls of this moment. A trouble outlasts its stall, and keeps its first words. */
+  look(state: State, now: number, stalls: readonly Omit<Trouble, "since">[]): void {
     this.#schedule.beginLook();
-    for (const trouble of state.troubles.values()) {
-      if (trouble.name !== "WorkStalled") continue;
+    for (const stall of stalls) {
+      const since = state.troubles.get(troubleKey(stall))?.since;
+      if (since === undefined) continue;
+      const trouble = { ...stall, since };
       const warning = warningOf(trouble);
       for (const worker of state.workers.values()) {
         if (!worker.hosted || !concerns(state, trouble, worker)) continue;

@@ -19,6 +19,7 @@ import type { GaugeSample } from "../../health/metrics/registry.ts";
 import { addDataMetrics } from "../data/gauges.ts";
 import { addScheduleMetrics } from "../schedules/metrics.ts";
 import { addServiceMetrics } from "../services/metrics.ts";
+import { blockingStalls } from "../../health/troubles/of-progress.ts";
 import { askingTasks } from "../../health/troubles/of-asking.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import { addHookMetrics } from "../hooks/get.ts";
@@ -33,6 +34,7 @@ export type GaugeSources = Pick<
   Master,
   | keyof StoreSources
   | "archive"
+  | "troubles"
   | "code"
   | "clock"
   | "identity"
@@ -88,13 +90,13 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   metrics.registry.gauge(
     {
       name: "skein_queue_stalled",
-      help: `1 for each queue whose work waits for something that makes no progress. ${sameOnAll}`,
+      help: "1 for each queue whose work waits for something that makes no progress. Only the leader reports it.",
       labels: ["queue"],
     },
     () =>
-      see(({ troubles }) => [...troubles.values()])
-        .filter(({ name }) => name === "WorkStalled")
-        .map(({ about }): GaugeSample => [1, about]),
+      see((state) => blockingStalls(state, master.loop.time(), master.troubles.progress)).map(
+        ({ about }): GaugeSample => [1, about],
+      ),
   );
   addDataMetrics(metrics.registry, master);
   addServiceMetrics(metrics.registry, master);

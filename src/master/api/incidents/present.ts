@@ -1,11 +1,11 @@
 // What incidents and reports need to know of the running master.
 
+import { peekFirstReady } from "../../../core/columns.ts";
 import { outlook } from "../../../core/explain/outlook.ts";
 import { stuckTasks } from "../../../core/explain/stuck.ts";
 import { isPacked } from "../../../core/packing/scanned.ts";
 import type { State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
-import { taskState } from "../../../protocol/model.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { firstFailingJob, type Advice, type Now } from "../../health/incidents/advice.ts";
 import { readArrival, type Arrival } from "../../health/incidents/arrivals.ts";
@@ -111,7 +111,7 @@ function remediesOf(state: State): Map<string, Advice[]> {
   const stuck = stuckTasks(state, new Map()).slice(0, 10);
   return new Map(
     stuck.map(({ job }) => {
-      const task = Math.max(0, job.tasks.state.indexOf(taskState.ready, job.tasks.readyFrom));
+      const task = peekFirstReady(job.tasks);
       const cancel = {
         text: "Or cancel the job.",
         command: `skein job cancel ${shortId(job.id)}`,

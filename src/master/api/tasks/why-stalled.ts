@@ -2,10 +2,18 @@
 
 import type { WhyView } from "../../../protocol/views.ts";
 import { remedyOf, silenceText } from "../../health/troubles/of-progress.ts";
-import type { Stall } from "../../health/progress/progress-watch.ts";
+import type { WorkStall } from "../../health/progress/progress-watch.ts";
 
-export function withStall(view: WhyView, stall: Stall | undefined): WhyView {
-  if (!stall) return view;
+export interface StallFacts {
+  readonly stall: WorkStall | undefined;
+  /** The journal has a stall of its queue, and a new leader cannot tell yet which tasks are behind it. */
+  readonly hasInheritedStall: boolean;
+}
+
+export function withStall(view: WhyView, { stall, hasInheritedStall }: StallFacts): WhyView {
+  const isForecast = view.state === "ready" && view.forecast !== null;
+  const forecast = { ms: null, text: "No estimate: work in its queue is stalled." };
+  if (!stall) return hasInheritedStall && isForecast ? { ...view, forecast } : view;
   const { attempt, isDeadlock } = stall;
   const text = `It is stalled: ${silenceText(stall)}.`;
   const workers = attempt ? [attempt.worker.info.id] : [];
@@ -13,7 +21,10 @@ export function withStall(view: WhyView, stall: Stall | undefined): WhyView {
     ...view,
     verdict: `${view.verdict} ${text}`,
     reasons: [...view.reasons, { rule: "progress", text, workers }],
-    forecast: view.forecast && { ms: null, text: "No estimate: the work ahead of it is stalled." },
+    forecast: view.forecast && {
+      ...forecast,
+      text: "No estimate: the work ahead of it is stalled.",
+    },
     // More places would only fill up with more attempts that hang.
     change: attempt || isDeadlock ? [remedyOf(stall)] : view.change,
   };

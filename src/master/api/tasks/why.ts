@@ -17,7 +17,7 @@ import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { endsAttempt, succeededLate } from "../../storage/archive/ended-attempts.ts";
 import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
-import type { Stall } from "../../health/progress/progress-watch.ts";
+import { inheritedStalls } from "../../health/troubles/of-progress.ts";
 import { whyNoRoom } from "../../health/troubles/of-database.ts";
 import { memoryReasons } from "../../health/troubles/of-memory.ts";
 import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
@@ -37,16 +37,15 @@ import { policyOf } from "../../../core/apps/policy.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
 import { withCache } from "./why-cache.ts";
-import { withStall } from "./why-stalled.ts";
+import { withStall, type StallFacts } from "./why-stalled.ts";
 import { withUndo } from "./why-undo.ts";
 import { withRetryAdvice } from "./why-retry.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
 
-interface Live extends Explanation, Outlook {
+interface Live extends Explanation, Outlook, StallFacts {
   readonly phase?: WhyView["phase"];
   readonly stuck: boolean;
-  readonly stall: Stall | undefined;
   readonly id: string;
   readonly running: boolean;
   /** The job's `retry.attempts`. Only the task's own failures count against it. */
@@ -82,6 +81,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       if (task >= found.tasks.count) throw noSuchTask(found.id, task);
       const running = isRunning(master, found, task);
       const { conditions } = master.sessions;
+      const { progress } = master.troubles;
       const waits = conditions
         .unstored(state)
         .find((one) => one.job === found.number && one.task === task);
@@ -119,7 +119,8 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         mayAsk: found.spec.onFailure === "ask",
         isGang: found.gang !== undefined,
         stuck,
-        stall: master.troubles.progress.stallOf(state, time, found, task),
+        stall: progress.judge(state, time, found, task),
+        hasInheritedStall: inheritedStalls(state, progress).has(found.spec.queue),
         ...phaseView(found, task),
         ...said,
         ...ahead,
@@ -167,7 +168,7 @@ function alive(master: Master, live: Live, task: number, record: TaskRecord): Wh
     stuck: live.stuck || (stopped !== undefined && live.state === "ready"),
     attempts: attemptsOf(record, live),
   };
-  return stopped ? view : withStall(view, live.stall);
+  return stopped ? view : withStall(view, live);
 }
 
 /** While nothing is started, there is no forecast, and more room would not help. */

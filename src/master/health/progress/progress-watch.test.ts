@@ -1,20 +1,23 @@
 import { describe, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { attemptOf } from "../../../core/columns.ts";
-import { command } from "../../../core/flows/flows.fixture.ts";
+import { command, needs } from "../../../core/flows/flows.fixture.ts";
 import { held } from "../../../core/settling/settling.fixture.ts";
 import type { Job } from "../../../core/state.ts";
-import { endReasons } from "../../../protocol/model.ts";
+import { endReasons, flowsProtocol } from "../../../protocol/model.ts";
 import { ProgressCluster } from "./progress.fixture.ts";
 
 const hour = 3_600;
 const step = (name: string) => ({ type: "value", name, value: "1" }) as const;
 
 /** One hosted worker with two places in the queue `mail`, whose tasks usually take 5 ms. */
-function shop(limits: Parameters<ProgressCluster["host"]>[0] = { queues: { mail: 2 } }) {
+function shop(
+  limits: Parameters<ProgressCluster["host"]>[0] = { queues: { mail: 2 } },
+  teaches = true,
+) {
   const cluster = new ProgressCluster();
   const worker = cluster.host(limits);
-  for (const task of ["send", "digest", "resize"]) cluster.teach(task);
+  for (const task of teaches ? ["send", "digest", "resize"] : []) cluster.teach(task);
   const one = (...[task, given]: [string, Parameters<ProgressCluster["enqueue"]>[2]?]) =>
     cluster.enqueue(task, 1, given)[0] as Job;
   return { cluster, worker, one };
@@ -77,6 +80,27 @@ describe("work that waits for a hung attempt is a trouble that names it", () => 
       expect(blamed(cluster)).toEqual([["bad", hung?.id]]);
     },
   );
+
+  test("behind the places of a queue whose waiting jobs keep being cancelled", () => {
+    const { cluster, one } = shop();
+    const [hung] = cluster.enqueue("send", 2);
+    const waiting = cluster.enqueue("digest", 2);
+    cluster.run(65, (second) => {
+      waiting.push(one("digest"));
+      cluster.cancel(waiting[second] as Job);
+    });
+    expect(blamed(cluster)).toEqual([["bad", hung?.id]]);
+  });
+
+  test("behind a scarce amount, while other work flows on the same workers", () => {
+    const cluster = new ProgressCluster();
+    for (const id of ["w1", "w2"]) cluster.join(id, { cpu: 4_000, gpu: 1_000 });
+    const training = { task: "train", ...needs({ cpu: 1_000, gpu: 1_000 }) };
+    const [hung] = [1, 2, 3].map(() => cluster.submit({ spec: training }));
+    cluster.active.add(cluster.submit({ tasks: 6 }));
+    cluster.run(910);
+    expect(blamed(cluster)).toEqual([["bad", hung?.id]]);
+  });
 
   test("as a suspended parent", () => {
     const { cluster, one } = shop();
@@ -167,7 +191,20 @@ describe("other stalls", () => {
     ]);
   });
 
-  test("a task whose attempts keep being lost is a stall, although each attempt is young", () => {
+  test("a deadlock on the newest version is not excused by a worker with an older one", () => {
+    const { cluster, one } = shop({ tasks: { send: 0 } }, false);
+    cluster.host({ tasks: { send: 1 } }, manifestOf(["send"], "v2"));
+    cluster.teach("send");
+    const awaited = one("send");
+    cluster.record(awaited, { type: "sleep", name: "nap", ms: 1_000 });
+    const waiter = one("send");
+    cluster.suspend(awaited);
+    cluster.awaits.set(waiter, [awaited]);
+    cluster.run(70);
+    expect(blamed(cluster)).toEqual([["bad", waiter.id]]);
+  });
+
+  test.each([1, 20])("a task that loses its attempt every %i s is a stall", (period) => {
     const { cluster, worker, one } = shop();
     const job = one("send");
     const giveBack = () => {
@@ -176,7 +213,7 @@ describe("other stalls", () => {
       const from = { worker, incarnation: info.incarnation, n: reports + 1 };
       cluster.ask({ kind: "report", ...from, blocks: [], returned });
     };
-    const each = (second: number) => second % 20 === 19 && giveBack();
+    const each = (second: number) => (second + 1) % period === 0 && giveBack();
     expect(cluster.run(120, each)).toEqual([]);
     expect(cluster.run(120, each)).toEqual(["warn"]);
   });
@@ -211,8 +248,8 @@ describe("other stalls", () => {
     const { cluster } = shop();
     const [oldest] = cluster.enqueue("send", 3);
     cluster.run(65);
-    const [found] = cluster.problems()[0]?.troubles ?? [];
-    cluster.ask({ kind: "setTrouble", trouble: { ...found!, since: 1 }, until: null });
+    for (const found of cluster.problems()[0]?.troubles ?? [])
+      cluster.ask({ kind: "setTrouble", trouble: { ...found, since: 1 }, until: null });
     cluster.restart();
     cluster.run(300, () => expect(blamed(cluster)).toEqual([["bad", oldest?.id]]));
     cluster.record(oldest as Job, step("a"));
@@ -299,6 +336,44 @@ describe("no alarm is false", () => {
     cluster.succeed(awaited);
     expect(cluster.run(55)).toEqual([]);
     expect(cluster.run(10)).toEqual(["warn"]);
+  });
+
+  test("for a job that could not start for a moment, and has ended since", () => {
+    const { cluster, one } = shop();
+    cluster.host({ queues: { mail: 0 } }, undefined, "shop-1");
+    const job = one("send");
+    cluster.run(10);
+    cluster.cancel(job);
+    expect(cluster.run(100)).toEqual([]);
+  });
+
+  test("for a flood of short jobs that are sent ahead, beside an attempt that hangs", () => {
+    const { cluster, one } = shop({ queues: { mail: 3 } });
+    for (let runs = 0; runs < 50; runs++) cluster.teach("send");
+    one("digest");
+    const flood = cluster.enqueue("send", 5_000);
+    let mostAhead = 0;
+    const levels = cluster.run(70, () => {
+      const sent = flood.filter((job) => cluster.letters(job) === "a");
+      for (const job of sent) cluster.succeed(job);
+      mostAhead = Math.max(mostAhead, cluster.workerOf(1).aheadCount);
+    });
+    expect({ levels, isSentAhead: mostAhead > 0 }).toEqual({ levels: ["warn"], isSentAhead: true });
+  });
+
+  test("for a job whose only worker is reserved for a gang that waits for a render", () => {
+    const cluster = new ProgressCluster();
+    cluster.worker("w1", { cpu: 1_000 }, { protocol: flowsProtocol, labels: { disk: "ssd" } });
+    const on = (required: Record<string, string>) => ({
+      needs: { amounts: { cpu: 1_000 }, required, preferred: {} },
+    });
+    cluster.worker("w2", { cpu: 1_000 }, { protocol: flowsProtocol, labels: { disk: "hdd" } });
+    cluster.active.add(cluster.submit({ spec: on({ disk: "hdd" }) }));
+    cluster.submit({ tasks: 2, spec: { gang: true } });
+    cluster.run(120);
+    const small = cluster.submit({ spec: on({ disk: "ssd" }) });
+    expect(cluster.run(1_000)).toEqual([]);
+    expect(cluster.why(small)).toContain("reserved for the gang");
   });
 
   test("for work that no worker fits, which has its own report", () => {

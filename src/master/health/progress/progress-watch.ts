@@ -12,26 +12,27 @@ import { policyOf } from "../../../core/apps/policy.ts";
 import type { Effect } from "../../../core/effect.ts";
 import { frontOf, jobsIn } from "../../../core/job-line.ts";
 import { lineOf } from "../../../core/settling/held-keys.ts";
-import { jobsAbove } from "../../../core/settling/settled.ts";
-import { stateOf } from "../../../core/columns.ts";
+import { jobAbove, jobsAbove } from "../../../core/settling/settled.ts";
+import { isEnded, stateOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
+import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
-import { Silences, type Attempt, type AttemptNews } from "./silences.ts";
+import { firstFew, Silences, type Attempt, type AttemptSignals } from "./silences.ts";
 import { UsualDurations, type RecallDuration } from "./usual-durations.ts";
 import { stalledIn, type Cause } from "./wait-graph.ts";
-import { WaitsFor, type Node } from "./waits-for.ts";
+import { servedMs, WaitsFor, type Node } from "./waits-for.ts";
 
-export interface ProgressPorts extends AttemptNews {
+export interface ProgressPorts extends AttemptSignals {
   readonly clock: Pick<Clock, "now">;
   readonly recallDuration: RecallDuration;
   /** Workers that cannot start anything: worker number → reason. */
   readonly ailing: (state: State) => ReadonlyMap<number, string>;
 }
 
-export interface Stall {
+export interface WorkStall {
   /** The job to blame, with its oldest attempt in the way if it has one. */
   readonly job: Job;
   readonly attempt: Attempt | undefined;
@@ -44,13 +45,9 @@ export interface Stall {
 
 /** A look that is later than this follows a sleep or a standstill of this master, which is no attempt's fault. */
 const gapMs = 5_000;
-/** A look that has visited this many nodes skips the next one, so that a huge cluster spends little time on looks. */
-const visitsPerSecond = 10_000;
+/** The pause after a look grows with the attempts and jobs that it has visited, so a huge cluster is checked less often. */
+const restMsPerVisit = 0.1;
 const restMaxMs = 10_000;
-/** A class that has had an assignment this recently needs no look. */
-const servedMs = 3_000;
-/** The first job behind a key may be delayed, so a few are tried. */
-const followersMax = 100;
 /** A replaced attempt starts over, so this many attempts in a row each get the full time. */
 const attemptsMax = 3;
 
@@ -58,9 +55,9 @@ export class ProgressWatch {
   readonly #ports: ProgressPorts;
   readonly #silences: Silences;
   readonly #usual: UsualDurations;
-  #stalls: readonly Stall[] = [];
+  #found: readonly WorkStall[] = [];
   /** By job: for how long it has been stalled with no attempt to blame. */
-  #idle = new Map<number, { readonly ms: number; readonly attempts: number }>();
+  #stuckFor = new Map<number, { readonly ms: number; readonly attempts: number }>();
   #term = 0;
   #tickedAt = 0;
   #passedMs = 0;
@@ -73,8 +70,8 @@ export class ProgressWatch {
   }
 
   /** Those that block other work come first. */
-  get stalls(): readonly Stall[] {
-    return this.#stalls;
+  get found(): readonly WorkStall[] {
+    return this.#found;
   }
 
   performed(state: State, effects: readonly Effect[]): void {
@@ -97,7 +94,7 @@ export class ProgressWatch {
     this.#tickedAt = now;
     if (term !== this.#term) {
       this.#silences.clear();
-      [this.#term, this.#stalls, this.#idle] = [term, [], new Map()];
+      [this.#term, this.#found, this.#stuckFor] = [term, [], new Map()];
       this.#passedMs = this.#restMs = 0;
     } else if (canCommit && passedMs <= gapMs) this.#passedMs += passedMs;
     if (term === 0 || this.#passedMs < this.#restMs) return;
@@ -113,8 +110,9 @@ export class ProgressWatch {
   }
 
   /** Judges one task now, for `skein why`. */
-  stallOf(state: State, time: number, job: Job, task: number): Stall | undefined {
-    if (this.#term === 0 || stateOf(job.tasks, task) >= taskState.succeeded) return undefined;
+  judge(state: State, time: number, job: Job, task: number): WorkStall | undefined {
+    const isRetrying = stateOf(job.tasks, task) === taskState.backoff && !isSuspended(job, task);
+    if (this.#term === 0 || isEnded(job.tasks, task) || isRetrying) return undefined;
     return state.jobs.read(() => {
       const attempts = this.#silences.attempts(state);
       const graph = this.#graph(state, time, attempts);
@@ -131,25 +129,25 @@ export class ProgressWatch {
     const graph = this.#graph(state, time, attempts);
     const overdue = attempts.filter((one) => !one.isQueued && this.#isOverdue(state, one));
     const queued = overdue.length > 0 ? attempts.filter(({ isQueued }) => isQueued) : [];
-    const suspected = [...this.#idle.keys()].flatMap((number) => state.jobs.get(number) ?? []);
+    const suspected = [...this.#stuckFor.keys()].flatMap((number) => state.jobs.get(number) ?? []);
     const starts = new Set([
-      ...frontsOf(state, time).map((job) => graph.ready(job)),
       ...[...overdue, ...queued].map((one) => graph.attempt(one)),
-      ...[...new Set(overdue.map(({ job }) => job))].flatMap((job) => behind(state, graph, job)),
+      ...waitersOf(state, graph, new Set(overdue.map(({ job }) => job))),
+      // A cancellation also counts as serving a class, so all classes are checked while an attempt is overdue.
+      ...frontsOf(state, overdue.length > 0 ? Infinity : time).map((job) => graph.ready(job)),
       ...suspected.map((job) => graph.job(job)),
     ]);
     const causes = stalledIn(graph, starts);
-    this.#countIdle(causes.values(), passedMs);
+    this.#countStuck(causes.values(), passedMs);
     const stalls = [...starts].flatMap((start) => {
       const cause = causes.get(start);
       return cause ? [{ start, cause }] : [];
     });
-    this.#stalls = stalls
+    this.#found = stalls
       .toSorted((a, b) => graph.compare(a.cause.node, b.cause.node))
       .flatMap(({ start, cause }) => this.#stall(start, cause) ?? [])
       .toSorted((a, b) => Number(!a.blocked) - Number(!b.blocked));
-    const seconds = Math.floor((attempts.length + graph.visits) / visitsPerSecond);
-    this.#restMs = Math.min(restMaxMs, seconds * 1_500);
+    this.#restMs = Math.min(restMaxMs, (attempts.length + graph.visits) * restMsPerVisit);
   }
 
   #graph(state: State, time: number, attempts: readonly Attempt[]): WaitsFor {
@@ -172,23 +170,23 @@ export class ProgressWatch {
     return Math.max(pastLimits.stallMs, pastLimits.stallFactor * usualMs);
   }
 
-  #countIdle(causes: Iterable<Cause<Node>>, passedMs: number): void {
-    const before = this.#idle;
-    this.#idle = new Map();
+  #countStuck(causes: Iterable<Cause<Node>>, passedMs: number): void {
+    const before = this.#stuckFor;
+    this.#stuckFor = new Map();
     for (const { node } of causes) {
       if (node.kind !== "job" && node.kind !== "ready") continue;
       const { number, attempts } = node.job;
       const known = before.get(number);
       const ms = known?.attempts === attempts ? known.ms + passedMs : 0;
-      this.#idle.set(number, { ms, attempts });
+      this.#stuckFor.set(number, { ms, attempts });
     }
   }
 
-  #stall(start: Node, { node, isCycle }: Cause<Node>): Stall | undefined {
+  #stall(start: Node, { node, isCycle }: Cause<Node>): WorkStall | undefined {
     if (node.kind === "group" || start.kind === "group") return undefined;
     const { job } = node;
     const attempt = node.kind === "attempt" ? node.attempt : undefined;
-    const silentMs = (attempt ? attempt.silence : this.#idle.get(job.number))?.ms ?? 0;
+    const silentMs = (attempt ? attempt.silence : this.#stuckFor.get(job.number))?.ms ?? 0;
     if (!attempt && (silentMs < pastLimits.stallMs / 2 || silentMs < this.#allowedMs(job)))
       return undefined;
     const isAlone = start.kind === "attempt" && !isWaiting(start.attempt);
@@ -209,30 +207,24 @@ function frontsOf({ classes }: State, time: number): Job[] {
   });
 }
 
-/** The first of the work that waits for this job or one above it: its parent, dependents, and jobs with its key. */
-function behind(state: State, graph: WaitsFor, job: Job): Node[] {
-  const above = jobsAbove(state, job.spec);
-  const parent = job.spec.childOf && above[0]?.ended === "" ? [graph.job(above[0])] : [];
-  const followers = [job, ...above].flatMap((one) => {
-    const { concurrency } = one.spec;
+/** The first of the work that waits for these jobs or those above them: parents, dependents, and jobs with their keys. */
+function waitersOf(state: State, graph: WaitsFor, jobs: ReadonlySet<Job>): Node[] {
+  const parents = [...jobs].flatMap(({ spec }) => (spec.childOf && jobAbove(state, spec)) ?? []);
+  const withAbove = new Set([...jobs].flatMap((job) => [job, ...jobsAbove(state, job.spec)]));
+  const followers = [...withAbove].flatMap((job) => {
+    const { concurrency } = job.spec;
     const lines = concurrency ? (state.keyLines.get(concurrency.key)?.values() ?? []) : [];
     const ready = [...lines].flatMap((line) => frontOf(line) ?? []);
-    const held = lineOf(state, one);
-    const blocked = held ? [...jobsIn(held, followersMax)] : [];
-    for (const number of one.dependents) {
-      const dependent = state.jobs.get(number);
-      if (dependent && blocked.push(dependent) >= 2 * followersMax) break;
-    }
-    return [
-      ...ready.map((other) => graph.ready(other)),
-      ...blocked
-        .filter((other) => other !== one && isBlocked(other))
-        .map((other) => graph.job(other)),
-    ];
+    // The first job behind it may be delayed, so several are tried.
+    const held = lineOf(state, job);
+    const dependents = firstFew(job.dependents).flatMap((number) => state.jobs.get(number) ?? []);
+    const blocked = [...firstFew(held ? jobsIn(held) : []), ...dependents].filter(
+      (other) => other !== job && (other.tasks.counts[taskState.waiting] ?? 0) > 0,
+    );
+    return [...ready.map((one) => graph.ready(one)), ...blocked.map((one) => graph.job(one))];
   });
-  return [...parent, ...followers];
-}
-
-function isBlocked({ tasks }: Job): boolean {
-  return (tasks.counts[taskState.waiting] ?? 0) > 0;
+  return [
+    ...parents.filter(({ ended }) => ended === "").map((one) => graph.job(one)),
+    ...followers,
+  ];
 }

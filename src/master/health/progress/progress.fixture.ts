@@ -1,7 +1,7 @@
 // A cluster on the pure core with only the rule of progress, in virtual time. No diagnosis runs, and an attempt hangs
 // until the test ends it.
 
-import { workerOf } from "../../../core/columns.ts";
+import { assignedTime, workerOf } from "../../../core/columns.ts";
 import { HostedCluster } from "../../../core/hosted/hosted.fixture.ts";
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import type { Job } from "../../../core/state.ts";
@@ -59,7 +59,9 @@ export class ProgressCluster extends HostedCluster {
     return new ProgressWatch({
       clock: { now: () => this.time },
       activeAt: (_worker, job) => (this.active.has(jobOf(job)) ? this.time : undefined),
-      isStarted: (worker, [job]) => this.workerOf(worker).active.has(job),
+      // A worker reports its starts with a delay, so the leader never hears of a short attempt.
+      isStarted: (worker, [job, task]) =>
+        this.workerOf(worker).active.has(job) && this.time > assignedTime(jobOf(job), task),
       awaitedBy: (job) =>
         (this.awaits.get(jobOf(job)) ?? []).flatMap((one) => (one.ended ? [] : one.number)),
       ailing: () => new Map(),

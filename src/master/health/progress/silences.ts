@@ -6,7 +6,9 @@
 //   would look busy forever.
 
 import { attemptOf, stateOf } from "../../../core/columns.ts";
+import { isAsleep } from "../../../core/flows/families.ts";
 import { ownResult } from "../../../core/flows/flow.ts";
+import { placesOf } from "../../../core/hosted/places.ts";
 import { regularWorkers, tasksOn } from "../../../core/on-worker.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
@@ -15,7 +17,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import { taskState } from "../../../protocol/model.ts";
 
 /** What the leader hears from workers and producers, and the journal does not hold. */
-export interface AttemptNews {
+export interface AttemptSignals {
   /** When the attempt last had output, reported progress or used CPU, by the leader's clock. */
   readonly activeAt: (worker: number, job: number, task: number) => number | undefined;
   readonly isStarted: (worker: number, attempt: StartedAttempt) => boolean;
@@ -25,7 +27,8 @@ export interface AttemptNews {
 
 export interface Silence {
   attempt: number;
-  /** For how long the current attempt has been seen to run. */
+  /** For how long the current attempt has been seen, and for how much of that it was not queued. */
+  assignedMs: number;
   attemptMs: number;
   /** For how long the task has run without progress, and in how many attempts. */
   ms: number;
@@ -34,8 +37,9 @@ export interface Silence {
   /** The unfinished jobs that it waits for, and the time since it last said so. */
   awaited: readonly number[];
   awaitedAgeMs: number;
-  /** Changes with each recorded step, checkpoint or report of activity. */
-  mark: string;
+  /** Changes with each recorded step or checkpoint. */
+  recorded: string;
+  activeAt: number | undefined;
   look: number;
 }
 
@@ -44,22 +48,24 @@ export interface Attempt {
   readonly job: Job;
   readonly task: number;
   readonly worker: Worker;
-  /** It was sent ahead, and waits on its worker for an attempt that has started. */
+  /** It was sent ahead, and waits on its worker for the place of an attempt that has started. */
   readonly isQueued: boolean;
   /** Undefined if no look has seen it yet. */
   readonly silence: Readonly<Silence> | undefined;
 }
 
-/** The oldest of them start first, so they stand for the rest. */
-const awaitedMax = 1_000;
+/** A job may wait for any number of others. The oldest start first, so they stand for the rest. */
+const awaitedMax = 100;
+/** Workers report their starts with a delay, and never those of short attempts. */
+const startReportedMs = 5_000;
 
 export class Silences {
-  readonly #news: AttemptNews;
+  readonly #signals: AttemptSignals;
   #byJob = new Map<number, Map<number, Silence>>();
   #looks = 0;
 
-  constructor(news: AttemptNews) {
-    this.#news = news;
+  constructor(signals: AttemptSignals) {
+    this.#signals = signals;
   }
 
   get isEmpty(): boolean {
@@ -105,36 +111,45 @@ export class Silences {
       if (!job || job.spec.serves) continue;
       for (let task = first; task < first + count; task++) {
         const attempt = attemptOf(job.tasks, task);
-        const isQueued =
-          worker.aheadCount > 0 && !this.#news.isStarted(worker.number, [number, task, attempt]);
         const known = this.of(number, task);
         const silence = known?.attempt === attempt ? known : undefined;
+        const isQueued =
+          worker.aheadCount > 0 &&
+          (silence?.assignedMs ?? 0) >= startReportedMs &&
+          !this.#signals.isStarted(worker.number, [number, task, attempt]);
         found.push({ job, task, worker, isQueued, silence });
       }
     }
-    // If the worker has started nothing, these attempts have nothing to wait for.
-    if (found.some(({ isQueued }) => !isQueued)) return found;
-    return found.map((one) => ({ ...one, isQueued: false }));
+    if (!found.some(({ isQueued }) => isQueued)) return found;
+    // If nothing has started in its places, an attempt has nothing to wait for.
+    const awake = found.filter(({ job, task, isQueued }) => !isQueued && !isAsleep(job, task));
+    const taken = new Set(awake.map(({ job }) => placesKey(worker, job)));
+    return found.map((one) => {
+      return { ...one, isQueued: one.isQueued && taken.has(placesKey(worker, one.job)) };
+    });
   }
 
   #measure(state: State, { job, task, worker, isQueued }: Attempt, passedMs: number): Silence {
     const attempt = attemptOf(job.tasks, task);
-    const mark = markOf(job, task, this.#news.activeAt(worker.number, job.number, task));
+    const recorded = recordedBy(job, task);
+    const activeAt = this.#signals.activeAt(worker.number, job.number, task);
     const silence = this.#silenceOf(job.number, task);
-    silence.look = this.#looks;
+    const isNew = silence.attempt === 0;
     if (silence.attempt !== attempt) {
       silence.attempts++;
-      Object.assign(silence, { attempt, attemptMs: 0, awaited: [], mark });
-    } else if (isQueued) {
-      Object.assign(silence, { attemptMs: 0, ms: 0 });
+      Object.assign(silence, { attempt, assignedMs: 0, attemptMs: 0, awaited: [] });
     } else {
-      silence.attemptMs += passedMs;
-      silence.ms += passedMs;
+      silence.assignedMs += passedMs;
+      silence.attemptMs = isQueued ? 0 : silence.attemptMs + passedMs;
     }
-    const hasEnded = (number: number) => state.jobs.peek(number)?.ended !== "";
-    if (silence.mark !== mark || silence.awaited.some(hasEnded)) reset(silence);
-    silence.mark = mark;
-    const awaited = this.#awaitedBy(job, task);
+    silence.ms = isNew || isQueued ? 0 : silence.ms + passedMs;
+    const hasProgressed =
+      (!isNew && recorded !== silence.recorded) ||
+      (activeAt !== undefined && activeAt !== silence.activeAt) ||
+      silence.awaited.some((number) => state.jobs.peek(number)?.ended !== "");
+    if (hasProgressed) reset(silence);
+    Object.assign(silence, { recorded, activeAt, look: this.#looks });
+    const awaited = firstFew(this.#awaitedBy(job, task));
     silence.awaitedAgeMs = awaited.length > 0 ? 0 : silence.awaitedAgeMs + passedMs;
     // A wait that has timed out may be repeated, and otherwise the attempt needs time to continue.
     if (awaited.length > 0 || silence.awaitedAgeMs >= pastLimits.stallMs) silence.awaited = awaited;
@@ -148,32 +163,28 @@ export class Silences {
     return silence;
   }
 
-  #awaitedBy({ number, flow }: Job, task: number): number[] {
-    const awaited: number[] = [];
-    for (const waits of [
-      flow?.families.get(task)?.waits ?? [],
-      this.#news.awaitedBy(number, task),
-    ]) {
-      for (const one of waits) {
-        if (awaited.length === awaitedMax) break;
-        if (one !== ownResult) awaited.push(one);
-      }
-    }
-    return awaited;
+  *#awaitedBy({ number, flow }: Job, task: number): Generator<number> {
+    for (const child of flow?.families.get(task)?.waits ?? []) if (child !== ownResult) yield child;
+    yield* this.#signals.awaitedBy(number, task);
   }
 }
 
+/** Equal for the attempts that compete for the same capacity of a worker. */
+export function placesKey({ number, hosted }: Worker, job: Job): string {
+  return `places ${number} ${hosted ? placesOf(hosted, job).key : ""}`;
+}
+
+/** The first of the items that fit, as far as they can stand for the rest. */
+export function firstFew<T>(items: Iterable<T>, fits: (item: T) => boolean = () => true): T[] {
+  const first: T[] = [];
+  for (const item of items) if (fits(item) && first.push(item) === awaitedMax) break;
+  return first;
+}
+
 function newSilence(): Silence {
-  const times = { attemptMs: 0, ms: 0, awaitedAgeMs: 0 };
-  return {
-    attempt: 0,
-    attempts: 0,
-    hasProgressed: false,
-    awaited: [],
-    mark: "",
-    look: 0,
-    ...times,
-  };
+  const times = { assignedMs: 0, attemptMs: 0, ms: 0, awaitedAgeMs: 0 };
+  const signs = { recorded: "", activeAt: undefined, hasProgressed: false };
+  return { attempt: 0, attempts: 0, awaited: [], look: 0, ...times, ...signs };
 }
 
 function reset(silence: Silence): void {
@@ -181,11 +192,11 @@ function reset(silence: Silence): void {
 }
 
 /** An event adds to the records of a task too, so only the requests of its attempts count. */
-function markOf(job: Job, task: number, activeAt: number | undefined): string {
+function recordedBy(job: Job, task: number): string {
   const steps = stepsOf(job, task);
   const save = job.saves?.byTask.get(task)?.at(-1);
   const recorded = steps?.request ? `${steps.attempt}.${steps.request}` : "";
-  return `${recorded} ${save?.attempt}.${save?.step} ${activeAt}`;
+  return `${recorded} ${save?.attempt}.${save?.step}`;
 }
 
 function isReady({ jobs }: State, number: number, task: number): boolean {

@@ -69,8 +69,8 @@ export class UsualDurations {
       history.isRecalled = true;
       this.#recall(task).then(
         (ms) => addRuns(history, (ms ?? 0) * 1_000, 1),
-        // An unreadable archive is reported elsewhere, and the task only lacks a history.
-        () => {},
+        // An unreadable archive is reported elsewhere, and the next look asks again.
+        () => delete history.isRecalled,
       );
     }
     return quantileMs(history.durations, 0.95);

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { stalledIn, type Standing } from "./wait-graph.ts";
+import { stalledIn, type NodeStatus } from "./wait-graph.ts";
 
 const size = 7;
 const node = fc.nat(size - 1);
@@ -14,13 +14,13 @@ const standing = fc.oneof(
 
 test("a node is stalled if nothing that it reaches moves, and it reaches something stuck or nothing that is not due", () => {
   const graphs = fc.array(standing, { minLength: size, maxLength: size });
-  const property = fc.property(graphs, (graph: Standing<number>[]) => {
-    const standingOf = (one: number) => graph[one] ?? {};
-    const stalled = stalledIn({ standingOf, compare: (a, b) => a - b }, graph.keys());
+  const property = fc.property(graphs, (graph: NodeStatus<number>[]) => {
+    const statusOf = (one: number) => graph[one] ?? {};
+    const stalled = stalledIn({ statusOf, compare: (a, b) => a - b }, graph.keys());
     for (const start of graph.keys()) {
       const reached = new Set([start]);
-      for (const one of reached) standingOf(one).waitsFor?.forEach((next) => reached.add(next));
-      const all = (is: string) => [...reached].filter((one) => standingOf(one).is === is);
+      for (const one of reached) statusOf(one).waitsFor?.forEach((next) => reached.add(next));
+      const all = (is: string) => [...reached].filter((one) => statusOf(one).is === is);
       const [stuck, cause] = [all("stuck"), stalled.get(start)];
       if (all("moving").length > 0) expect(cause).toBeUndefined();
       else if (stuck.length > 0)
@@ -34,7 +34,7 @@ test("a node is stalled if nothing that it reaches moves, and it reaches somethi
 
 test("a deadlock is blamed on one of its members, and not on an older node that only waits for it", () => {
   const waitsFor = [[1], [2], [1]];
-  const standingOf = (one: number) => ({ waitsFor: waitsFor[one] ?? [] });
-  const stalled = stalledIn({ standingOf, compare: (a, b) => a - b }, [0]);
+  const statusOf = (one: number) => ({ waitsFor: waitsFor[one] ?? [] });
+  const stalled = stalledIn({ statusOf, compare: (a, b) => a - b }, [0]);
   expect(stalled.get(0)).toEqual({ node: 1, isCycle: true });
 });

@@ -5,7 +5,7 @@
 //
 // Each node is visited once, however many others wait for it.
 
-export interface Standing<Node> {
+export interface NodeStatus<Node> {
   /** Absent if that depends only on what it waits for. */
   readonly is?: "moving" | "notDue" | "stuck" | undefined;
   readonly waitsFor?: readonly Node[];
@@ -18,14 +18,14 @@ export interface Cause<Node> {
 }
 
 export interface Graph<Node> {
-  readonly standingOf: (node: Node) => Standing<Node>;
+  readonly statusOf: (node: Node) => NodeStatus<Node>;
   /** Of several causes, the first in this order is named. */
   readonly compare: (a: Node, b: Node) => number;
 }
 
 /** Returns the stalled nodes among `starts` and all that they wait for. */
 export function stalledIn<Node>(
-  { standingOf, compare }: Graph<Node>,
+  { statusOf, compare }: Graph<Node>,
   starts: Iterable<Node>,
 ): Map<Node, Cause<Node>> {
   const waiters = new Map<Node, Node[]>();
@@ -33,7 +33,7 @@ export function stalledIn<Node>(
   const sources = { moving: [] as Node[], notDue: [] as Node[], stuck: [] as Node[] };
   // The loop also visits the nodes that it adds.
   for (const node of waiters.keys()) {
-    const { is, waitsFor = [] } = standingOf(node);
+    const { is, waitsFor = [] } = statusOf(node);
     if (is) sources[is].push(node);
     for (const awaited of waitsFor) {
       const known = waiters.get(awaited);

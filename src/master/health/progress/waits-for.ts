@@ -1,15 +1,17 @@
 // Describes one moment as a graph of who waits for whom: attempts, jobs, the ready tasks of a job, and the groups of
 // attempts that use up a limit. Nodes are created on demand, so a look visits only what its starting points wait for.
 
+import { isLendable } from "../../../core/accounting.ts";
+import { versionFloor } from "../../../core/apps/fallback.ts";
 import { classFor } from "../../../core/classes.ts";
-import { assignedTime } from "../../../core/columns.ts";
+import { assignedTime, peekFirstReady } from "../../../core/columns.ts";
+import { failedBuildOf } from "../../../core/environments/failed-builds.ts";
 import { isStuck } from "../../../core/explain/stuck.ts";
 import { awaitsInputs } from "../../../core/flows/children.ts";
 import { isAsleep } from "../../../core/flows/families.ts";
-import { lacksWhatSleepersKeep } from "../../../core/flows/sleep.ts";
-import { placesOf } from "../../../core/hosted/places.ts";
 import { probationLeft } from "../../../core/hosted/suspects.ts";
 import { frontOf } from "../../../core/job-line.ts";
+import { barOf, couldEverRun } from "../../../core/placement/filters.ts";
 import { keyLimitRoom, queueLimitRoom, workerFilters } from "../../../core/placement/filters.ts";
 import { roomBesideGang } from "../../../core/placement/gang-reservation.ts";
 import { keyPaceOf } from "../../../core/rates/rates.ts";
@@ -17,11 +19,11 @@ import { awaitsPairedEnd, keyBlockerOf } from "../../../core/settling/held-keys.
 import { holderAheadOf } from "../../../core/settling/key-sharing.ts";
 import { isSettled, outstandingBelow } from "../../../core/settling/settled.ts";
 import { awaitedUndoIn } from "../../../core/settling/successors.ts";
-import type { Job, State, Worker } from "../../../core/state.ts";
+import type { Amount, Job, State, Worker } from "../../../core/state.ts";
 import { allSteps, suspendedIn } from "../../../core/steps/steps.ts";
 import { taskState } from "../../../protocol/model.ts";
-import type { Attempt } from "./silences.ts";
-import type { Graph, Standing } from "./wait-graph.ts";
+import { firstFew, placesKey, type Attempt } from "./silences.ts";
+import type { Graph, NodeStatus } from "./wait-graph.ts";
 
 export type Node =
   | { readonly kind: "attempt"; readonly job: Job; readonly attempt: Attempt }
@@ -38,17 +40,19 @@ export interface Moment {
   readonly ailing: ReadonlyMap<number, string>;
 }
 
+/** A class that has had an assignment this recently is being served. */
+export const servedMs = 3_000;
+
 const moving = { is: "moving" } as const;
 const notDue = { is: "notDue" } as const;
 
-/** A job may have any number of children. The oldest start first, so they stand for the rest. */
-const edgesMax = 1_000;
+/** The most jobs and workers that one graph visits. Any further job counts as moving. */
+const visitsMax = 20_000;
 
 export class WaitsFor implements Graph<Node> {
   readonly #moment: Moment;
   readonly #nodes = new Map<string, Node>();
   #byGroup: Map<string, Attempt[]> | undefined;
-  /** A measure of the work done so far. */
   visits = 0;
 
   constructor(moment: Moment) {
@@ -68,8 +72,8 @@ export class WaitsFor implements Graph<Node> {
     return this.#node(`ready ${job.number}`, () => ({ kind: "ready", job }));
   }
 
-  readonly standingOf = (node: Node): Standing<Node> => {
-    this.visits++;
+  readonly statusOf = (node: Node): NodeStatus<Node> => {
+    if ((node.kind === "job" || node.kind === "ready") && this.visits++ >= visitsMax) return moving;
     switch (node.kind) {
       case "attempt":
         return this.#ofAttempt(node.attempt);
@@ -88,31 +92,31 @@ export class WaitsFor implements Graph<Node> {
     return rankA - rankB || ageA - ageB;
   };
 
-  #ofAttempt(attempt: Attempt): Standing<Node> {
+  #ofAttempt(attempt: Attempt): NodeStatus<Node> {
     const { state, isOverdue } = this.#moment;
     const { job, task, worker, isQueued, silence } = attempt;
-    if (isQueued) return waitingFor(this.#groups(placesGroup(worker, job)));
+    if (isQueued) return waitingFor(this.#groups(placesKey(worker, job)));
     if (!isOverdue(attempt)) return moving;
     const awaited = this.#jobs(silence?.awaited ?? []);
     if (awaited.length > 0) return { waitsFor: awaited };
     // It may be polling its children, or waiting for the other members of its gang.
-    const children = take(outstandingBelow(state, job)).filter(
-      ({ ended, spec }) => ended === "" && spec.childOf?.task === task,
-    );
+    const family = job.flow?.families.get(task)?.children.keys() ?? [];
+    const children = this.#jobs(firstFew(family, (child) => state.jobs.peek(child)?.ended === ""));
     const members = job.gang ? this.#groups(`job ${job.number}`) : [];
-    return { is: "stuck", waitsFor: [...children.map((one) => this.job(one)), ...members] };
+    return { is: "stuck", waitsFor: [...children, ...members] };
   }
 
-  #ofJob(job: Job): Standing<Node> {
+  #ofJob(job: Job): NodeStatus<Node> {
     const { state } = this.#moment;
     const attempts = this.#groups(`job ${job.number}`);
     if (job.ended !== "") {
-      const below = take(outstandingBelow(state, job)).filter((one) => !isSettled(state, one));
+      if (isSettled(state, job)) return moving;
+      const below = firstFew(outstandingBelow(state, job), (one) => !isSettled(state, one));
       return waitingFor([...attempts, ...below.map((one) => this.job(one))]);
     }
     if (job.spec.serves) return notDue;
     const has = (byte: number) => (job.tasks.counts[byte] ?? 0) > 0;
-    const parts: Standing<Node>[] = [{ waitsFor: attempts }];
+    const parts: NodeStatus<Node>[] = [{ waitsFor: attempts }];
     if (has(taskState.ready)) parts.push({ waitsFor: [this.ready(job)] });
     if (has(taskState.backoff)) parts.push(this.#ofBackoff(job));
     if (has(taskState.waiting)) parts.push(this.#ofWaiting(job));
@@ -124,26 +128,29 @@ export class WaitsFor implements Graph<Node> {
   }
 
   /** Only a wait for a child is due. A retry, a manual retry, a sleep and a wait for an event are not. */
-  #ofBackoff(job: Job): Standing<Node> {
-    const waits = take(allSteps(job)).flatMap((one) => (one.isSuspended ? one.waits : []));
+  #ofBackoff(job: Job): NodeStatus<Node> {
+    const waits = firstFew(allSteps(job), (one) => one.isSuspended).flatMap((one) => one.waits);
     const children = waits.flatMap(({ child }) => child || []);
     const isRetrying = (job.tasks.counts[taskState.backoff] ?? 0) > suspendedIn(job);
     return waitingFor(this.#jobs(children), isRetrying || children.length < waits.length);
   }
 
-  #ofWaiting(job: Job): Standing<Node> {
+  #ofWaiting(job: Job): NodeStatus<Node> {
     const { state, time } = this.#moment;
     if (job.wakeTime > time || awaitsInputs(job)) return notDue;
-    const upstream = take(job.waitsFor)
-      .concat(job.pairedWith)
-      .flatMap((number) => state.jobs.get(number) ?? [])
-      .filter((one) => one.ended === "" || awaitedUndoIn(state, job, one));
+    const blocks = (number: number) => {
+      const other = state.jobs.get(number);
+      return (
+        other !== undefined && (other.ended === "" || Boolean(awaitedUndoIn(state, job, other)))
+      );
+    };
+    const upstream = [job.waitsFor, job.pairedWith].flatMap((all) => firstFew(all, blocks));
     const holder = awaitsPairedEnd(state, job) ? undefined : keyBlockerOf(state, job);
-    return { waitsFor: [...upstream, ...(holder ? [holder] : [])].map((one) => this.job(one)) };
+    return { waitsFor: [...this.#jobs(upstream), ...(holder ? [this.job(holder)] : [])] };
   }
 
   /** The narrowest limit that is reached decides. Progress elsewhere in a busy queue does not free a key. */
-  #ofReady(job: Job): Standing<Node> {
+  #ofReady(job: Job): NodeStatus<Node> {
     const { state } = this.#moment;
     const { queue: name, concurrency } = job.spec;
     const queue = state.queues.get(name);
@@ -171,10 +178,10 @@ export class WaitsFor implements Graph<Node> {
     return waitingFor([...waitsFor, ...sharing], is === "notDue" || isPaced);
   }
 
-  #ofWorkers(job: Job): Standing<Node> {
+  #ofWorkers(job: Job): NodeStatus<Node> {
     const { state, time, ailing } = this.#moment;
     const own = classFor(state, job);
-    const task = Math.max(0, job.tasks.state.indexOf(taskState.ready, job.tasks.readyFrom));
+    const task = peekFirstReady(job.tasks);
     const waitsFor: Node[] = [];
     let [fits, hasBackoff] = [false, false];
     for (const worker of state.workers.values()) {
@@ -184,21 +191,43 @@ export class WaitsFor implements Graph<Node> {
         ({ refuses }) => refuses(state, job, own, worker, time, task) !== undefined,
       );
       if (filter && (!filter.passing || filter.name === "state")) continue;
+      const barredUntil = this.#barredUntil(job, task, worker, filter?.name);
+      if (barredUntil === Infinity) continue;
       fits = true;
-      if (endsByItself.has(filter?.name) || probationLeft(job, worker, time) > 0) hasBackoff = true;
+      if (barredUntil > time) hasBackoff = true;
       else if (filter || job.gang) {
-        const needsSleepers =
-          filter?.name === "asleep" ||
-          filter?.name === "suspects" ||
-          lacksWhatSleepersKeep(state, job, worker);
-        const name = needsSleepers ? `worker ${worker.number}` : placesGroup(worker, job);
-        const [group] = this.#groups(name);
-        if (group?.kind === "group" && group.isMoving) return moving;
-        if (group) waitsFor.push(group);
-      }
+        const inTheWay = this.#inTheWay(job, worker, filter?.name);
+        if (inTheWay.some((one) => one.kind === "group" && one.isMoving)) return moving;
+        waitsFor.push(...inTheWay);
+      } else if (time - own.headSince < servedMs) return moving;
     }
     // Work that no worker fits has its own report.
     return waitingFor(waitsFor, !fits || hasBackoff);
+  }
+
+  /** Some filters keep a task off a worker until a time, as a backoff does, or for as long as another worker exists. */
+  #barredUntil(job: Job, task: number, worker: Worker, filter: string | undefined): number {
+    const { state, time } = this.#moment;
+    if (filter === "version") return versionFloor(state, job, time, couldEverRun).until;
+    if (filter === "retry") return barOf(state, job, task, worker, time)?.until ?? 0;
+    if (filter === "environment") return Math.max(time + 1, failedBuildOf(job, worker)?.until ?? 0);
+    return time + probationLeft(job, worker, time);
+  }
+
+  #inTheWay(job: Job, worker: Worker, filter: string | undefined): Node[] {
+    const { state } = this.#moment;
+    if (filter === "asleep" || filter === "suspects")
+      return this.#groups(`worker ${worker.number}`);
+    const own = filter === "reserved" && state.reserved.get(worker.number);
+    const reserving = own && frontOf(own.open);
+    if (reserving) return [this.ready(reserving)];
+    // Work that flows on the worker's CPUs does not free its GPU.
+    const isLacking = ([name, amount]: Amount) =>
+      (worker.total.get(name) ?? 0) - (worker.used.get(name) ?? 0) < amount;
+    const scarce = job.amounts.find(
+      (one) => !worker.hosted && !isLendable(one[0]) && isLacking(one),
+    );
+    return this.#groups(scarce ? `amount ${worker.number} ${scarce[0]}` : placesKey(worker, job));
   }
 
   #jobs(numbers: readonly number[]): Node[] {
@@ -227,11 +256,8 @@ export class WaitsFor implements Graph<Node> {
   }
 }
 
-/** These filters keep a task off a worker for a limited time, as a backoff does. */
-const endsByItself: ReadonlySet<string | undefined> = new Set(["version", "environment", "retry"]);
-
 /** Work that is due and has nothing in its way should have started, whatever the reason is that it has not. */
-function waitingFor(waitsFor: readonly Node[], isExcused = false): Standing<Node> {
+function waitingFor(waitsFor: readonly Node[], isExcused = false): NodeStatus<Node> {
   if (isExcused) return { is: "notDue", waitsFor };
   return waitsFor.length > 0 ? { waitsFor } : { is: "stuck" };
 }
@@ -243,10 +269,12 @@ function groupsOf(attempts: readonly Attempt[]): Map<string, Attempt[]> {
     const { queue, concurrency } = job.spec;
     const names = [`job ${job.number}`, `worker ${worker.number}`];
     if (concurrency) names.push(`key ${concurrency.key}`);
+    for (const [name] of isQueued ? [] : job.amounts)
+      if (!isLendable(name)) names.push(`amount ${worker.number} ${name}`);
     // An attempt that sleeps has lent its place.
     if (!isAsleep(job, task)) {
       names.push(`queue ${queue}`);
-      if (!isQueued) names.push(placesGroup(worker, job));
+      if (!isQueued) names.push(placesKey(worker, job));
     }
     for (const name of names) {
       const group = groups.get(name);
@@ -257,19 +285,8 @@ function groupsOf(attempts: readonly Attempt[]): Map<string, Attempt[]> {
   return groups;
 }
 
-/** The attempts that compete with the job for the worker's capacity. */
-function placesGroup({ number, hosted }: Worker, job: Job): string {
-  return `places ${number} ${hosted ? placesOf(hosted, job).key : ""}`;
-}
-
 function orderOf(node: Node): [rank: number, age: number] {
   if (node.kind === "group") return [3, 0];
   if (node.kind !== "attempt") return [2, node.job.number];
   return [Number(node.attempt.isQueued), assignedTime(node.job, node.attempt.task)];
-}
-
-function take<T>(items: Iterable<T>): T[] {
-  const first: T[] = [];
-  for (const item of items) if (first.push(item) === edgesMax) break;
-  return first;
 }

@@ -1,21 +1,20 @@
-// Words the stalls that the rule of progress has found (X29). One that blocks other work is a trouble of the queue
+// Describes the stalls that the rule of progress has found (X29). One that blocks other work is a trouble of the queue
 // whose work waits. An attempt that hangs with nothing behind it is only a warning.
 
-import { attemptOf, isHeld } from "../../../core/columns.ts";
+import { attemptOf, isHeld, peekFirstReady } from "../../../core/columns.ts";
 import { explain } from "../../../core/explain/explain.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Trouble } from "../../../core/troubles/trouble.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { taskState } from "../../../protocol/model.ts";
 import { count, duration, shortId } from "../../../protocol/text.ts";
-import type { ProgressWatch, Stall } from "../progress/progress-watch.ts";
-import { asTrouble, bad, warn, type Problem } from "./problem.ts";
+import type { ProgressWatch, WorkStall } from "../progress/progress-watch.ts";
+import { asTrouble, bad, warn, type Observation, type Problem } from "./problem.ts";
 
 export function ofProgress(state: State, time: number, watch: ProgressWatch): Problem[] {
-  const byQueue = new Map<string, Stall>();
+  const byQueue = new Map<string, WorkStall>();
   const blamed = new Set<string>();
-  const byTask = new Map<string, { readonly oldest: Stall; all: number }>();
-  for (const stall of watch.stalls) {
+  const byTask = new Map<string, { readonly oldest: WorkStall; all: number }>();
+  for (const stall of watch.found) {
     const { task } = stall.job.spec;
     if (stall.blocked) {
       blamed.add(task);
@@ -25,24 +24,27 @@ export function ofProgress(state: State, time: number, watch: ProgressWatch): Pr
       if (hung.all++ === 0) byTask.set(task, hung);
     }
   }
-  const inherited = [...state.troubles.values()].filter(
-    ({ name, about }) => name === "WorkStalled" && !byQueue.has(about),
-  );
+  const inherited = [...inheritedStalls(state, watch)].filter(([queue]) => !byQueue.has(queue));
   const first = <T>(all: Iterable<T>) => [...all].slice(0, pastLimits.troublesEachMax);
   return [
     ...first(byQueue).map(([queue, stall]) => blocking(state, time, queue, stall)),
-    ...inherited.flatMap((trouble) => continued(state, watch, trouble)),
+    ...inherited.map(([, problem]) => problem),
     ...first(byTask.values()).map(({ oldest, all }) => hanging(oldest, all)),
   ];
 }
 
+/** The stalls that block other work now. Their troubles stay open for a minute longer. */
+export function blockingStalls(state: State, time: number, watch: ProgressWatch): Observation[] {
+  return ofProgress(state, time, watch).flatMap(({ troubles = [] }) => troubles);
+}
+
 /** The name by which commands take the task that is to blame. */
-export function blamedName({ job, attempt }: Stall): string {
+export function blamedName({ job, attempt }: WorkStall): string {
   return attempt && job.tasks.count > 1 ? `${shortId(job.id)}/${attempt.task}` : shortId(job.id);
 }
 
 /** "job 4f2a (charge) has made no progress for 1m 10s on worker w1, and usually takes 5 ms" */
-export function silenceText(stall: Stall): string {
+export function silenceText(stall: WorkStall): string {
   const { job, attempt, silentMs, usualMs, isDeadlock } = stall;
   const what = attempt && job.tasks.count > 1 ? "task" : "job";
   const where = attempt ? ` on worker ${attempt.worker.info.id}` : "";
@@ -58,7 +60,7 @@ export interface Remedy {
   readonly command: string;
 }
 
-export function remedyOf(stall: Stall): Remedy {
+export function remedyOf(stall: WorkStall): Remedy {
   const { job, attempt, isDeadlock } = stall;
   const name = blamedName(stall);
   const cancel = `skein ${name.includes("/") ? "task" : "job"} cancel ${name}`;
@@ -80,7 +82,7 @@ export function remedyOf(stall: Stall): Remedy {
   return { text, command: cancel };
 }
 
-function blocking(state: State, time: number, queue: string, stall: Stall): Problem {
+function blocking(state: State, time: number, queue: string, stall: WorkStall): Problem {
   const { job, attempt, isDeadlock } = stall;
   const { text: remedy, command } = remedyOf(stall);
   const advice = attempt || isDeadlock ? remedy : whyNotStarted(state, time, job);
@@ -103,11 +105,11 @@ function appOf(state: State, job: Job | undefined): string {
 function whyNotStarted(state: State, time: number, { number }: Job): string {
   const job = state.jobs.get(number);
   if (!job) return "";
-  const task = Math.max(0, job.tasks.state.indexOf(taskState.ready, job.tasks.readyFrom));
+  const task = peekFirstReady(job.tasks);
   return explain(state, job, task, time).verdict;
 }
 
-function hanging(oldest: Stall, all: number): Problem {
+function hanging(oldest: WorkStall, all: number): Problem {
   const remedy = remedyOf(oldest).text;
   // Nothing waits for it, and it may only be slow, so the hint is not the command that cancels it.
   const command = `skein why ${blamedName(oldest)}`;
@@ -116,7 +118,14 @@ function hanging(oldest: Stall, all: number): Problem {
   return { ...warn(`${silent}.${others} ${remedy}`, command, linkTo(oldest)), isOfOneTask: true };
 }
 
-/** A new leader measures every silence from its election. A failover must not make a hung attempt look healthy. */
+/** By queue. A new leader measures every silence from its election, which must not make a hung attempt look healthy. */
+export function inheritedStalls(state: State, watch: ProgressWatch): Map<string, Problem> {
+  const open = [...state.troubles.values()].filter(({ name }) => name === "WorkStalled");
+  return new Map(
+    open.flatMap((trouble) => continued(state, watch, trouble).map((one) => [trouble.about, one])),
+  );
+}
+
 function continued(state: State, watch: ProgressWatch, trouble: Trouble): Problem[] {
   const { about, text, hint, facts = {} } = trouble;
   const [id, task, attempt] = [
@@ -127,10 +136,10 @@ function continued(state: State, watch: ProgressWatch, trouble: Trouble): Proble
   const job = state.jobs.get(state.jobNumbers.get(id) ?? 0);
   if (!job || attemptOf(job.tasks, task) !== attempt || !watch.isUndecided(state, job, task))
     return [];
-  const known = { app: String(facts["app"]), job: id, task, attempt };
+  const known = { ...facts, app: String(facts["app"]), job: id, task, attempt };
   return [asTrouble(bad(text, hint, `/jobs/${id}`), { name: "WorkStalled", about, facts: known })];
 }
 
-function linkTo({ job, attempt }: Stall): string {
+function linkTo({ job, attempt }: WorkStall): string {
   return attempt ? `/jobs/${job.id}/${attempt.task}` : `/jobs/${job.id}`;
 }

@@ -1,6 +1,7 @@
 // Finds tasks that wait for something other than a busy worker: for a worker that does not exist, or in a paused
 // or full queue. Waiting for busy workers is normal for as long as their work makes progress (X29).
 
+import { peekFirstReady } from "../../../core/columns.ts";
 import { isPausedFor } from "../../../core/environments/failed-builds.ts";
 import { explain } from "../../../core/explain/explain.ts";
 import { isStuck, stuckTasks, type StuckTasks } from "../../../core/explain/stuck.ts";
@@ -10,7 +11,6 @@ import { regularWorkers } from "../../../core/on-worker.ts";
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Queue, State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
-import { taskState } from "../../../protocol/model.ts";
 import type { Facts } from "../../../protocol/model/cluster.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import { retellOldTrouble } from "../../../protocol/old-messages.ts";
@@ -37,8 +37,7 @@ export function ofStuck(
     .slice(0, pastLimits.troublesEachMax)
     .map((stuck) => {
       const { job } = stuck;
-      const { state: states, readyFrom } = job.tasks;
-      const first = Math.max(0, states.indexOf(taskState.ready, readyFrom));
+      const first = peekFirstReady(job.tasks);
       const { verdict } = explain(state, job, first, time, { ailing: said });
       const hint = `skein why ${shortId(job.id)}`;
       // One job with wrong needs must not fail a health check of the whole cluster.

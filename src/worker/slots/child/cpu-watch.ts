@@ -63,8 +63,10 @@ export function readCpu(strays: readonly number[], countsSlot: boolean): CpuRead
     if (!stat) continue;
     const isSlot = pid === process.pid;
     const isCounted = countsSlot || !isSlot;
-    const ownMs = isCounted ? msAt(stat, own) - (isSlot ? msAt(watchdog, own) : 0) : 0;
-    cpuMs.set(pid, ownMs + msAt(stat, ofEndedChildren));
+    const ownMs = isCounted
+      ? msAt(stat, utimeField) - (isSlot ? msAt(watchdog, utimeField) : 0)
+      : 0;
+    cpuMs.set(pid, ownMs + msAt(stat, cutimeField));
     const runs = (thread: number) =>
       thread !== ownThread && statFields(`${pid}/task/${thread}`)?.[0] === "R";
     isRunnable ||= isCounted && threadsOf(pid).some(runs);
@@ -73,8 +75,8 @@ export function readCpu(strays: readonly number[], countsSlot: boolean): CpuRead
 }
 
 /** The positions of utime and cutime. Each is followed by its time in the kernel. */
-const own = 11;
-const ofEndedChildren = 13;
+const utimeField = 11;
+const cutimeField = 13;
 
 function msAt(stat: readonly string[], at: number): number {
   return (Number(stat[at]) + Number(stat[at + 1])) * tickMs;
