@@ -73,7 +73,7 @@ test("every alert and every trouble has its runbook, and there is no other", () 
   const alerts = [...read(alertsPath).matchAll(/- alert: (\w+)/g)].map(([, name]) => name ?? "");
   const urls = [...read(alertsPath).matchAll(/runbook_url: (\S+)/g)].map(([, url]) => url);
   const sections = [...read("docs/runbooks.md").matchAll(/^## (.+)$/gm)].map(([, name]) => name);
-  expect(alerts).toHaveLength(23);
+  expect(alerts).toHaveLength(25);
   const troubles = Object.keys(troubleSubjects).filter((name) => !alerts.includes(`Skein${name}`));
   expect(sections.toSorted()).toEqual([...alerts, ...troubles].toSorted());
   expect(urls).toEqual(alerts.map((name) => `docs/runbooks.md#${name.toLowerCase()}`));
@@ -109,6 +109,7 @@ test("a trouble has the threshold of the alert with its name (X14)", () => {
     ScheduleStopped: 0,
     TaskFailing: 0,
     WorkStalled: 0,
+    UndoFailing: 0,
     UndoFailed: 0,
     TokenEnding: pastLimits.tokenEndingMs / 1_000,
   });

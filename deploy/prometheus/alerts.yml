@@ -189,11 +189,19 @@ groups:
         annotations:
           summary: 'Most of the recent jobs of task {{ $labels.task }} have failed.'
           runbook_url: docs/runbooks.md#skeintaskfailing
+      - alert: SkeinUndoFailing
+        expr: max by (task) (skein_undo_failing{job="skein"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'An undo of task {{ $labels.task }} has been failing for 15 minutes.'
+          runbook_url: docs/runbooks.md#skeinundofailing
       - alert: SkeinUndoFailed
         expr: max(skein_failed_undos{job="skein"}) > 0
         for: 1m
         labels:
-          severity: warning
+          severity: critical
         annotations:
           summary: '{{ $value }} undos have failed, so their work has not been reversed.'
           runbook_url: docs/runbooks.md#skeinundofailed

@@ -155,6 +155,7 @@ function hashJob(job: Job): readonly [number, number] {
     job.outgrown ??
     job.cached ??
     job.overtakenBy ??
+    job.failingSince ??
     job.raisedMemory;
   const lists = job.waitsFor.size + job.pairedWith.length + job.deaths.size;
   if (!isLean(job) || isRare || lists > 0) return hashOf(describeJob(job));
@@ -232,6 +233,7 @@ function describeJob(job: Job): string {
     ...(job.waivesUndos ? ["waived"] : []),
     ...(job.holdsKey ? ["holds its key"] : []),
     ...(job.overtakenBy === undefined ? [] : [job.overtakenBy]),
+    ...(job.failingSince === undefined ? [] : ["failing", job.failingSince]),
     ...(job.gang ? [describeGang(job.gang)] : []),
     ...(job.callerId === "" ? [] : [describeEnqueued(job)]),
     ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),

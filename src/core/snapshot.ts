@@ -15,7 +15,7 @@ import { decodeJob, encodeJob, isSimple } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
-import { featureLevels, appsLevel, ninthLevel } from "./masters/feature-level.ts";
+import { featureLevels, appsLevel, ninthLevel, tenthLevel } from "./masters/feature-level.ts";
 import { levelOf, roleLevel, scheduleLevel, specLevel } from "./masters/level-table.ts";
 import { packWaiting } from "./packing/pack.ts";
 import { joinRows, RowRun, type ReadRows } from "./packing/rows.ts";
@@ -47,6 +47,7 @@ import { owesUndo } from "./undos/status.ts";
 import { countJob, countKeys, packedJobs } from "./footprint.ts";
 import { deriveSettling } from "./settling/track.ts";
 import { decodeStreaks } from "./retries/streaks.ts";
+import { deriveFailingUndos } from "./undos/failing.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -193,6 +194,7 @@ function withoutDerived(state: State) {
     rested: _rested,
     undosReady: _undosReady,
     failedUndos: _failedUndos,
+    failingUndos: _failingUndos,
     outstanding: _outstanding,
     predecessors: _predecessors,
     heldKeys: _heldKeys,
@@ -295,6 +297,7 @@ function versionFor(state: State): number {
     if (job.outgrown ?? job.raisedMemory) needs(levelOf("memoryRaised"));
     if (job.steps) needs(levelOfSteps(job));
     if (job.versionRank ?? job.retries ?? job.stopping?.incomplete) needs(ninthLevel);
+    if (job.failingSince !== undefined) needs(tenthLevel);
     if (job.waivesUndos) needs(levelOf("undosWaived"));
     for (const one of job.suspects?.values() ?? []) if (one.hostLosses) needs(hostedLevel);
     if (job.idReusedBy) needs(levelOf("idReused"));
@@ -374,6 +377,7 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): Sta
   state.callerIds.reserve(callerIds);
   restoreJobs(state, jobs ?? (loose["jobs"] as Plain[]));
   deriveSettling(state);
+  deriveFailingUndos(state);
   for (const number of state.finished) noteRetirable(state, state.jobs.get(number));
   for (const job of state.jobs.unpacked()) if (job.ended === "") pairUp(state, job);
   for (const worker of state.workers.values()) deriveSlots(state, worker);

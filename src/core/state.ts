@@ -138,6 +138,8 @@ export interface State {
   readonly undosReady: Map<TaskSteps, Job>;
   /** Derived: the latest job of each undo that has failed or was cancelled, until a retry succeeds. They stay in the state (Q19). */
   readonly failedUndos: Set<JobNumber>;
+  /** Derived: an undo's name → its jobs that have `failingSince`, the earliest first. They are never packed. */
+  readonly failingUndos: Map<string, Set<Job>>;
   /** Derived: the id of a job → its outstanding children and undos (see settling/settled.ts). */
   readonly outstanding: Map<string, Set<Job>>;
   /** Derived: the unsuccessful jobs that are outstanding, by each name that a successor may share. */
@@ -284,6 +286,8 @@ export interface Job {
   idReusedBy?: string;
   /** The id of the first successor that started while this job was outstanding (F12). */
   overtakenBy?: string;
+  /** For an unfinished undo: the cluster time of its first failure since it last made progress (Q20). */
+  failingSince?: number;
   /** Its turn with its held key has begun, and it is not settled yet (F13). */
   holdsKey?: true | undefined;
   readonly classKey: string;
@@ -829,6 +833,7 @@ function createDerived() {
     rested: new Set(),
     undosReady: new Map(),
     failedUndos: new Set(),
+    failingUndos: new Map(),
     outstanding: new Map(),
     predecessors: new Map(),
     heldKeys: new Map(),

@@ -328,9 +328,14 @@ export function release(state: State, job: Job, task: number, worker: Worker): v
   touch(state, job, worker);
 }
 
+/** The greatest value that the column of failures holds. */
+const failuresCountedMax = 0xffff;
+
 /** Counts a failure against the task's allowed attempts. */
 export function chargeFailure(state: State, job: Job, task: number): void {
   const run = runOf(state, job);
+  // The column would wrap to 0, which would restart the backoff of an undo with unlimited attempts.
+  if (job.spec.undoOf && run.failures[task] === failuresCountedMax) return;
   sumTask(job, task, -1);
   run.failures[task] = (run.failures[task] ?? 0) + 1;
   sumTask(job, task, 1);

@@ -6,6 +6,7 @@ import { concurrencyKey, hash, jobRef, labels, milliseconds, name } from "./fiel
 import { limits } from "./limits.ts";
 import { backoffMaxDefaultMs, failureModes, overlaps, uniqueScopes } from "./model.ts";
 import { plainNames, type FieldName } from "./model/job-fields.ts";
+import { unlimitedAttempts } from "./model/unlimited-attempts.ts";
 
 export const rateSchema = z.strictObject({
   count: z.int().min(1).max(limits.rateCountMax),
@@ -79,8 +80,10 @@ export const codeSchema = z.discriminatedUnion("kind", [
   }),
 ]);
 
+const attemptsMax = 1000;
+
 export const retryFields = {
-  attempts: z.int().min(1).max(1000),
+  attempts: z.int().min(1).max(attemptsMax),
   backoffMs: milliseconds,
   backoffMaxMs: milliseconds,
   finalErrors: z.array(z.string().max(128)).max(64),
@@ -91,22 +94,46 @@ export const retryFields = {
     .optional(),
 };
 
-/** In its result, `backoffMs` is never above `backoffMaxMs`. */
+const retryShape = {
+  attempts: retryFields.attempts.default(1),
+  backoffMs: milliseconds.default(1_000),
+  backoffMaxMs: milliseconds.optional().meta({
+    default: backoffMaxDefaultMs,
+    description: "The maximum backoff. If omitted, it is at least backoffMs.",
+  }),
+  finalErrors: retryFields.finalErrors.default([]),
+};
+
 const retrySchema = z
+  .strictObject({ ...retryShape, memoryMax: retryFields.memoryMax })
+  .transform(withBackoffMax);
+
+const undoRetrySchema = z
   .strictObject({
-    attempts: retryFields.attempts.default(1),
-    backoffMs: milliseconds.default(1_000),
-    backoffMaxMs: milliseconds.optional().meta({
-      default: backoffMaxDefaultMs,
-      description: "The maximum backoff. If omitted, it is at least backoffMs.",
-    }),
-    finalErrors: retryFields.finalErrors.default([]),
-    memoryMax: retryFields.memoryMax,
+    ...retryShape,
+    attempts: z
+      .int()
+      .min(1)
+      .refine(
+        (attempts) => attempts <= attemptsMax || attempts === unlimitedAttempts,
+        `at most ${attemptsMax}, or unlimited`,
+      )
+      .default(1)
+      .meta({ description: `At most ${attemptsMax}, or ${unlimitedAttempts} for no limit.` }),
   })
-  .transform(({ attempts, backoffMs, backoffMaxMs: given, ...rest }) => {
-    const backoffMaxMs = given ?? Math.max(backoffMs, backoffMaxDefaultMs);
-    return { attempts, backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs, ...rest };
-  });
+  .refine(
+    ({ attempts, backoffMs, backoffMaxMs }) =>
+      attempts !== unlimitedAttempts || (backoffMs > 0 && backoffMaxMs !== 0),
+    "a policy with a backoff above 0, because its attempts are unlimited",
+  )
+  .transform(withBackoffMax);
+
+/** In its result, `backoffMs` is never above `backoffMaxMs`. */
+function withBackoffMax<Given extends z.output<z.ZodObject<typeof retryShape>>>(given: Given) {
+  const { attempts, backoffMs, backoffMaxMs: stated, ...rest } = given;
+  const backoffMaxMs = stated ?? Math.max(backoffMs, backoffMaxDefaultMs);
+  return { attempts, backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs, ...rest };
+}
 
 /** The compiler requires exactly the fields of `jobFields` that a client can set. */
 export const jobSpecSchema = z.strictObject({
@@ -200,6 +227,8 @@ export const jobSpecSchema = z.strictObject({
   cache: z.strictObject({ ageMs: z.int().min(0) }).optional(),
   /** The function has an `undo`, which runs for each task that starts and does not succeed. */
   undo: z.boolean().optional(),
+  /** The retry policy of the undo. Without it, the undo has the task's. */
+  undoRetry: undoRetrySchema.optional(),
 } satisfies Record<Exclude<FieldName, FieldName<"master">>, z.ZodType>);
 
 type Shape = typeof jobSpecSchema.shape;

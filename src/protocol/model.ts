@@ -263,6 +263,8 @@ export interface JobSpec {
   readonly cache?: { readonly ageMs: number } | undefined;
   /** The task in the bundle has an `undo`. For a named job, the current definition says so. */
   readonly undo?: boolean | undefined;
+  /** The undo's own retry policy, whose `attempts` may be `unlimitedAttempts`. A named job has it in its definition. */
+  readonly undoRetry?: Omit<Retry, "memoryMax"> | undefined;
   /** The task that this job undoes. Only the core sets this. */
   readonly undoOf?: { readonly job: JobId; readonly task: number } | undefined;
   /** The leader sets this for a retry, an invoked child, an undo and a job with a cause. Any other job's seed is its id. */

@@ -91,6 +91,8 @@ export const jobSchema = z.object({
   children: z.int().optional(),
   /** The task that this job undoes. */
   undoOf: z.object({ job: z.string(), task: z.int() }).optional(),
+  /** Set for an unfinished undo that is retried until it succeeds. Absent in lists. */
+  unlimitedAttempts: z.literal(true).optional(),
   /** The undos of its tasks: up to 10, those that have not succeeded first. Absent if there are none, and in lists. */
   undos: z.object({ total: z.int(), items: z.array(undoSchema) }).optional(),
   /** With `?deletion=true`: what deleting the job by its id would remove. */

@@ -7,12 +7,12 @@ import { withOlderNames } from "../protocol/policy/older-names.ts";
 import { runWithAliases } from "./aliases.ts";
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
-import type { TaskPolicy } from "../protocol/policy/policy.ts";
+import type { TaskPolicy, UndoRetry } from "../protocol/policy/policy.ts";
 import { taskMark, withModule, type Task } from "./task.ts";
 import { withCodec } from "./values/task-codec.ts";
 import type { CommandResult, Json } from "./values/types.ts";
 import { parseCores, type Cores } from "../protocol/policy/units.ts";
-import { skeinCheckFlowOptions } from "./flow-options.ts";
+import { skeinCheckFlowOptions, skeinUndoPolicy } from "./flow-options.ts";
 import type { UndoneTask } from "./undone-task.ts";
 
 /** The options of `defineTask`. It also accepts `input`: a schema, such as a Zod schema, that validates each input. */
@@ -31,14 +31,21 @@ export interface TaskOptions<
   readonly run: (input: Input, ctx: Context) => Output | Promise<Output>;
   /**
    * Compensates for a task that started and then failed permanently or was cancelled. It runs once, as a separate
-   * job with steps and the task's retry policy, after the task's attempt has stopped and its children are undone.
+   * job with its own steps, after the task's attempt has stopped and its children are undone. Give it an `undoRetry`.
    *
    * @example
    * undo: (trip, ctx, { keyOf }) => ctx.step("release", () => hotel.cancelByKey(keyOf("book"))),
+   * undoRetry: { attempts: Infinity },
    */
   readonly undo?:
     | ((input: NoInfer<Input>, ctx: NoInfer<Context>, undone: UndoneTask) => unknown)
     | undefined;
+  /**
+   * The retry policy of `undo`. By default the undo has the task's policy, so an outage that exhausts the task's
+   * attempts can exhaust the undo's too. With `attempts: Infinity`, it is retried until it succeeds, throws a final
+   * error or is cancelled, and the job keeps its held key meanwhile.
+   */
+  readonly undoRetry?: UndoRetry | undefined;
   /**
    * The error classes that a `catch` around a step tests with `instanceof`. A replay rebuilds a step's error with
    * its class and its own properties. With this option, even an empty list, the first run gets that rebuilt error
@@ -91,13 +98,14 @@ export function defineTask<Input, Output, Setup = undefined, Name extends string
 export function defineTask(
   options: Definition<never, unknown, never> & { readonly input?: StandardSchemaV1 | undefined },
 ): Task<never, unknown> {
-  const { name, input, run, setup, undo, errors, module, ...policy } = options;
+  const { name, input, run, setup, undo, undoRetry, errors, module, ...policy } = options;
   const task: Task<never, unknown> = {
     [taskMark]: true,
     kind: "function",
     name: checkName(name),
-    // Older versions would ignore the member `undo`, but they refuse a policy with an unknown name.
-    policy: withCoresAsNumber(withOlderNames({ ...policy, ...(undo && { undo: true }) })),
+    policy: withCoresAsNumber(
+      withOlderNames({ ...policy, ...(undo && skeinUndoPolicy(undoRetry)) }),
+    ),
     input,
     run: runWithAliases(run),
     setup,

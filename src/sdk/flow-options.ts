@@ -1,13 +1,37 @@
-// Checks the options `undo` and `errors` of a task's definition. This file is part of every bundle.
+// Checks the options `undo`, `undoRetry` and `errors` of a task's definition. This file is part of every bundle.
 
 import { undoFault } from "../protocol/apps/undos.ts";
+import { unlimitedAttempts } from "../protocol/model/unlimited-attempts.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import type { UndoRetry } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
 
 /** The prefix keeps this name from colliding with a user's own at the top level of a bundle. */
 export function skeinCheckFlowOptions(task: Task<never, unknown>, options: object): void {
   if ("errors" in options && options.errors !== undefined) checkErrors(task.name, options.errors);
   if ("undo" in options && options.undo !== undefined) checkUndo(task, options.undo);
+  if ("undoRetry" in options && options.undoRetry !== undefined)
+    checkUndoRetry(task, options.undoRetry);
+}
+
+/** Older versions would ignore these as members of the task, but they refuse a policy with an unknown name. */
+export function skeinUndoPolicy(given: UndoRetry | undefined): object {
+  if (!given) return { undo: true };
+  // A policy crosses threads and processes as JSON.
+  const undoRetry = given.attempts === Infinity ? { ...given, attempts: unlimitedAttempts } : given;
+  return { undo: true, undoRetry };
+}
+
+function checkUndoRetry({ name, undo }: Task<never, unknown>, given: unknown): void {
+  if (!undo) {
+    throw new SkeinError("invalid", `${name}: undoRetry is set, but the task has no undo.`, {
+      hint: "Add the undo, or remove undoRetry.",
+    });
+  }
+  if (typeof given === "object" && given !== null && !Array.isArray(given)) return;
+  throw new SkeinError("invalid", `${name}: undoRetry must be an object.`, {
+    hint: "For example: { attempts: Infinity }.",
+  });
 }
 
 function checkUndo({ kind, name, policy }: Task<never, unknown>, undo: unknown): void {

@@ -28,6 +28,7 @@ export type {
   TaskNeeds,
   TaskPolicy,
   TaskRetry,
+  UndoRetry,
   TaskTimeouts,
 } from "../protocol/policy/policy.ts";
 export type { Task } from "./task.ts";

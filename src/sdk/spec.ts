@@ -12,6 +12,7 @@ import {
   givenSpec,
   plainOptions,
   policySpec,
+  undoNames,
 } from "../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
@@ -81,7 +82,7 @@ export function toSpec(
   }
   const policy = withOlderNames(task.policy);
   const options = withOlderNames(submitted);
-  checkNames("", policy, definitionNames, task.undo && ["undo"]);
+  checkNames("", policy, definitionNames, task.undo && undoNames);
   // A new option fails here until it is in `jobFields` or `submitNames`.
   checkNames("", options satisfies Record<UnlistedName, never>, submitNames, ["outlive"]);
   const spec = policySpec(policy, options);

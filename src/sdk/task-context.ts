@@ -74,7 +74,7 @@ interface TaskCalls extends StepContext {
   readonly enqueuedAt: Date;
   /** The failures that count against `maxAttempts` so far. A finished step resets it to 0. */
   readonly failures: number;
-  /** The job's `retry.attempts`. */
+  /** The job's `retry.attempts`. In an undo with `undoRetry`, it is that policy's, which may be `Infinity`. */
   readonly maxAttempts: number;
   /**
    * Stores a copy of a file, a directory, a string, bytes or a stream, and resolves once it is on this worker's disk.

@@ -49,10 +49,12 @@ import { asInSlot, memorySkein } from "./memory-skein.ts";
 import { abortError, cancelError, MemoryFlow, onCancel } from "./memory-flow.ts";
 import { MemorySteps } from "./memory-steps.ts";
 import { undoName } from "../protocol/apps/undos.ts";
+import { attemptsAsNumber, unlimitedAttempts } from "../protocol/model/unlimited-attempts.ts";
 import { inputRecordIn, undoneTask, type UndoWork } from "../worker/slots/child/undone-task.ts";
 import type { EmittedValue, RanStep, RanTask, RunTaskOptions } from "./run-task-types.ts";
 import { withinRunTimeout } from "./run-timeout.ts";
 import { atRealDate, withDateAhead } from "./virtual-date.ts";
+import { undoRetryOf } from "../protocol/policy/policy-spec.ts";
 
 /**
  * Runs a task to completion, including retries. Waits take no real time, and the function is restarted at each of them.
@@ -184,7 +186,8 @@ async function runUndo(
     stepKey,
     signal: new AbortController().signal,
   };
-  const job = { ...task, name, run, setup: undefined, undo: undefined };
+  const policy = { ...task.policy, retry: undoRetryOf(task.policy) ?? task.policy.retry };
+  const job = { ...task, name, policy, run, setup: undefined, undo: undefined };
   await runWith(
     job,
     input,
@@ -192,6 +195,9 @@ async function runUndo(
     { flow: flow.forUndo(), stop: own.signal, undoneRecord: inputRecordIn(port.records) },
   ).catch((error: unknown) => flow.undoFailed(task.name, error));
 }
+
+/** There is no backoff here, so an undo that always fails would otherwise hang its test. */
+const unlimitedAttemptsTried = 100;
 
 async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>> {
   const { task, port, attemptsMax, finalErrors, skein, flow, stop } = trial;
@@ -212,7 +218,8 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
     } catch (error) {
       stop.throwIfAborted();
       if (isRetryAfter(error) && told++ < limits.retriesLaterMax) continue;
-      if (++port.failures >= attemptsMax || isFinalError(error, finalErrors)) throw error;
+      const tried = attemptsMax === unlimitedAttempts ? unlimitedAttemptsTried : attemptsMax;
+      if (++port.failures >= tried || isFinalError(error, finalErrors)) throw error;
       continue;
     }
     if (isInstance(result, Halt)) for (const name of port.awaited) flow.reached(name);
@@ -330,7 +337,7 @@ function contextOf(trial: Trial, run: StepRun, number: number, readSignal: () =>
     ...flow.watching(stepCallsOf(run)),
     attempt: number,
     fence: number,
-    maxAttempts: attemptsMax,
+    maxAttempts: attemptsAsNumber(attemptsMax),
     emit: emitOf(trial, run),
   };
   const getters = {

@@ -145,3 +145,19 @@ test("an input that has expired since the job began still reaches the replay and
   await expect(runTask(stay, "2030-01-01")).rejects.toThrow("no room in 2030");
   expect(ledger).toEqual(["hold", "release 2030"]);
 });
+
+test("an undo is retried under its own policy, and an unlimited one cannot hang the test", async () => {
+  const seen: [number, boolean][] = [];
+  const deposit = defineTask({
+    name: "deposit",
+    run: (_outage: number) => Promise.reject(new Error("declined")),
+    undo: (outage, ctx) =>
+      ctx.step("refund", () => {
+        if (seen.push([ctx.maxAttempts, ctx.isLastAttempt]) <= outage) throw new Error("503");
+      }),
+    undoRetry: { attempts: Infinity },
+  });
+  await expect(runTask(deposit, 2)).rejects.toThrow("declined");
+  expect(seen).toEqual(Array.from({ length: 3 }, () => [Infinity, false]));
+  await expect(runTask(deposit, 1e9)).rejects.toMatchObject({ cause: { message: "503" } });
+});

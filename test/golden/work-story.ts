@@ -12,6 +12,7 @@ import { limits } from "../../src/protocol/limits.ts";
 import { endReasons } from "../../src/protocol/model.ts";
 import type { ReportRequest } from "../../src/core/jobs/report.ts";
 import { encodeOutcomes } from "../../src/protocol/outcome-block.ts";
+import { unlimitedAttempts } from "../../src/protocol/model/unlimited-attempts.ts";
 
 const labels = { story: "work" };
 /** Keeps these jobs off the workers of the other stories. */
@@ -39,6 +40,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfSuspensions(cluster);
   tellOfUndos(cluster);
   tellOfHeldKeys(cluster);
+  tellOfUndoRetries(cluster);
   tellOfSchedules(cluster);
 }
 
@@ -139,6 +141,20 @@ function tellOfHeldKeys(cluster: GangCluster): void {
   cluster.end(undo, error);
   cluster.submit({ spec: { ...spec, delayMs: 1 } });
   cluster.submit({ spec: { ...undo.spec, retryOf: undo.id, delayMs: limits.stepWaitMaxMs } });
+}
+
+/** It leaves an undo with unlimited attempts that is failing. */
+function tellOfUndoRetries(cluster: GangCluster): void {
+  const backoffMs = limits.stepWaitMaxMs;
+  const undoRetry = {
+    attempts: unlimitedAttempts,
+    backoffMs,
+    backoffMaxMs: backoffMs,
+    finalErrors: [],
+  };
+  const job = cluster.submit({ spec: { ...here, task: "deposit", undo: true, undoRetry } });
+  cluster.end(job, error);
+  cluster.end(cluster.job(job.number + 1), error);
 }
 
 function tellOfGangs(cluster: GangCluster): void {

@@ -29,9 +29,12 @@ export const order = defineTask({
   undo: async ({ id }, ctx, { values }) => {
     if ("receipt" in values) return;
     const payment = values["paid"] as { id: string } | undefined;
-    if (payment) await ctx.invoke("refund", refund, payment);
+    // This is a step of the undo. A child would have only its own attempts.
+    if (payment) await callProvider(ctx, "/refunds", payment);
     await ctx.step("close", () => setState(id, payment ? "refunded" : "cancelled"));
   },
+  // The refund is retried for as long as the provider is down.
+  undoRetry: { attempts: Infinity, backoffMax: "5m" },
 });
 
 export const invoice = defineTask({
@@ -52,6 +55,7 @@ export const mail = defineTask({
   run: (message: { to: string; text: string }, ctx) => callProvider(ctx, "/mails", message),
 });
 
+/** Refunds a payment that arrives after its order has ended. */
 export const refund = defineTask({
   name: "refund",
   retry: { attempts: 5 },

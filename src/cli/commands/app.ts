@@ -9,6 +9,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { clusterOptions, described, jsonOption, oneOf } from "../invocation/options.ts";
 import { appPage, stepsAfter } from "../text/app-page.ts";
 import { table } from "../text/render.ts";
+import { unlimitedAttempts } from "../../protocol/model/unlimited-attempts.ts";
 
 export function defineAppCommand(app: Command, cli: Cli): void {
   described(app, "List, inspect and remove the apps that workers run.", [
@@ -111,7 +112,12 @@ function taskTable(apps: readonly AppView[], { out }: Cli): string {
       { title: "QUEUE", cell: ({ queue }) => queue, shrinks: true },
       { title: "WORKERS", cell: ({ workers }) => count(workers), align: "right" },
       { title: "READY", cell: ({ ready }) => count(ready), align: "right" },
-      { title: "ATTEMPTS", cell: ({ retry }) => count(retry.attempts), align: "right" },
+      {
+        title: "ATTEMPTS",
+        cell: ({ retry: { attempts } }) =>
+          attempts === unlimitedAttempts ? "unlimited" : count(attempts),
+        align: "right",
+      },
       {
         title: "TIMEOUT",
         cell: ({ timeouts: { runMs } }) => (runMs === 0 ? "" : duration(runMs)),

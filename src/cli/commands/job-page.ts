@@ -138,7 +138,10 @@ function jobPage(
       ["tasks", `${count(job.tasks)}: ${jobCountsText(job, style)}`],
       ["waits for", job.suspended && waitsText(job.suspended.waits, now)],
       ["held", asks && `${heldText(asks.tasks)}, until ${asks.until}`],
-      ["attempts", `${count(job.attempts)} assigned${lost}`],
+      [
+        "attempts",
+        `${count(job.attempts)} assigned${lost}${job.unlimitedAttempts ? "; retried without limit" : ""}`,
+      ],
       ["raised to", raised === undefined ? undefined : `${sizeText(raised * 2 ** 20)} of memory`],
       ["per slot", job.perSlot === undefined ? undefined : `up to ${count(job.perSlot)} attempts`],
       ["environment", job.environment && environmentText(job.environment)],

@@ -16,6 +16,7 @@ import { truncate, state, table } from "../text/render.ts";
 import { fromStartStep, incompleteText, jobCountsText, retryStep } from "../text/job-text.ts";
 import { adviceText, linesOf, type Suggestion } from "../text/wrap.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
+import { latestAttempts } from "../../protocol/latest-attempts.ts";
 
 const workersShown = 6;
 const tasksShown = 10;
@@ -194,15 +195,17 @@ function reasons(why: AnyView<"why">, cli: Cli): string {
 
 function attempts(why: AnyView<"why">, cli: Cli): string {
   if (!why.attempts?.length) return "";
-  return table<WhyView["attempts"][number]>(
+  const { shown, note } = latestAttempts(why.attempts);
+  const rows = table<WhyView["attempts"][number]>(
     [
       { title: "ATTEMPT", cell: ({ attempt }) => String(attempt), align: "right" },
       { title: "WORKER", cell: ({ worker }) => worker },
       { title: "WHAT HAPPENED", cell: ({ text }) => text, prose: true },
     ],
-    why.attempts,
+    shown,
     cli.out,
   );
+  return note === undefined ? rows : `${note}\n${rows}`;
 }
 
 /** Describes the work ahead of the task, its expected start, and the changes that would let it run. */

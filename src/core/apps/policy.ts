@@ -1,5 +1,6 @@
 // The part of a job's policy that is read for each attempt. For a named job it follows the deploys of its app (U3).
 
+import { unlimitedAttempts } from "../../protocol/model/unlimited-attempts.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, type JobSpec, type Retry, type Some } from "../../protocol/model.ts";
 import type { Job, JobSettings, State } from "../state.ts";
@@ -12,15 +13,30 @@ export type Policy = Pick<JobSpec, "retry" | "timeouts">;
 export function policyOf({ definitions }: State, spec: JobSettings): Policy {
   const { code } = spec;
   if (code.kind !== "app") return spec;
-  const { retry, timeouts } = definitions.get(spec.task)?.task ?? spec;
+  const { retry, timeouts, undoRetry } = definitions.get(spec.task)?.task ?? spec;
+  // The `retry` of an enqueue reaches its undo only if that has no policy of its own.
+  const isOwn = code.retry && undoRetry && spec.undoOf;
+  const given = isOwn ? { memoryMax: code.retry.memoryMax } : code.retry;
   return {
-    retry: code.retry ? retryWith(retry, code.retry) : retry,
+    retry: given ? retryWith(retry, given) : retry,
     timeouts: {
       queuedMs: spec.timeouts.queuedMs,
       runMs: code.timeouts?.runMs ?? timeouts.runMs,
       silenceMs: code.timeouts?.silenceMs ?? timeouts.silenceMs,
     },
   };
+}
+
+/** The undo keeps its task's `memoryMax`, because it runs with the same needs. */
+export function retryOfUndo({ retry, undoRetry }: Pick<JobSpec, "retry" | "undoRetry">): Retry {
+  if (!undoRetry) return retry;
+  const { memoryMax } = retry;
+  return memoryMax === undefined ? undoRetry : { ...undoRetry, memoryMax };
+}
+
+/** Whether the job is an undo that is retried until it succeeds (Q20). */
+export function hasUnlimitedAttempts(state: State, { spec }: Job): boolean {
+  return spec.undoOf !== undefined && policyOf(state, spec).retry.attempts === unlimitedAttempts;
 }
 
 /** A first backoff that the enqueue gave is not cut to the definition's longest. */

@@ -7,11 +7,12 @@ import type { Effect } from "../effect.ts";
 import type { State } from "../state.ts";
 import { hasHosted, isDeclared, isLive, type App, type AppSet, type AppVersion } from "./app.ts";
 import { undoName } from "../../protocol/apps/undos.ts";
-import { ninthLevel } from "../masters/feature-level.ts";
+import { ninthLevel, tenthLevel } from "../masters/feature-level.ts";
 import { regroupPinned } from "./pins.ts";
 import { rankOf, rankOfNew } from "./ranks.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { noteRemovedUndos } from "../undos/removed.ts";
+import { retryOfUndo } from "./policy.ts";
 
 type StoredVersion = Omit<AppVersion, "byName" | "exported">;
 export type StoredApp = Omit<App, "versions"> & { readonly versions: readonly StoredVersion[] };
@@ -66,7 +67,7 @@ function bytesOf(version: Pick<AppVersion, "tasks"> | undefined): number {
 function withTasks(version: StoredVersion): AppVersion {
   const tasks = JSON.parse(version.tasks) as ManifestTask[]; // it is the JSON of a manifest's tasks
   const undos = tasks.flatMap(({ undo, ...task }) =>
-    undo ? { ...task, name: undoName(task.name) } : [],
+    undo ? { ...task, name: undoName(task.name), retry: retryOfUndo(task) } : [],
   );
   const byName = new Map([...tasks, ...undos].map((task) => [task.name, task]));
   return { ...version, byName, exported: tasks.length };
@@ -144,7 +145,10 @@ export function describeApp({ name, current, versions }: App): unknown[] {
 
 /** The feature level that a snapshot with this app needs. */
 export function levelOfApp(app: App): number {
-  if ([...app.versions.values()].some(isRanked)) return ninthLevel;
+  const versions = [...app.versions.values()];
+  if (versions.some(({ byName }) => [...byName.values()].some((task) => task.undoRetry)))
+    return tenthLevel;
+  if (versions.some(isRanked)) return ninthLevel;
   return hasHosted(app) ? levelOf("workerRegistered", 2) : levelOf("appSet");
 }
 

@@ -5,7 +5,13 @@ import { limits } from "../../protocol/limits.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { frontOf } from "../job-line.ts";
-import { checkNameLevel, checkLevel, ninthLevel, stepsLevel } from "../masters/feature-level.ts";
+import {
+  checkNameLevel,
+  checkLevel,
+  ninthLevel,
+  stepsLevel,
+  tenthLevel,
+} from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
@@ -45,6 +51,8 @@ export function checkManifest(state: State, id: string, manifest: Manifest): Ref
 }
 
 function checkManifestLevel(state: State, { tasks }: Manifest): Refusal | undefined {
+  if (tasks.some(({ undoRetry }) => undoRetry))
+    return checkLevel(state, tenthLevel, "tasks with undoRetry");
   if (tasks.some(({ concurrency }) => concurrency?.hold))
     return checkLevel(state, ninthLevel, "held concurrency keys");
   for (const { concurrency } of tasks) {

@@ -28,7 +28,7 @@ import { stoppedText } from "./stopped.ts";
 import { unconfirmedText, waitLeft, type WaitLeft } from "./wait-left.ts";
 import { orderText } from "./in-line.ts";
 import { keyPauseText, retryLaterText } from "./retry-later.ts";
-import { policyOf } from "../apps/policy.ts";
+import { hasUnlimitedAttempts, policyOf } from "../apps/policy.ts";
 import { fallbackText, unofferedText } from "./apps.ts";
 import { isSuspended } from "../steps/steps.ts";
 import { waitTexts, type WaitWords } from "./steps.ts";
@@ -244,6 +244,10 @@ function backoff(
     );
   if (failures === 0 && job.spec.code.kind === "app") {
     const text = `Its last attempt does not count as a failure, and it will be retried in ${pause}.`;
+    return reason("backoff", text);
+  }
+  if (hasUnlimitedAttempts(state, job)) {
+    const text = `It failed ${plural(failures, "time")} and will be retried in ${pause}. Its attempts are unlimited.`;
     return reason("backoff", text);
   }
   return reason(

@@ -54,8 +54,9 @@ function isLeftToParent(state: State, job: Job): boolean {
 
 export function noteTroubleForHooks(state: State, entry: TroubleSet): void {
   const { name, about, level, text, hint, since, until } = entry;
-  // A master of 0.8.0 does not know this trouble, and must reach the same state.
-  const isAboutUndo = name === "UndoFailed" && state.featureLevel >= ninthLevel;
+  // A master of 0.8.0 does not know these troubles, and must reach the same state.
+  const isAboutUndo =
+    (name === "UndoFailed" || name === "UndoFailing") && state.featureLevel >= ninthLevel;
   const isAboutTask = name === "TaskFailing" || name === "NothingFits" || isAboutUndo;
   if (isAboutTask && isTaskOfHooks(state, about)) return;
   const type = until === null ? "trouble.began" : "trouble.ended";

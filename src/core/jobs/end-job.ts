@@ -39,6 +39,7 @@ import { forgetUndo } from "../undos/due.ts";
 import { isUnwinding, originalOf, owesUndo } from "../undos/status.ts";
 import { isOutstanding, jobAbove } from "../settling/settled.ts";
 import { trackEnded, untrack } from "../settling/track.ts";
+import { stopFailing } from "../undos/failing.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
 export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
@@ -96,6 +97,7 @@ export function dropDependent(state: State, upstream: Job, { number }: Job): voi
 }
 
 function undoEnded(state: State, undo: Job, task: number): void {
+  stopFailing(state, undo);
   const original = originalOf(state, undo);
   if (!original) return;
   if (undo.ended === "succeeded") forgetUndo(state, original, task);

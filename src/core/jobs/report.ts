@@ -77,6 +77,7 @@ import { noteAttemptEnd } from "../retries/history.ts";
 import { mayLoadElsewhere } from "../retries/load-errors.ts";
 import { keyOwnersOf } from "../settling/held-keys.ts";
 import { affectsStreaks, noteOutcome } from "../retries/streaks.ts";
+import { noteUndoAttempt } from "../undos/failing.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -454,6 +455,7 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   else pinByAttempt(state, job, entry.task, entry.reason);
   if (entry.charged) chargeFailure(state, job, entry.task);
   noteAttemptEnd(state, job, entry);
+  if (job.spec.undoOf) noteUndoAttempt(state, job, entry);
   if (entry.reason === endReasons.slotDied.code) noteSlotDeath(state, job, entry.task);
   if (entry.reason === endReasons.retryLater.code)
     noteRetryLater(state, job, entry.task, entry.attempt);

@@ -31,7 +31,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
 
   // Jobs. Each level in `jobFields` has a version of `jobCreated` or, from level 7 on, of `kindAdded`.
   jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5, 5: 7 },
-  kindAdded: { 1: 7, 2: 8, 3: 9 },
+  kindAdded: { 1: 7, 2: 8, 3: 9, 4: 10 },
   jobAdded: { 1: 7 },
   jobChanged: { 1: 7 },
   memoryRaised: { 1: 7 },

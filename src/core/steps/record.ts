@@ -29,6 +29,7 @@ import { workerOf } from "../columns.ts";
 import { isCurrent, isHolding } from "../tasks.ts";
 import { isAwaited } from "../undos/status.ts";
 import { checkMemoryOfTask } from "../memory-limits.ts";
+import { withoutSurplusTries } from "../undos/failing.ts";
 
 export interface RecordStepsRequest extends AttemptName, NamesBlobs {
   readonly kind: "recordSteps";
@@ -61,9 +62,8 @@ export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<Ste
     ? undefined
     : asks.map((ask) => checkAsk(turn, job, task, ask)).find(Boolean);
   if (refusal) return refusal;
-  const records = isRepeat
-    ? []
-    : inOrder(steps, asks).flatMap((ask) => recordsFor(turn, steps, ask));
+  const asked = isRepeat ? [] : inOrder(steps, asks).flatMap((ask) => recordsFor(turn, steps, ask));
+  const records = withoutSurplusTries(state, job, task, asked);
   if (records.length > 0) {
     const full = checkRoom(steps, records) ?? checkWaits(turn, records);
     if (full) return full;

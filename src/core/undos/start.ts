@@ -12,6 +12,7 @@ import { inputsOf } from "../parts.ts";
 import type { Job } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { originOfUndo } from "../steps/origin.ts";
+import { retryOfUndo } from "../apps/policy.ts";
 
 /** An input has up to 16 KiB, and they all go into one batch. */
 const undosPerTurn = 200;
@@ -29,10 +30,14 @@ export function startUndos(turn: Turn): void {
   }
 }
 
-/** An undo runs where its task did, with the same policy. Nothing delays it, replaces it or hides its failure. */
+/**
+ * An undo runs where its task did, and with the same policy except for `undoRetry`. Nothing delays it, replaces it or
+ * hides its failure.
+ */
 function specOf(job: Job, task: number): JobSpec {
   const {
     undo: _undo,
+    undoRetry: _undoRetry,
     cache: _cache,
     origin: _origin,
     childOf: _childOf,
@@ -51,6 +56,7 @@ function specOf(job: Job, task: number): JobSpec {
     undoOf: { job: job.id, task },
     ...(origin && { origin }),
     labels,
+    retry: retryOfUndo(job.spec),
     timeouts: { ...spec.timeouts, queuedMs: 0 },
     onFailure: "continue",
     delayMs: 0,

@@ -22,6 +22,13 @@ const versionSchema = z.object({
   left: z.string().nullable(),
 });
 
+const retrySchema = z.object({
+  attempts: z.int(),
+  backoffMs: z.int(),
+  backoffMaxMs: z.int(),
+  finalErrors: z.array(z.string()),
+});
+
 const taskSchema = z.object({
   name: z.string(),
   /** The version whose definition holds for this name. */
@@ -39,13 +46,10 @@ const taskSchema = z.object({
   /** Amounts are in thousandths. */
   needs: z.object({ amounts: z.record(z.string(), z.int()), required: labels, preferred: labels }),
   timeouts: z.object({ queuedMs: z.int(), runMs: z.int(), silenceMs: z.int() }),
-  retry: z.object({
-    attempts: z.int(),
-    backoffMs: z.int(),
-    backoffMaxMs: z.int(),
-    finalErrors: z.array(z.string()),
-    memoryMax: z.int().optional(),
-  }),
+  /** For an undo, `attempts` is 2147483647 if they are unlimited. */
+  retry: retrySchema.extend({ memoryMax: z.int().optional() }),
+  /** The retry policy of its undo, if that has its own. Here too, 2147483647 attempts mean no limit. */
+  undoRetry: retrySchema.optional(),
   concurrency: z
     .object({
       key: z.string(),

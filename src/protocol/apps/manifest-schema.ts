@@ -20,7 +20,8 @@ export const manifestTaskSchema = jobSpecSchema
     gang: true,
     perSlot: true,
     undo: true,
-  } satisfies Record<FieldName<"policy"> | "undo", true>)
+    undoRetry: true,
+  } satisfies Record<FieldName<"policy"> | "undo" | "undoRetry", true>)
   .extend({
     name,
     statedDefaults: z

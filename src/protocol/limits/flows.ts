@@ -65,6 +65,19 @@ export const flowLimits = {
    */
   stepBytesMax: 4 * mib,
   /**
+   * Number of consecutive failures whose tries an undo with unlimited attempts records among its steps. Every attempt
+   * reads those records, and they count toward `stepBytesMax`.
+   * @reached The undo is still retried. Further errors are listed only with its attempts.
+   * @user
+   */
+  undoTriesRecordedMax: 20,
+  /**
+   * How long an undo may fail without finishing a step, including its backoffs.
+   * @reached The trouble `UndoFailing` begins, and `skein doctor` fails. The undo is still retried.
+   * @user
+   */
+  undoFailingMs: 15 * 60_000,
+  /**
    * Maximum length of a step or event name. Masters hold the names of events and pending waits in memory.
    * @reached `invalid`.
    * @user

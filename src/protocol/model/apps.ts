@@ -38,7 +38,8 @@ type PolicyField =
   | "scratch"
   | "gang"
   | "perSlot"
-  | "undo";
+  | "undo"
+  | "undoRetry";
 
 /** The version that holds an app's declared tasks. No worker can announce this name, because it has a space. */
 export const declaredVersion = "(not deployed)";

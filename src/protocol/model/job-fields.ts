@@ -5,6 +5,7 @@
 // Never reorder the rows. Their order determines the JSON of a submit, which idempotency keys hash, and the JSON of
 // a job's own fields, which the state digest and the archive contain. A new row can go anywhere.
 
+import { unlimitedAttempts } from "./unlimited-attempts.ts";
 import type { JobSpec } from "../model.ts";
 
 interface Field {
@@ -46,6 +47,7 @@ export const jobFields = {
   namespace: { scope: "kind", source: "body", level: 1 },
   group: { scope: "kind", source: "body", level: 1 },
   undo: { scope: "kind", source: "body", level: 8 },
+  undoRetry: { scope: "kind", source: "body", level: 10 },
   by: { scope: "kind", source: "master", level: 1 },
   serves: { scope: "kind", source: "master", level: 4 },
   hook: { scope: "kind", source: "master", level: 7 },
@@ -58,7 +60,10 @@ export const jobFields = {
   retry: {
     scope: "kind",
     source: "policy",
-    level: ({ retry }) => (retry.memoryMax === undefined ? 1 : 7),
+    level: ({ retry }) => {
+      if (retry.attempts === unlimitedAttempts) return 10;
+      return retry.memoryMax === undefined ? 1 : 7;
+    },
   },
   // Only the key is stored per job. The other fields belong to the kind.
   concurrency: {

@@ -9,6 +9,7 @@ export const troubleSubjects = {
   WorkerFailing: "worker",
   TaskFailing: "task",
   ManyTasksFailing: "cluster",
+  UndoFailing: "task",
   UndoFailed: "task",
   QueuePaused: "queue",
   NothingFits: "task",

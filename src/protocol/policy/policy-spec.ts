@@ -8,7 +8,7 @@ import { limits } from "../limits.ts";
 import type { Concurrency, JobSpec, Labels } from "../model.ts";
 import { anyNumber, overrideConcurrency } from "../model/concurrency.ts";
 import { plainNames, type FieldName } from "../model/job-fields.ts";
-import type { TaskConcurrency, TaskNeeds, TaskPolicy } from "./policy.ts";
+import type { TaskConcurrency, TaskNeeds, TaskPolicy, UndoRetry } from "./policy.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 import { memoryMaxFault } from "../compute/memory-max.ts";
 import { checkCache } from "../compute/cache.ts";
@@ -43,7 +43,7 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   const retry = merged(policy.retry, options.retry);
   const needs = merged(policy.needs, options.needs);
   checkNames("timeouts.", timeouts, ["queued", "run", "idle"], ["silence"]);
-  checkNames("retry.", retry, ["attempts", "backoff", "backoffMax", "finalErrors", "memoryMax"]);
+  checkNames("retry.", retry, [...retryNames, "memoryMax"]);
   const concurrency = concurrencyOf(policy, options);
   const onFailure = options.onFailure ?? policy.onFailure;
   const fenced = options.fenced ?? policy.fenced;
@@ -63,10 +63,7 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   }
   if (isSet(retry)) {
     spec.retry = defined({
-      attempts: retry.attempts,
-      backoffMs: ms(retry.backoff, "retry.backoff"),
-      backoffMaxMs: ms(retry.backoffMax, "retry.backoffMax"),
-      finalErrors: retry.finalErrors && [...retry.finalErrors],
+      ...retrySpec(retry, "retry"),
       memoryMax:
         retry.memoryMax === undefined ? undefined : memory(retry.memoryMax, "retry.memoryMax"),
     });
@@ -81,7 +78,31 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   if (perSlot !== 1) spec.perSlot = checkPerSlot(perSlot);
   const cache = options.cache ?? policy.cache;
   if (cache) spec.cache = { ageMs: ageOf(cache) ?? ageOf(policy.cache) ?? limits.cacheAgeMs };
+  const undoRetry = undoRetryOf(policy);
+  if (undoRetry) {
+    checkNames("undoRetry.", undoRetry, retryNames);
+    spec.undoRetry = defined(retrySpec(undoRetry, "undoRetry"));
+  }
   return spec;
+}
+
+const retryNames = ["attempts", "backoff", "backoffMax", "finalErrors"];
+
+function retrySpec({ attempts, backoff, backoffMax, finalErrors }: UndoRetry, name: string) {
+  return {
+    attempts,
+    backoffMs: ms(backoff, `${name}.backoff`),
+    backoffMaxMs: ms(backoffMax, `${name}.backoffMax`),
+    finalErrors: finalErrors && [...finalErrors],
+  };
+}
+
+/** The members that `defineTask` adds to the policy of a task with an undo. No submit can set them. */
+export const undoNames = ["undo", "undoRetry"];
+
+export function undoRetryOf(policy: object): UndoRetry | undefined {
+  // `defineTask` has checked that it is an object.
+  return (policy as { readonly undoRetry?: UndoRetry }).undoRetry;
 }
 
 function ageOf(cache: Policy["cache"]): number | undefined {

@@ -49,6 +49,12 @@ export interface TaskRetry {
   readonly memoryMax?: Size | number | undefined;
 }
 
+/** The retry policy of a task's undo. A field that is omitted has its default, not the value in the task's `retry`. */
+export interface UndoRetry extends Omit<TaskRetry, "attempts" | "memoryMax"> {
+  /** The total number of attempts: at most 1000, or `Infinity` to retry until the undo succeeds. Defaults to 1. */
+  readonly attempts?: number | undefined;
+}
+
 /** A limit that all jobs with the same key share. */
 export interface TaskConcurrency {
   /** Text of up to 255 characters, such as a URL, a user's id or the name of an API. */

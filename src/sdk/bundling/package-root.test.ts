@@ -1,5 +1,7 @@
+import { runInThisContext } from "node:vm";
 import * as esbuild from "esbuild";
 import { expect, test, vi } from "vitest";
+import { unlimitedAttempts } from "../../protocol/model/unlimited-attempts.ts";
 import { packageRoot } from "./package-root.ts";
 
 test("Skein's part of a bundle is built again after a failure, but not after a success", async () => {
@@ -36,4 +38,21 @@ test("variables that shadow globals get the same names as in 0.8.0, so that a ke
   expect(/^\s*(use\(.*)/m.exec(outputFiles[0]?.text ?? "")?.[1]).toBe(
     "use(process2, console, WeakSet);",
   );
+});
+
+test("a bundle can define a task with an undo and its retry policy", async () => {
+  const contents = `import { defineTask } from "skein";
+    export default defineTask({ name: "trip", run() {}, undo() {}, undoRetry: { attempts: Infinity } });`;
+  const { outputFiles } = await esbuild.build({
+    stdin: { contents },
+    bundle: true,
+    write: false,
+    format: "iife",
+    globalName: "bundle",
+    plugins: [packageRoot],
+  });
+  const policy: unknown = runInThisContext(
+    `(() => {${outputFiles[0]?.text}; return bundle.default.policy; })()`,
+  );
+  expect(policy).toEqual({ undo: true, undoRetry: { attempts: unlimitedAttempts } });
 });

@@ -6,7 +6,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { policyNames } from "../../protocol/model/job-fields.ts";
 import { withOlderNames } from "../../protocol/policy/older-names.ts";
-import { checkFitsNamed, checkNames } from "../../protocol/policy/policy-spec.ts";
+import { checkFitsNamed, checkNames, undoNames } from "../../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 import { functionText } from "../slots/common/app-launch.ts";
 
@@ -14,7 +14,7 @@ import { functionText } from "../slots/common/app-launch.ts";
 export function namedPolicy(given: unknown, hasUndo: boolean | undefined): TaskPolicy {
   const policy = withOlderNames((given ?? {}) as TaskPolicy);
   checkFitsNamed(policy);
-  checkNames("", policy, policyNames, hasUndo ? ["undo"] : []);
+  checkNames("", policy, policyNames, hasUndo ? undoNames : []);
   for (const [name, value] of Object.entries(policy)) checkIsData([name], value);
   return policy;
 }

@@ -133,6 +133,24 @@ describe("a hosted worker", () => {
     expect(seen.failed.map(({ isLast }) => isLast)).toEqual([false, true]);
   });
 
+  test("retries an undo under its own policy until the outage is over", async () => {
+    const { worker, jobs } = watched(await stage.newApp());
+    const refunded = defer<number>();
+    const deposit = defineTask({
+      name: "deposit",
+      run: (_: unknown) => Promise.reject(new Error("503")),
+      undo: (_, ctx) =>
+        ctx.step("refund", () => {
+          if (ctx.failures < limits.undoTriesRecordedMax + 5) throw new Error("503");
+          refunded.resolve(ctx.maxAttempts);
+        }),
+      undoRetry: { attempts: Infinity, backoff: 1, backoffMax: 1 },
+    });
+    await worker.handle(deposit).start();
+    await expect(run(jobs, "deposit", null)).rejects.toThrow("503");
+    expect(await refunded.promise).toBe(Infinity);
+  });
+
   test("gets the event of a hook as its input", async () => {
     const { worker, jobs } = watched(await stage.newApp());
     const told = defer<unknown>();

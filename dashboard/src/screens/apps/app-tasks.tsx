@@ -11,6 +11,7 @@ import { Card, Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { EnqueueTask } from "../actions/enqueue-task.tsx";
 import { sorted, TaskTable, type Order } from "./task-table.tsx";
+import { unlimitedAttempts } from "../../../../src/protocol/model/unlimited-attempts.ts";
 
 type Task = AppView["tasks"][number];
 
@@ -67,7 +68,7 @@ export function AppTasks(props: {
   );
 }
 
-/** An undo has no settings of its own. */
+/** An undo's settings are shown with those of its task. */
 function Settings({ task, app }: { readonly task: Task | undefined; readonly app: AppView }) {
   if (!task) return null;
   return (
@@ -88,7 +89,8 @@ function settingsOf(task: Task, { current }: AppView): string[] {
   return [
     `queue ${task.queue}`,
     task.priority === 0 ? [] : `priority ${task.priority}`,
-    plural(task.retry.attempts, "attempt"),
+    attemptsText(task.retry),
+    task.undoRetry ? `${attemptsText(task.undoRetry)} for its undo` : [],
     timeouts.runMs === 0 ? [] : `timeout ${duration(timeouts.runMs)}`,
     task.perSlot > 1 && !hosted ? `${count(task.perSlot)} per slot` : [],
     key
@@ -97,4 +99,8 @@ function settingsOf(task: Task, { current }: AppView): string[] {
     hosted ? [] : Object.entries(needs.amounts).map(([name, n]) => `${name} ${amount(name, n)}`),
     task.version === current ? [] : `from version ${task.version}`,
   ].flat();
+}
+
+function attemptsText({ attempts }: Pick<Task["retry"], "attempts">): string {
+  return attempts === unlimitedAttempts ? "unlimited attempts" : plural(attempts, "attempt");
 }

@@ -250,6 +250,7 @@ function JobHead({ job }: { readonly job: JobView }) {
         <Fact name="Attempts">
           {count(job.attempts)} assigned
           {job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost` : ""}
+          {job.unlimitedAttempts ? "; retried without limit" : ""}
         </Fact>
         {Object.keys(job.labels).length > 0 ? (
           <Fact name="Labels">

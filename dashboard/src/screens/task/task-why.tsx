@@ -5,6 +5,7 @@ import type { AnyView } from "../../../../src/client/index.ts";
 import { count } from "../../../../src/protocol/text.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { Command, Loading, Name } from "../../ui/parts.tsx";
+import { latestAttempts } from "../../../../src/protocol/latest-attempts.ts";
 
 type WhyView = AnyView<"why">;
 
@@ -83,11 +84,13 @@ function Ahead({ why: { line, forecast, change } }: { readonly why: WhyView }) {
 
 function Told({ attempts = [] }: { readonly attempts: WhyView["attempts"] }) {
   if (attempts.length === 0) return null;
+  const { shown, note } = latestAttempts(attempts);
   return (
     <>
       <h3>Outcomes of its attempts</h3>
+      {note === undefined ? null : <p className="note">{note}</p>}
       <ol>
-        {attempts.map(({ attempt, worker, text }) => (
+        {shown.map(({ attempt, worker, text }) => (
           <li key={attempt} value={attempt} dir="auto">
             {worker === "" ? "" : `${worker}: `}
             {text}

@@ -17,6 +17,7 @@ import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import type { TaskActivityQuery, TaskSeries } from "../../storage/archive/named/task-activity.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { overdueUndos } from "../../../core/undos/failing.ts";
 
 export async function handleAppActivity(
   { master, clock, searches }: ApiContext,
@@ -121,6 +122,18 @@ export function addTaskGauges(
       help: `Undos that failed or were cancelled, and have not been retried successfully. ${same}`,
     },
     () => [[master.loop.peek(({ failedUndos }) => failedUndos.size)]],
+  );
+  registry.gauge(
+    {
+      name: "skein_undo_failing",
+      help: `1 for each task with an undo that has been failing for 15 minutes and is still being retried. ${same}`,
+      labels: ["task"],
+    },
+    () =>
+      master.loop
+        .peek((state) => overdueUndos(state, master.loop.time()))
+        .slice(0, limits.tasksShownMax)
+        .map(({ oldest: { spec } }) => [1, undoneName(spec.task) ?? spec.task]),
   );
 }
 

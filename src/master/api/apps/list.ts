@@ -75,6 +75,7 @@ function withSlots(app: AppView, state: State, loads: Loads): AppView {
 
 function taskView({ task, version, isOffered }: Definition) {
   const { name, queue, priority, needs, timeouts, retry, concurrency, perSlot = 1 } = task;
+  const undoRetry = task.undo ? task.undoRetry : undefined;
   return {
     name,
     version: version.name,
@@ -85,6 +86,7 @@ function taskView({ task, version, isOffered }: Definition) {
     needs: { ...needs, required: ownLabels(needs.required) },
     timeouts,
     retry: { ...retry, finalErrors: [...retry.finalErrors] },
+    ...(undoRetry && { undoRetry: { ...undoRetry, finalErrors: [...undoRetry.finalErrors] } }),
     concurrency,
     perSlot,
   };

@@ -40,6 +40,7 @@ function isOfApp({ name, facts }: Pick<Trouble, "name" | "facts">): boolean {
   if (name === "TaskFailing") return facts?.["isNamed"] === true;
   return (
     name === "ManyTasksFailing" ||
+    name === "UndoFailing" ||
     name === "UndoFailed" ||
     name === "ScheduleStopped" ||
     name === "WorkStalled"

@@ -1,6 +1,7 @@
 // GET /v1/jobs/:job: one job. With ?wait, the response is held until the job ends or the time is up.
 
-import type { Job } from "../../../core/state.ts";
+import { hasUnlimitedAttempts } from "../../../core/apps/policy.ts";
+import type { Job, State } from "../../../core/state.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
@@ -14,7 +15,12 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
   const number = await findJob(context, call.params.job);
   const ms = call.query.wait ?? 0;
   const see = async () => {
-    const view = await seeJob(context, number, (job) => liveView(context, job), wholeViewOfRow);
+    const view = await seeJob(
+      context,
+      number,
+      (job, state) => liveView(context, state, job),
+      wholeViewOfRow,
+    );
     Object.assign(view, await retryWarningOf(context, view));
     return Object.assign(view, await undosOfJob(context.master, view));
   };
@@ -37,6 +43,8 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
   }
 }
 
-function liveView({ master }: ApiContext, job: Job): JobView {
-  return withProgress(master, wholeJobView(job));
+function liveView({ master }: ApiContext, state: State, job: Job): JobView {
+  const view = withProgress(master, wholeJobView(job));
+  const isUnlimited = job.ended === "" && hasUnlimitedAttempts(state, job);
+  return isUnlimited ? { ...view, unlimitedAttempts: true } : view;
 }

@@ -179,6 +179,11 @@ function parseHead(value: unknown, by: string): SubmitHead {
   checkMemoryMax(spec);
   checkCache(spec);
   if (spec.undo) checkUndo(spec);
+  else if (spec.undoRetry) {
+    throw new SkeinError("invalid", "undoRetry is set, but the task has no undo.", {
+      hint: "Set undo, or remove undoRetry.",
+    });
+  }
   const payloads = [...parsed.payloads, ...pieces];
   return {
     spec: { ...spec, by, retryOf: null, needs: computeNeeds(needsOf(spec), spec) },

@@ -1,5 +1,6 @@
 // Adds to the explanation of a task what has become of its undo, or which task it undoes.
 
+import type { Job, State } from "../../../core/state.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { shortId } from "../../../protocol/text.ts";
@@ -16,10 +17,18 @@ export async function withUndo(
   at: { readonly job: number; readonly task: number },
   view: WhyView,
 ): Promise<WhyView> {
-  const { undoOf } = await seeJob(context, at.job, ({ spec }) => spec, specOfRow);
+  const { undoOf, isOwed } = await seeJob(
+    context,
+    at.job,
+    (job, state) => ({ undoOf: job.spec.undoOf, isOwed: hasFailed(state, job) }),
+    (row) => ({ undoOf: specOfRow(row).undoOf, isOwed: false }),
+  );
   if (undoOf) {
     const text = `It is the undo of task ${taskName(undoOf.job, undoOf.task)}.`;
-    return adding(view, "undoOf", text);
+    const told = adding(view, "undoOf", text);
+    if (!isOwed) return told;
+    const dismiss = `If it cannot succeed, reverse the work manually and dismiss it: skein job delete ${shortId(undoOf.job)}`;
+    return adding(told, "undoDismiss", dismiss);
   }
   if (view.state !== "failed" && view.state !== "cancelled") return view;
   // The rest of the explanation says so if the archive cannot be read.
@@ -44,6 +53,11 @@ export async function withUndo(
     ? "Deploy a schema that accepts the input, and then retry the undo."
     : "Retry the undo.";
   return { ...told, change: [{ text, command }] };
+}
+
+/** Whether this undo has failed or was cancelled, and has not been retried or dismissed. */
+function hasFailed({ failedUndos }: State, undo: Job): boolean {
+  return undo.ended !== "" && failedUndos.has(undo.number);
 }
 
 function undoText({ job, state, waitsFor }: UndoView): string {

@@ -33,7 +33,7 @@ import { waitedFor } from "./waited.ts";
 import { absentText, fetchReasons } from "./why-data.ts";
 import { preparingReasons } from "../../workers/why-preparing.ts";
 import { toolReasons } from "../../workers/why-tools.ts";
-import { policyOf } from "../../../core/apps/policy.ts";
+import { hasUnlimitedAttempts, policyOf } from "../../../core/apps/policy.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
 import { withCache } from "./why-cache.ts";
@@ -110,7 +110,8 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const cannotBeHelped = said.state === "ready" && !pools.some(({ helps }) => helps);
       const stuck = cannotBeHelped && isStuck(state, found, ailing);
       // A finished step resets the failures, so the attempts do not tell how many are left.
-      const isUncounted = found.spec.serves ?? stepsOf(found, task);
+      const isUncounted =
+        found.spec.serves ?? stepsOf(found, task) ?? hasUnlimitedAttempts(state, found);
       const tries = isUncounted ? undefined : policyOf(state, found.spec).retry.attempts;
       return {
         id: found.id,

@@ -283,6 +283,12 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (about, was) => `Schedule ${listed(about)} ${was} not running as scheduled`,
     remedy: ({ hint }) => [say("Fix the schedule so that it can run again.", hint)],
   },
+  UndoFailing: {
+    sentence: (about, was) => `An undo of task ${listed(about)} ${was} failing repeatedly`,
+    remedy: ({ hint }) => [
+      say("Remove the cause of the undo's error. Its retries continue.", hint),
+    ],
+  },
   UndoFailed: {
     sentence: (about, was) => `Task ${listed(about)} ${was} left with a failed undo`,
     remedy: ({ hint }) => [say("Find out why the undo failed, and whether to retry it.", hint)],

@@ -101,7 +101,7 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
     ...recordedServiceProblems(state, time),
     ...ofSchedules(state, state.wall).slice(0, eachMax),
     ...ofStuck(state, time, new Map()).slice(0, eachMax),
-    ...ofUndos(state).slice(0, eachMax),
+    ...ofUndos(state, time).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),
     ...ofFullQueues(state).slice(0, eachMax),
     ...ofAsking(state),
@@ -151,7 +151,7 @@ function findWatched(master: Master, state: State, time: number) {
     stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
     stalled: ofProgress(state, time, master.troubles.progress),
     failures: ofFailures(state, evidence.attempts.failing(state), master.clock.now(), named),
-    undos: ofUndos(state),
+    undos: ofUndos(state, time),
     queues: ofQueues(state, evidence.pauses),
   };
 }

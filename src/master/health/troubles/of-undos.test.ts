@@ -1,12 +1,18 @@
 import { expect, test } from "vitest";
 import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
-import type { Job } from "../../../core/state.ts";
+import type { Job, State } from "../../../core/state.ts";
 import { undoable, UndoCluster } from "../../../core/undos/undos.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { ofStuck } from "./of-tasks.ts";
 import { ofUndos } from "./of-undos.ts";
+import { WatchedCluster } from "./watched-cluster.fixture.ts";
+import { tenthLevel } from "../../../core/masters/feature-level.ts";
+import { unlimitedAttempts } from "../../../protocol/model/unlimited-attempts.ts";
+import { shortId } from "../../../protocol/text.ts";
+
+const problems = (state: State) => ofUndos(state, state.time);
 
 function open() {
   const cluster = new UndoCluster();
@@ -28,7 +34,7 @@ test("failed undos are reported, also from a snapshot, until each has succeeded 
     return job;
   };
   const [first, second] = [withFailedUndo(), withFailedUndo()];
-  expect(ofUndos(decodeState(encodeState(cluster.state)))).toMatchObject([
+  expect(problems(decodeState(encodeState(cluster.state)))).toMatchObject([
     {
       text: expect.stringContaining("2 undos of trip"),
       link: `/jobs/${cluster.undoOf(first).id}`,
@@ -40,21 +46,63 @@ test("failed undos are reported, also from a snapshot, until each has succeeded 
   expect(cluster.state.failedUndos.size).toBe(2);
   cluster.tryRetry(cluster.undoOf(first));
   for (const state of [cluster.state, decodeState(encodeState(cluster.state))])
-    expect(ofUndos(state)).toMatchObject([{ text: expect.stringContaining("2 undos of trip") }]);
+    expect(problems(state)).toMatchObject([{ text: expect.stringContaining("2 undos of trip") }]);
   end(cluster.undoOf(first), 0);
-  expect(ofUndos(cluster.state)).toMatchObject([{ link: `/jobs/${cluster.undoOf(second).id}` }]);
+  expect(problems(cluster.state)).toMatchObject([{ link: `/jobs/${cluster.undoOf(second).id}` }]);
   cluster.delete("remove", second, cluster.undoOf(second));
-  expect(ofUndos(cluster.state)).toEqual([]);
+  expect(problems(cluster.state)).toEqual([]);
 });
 
 test("an undo is no problem while it runs, but it is one once it is cancelled", () => {
   const { cluster, failedTrip } = open();
   const undo = cluster.undoOf(failedTrip());
-  expect(ofUndos(cluster.state)).toEqual([]);
+  expect(problems(cluster.state)).toEqual([]);
   cluster.ask({ kind: "cancelJob", job: undo.number, reason: "cancelled" });
-  expect(ofUndos(cluster.state)).toMatchObject([
+  expect(problems(cluster.state)).toMatchObject([
     { text: expect.stringContaining("was cancelled") },
   ]);
+});
+
+test("a failed undo is bad and names both remedies, until it is retried", () => {
+  const { cluster, end, failedTrip } = open();
+  const first = failedTrip();
+  end(cluster.undoOf(first), endReasons.error.code);
+  const second = failedTrip();
+  end(cluster.undoOf(second), endReasons.error.code);
+  cluster.tryRetry(cluster.undoOf(first));
+  const [problem] = problems(cluster.state);
+  expect(problem?.level).toBe("bad");
+  expect(problem?.text).toContain(`skein job retry ${shortId(cluster.undoOf(second).id)}`);
+  expect(problem?.text).toContain(`skein job delete ${shortId(second.id)}`);
+  cluster.tryRetry(cluster.undoOf(second));
+  expect(problems(cluster.state)).toMatchObject([{ level: "warn" }]);
+});
+
+test("an undo that keeps failing is one trouble from its 15th minute to its success, across restarts", () => {
+  const cluster = new WatchedCluster();
+  cluster.state.featureLevel = tenthLevel;
+  cluster.workers(1);
+  cluster.run(100);
+  cluster.behaviour = () => "fails";
+  const undoRetry = {
+    attempts: unlimitedAttempts,
+    backoffMs: 300_000,
+    backoffMaxMs: 300_000,
+    finalErrors: [],
+  };
+  cluster.submit({ spec: { ...undoable, undoRetry } });
+  cluster.run(600);
+  cluster.restart();
+  cluster.run(290);
+  expect(cluster.written).toEqual([]);
+  cluster.run(30);
+  expect(cluster.written).toMatchObject([{ name: "UndoFailing", about: "trip", level: "bad" }]);
+  cluster.restart();
+  cluster.run(600);
+  expect(cluster.written).toHaveLength(1);
+  cluster.behaviour = () => "succeeds";
+  cluster.run(400);
+  expect(cluster.written.map(({ until }) => until !== null)).toEqual([false, true]);
 });
 
 test.each(["deploys", "app remove"])(

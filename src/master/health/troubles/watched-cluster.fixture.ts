@@ -144,7 +144,7 @@ export class WatchedCluster extends Cluster {
       ...ofWorkers(state, time, isScaled),
       ...ofAiling(state, ailing),
       ...ofSchedules(state, this.clock.wall()),
-      ...ofUndos(state),
+      ...ofUndos(state, time),
       ...ofStuck(state, time, ailing, isScaled),
       ...ofFailures(state, evidence.attempts.failing(state), this.clock.now(), named),
       ...ofQueues(state, evidence.pauses),

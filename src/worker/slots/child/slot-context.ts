@@ -37,6 +37,7 @@ import { stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
 import { never } from "../steps/step-port.ts";
 import { beginSteps } from "./slot-steps.ts";
 import type { StepRun } from "../steps/step-run.ts";
+import { attemptsAsNumber } from "../../../protocol/model/unlimited-attempts.ts";
 
 const progressMs = 50;
 
@@ -122,7 +123,7 @@ export class SlotTaskContext {
   }
 
   get maxAttempts(): number {
-    return known("maxAttempts", this.#attempt.job.attemptsMax);
+    return attemptsAsNumber(known("maxAttempts", this.#attempt.job.attemptsMax));
   }
 
   /** Aborted when the attempt is cancelled or times out. A grace period follows. */

@@ -1,0 +1,84 @@
+// Tracks the undos that are failing but still being retried, and keeps their failures from ending them (Q20).
+// The start of the failures is part of the state, so a restart or a failover does not reset it.
+
+import { limits } from "../../protocol/limits.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { isInterrupted, type StepRecord } from "../../protocol/model/steps.ts";
+import { hasUnlimitedAttempts } from "../apps/policy.ts";
+import type { AttemptFailed } from "../entry.ts";
+import { clearHostLosses } from "../hosted/suspects.ts";
+import { noDeaths } from "../lean.ts";
+import { tenthLevel } from "../masters/feature-level.ts";
+import type { Job, State } from "../state.ts";
+import { stepsOf } from "../steps/steps.ts";
+
+/** Called when an attempt of an undo has ended without an outcome, while its task is still assigned. */
+export function noteUndoAttempt(state: State, undo: Job, entry: AttemptFailed): void {
+  if (state.featureLevel < tenthLevel) return;
+  if (entry.reason === endReasons.suspended.code) return stopFailing(state, undo);
+  if (!entry.charged && entry.reason !== endReasons.retryLater.code) return;
+  undo.failingSince ??= state.time;
+  indexFailing(state, undo);
+  if (!hasUnlimitedAttempts(state, undo)) return;
+  // Its worker has survived this attempt. Otherwise unrelated crashes would add up to poison during a long outage.
+  undo.deaths = noDeaths;
+  clearHostLosses(state, undo, entry.task);
+}
+
+/** Called when an undo has finished a step, is suspended or has ended. */
+export function stopFailing({ failingUndos, touched }: State, undo: Job): void {
+  if (undo.failingSince === undefined) return;
+  delete undo.failingSince;
+  touched.jobs.add(undo.number);
+  const others = failingUndos.get(undo.spec.task);
+  others?.delete(undo);
+  if (others?.size === 0) failingUndos.delete(undo.spec.task);
+}
+
+/** Rebuilds the index after a snapshot has been loaded. */
+export function deriveFailingUndos(state: State): void {
+  const failing: Job[] = [];
+  for (const job of state.jobs.unpacked()) if (job.failingSince !== undefined) failing.push(job);
+  failing.sort((a, b) => (a.failingSince ?? 0) - (b.failingSince ?? 0));
+  for (const undo of failing) indexFailing(state, undo);
+}
+
+function indexFailing({ failingUndos }: State, undo: Job): void {
+  const { task } = undo.spec;
+  failingUndos.set(task, (failingUndos.get(task) ?? new Set<Job>()).add(undo));
+}
+
+/**
+ * Drops the records of unsuccessful tries once an undo with unlimited attempts has enough of them. They decide nothing
+ * for such an undo, and would eventually fail it by exceeding the size limit of its steps.
+ */
+export function withoutSurplusTries(
+  state: State,
+  job: Job,
+  task: number,
+  records: StepRecord[],
+): StepRecord[] {
+  if (!hasUnlimitedAttempts(state, job)) return records;
+  const hasEnough =
+    (job.tasks.run?.failures[task] ?? 0) >= limits.undoTriesRecordedMax ||
+    (stepsOf(job, task)?.bytes ?? 0) >= limits.stepBytesMax / 2;
+  return hasEnough
+    ? records.filter((one) => one.type !== "failed" && !isInterrupted(one))
+    : records;
+}
+
+/** For each undo's name, the one that has been failing for longest, if that is long enough for a trouble. */
+export function overdueUndos({ failingUndos }: State, time: number): OverdueUndo[] {
+  return [...failingUndos.values()].flatMap((undos) => {
+    const [oldest] = undos;
+    const forMs = time - (oldest?.failingSince ?? time);
+    return oldest && forMs >= limits.undoFailingMs ? { oldest, forMs, failing: undos.size } : [];
+  });
+}
+
+export interface OverdueUndo {
+  readonly oldest: Job;
+  readonly forMs: number;
+  /** The number of failing undos with its name, however long they have been failing. */
+  readonly failing: number;
+}

@@ -1,0 +1,12 @@
+// How a retry policy without a limit is represented. This file is part of every bundle.
+
+/**
+ * Stands for `undoRetry: { attempts: Infinity }` in specs, orders and views, because JSON has no Infinity. A task's
+ * count of failures stops far below it.
+ */
+export const unlimitedAttempts = 2_147_483_647;
+
+/** A policy's `attempts` as a program writes them. */
+export function attemptsAsNumber(attempts: number): number {
+  return attempts === unlimitedAttempts ? Infinity : attempts;
+}
