@@ -137,8 +137,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
   const loop = new Loop(loaded, identity, loopPorts(options, parts, metrics));
   const nearest = (address: string) =>
     loop.peek((state) => options.neighbors?.nearest(address, state, identity) ?? address);
-  const known = () => loop.peek((state) => otherMasters(state, identity.id, options.others()));
-  const others = () => [...new Set(known().map(nearest))];
+  const others = () => [...new Set(knownMasters(loop, options).map(nearest))];
   const wiring: Wiring = { ...options, loop, metrics, nearest, parts, otherAddresses: others };
   // Other parts take these three as constructor arguments, so they are created first.
   const blobs = wireBlobs(wiring);
@@ -198,6 +197,10 @@ export async function wire(options: WiringOptions): Promise<Master> {
   stores.journal.follow?.(() => master.tail.look());
   stores.snapshots.serve(loop, { live, addresses: others }, () => master.memory.fitsSnapshot());
   return master;
+}
+
+function knownMasters(loop: Loop, options: WiringOptions): readonly string[] {
+  return loop.peek((state) => otherMasters(state, options.identity.id, options.others()));
 }
 
 async function loadChecked(options: WiringOptions): ReturnType<WiringOptions["loadState"]> {
