@@ -17,7 +17,9 @@ test("a hung queue is reported everywhere, fails no probe, and is healthy again 
   const { worker, jobs, seen } = watched(await stage.newApp());
   const [repaired, alerted] = [defer<void>(), defer<unknown>()];
   worker.setConcurrency({ queue: "default" }, 1);
-  worker.handle(defineTask({ name: "call", run: (hangs: boolean) => hangs && repaired.promise }));
+  worker.handle(
+    defineTask({ name: "call", run: (hangs: boolean) => (hangs ? repaired.promise : undefined) }),
+  );
   worker.handle(defineTask({ name: "alert", run: (event) => alerted.resolve(event) }));
   await worker.start();
   await stage.admin.setHook("alert", { on: ["trouble.began"], task: "alert" });
