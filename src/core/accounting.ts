@@ -5,13 +5,14 @@
 // - For each worker and amount, `used` is the sum over active attempts, less what the sleeping ones lend.
 //   Attempts that share slots count once for each slot (sharing.ts).
 // - `slotsUsed` counts the slots of the active attempts that are awake. Replicas do not count toward `slotsMax`.
-// - No attempt starts unless it fits. Only one that wakes can exceed `total` or `slotsMax` (F5).
+// - No attempt starts unless it fits. Only one that wakes (F5) or borrows a place (F15) can exceed `total` or `slotsMax`.
 // - An attempt is promoted only when it is the first of those ahead and it fits.
 // - A hosted worker counts places instead (hosted/places.ts), and keeps the order only among attempts that compete for
 //   the same places. Its attempts still count toward their queues' shares.
 
 import { timesReserved } from "../protocol/compute/mixing.ts";
 import { awakeSlotsMax } from "../protocol/compute/process-limit.ts";
+import { forgetLoan } from "./flows/loans.ts";
 import { freePlaces, placesOf, roomOnHosted, usePlaces } from "./hosted/places.ts";
 import { broken, jobNumbered, present } from "./invariants.ts";
 import { amountEach, isShared, openPlaces, perSlotOf, placesByMemory, share } from "./sharing.ts";
@@ -37,10 +38,15 @@ export function slotsMaxNow(worker: Worker): number {
   const { slotsMax, slotsUsed, activeCount, info } = worker;
   const { processesMax = Infinity } = info;
   if (awakeSlotsMax(processesMax - activeCount) >= slotsMax) return slotsMax;
-  let kept = -slotsUsed;
-  for (const job of worker.alone) kept += worker.active.get(job) ?? 0;
-  for (const { slots } of worker.sharing.values()) kept += slots;
-  return Math.min(slotsMax, awakeSlotsMax(processesMax - kept));
+  return Math.min(slotsMax, awakeSlotsMax(processesMax - processesOn(worker) + slotsUsed));
+}
+
+/** The processes of the worker's active attempts, including those of sleepers and replicas. */
+export function processesOn({ alone, active, sharing }: Worker): number {
+  let count = 0;
+  for (const job of alone) count += active.get(job) ?? 0;
+  for (const { slots } of sharing.values()) count += slots;
+  return count;
 }
 
 /** Whether a higher `--slots-max` would not help, because the worker's limit on open files allows no more. */
@@ -90,6 +96,11 @@ export function book(state: State, worker: Worker, job: Job, count: number): voi
   else worker.ahead.push({ job: job.number, count: count - fit });
   worker.aheadCount += count - fit;
   countAhead(worker, job, count - fit);
+}
+
+/** Books an attempt that borrows a place. It becomes active whether it fits or not. */
+export function bookBorrower(state: State, worker: Worker, job: Job): void {
+  activate(state, worker, job, 1);
 }
 
 /** The key of the job's attempts in `aheadIn`. */
@@ -229,6 +240,7 @@ function deactivate(state: State, worker: Worker, job: Job, count: number): void
   if (active > count) return void worker.active.set(job.number, active - count);
   worker.active.delete(job.number);
   worker.alone.delete(job.number);
+  forgetLoan(worker, job.number);
   worker.hosted?.suspected.delete(job);
 }
 

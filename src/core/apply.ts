@@ -49,6 +49,7 @@ import { applyUnassigned } from "./jobs/give-back.ts";
 import { applySuspensionsSet } from "./steps/suspensions.ts";
 import { applyUndosWaived } from "./undos/waive.ts";
 import { applyJobBlocked } from "./settling/retried-undos.ts";
+import { applyPlaceLent } from "./flows/loans.ts";
 import { applyWorkerProbed } from "./retries/streaks.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
@@ -124,6 +125,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyReserved(state, entry);
     case "workerProbed":
       return applyWorkerProbed(state, entry);
+    case "placeLent":
+      return applyPlaceLent(state, entry);
     case "queueSet":
       return applyQueueSet(state, entry, effects);
     case "keyPaused":

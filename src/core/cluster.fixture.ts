@@ -14,6 +14,7 @@ import type { Entry, RequestKey } from "./entry.ts";
 import { explain } from "./explain/explain.ts";
 import type { MasterMemory } from "./footprint.ts";
 import { decide, openTurn, type AnswerOf, type Request } from "./machine.ts";
+import type { AttemptWaits } from "./placement/borrow.ts";
 import { place } from "./placement/place.ts";
 import type { Recall } from "./placement/recall.ts";
 import { assert, present } from "./invariants.ts";
@@ -46,6 +47,7 @@ export class Cluster {
   recalls: readonly Recall[] = [];
   /** Workers that placement passes over. */
   resting: ReadonlySet<number> = new Set();
+  attemptWaits: AttemptWaits | undefined;
   blobs = noBlobs;
   memory: readonly MasterMemory[] = [];
   isArchiveCrowded = false;
@@ -72,8 +74,8 @@ export class Cluster {
       turn.swept = 0; // reset the budget, as a new turn would
       more = expire(turn);
     }
-    const { resting } = this;
-    const options = { tasksMax: 20_000, recalling: new Set<number>(), resting };
+    const { resting, attemptWaits: waits } = this;
+    const options = { tasksMax: 20_000, recalling: new Set<number>(), resting, waits };
     for (let i = 0; tend(turn, options) <= turn.time; i++) assert(i < 100, "services never settle");
     let placed = place(turn, options);
     for (let i = 0; placed.more && i < 1_000; i++) placed = place(turn, options);

@@ -1,6 +1,7 @@
 // Computes the digest of the state (L10). At a given index, it is the same on every master and after every
 // replay. It is a sum of per-object hashes, so only objects that changed since the last call are rehashed.
 
+import { describeLoans } from "./flows/loans.ts";
 import { endStates } from "../protocol/model.ts";
 import { byText } from "./classes.ts";
 import { isLean } from "./columns.ts";
@@ -263,6 +264,7 @@ function describeWorker(worker: Worker): string {
     ...(worker.isSilentInDrain ? ["silent"] : []),
     ...(worker.holdsData ? ["holds data"] : []),
     ...(worker.failedBuilds ?? []).map((one) => [one.hash, one.until, one.count, one.isPaused]),
+    ...describeLoans(worker),
   ]);
 }
 

@@ -8,7 +8,7 @@ import type { ReplicaPlace } from "../protocol/model/services.ts";
 import type { LossCause, WorkerInfo } from "../protocol/model/workers.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { ScheduleChanged, ScheduleFired } from "./schedules/schedule.ts";
-import type { FlowEntry, JobBlocked } from "./flows/entries.ts";
+import type { FlowEntry, JobBlocked, PlaceLent } from "./flows/entries.ts";
 import type { GangEntry } from "./gangs/gang.ts";
 import type { RareFields } from "./jobs/rare-fields.ts";
 import type { RequestKey } from "./jobs/request-key.ts";
@@ -588,6 +588,7 @@ export type Entry =
   | EnvironmentResumed
   | Reserved
   | WorkerProbed
+  | PlaceLent
   | TokenMade
   | TokenEnded
   | Keyed

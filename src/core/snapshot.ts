@@ -222,7 +222,9 @@ function encodePaces(state: State) {
 function encodeWorkers(state: State) {
   return [...state.workers].map(([number, worker]) => {
     const derived = { slotsMax: 0, ...idleWorker() };
-    const kept = Object.entries(worker).filter(([name]) => !(name in derived));
+    const kept = Object.entries(worker).filter(
+      ([name]) => !(name in derived) && (name !== "loans" || worker.loans),
+    );
     return [number, Object.fromEntries(kept)];
   });
 }
@@ -281,6 +283,7 @@ function versionFor(state: State): number {
   for (const one of state.workers.values())
     if (one.failedBuilds) needs(levelOf("environmentFailed"));
   for (const { info } of state.workers.values()) if (info.takes ?? info.devices) needs(appsLevel);
+  for (const { loans } of state.workers.values()) if (loans) needs(levelOf("placeLent"));
   for (const { hosted } of state.workers.values()) if (hosted) needs(hostedLevel);
   for (const { settings, outstanding, longestRun, rewinds } of state.schedules.values()) {
     needs(scheduleLevel(settings));
@@ -482,6 +485,7 @@ function decodeWorker(item: Loose): unknown {
     total: new Map(pairs(item["total"])),
     used: new Map(pairs(item["used"])),
     active: new Map(pairs(item["active"])),
+    ...(item["loans"] !== undefined && { loans: new Map(pairs(item["loans"])) }),
     ...idleWorker(),
   } as unknown as Worker;
 }

@@ -12,7 +12,7 @@ import { JobTable } from "./packing/job-table.ts";
 import type { Service } from "./services/service.ts";
 import { createTimers, type StepTimer, type Timers } from "./timers.ts";
 import type { Schedule } from "./schedules/schedule.ts";
-import type { Family, JobFlow } from "./flows/flow.ts";
+import type { Family, JobFlow, Loan } from "./flows/flow.ts";
 import { createGangs, type Gang, type Gangs } from "./gangs/gang.ts";
 import type { JobSaves } from "./saves/entry.ts";
 import type { KeyPace, Pace } from "./rates/pace-state.ts";
@@ -618,6 +618,8 @@ export interface Worker {
   readonly used: Map<string, number>;
   /** Job → the number of its attempts that hold amounts here, including those of ended tasks. */
   readonly active: Map<JobNumber, number>;
+  /** By the active job that has borrowed a place, while there is one. Read it with `loanOf`. */
+  loans?: Map<JobNumber, Loan> | undefined;
   /** Attempts sent ahead, in the order sent. */
   ahead: { job: JobNumber; count: number }[];
   aheadCount: number;

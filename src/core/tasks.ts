@@ -6,7 +6,8 @@
 
 import { taskState } from "../protocol/model.ts";
 import type { WorkerNumber } from "../protocol/ids.ts";
-import { book, unbook } from "./accounting.ts";
+import { loanOf } from "./flows/loans.ts";
+import { book, bookBorrower, unbook } from "./accounting.ts";
 import { readyAssigned, readyChanged } from "./classes.ts";
 import {
   attemptOf,
@@ -173,7 +174,8 @@ export function assign(
   queue.waiting -= range.count;
   useKey(state, job, range.count);
   countStarts(state, queue, job, range.count);
-  book(state, worker, job, range.count);
+  if (loanOf(worker, job)?.task === range.first) bookBorrower(state, worker, job);
+  else book(state, worker, job, range.count);
   addTasksOn(state, worker, { job: job.number, first: range.first, count: range.count });
   job.attempts += range.count;
   state.totals.attempts += range.count;

@@ -21,7 +21,7 @@ import type { AttemptSuspension } from "./outcome-block.ts";
 
 /** The WebSocket for workers. */
 export const sessionPath = "/v1/session";
-export const protocolVersion = 6;
+export const protocolVersion = 7;
 export const protocolVersionMin = 1;
 /** The protocol that `GET /v1/version` reports. Clients compare it with theirs, and they use no sessions. */
 export const clientProtocol = 1;
@@ -360,6 +360,8 @@ export interface StartRange extends AttemptRange {
   readonly round?: Round;
   /** Set if the tasks have died with a shared slot. They share only with other such tasks, this many in a slot. */
   readonly suspectPerSlot?: number;
+  /** Set if the one attempt borrows the place of an attempt that waits for it. It starts even if it does not fit. */
+  readonly borrows?: boolean;
   /** Set if the job has steps or a parent from a newer version of the app than the worker's. It names that version. */
   readonly fallbackFrom?: string;
   /** The failures that count against `attemptsMax` so far. Absent for a first attempt, and from older masters. */

@@ -38,6 +38,7 @@ import {
   workerSchema,
 } from "./views.ts";
 import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
+import { waiterQuery } from "./routes/waiter-query.ts";
 import { deletedSchema } from "./apps/deleted-view.ts";
 import { hookRoutes } from "./hooks/hook-routes.ts";
 import { isStepName, stepNameRule } from "./apps/step-name.ts";
@@ -176,6 +177,7 @@ export const routes = {
         .enum(["true", "false"])
         .optional()
         .meta({ description: "Also reports what deleting the job would remove." }),
+      ...waiterQuery.shape,
     }),
     answer: jobSchema,
   },

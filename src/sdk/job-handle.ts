@@ -31,6 +31,7 @@ import type {
   WaitOptions,
   WhyOptions,
 } from "./handle-types.ts";
+import { whileReading, whileWaiting } from "./attempt-waits.ts";
 import { allOutputs, oneOutput, type OutputsRef, type Ref } from "./refs.ts";
 import { collectResults } from "./results/collect.ts";
 import {
@@ -189,7 +190,7 @@ export class JobHandle<out Output> {
    * @throws SkeinError `wait_expired` after `timeout`, or `unreachable` if no master responded by then
    */
   wait(options: WaitOptions & { readonly timeout?: Duration } = {}): Promise<JobView> {
-    return endingWithAttempt(this.#wait(options));
+    return endingWithAttempt(whileWaiting(this.#client, this.id, () => this.#wait(options)));
   }
 
   async #wait(options: WaitOptions & { readonly timeout?: Duration }): Promise<JobView> {
@@ -327,7 +328,9 @@ export class JobHandle<out Output> {
 
   /** Yields the values that a task emits, until it ends. Their type is not checked. */
   stream<Value = unknown>({ task = 0, ...options }: JobStreamOptions = {}): TaskStream<Value> {
-    return this.#client.taskStream(this.id, task, options) as TaskStream<Value>;
+    return closable(options, (own) =>
+      whileReading(this.#client, this.id, this.#client.taskStream(this.id, task, own)),
+    ) as TaskStream<Value>;
   }
 
   async #job(options: Parameters<Client["job"]>[1]): Promise<JobView> {
@@ -337,7 +340,11 @@ export class JobHandle<out Output> {
   }
 
   /** With `atEnd`, no outcome is needed before the job's end, so the wait needs no connection of its own. */
-  async *#events(
+  #events(options: WaitOptions, atEnd: boolean): AsyncGenerator<OutcomeEvent, void, undefined> {
+    return whileReading(this.#client, this.id, this.#readEvents(options, atEnd));
+  }
+
+  async *#readEvents(
     { signal }: WaitOptions,
     atEnd: boolean,
   ): AsyncGenerator<OutcomeEvent, void, undefined> {
@@ -437,7 +444,8 @@ export async function resultOfRun<Output>(
   job: Receipt,
   signal: AbortSignal | undefined,
 ): Promise<Output> {
-  const ended = job.ending ? await job.ending : job;
+  const { ending } = job;
+  const ended = ending ? await whileWaiting(client, job.id, () => ending) : job;
   // A job that was skipped to may have any number of tasks.
   const outcome = job.tasks === 1 && (await firstOutcome(client, ended?.outcome, signal));
   if (!outcome) {

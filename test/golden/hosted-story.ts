@@ -20,6 +20,9 @@ export function tellOfHosted(state: State, keep: (turn: Turn) => void): void {
     const worker = state.nextWorker;
     decide(turn, { kind: "register", info, manifest, otherAnswers: false, started: [] });
     if (attempt === 1) enqueue(turn);
+    const lender = { job: 1, task: 0, attempt: 1 };
+    if (attempt === 2)
+      emit(turn, { kind: "placeLent", v: 1, job, task: 0, attempt, worker, lender });
     emit(turn, { kind: "assigned", v: 1, job, first: 0, count: 1, attempt, worker });
     const how = { reason: "its process exited", gone: false, silent: false, started: [] };
     decide(turn, { kind: "loseWorker", worker, incarnation: info.incarnation, ...how });

@@ -27,6 +27,8 @@ export function checkWorker(state: State, worker: Worker, counted: Counted): voi
   same(ranges.size, here.size, `${name} jobs in ranges`);
   const ranged = worker.ranges.reduce((sum, { count }) => sum + count, 0);
   same(worker.ranged, ranged, `${name} ranged`);
+  for (const job of worker.loans?.keys() ?? [])
+    holds(worker.active.has(job), `${name} keeps the loan of job ${job}`);
   if (worker.info.hosted) checkPlaces(state, worker, worker.info.hosted);
   else checkAmounts(state, worker, name);
 }
@@ -87,6 +89,7 @@ function checkAmounts(state: State, worker: Worker, name: string): void {
   same(worker.slotsUsed, slots, `${name} slotsUsed`);
   // An attempt whose result has waited is awake only between its cancellation and its report.
   const mayHaveWoken = () =>
+    worker.loans !== undefined ||
     [...state.jobs.values()].some(({ flow, tasks }) => flow && (flow.hasSlept || tasks.held > 0));
   holds(slots <= worker.slotsMax || mayHaveWoken(), `capacity: ${name} uses ${slots} slots`);
   same(worker.activeCount, active, `${name} activeCount`);
@@ -108,7 +111,7 @@ function checkAhead(state: State, worker: Worker, name: string): void {
   }
 }
 
-/** Only these can be used above a worker's total, by tasks that have woken. */
+/** Only these can be used above a worker's total, by tasks that have woken or borrow a place. */
 function isLent(amount: string): boolean {
   return amount === "cpu" || amount === "memory";
 }

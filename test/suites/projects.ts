@@ -106,7 +106,7 @@ const patterns = {
   /** The sweep: all other tests that start a process, and components that the gate has no room for. */
   sweep: [
     "test/{acceptance,browser,connections,faults,fleet,fuzz,operations,processes,released,versions}/**/*.test.ts",
-    "test/{chaos/rounds,incidents/round,past/damage}.test.ts",
+    "test/{chaos/rounds,incidents/round,past/damage,values/lent-places}.test.ts",
     "bench/failover/world.test.ts",
     "src/cli/{commands/ui,compiled,invocation/database-flag,tunnel/tunnel,up,watch/watch}.test.ts",
     "src/{core/footprint,gateway/proxy,lib/port/accept-bursts,worker/worker}.test.ts",

@@ -15,6 +15,7 @@ export const patient = { callTimeout: "1m" } as const;
 export async function startHosted(
   tasks: readonly Task<never, unknown>[],
   options: Partial<HostedWorkerOptions> = {},
+  places = 100,
 ) {
   await using opening = new Closer();
   const dataDir = await mkdtemp(join(tmpdir(), "skein-values-"));
@@ -24,8 +25,8 @@ export async function startHosted(
   );
   const skein = opening.use(await connect({ url, token }));
   const worker = opening.use(createWorker({ app: "values", url, token, ...patient, ...options }));
-  // A job that waits for another must not take its place.
-  for (const task of tasks) worker.handle(task).setConcurrency({ task: task.name }, 20);
+  for (const task of tasks) worker.handle(task);
+  worker.setConcurrency({ queue: "default" }, places);
   await worker.start();
   const closer = opening.move();
   return { url, token, skein, worker, [Symbol.asyncDispose]: () => closer[Symbol.asyncDispose]() };

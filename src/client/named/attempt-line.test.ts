@@ -119,7 +119,7 @@ test("a wait that is abandoned is withdrawn, if it was reported", async () => {
     return jobs.job("mail", `${ms}00`).result({ signal: stop.signal });
   });
   await Promise.allSettled([...waits, vi.advanceTimersByTimeAsync(60_000)]);
-  expect(reports).toEqual(["50000 wait=1", "50000 waiting=over"]);
+  expect(reports).toEqual(["50000 wait=1", "50000 waiting=false"]);
 });
 
 test("an outage error that onEnd throws ends the stream, and does not repeat onEnd", async () => {

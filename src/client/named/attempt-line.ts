@@ -9,10 +9,10 @@ import type { StreamEnd } from "../../protocol/data/stream-items.ts";
 import { isOutage, SkeinError } from "../../protocol/errors.ts";
 import { isRetryable, namedRetries } from "../retry.ts";
 import { pause, type OutageTolerance } from "../wait.ts";
-import { lineChannel, type LineRequest } from "./line-channel.ts";
+import { lineChannel, waitChannel, type LineRequest, type WaitById } from "./line-channel.ts";
 import type { Line } from "./named-job.ts";
 import type { Limit } from "./tries.ts";
-import { lineOfWaiter, type WaiterName } from "./waiter-line.ts";
+import { lineOfWaiter, reportWaitById, type WaiterName } from "./waiter-line.ts";
 
 export interface CallingAttempt extends Pick<Line, "track"> {
   readonly name?: WaiterName | undefined;
@@ -38,8 +38,16 @@ export function offerAttempts(find: FindAttempt): () => void {
     request.line = line.isOfAttempt ? named : lineDuring(attempt, named);
     request.isAdapted = true;
   };
+  const report = (wait: WaitById) => {
+    const attempt = wait.stop ? undefined : find();
+    if (attempt?.name) wait.stop = reportWaitById(wait, attempt.name, attempt.over);
+  };
   lineChannel?.subscribe(adapt);
-  return () => lineChannel?.unsubscribe(adapt);
+  waitChannel?.subscribe(report);
+  return () => {
+    lineChannel?.unsubscribe(adapt);
+    waitChannel?.unsubscribe(report);
+  };
 }
 
 function lineDuring(attempt: CallingAttempt, line: Line): Line {

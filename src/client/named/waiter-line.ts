@@ -10,6 +10,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import type { NamedResult, NamedWait } from "../../protocol/job-lines.ts";
 import { pathOf } from "../paths.ts";
 import { onAbort, pause } from "../wait.ts";
+import type { WaitById } from "./line-channel.ts";
 import type { Line } from "./named-job.ts";
 import { isRetried, type Send } from "./tries.ts";
 
@@ -47,16 +48,8 @@ interface Waiter {
 
 /** For one call. A wait that outlasts the attempt blocks nothing. */
 export function lineOfWaiter(line: Line, name: WaiterName, over: AbortSignal): Line {
-  const send: Send = (request, signal) => {
-    if (waiter.refusal) return Promise.reject(waiter.refusal);
-    if (over.aborted) return line.send(request, signal);
-    const query = `waiter=${name.job}&waiterTask=${name.task}&waiterAttempt=${name.attempt}`;
-    const path = request.waitMs
-      ? request.path.replace("/result?", `/result?${query}&`)
-      : request.path.replace(/^\/v1\/tasks\/[^/]+\/jobs\/[^/]+\/retry$/, `$&?waiter=${name.job}`);
-    return line.send({ ...request, path }, signal);
-  };
-  const waiter: Waiter = { connection: line.send, send, over };
+  const waiter = waiterOn(line.send, name, over);
+  const { send } = waiter;
   let awaited: NamedWait | undefined;
   return {
     ...line,
@@ -109,8 +102,38 @@ export function lineOfWaiter(line: Line, name: WaiterName, over: AbortSignal): L
   };
 }
 
+/** Reports a wait that does not use a line, until the returned function is called. It is never refused. */
+export function reportWaitById(
+  { job, send }: WaitById,
+  name: WaiterName,
+  over: AbortSignal,
+): () => void {
+  const reports = startReports(waiterOn(send, name, over), job);
+  reports.jobStarted();
+  return reports.close;
+}
+
+function waiterOn(connection: Send, name: WaiterName, over: AbortSignal): Waiter {
+  const send: Send = (request, signal) => {
+    if (waiter.refusal) return Promise.reject(waiter.refusal);
+    if (over.aborted) return connection(request, signal);
+    const query = `waiter=${name.job}&waiterTask=${name.task}&waiterAttempt=${name.attempt}`;
+    const path = request.waitMs
+      ? request.path.replace("?", `?${query}&`)
+      : request.path.replace(/^\/v1\/tasks\/[^/]+\/jobs\/[^/]+\/retry$/, `$&?waiter=${name.job}`);
+    return connection({ ...request, path }, signal);
+  };
+  const waiter: Waiter = { connection, send, over };
+  return waiter;
+}
+
 /** The returned signal is aborted with the given one, and by a refusal. A long poll is a report itself (`isKnown`). */
-function startReports(waiter: Waiter, job: NamedWait, signal?: AbortSignal, isKnown = false) {
+function startReports(
+  waiter: Waiter,
+  job: NamedWait | string,
+  signal?: AbortSignal,
+  isKnown = false,
+) {
   const ended = new AbortController();
   const forget = signal && onAbort(signal, () => ended.abort(signal.reason));
   let waiting: Waiting = "result";
@@ -138,9 +161,9 @@ function startReports(waiter: Waiter, job: NamedWait, signal?: AbortSignal, isKn
   return {
     signal: ended.signal,
     /** The reader of a stream may not need the job's end, so its wait is no longer refused. */
-    jobStarted: () => void (waiting = "items"),
+    jobStarted: () => void (waiting = "progress"),
     jobEnded: () => void (isKnown = false),
-    close() {
+    close: () => {
       waiting = "over";
       clearTimeout(timer);
       forget?.();
@@ -157,18 +180,22 @@ function inTurn({ connection }: Waiter, pace: Pace, send: () => Promise<void>): 
   pace.last.set(owner, Promise.resolve(pace.last.get(owner)).then(send));
 }
 
-type Waiting = "result" | "items" | "over";
+type Waiting = "result" | "progress" | "over";
 
 /** Makes the shortest possible wait. Older masters refuse only a request with `wait`. */
 async function reportOnce(
   send: Send,
-  { task, id }: NamedWait,
+  job: NamedWait | string,
   waiting: Waiting,
   signal: AbortSignal,
 ): Promise<{ readonly error?: SkeinError; readonly watched?: boolean }> {
   try {
-    const query = waiting === "result" ? "wait=1" : `waiting=${waiting}`;
-    const path = `${pathOf("namedResult", { task, id })}?strong=true&${query}`;
+    const query = waiting === "result" ? "wait=1" : `waiting=${waiting !== "over"}`;
+    const route =
+      typeof job === "string"
+        ? pathOf("job", { job })
+        : pathOf("namedResult", { task: job.task, id: job.id });
+    const path = `${route}?strong=true&${query}`;
     // Responses are trusted and not validated.
     const response = (await send({ method: "GET", path, waitMs: 1 }, signal)) as { watched?: true };
     return { watched: response.watched === true };

@@ -15,6 +15,7 @@ import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
 import { isAsking } from "../flows/asks.ts";
+import { loanOf } from "../flows/loans.ts";
 import { isOnSameSide, isSuitable, workerFilters } from "../placement/filters.ts";
 import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
@@ -184,6 +185,12 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
 function chosen(state: State, job: Job, task: number): Reason | undefined {
   const worker = state.workers.get(workerOf(job.tasks, task));
   if (!worker) return undefined;
+  const loan = loanOf(worker, job);
+  if (loan?.task === task) {
+    const lender = state.jobs.peek(loan.lender.job)?.id;
+    const text = `It found no room, and started in the place of ${lender ? `job ${lender}` : "a job"}, which was waiting for it.`;
+    return reason("placed", text, [worker.info.id]);
+  }
   const fallback = fallbackText(state, job, worker);
   if (fallback !== undefined) return reason("fallback", fallback, [worker.info.id]);
   const others = [...state.workers.values()].filter(

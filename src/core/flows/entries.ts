@@ -1,6 +1,6 @@
 // The entries for children, sleeping tasks, tasks that ask, unique names and successors.
 
-import type { JobNumber } from "../../protocol/ids.ts";
+import type { JobNumber, WorkerNumber } from "../../protocol/ids.ts";
 import type { AttemptName } from "./flow.ts";
 import type { RequestKey } from "../jobs/request-key.ts";
 
@@ -70,6 +70,14 @@ export interface JobBlocked {
   readonly v: 1;
   readonly job: JobNumber;
   readonly by: JobNumber;
+}
+
+/** Precedes the `assigned` entry of an attempt that borrows the place of one that waits for it (F15). */
+export interface PlaceLent extends AttemptName {
+  readonly kind: "placeLent";
+  readonly v: 1;
+  readonly worker: WorkerNumber;
+  readonly lender: AttemptName;
 }
 
 export type FlowEntry =

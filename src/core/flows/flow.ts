@@ -58,3 +58,8 @@ export interface Parent extends AttemptName {
   /** The request waits for the job's end. */
   readonly waits: boolean;
 }
+
+/** The attempt of a job that runs in the place of another (see loans.ts). */
+export interface Loan extends Omit<AttemptName, "job"> {
+  readonly lender: AttemptName;
+}

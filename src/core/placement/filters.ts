@@ -197,11 +197,15 @@ export const workerFilters: readonly WorkerFilter[] = [
   {
     name: "places",
     passing: true,
-    refuses(_state, job, _own, { hosted }) {
+    refuses({ jobs }, job, _own, { hosted, loans }) {
       if (!hosted || freePlaces(hosted, job) > 0) return undefined;
       const { key, limit } = placesOf(hosted, job);
       if (limit === 0) return `has a concurrency of 0 for ${key}`;
-      return `runs ${hosted.taken.get(key)} of ${plural(limit, "job")} of ${key}`;
+      const taken = hosted.taken.get(key) ?? 0;
+      const borrowers = [...(loans?.keys() ?? [])].flatMap((number) => jobs.get(number) ?? []);
+      if (taken > limit && borrowers.some((one) => placesOf(hosted, one).key === key))
+        return `runs ${taken} jobs of ${key} with a limit of ${limit}, because waiting jobs have lent their places`;
+      return `runs ${taken} of ${plural(limit, "job")} of ${key}`;
     },
   },
   {

@@ -1,5 +1,5 @@
 // Placement assigns ready tasks to workers. It runs once, as the last step of a turn, and reads only the
-// state, the turn's time (S1), and where blobs are (near.ts).
+// state, the turn's time (S1), where blobs are (near.ts), and which jobs attempts are waiting for (borrow.ts).
 //
 // The queue with the smallest dominant share ÷ weight goes first (Ghodsi et al., "Dominant Resource
 // Fairness", NSDI 2011). Ties go to the queue that has waited longest. Within a queue, the order is priority,
@@ -12,15 +12,14 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { keyOfClass, reserve } from "../classes.ts";
-import { attemptOf, firstReady, readyRun } from "../columns.ts";
+import { firstReady, readyRun } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
-import { firstUnsuspected, runWithoutSuspects, waitsAsSuspect } from "../hosted/suspects.ts";
 import { present, jobNumbered } from "../invariants.ts";
 import { firstOf, frontOf, jobsIn } from "../job-line.ts";
 import { holdsStarts, isFirstStart } from "../memory-limits.ts";
 import { rateRoom } from "../rates/rates.ts";
-import type { Job, Queue, State, TaskClass } from "../state.ts";
+import type { Queue, State, TaskClass } from "../state.ts";
 import { assign, readyForMs } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { stuckClassesMax } from "./ahead.ts";
@@ -36,12 +35,16 @@ import { recallsFor, type Recalled, type ExemptWorkers } from "./recall.ts";
 import { noteFallback } from "../apps/fallback.ts";
 import { groupHeads, retryOf, runInGroup } from "../retries/groups.ts";
 import { chooseForRetry } from "./choose-retry.ts";
+import { Borrowing, type AttemptWaits } from "./borrow.ts";
+import { assignRun, nextTask, type Run } from "./runs.ts";
 
 export interface PlaceOptions extends ExemptWorkers {
   /** The most tasks to assign in this turn. The leader lowers it when the journal is nearly full. */
   readonly tasksMax: number;
   /** Without it, the members of a gang reach each other by host name. */
   readonly hostOf?: HostOf | undefined;
+  /** Absent while no attempt is waiting for a job. */
+  readonly waits?: AttemptWaits | undefined;
 }
 
 export interface Placed extends Recalled {
@@ -57,8 +60,18 @@ const looksPerTurn = 25_000;
 const looksPerRun = 40;
 const looksPerClass = 6;
 
-/** Emits `assigned` and `reserved`, and their counterparts for gangs. */
+/** Emits `assigned`, `placeLent` and `reserved`, and their counterparts for gangs. */
 export function place(turn: Turn, options: PlaceOptions): Placed {
+  if (!options.waits || options.tasksMax === 0) return placeInOrder(turn, options);
+  const borrowing = new Borrowing(turn, options.waits, options);
+  borrowing.beforePlacement();
+  const { more, recalls, lookAt } = placeInOrder(turn, options);
+  borrowing.afterPlacement();
+  const all = [...recalls, ...borrowing.recalls];
+  return { more, recalls: all, lookAt: Math.min(lookAt, borrowing.lookAt) };
+}
+
+function placeInOrder(turn: Turn, options: PlaceOptions): Placed {
   const { gangs } = turn.state;
   if (gangs.classes.size + gangs.reserving === 0 && !gangs.justFreed)
     return placeClasses(turn, options);
@@ -199,7 +212,11 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     looked++;
     for (const task of job.retries ? groupHeads(job, job.retries) : [nextTask(job)]) {
       const run = chooseRun(turn, { job, task, own }, most, step);
-      if (run) return assignRun(turn, room, run);
+      if (!run) continue;
+      const { apartKey } = job;
+      const count = assignRun(turn, run);
+      if (job.apartKey !== apartKey && firstReady(job.tasks) >= 0) room.hasRegrouped = true;
+      return count;
     }
     // The other jobs have the same needs, so they will not fit either. There are two exceptions: this job
     // avoids a worker, or it has a key and a job without one can still be sent ahead.
@@ -229,40 +246,9 @@ function chooseRun(
   return { job, task, worker, isProbe, count: job.retries ? runInGroup(job, task, count) : count };
 }
 
-/** A job's suspects start after its other ready tasks. */
-function nextTask(job: Job): number {
-  const first = firstReady(job.tasks);
-  return job.suspects && !waitsAsSuspect(job) ? firstUnsuspected(job) : first;
-}
-
 function countFor(choice: Choice, most: number, step: PlacementRound): number {
   const fair = choice.ahead ? choice.count : Math.min(choice.count, step.fair);
   return Math.min(most, fair, limits.sliceTasksMax);
-}
-
-interface Run extends Pick<Choice, "worker" | "count" | "isProbe"> {
-  readonly job: Job;
-  readonly task: number;
-}
-
-function assignRun(turn: Turn, room: PlacementCapacity, run: Run): number {
-  const { job, task: first, worker } = run;
-  const count = job.suspects ? runWithoutSuspects(job, first, run.count) : run.count;
-  worker.assignedElsewhere = 0;
-  const { apartKey } = job;
-  if (run.isProbe)
-    emit(turn, { kind: "workerProbed", v: 1, job: job.number, worker: worker.number });
-  emit(turn, {
-    kind: "assigned",
-    v: 1,
-    job: job.number,
-    first,
-    count,
-    attempt: attemptOf(job.tasks, first) + 1,
-    worker: worker.number,
-  });
-  if (job.apartKey !== apartKey && firstReady(job.tasks) >= 0) room.hasRegrouped = true;
-  return count;
 }
 
 /** A class that is starved by smaller tasks reserves the emptiest worker that is large enough (S4). */

@@ -99,6 +99,26 @@ function* directNeedsOf(
   yield* unendedIn(state, holder);
 }
 
+/** Each turn may repeat this search for many waits, and a flow may have any size. */
+const partsMax = 256;
+
+/** The job, and the unfinished children and undos that it is waiting for. If there are very many, it yields the nearest. */
+export function* awaitedParts(state: State, start: Job): Generator<Job> {
+  const parts = [start];
+  for (const job of parts) {
+    if (job.ended === "") yield job;
+    for (const below of outstandingBelow(state, job)) {
+      if (parts.length >= partsMax) break;
+      if (below.ended !== "" || below.spec.undoOf || awaitsChild(job, below)) parts.push(below);
+    }
+    for (const number of job.waitsFor) {
+      if (parts.length >= partsMax) break;
+      const earlier = state.jobs.get(number);
+      if (earlier?.ended && awaitedUndoIn(state, job, earlier)) parts.push(earlier);
+    }
+  }
+}
+
 function awaitsChild(parent: Job, child: Job): boolean {
   const { childOf } = child.spec;
   if (!childOf || child.ended !== "" || isLeftRunning(child, parent)) return false;

@@ -9,9 +9,11 @@ import { WatchedWaits } from "./watched-waits.ts";
 
 let cluster: SettlingCluster;
 let waits: WatchedWaits;
+const newWaits = () =>
+  new WatchedWaits(() => cluster.state, { isStarted: () => true, onReport() {} });
 beforeEach(() => {
   cluster = new SettlingCluster(assertState);
-  waits = new WatchedWaits(() => cluster.state);
+  waits = newWaits();
 });
 
 type Wait = readonly [Job, Job];
@@ -68,7 +70,7 @@ test.each(Object.entries(cycles))(
       expect(cycle.map(report)).toEqual(watched);
       expect(cycle.map(report)).toEqual(watched.with(-1, "cannot_wait"));
       cluster.reload();
-      waits = new WatchedWaits(() => cluster.state);
+      waits = newWaits();
     }
   },
 );

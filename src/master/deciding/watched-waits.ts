@@ -1,5 +1,5 @@
-// Remembers which jobs each running attempt is waiting for, apart from its children, and refuses the wait that closes
-// a cycle through a held key or an undo (F14).
+// Remembers which jobs each running attempt is waiting for, apart from its children. Placement lends the attempt's
+// place to them (F15). This file also refuses the wait that closes a cycle through a held key or an undo (F14).
 //
 // - The waits are only in this master's memory. Their clients repeat them, so a new leader soon learns them again.
 // - A wait ends with its attempt or its job, or when its client withdraws it.
@@ -8,7 +8,10 @@
 // - A wait is compared only with older ones, so each cycle has one victim.
 
 import { attemptOf, stateOf } from "../../core/columns.ts";
+import type { AttemptName } from "../../core/flows/flow.ts";
+import type { StartedAttempt } from "../../core/workers/worker.ts";
 import { isPacked } from "../../core/packing/scanned.ts";
+import type { AttemptWaits, WaitingAttempt as Lender } from "../../core/placement/borrow.ts";
 import type { Refusal } from "../../core/refusal.ts";
 import {
   involvesKeyOrUndo,
@@ -26,10 +29,7 @@ export interface Waiter {
   readonly attempt?: number | undefined;
 }
 
-interface WaitingAttempt {
-  readonly job: number;
-  readonly task: number;
-  readonly attempt: number;
+interface WaitingAttempt extends Lender {
   /** By the number of the awaited job. A wait has a watch once it could be part of a deadlock. */
   readonly awaited: Map<number, Watch | undefined>;
 }
@@ -41,25 +41,40 @@ interface Watch {
   suspectedAt?: number | undefined;
 }
 
+export interface WaitPorts {
+  readonly isStarted: (worker: number, attempt: StartedAttempt) => boolean;
+  /** Placement may now have something to do. */
+  readonly onReport: () => void;
+}
+
 const checksPerPrune = 1_000;
 
-export class WatchedWaits {
+export class WatchedWaits implements AttemptWaits {
+  readonly recalling = new Set<Lender>();
   readonly #state: () => State;
+  readonly #ports: WaitPorts;
   /** By job and task. */
   readonly #attempts = new Map<number, Map<number, WaitingAttempt>>();
+  /** The same attempts, in the order in which placement gets them. Those in `#reported` go first. */
+  readonly #rotation = new Set<WaitingAttempt>();
+  readonly #reported = new Set<WaitingAttempt>();
+  /** How many of the rotation placement has not seen since the batch with this index. */
+  #unseen = { count: 0, index: 0 };
   /** The jobs at either end of a watched wait. */
   #watching = new Set<number>();
   #watched = new Set<number>();
   #checks = 0;
 
-  constructor(state: () => State) {
+  constructor(state: () => State, ports: WaitPorts) {
     this.#state = state;
+    this.#ports = ports;
   }
 
   /** The unfinished jobs that the task's current attempt is waiting for. */
   *awaitedBy(job: number, task: number): Iterable<number> {
     const waiting = this.#attempts.get(job)?.get(task);
-    if (waiting && this.#refresh(waiting)) yield* waiting.awaited.keys();
+    if (!waiting || !this.#isWaiting(waiting)) return;
+    for (const to of waiting.awaited.keys()) if (isUnfinished(this.#state(), to)) yield to;
   }
 
   /** Records a wait or its repeat. */
@@ -80,20 +95,62 @@ export class WatchedWaits {
 
   /** Call this when the term ends, because withdrawals then go to another master. */
   clear(): void {
-    this.#attempts.clear();
+    for (const all of [this.#attempts, this.#rotation, this.#reported, this.recalling]) all.clear();
     this.#prune();
   }
+
+  // ── for placement ──────────────────────────────────────────────────────────────────────
+
+  unlessEmpty(): this | undefined {
+    return this.#rotation.size > 0 ? this : undefined;
+  }
+
+  get hasMore(): boolean {
+    return this.#reported.size + this.#unseen.count > 0;
+  }
+
+  take(count: number): WaitingAttempt[] {
+    const { index } = this.#state();
+    if (index !== this.#unseen.index) this.#unseen = { count: this.#rotation.size, index };
+    const taken = new Set(takeFirst(this.#reported, count / 2));
+    const next = takeFirst(this.#rotation, count - taken.size);
+    this.#unseen.count = Math.max(0, this.#unseen.count - next.length);
+    for (const waiting of next) {
+      this.#rotation.add(waiting);
+      taken.add(waiting);
+    }
+    return [...taken].filter((waiting) => this.#isWaiting(waiting));
+  }
+
+  isRunning({ job, task, attempt }: Lender): boolean {
+    return runningAttempt(this.#state(), job, task) === attempt;
+  }
+
+  waitingTasks(job: number): number[] {
+    const all = [...(this.#attempts.get(job)?.values() ?? [])];
+    return all.filter((waiting) => this.#isWaiting(waiting)).map(({ task }) => task);
+  }
+
+  hasStarted(worker: number, { job, task, attempt }: AttemptName): boolean {
+    return this.#ports.isStarted(worker, [job, task, attempt]);
+  }
+
+  // ── recording and checking ─────────────────────────────────────────────────────────────
 
   #record({ job, task = 0, attempt: named }: Waiter, to: number): WaitingAttempt | undefined {
     if (++this.#checks % checksPerPrune === 0) this.#prune();
     const attempt = runningAttempt(this.#state(), job, task);
     if (attempt === undefined || attempt !== (named ?? attempt)) return undefined;
     if (!isUnfinished(this.#state(), to)) return undefined;
+    const known = this.#attempts.get(job)?.get(task);
+    if (known && known.attempt !== attempt) this.#forget(known);
     const tasks = this.#attempts.get(job) ?? new Map<number, WaitingAttempt>();
-    const known = tasks.get(task);
     const waiting = known?.attempt === attempt ? known : { job, task, attempt, awaited: new Map() };
     this.#attempts.set(job, tasks.set(task, waiting));
     if (!waiting.awaited.has(to)) waiting.awaited.set(to, undefined);
+    this.#rotation.add(waiting);
+    this.#reported.add(waiting);
+    this.#ports.onReport();
     return waiting;
   }
 
@@ -133,31 +190,46 @@ export class WatchedWaits {
     return [job, ...jobsAbove(state, job.spec)].some(({ number }) => this.#watched.has(number));
   }
 
-  /** Drops the attempt's waits that have ended, and returns whether any is left. */
-  #refresh({ job, task, attempt, awaited }: WaitingAttempt): boolean {
-    const state = this.#state();
-    if (runningAttempt(state, job, task) !== attempt) awaited.clear();
-    for (const to of awaited.keys()) if (!isUnfinished(state, to)) awaited.delete(to);
-    if (awaited.size > 0) return true;
-    const tasks = this.#attempts.get(job);
-    if (tasks?.delete(task) && tasks.size === 0) this.#attempts.delete(job);
+  /** Forgets the attempt if not. It may await thousands of jobs, so this stops at the first unfinished one. */
+  #isWaiting(waiting: WaitingAttempt): boolean {
+    for (const to of this.isRunning(waiting) ? waiting.awaited.keys() : []) {
+      if (isUnfinished(this.#state(), to)) return true;
+      waiting.awaited.delete(to);
+    }
+    this.#forget(waiting);
     return false;
+  }
+
+  #forget(waiting: WaitingAttempt): void {
+    for (const all of [this.#rotation, this.#reported, this.recalling]) all.delete(waiting);
+    const tasks = this.#attempts.get(waiting.job);
+    if (tasks?.delete(waiting.task) && tasks.size === 0) this.#attempts.delete(waiting.job);
   }
 
   #prune(): void {
     this.#watching = new Set();
     this.#watched = new Set();
-    for (const tasks of this.#attempts.values()) {
-      for (const waiting of tasks.values()) {
-        if (!this.#refresh(waiting)) continue;
-        for (const [to, watch] of waiting.awaited) {
-          if (!watch) continue;
+    for (const waiting of this.#rotation) {
+      if (!this.#isWaiting(waiting)) continue;
+      for (const [to, watch] of waiting.awaited) {
+        if (!isUnfinished(this.#state(), to)) waiting.awaited.delete(to);
+        else if (watch) {
           this.#watching.add(waiting.job);
           this.#watched.add(to);
         }
       }
     }
   }
+}
+
+function takeFirst<T>(items: Set<T>, count: number): T[] {
+  const first: T[] = [];
+  for (const item of items) {
+    if (first.length >= count) break;
+    items.delete(item);
+    first.push(item);
+  }
+  return first;
 }
 
 /** A replica blocks nothing, so its waits are of no interest. */

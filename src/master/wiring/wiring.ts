@@ -167,8 +167,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     // Deciding
     loop,
     tail: wireTail(wiring),
-    hub: new OutcomeHub(() => void loop.hurry()),
-    waits: new WatchedWaits(() => loop.peek((state) => state)),
+    ...wireWaits(wiring),
     memory: wireMemory(wiring),
     // Other masters
     leadership: wireLeadership(wiring),
@@ -331,6 +330,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     dispatchMax: () => (parts().memory.mayDispatch() ? usage.dispatchMax() : 0),
     recalling: () => parts().sessions.recalls.recalling(),
     hostOf: (worker) => workerHost(parts(), worker),
+    waits: () => parts().waits.unlessEmpty(),
     runsApp: (worker) => parts().sessions.conditions.runsApp(worker),
     resting() {
       const { conditions, recalls } = parts().sessions;
@@ -371,6 +371,14 @@ async function rebuild(
 function wireMemory({ identity, memoryBytes, loop, stores, clock }: Wiring): MemoryBudget {
   const own = { master: identity.id, ...processMemory(memoryBytes) };
   return new MemoryBudget({ own, loop, archive: stores.archive, clock });
+}
+
+function wireWaits({ loop, parts }: Wiring): Pick<Master, "hub" | "waits"> {
+  const waits = new WatchedWaits(() => loop.peek((state) => state), {
+    isStarted: (worker, attempt) => parts().sessions.isStarted(worker, attempt),
+    onReport: () => loop.poke(),
+  });
+  return { hub: new OutcomeHub(() => void loop.hurry()), waits };
 }
 
 function wireTail({ stores, loop, log, halt, clock }: Wiring): JournalTail {

@@ -6,6 +6,7 @@ import { isOfApp } from "../../core/flows/families.ts";
 import { checkToken } from "../../core/tokens/token-table.ts";
 import { ownTokenName } from "../../protocol/model/cluster.ts";
 import { isHookJob } from "../../core/hooks/fire.ts";
+import { loanOf } from "../../core/flows/loans.ts";
 import { suspectPerSlot } from "../../core/jobs/suspects.ts";
 import { ninthLevel, stepsLevel, workLevel } from "../../core/masters/feature-level.ts";
 import { inputsOf, partOf } from "../../core/parts.ts";
@@ -139,7 +140,8 @@ function runMessages(
     if (worker && isOlderThanJob(state, job, worker))
       common = { ...common, fallbackFrom: ownVersionText(state, job) };
     const { number, id, labels } = job;
-    for (const { first, count, inputs } of piecesOf(job, start)) {
+    const borrower = worker?.loans && loanOf(worker, job)?.task;
+    for (const { first, count, inputs } of piecesOf(job, start, borrower)) {
       let kind = kinds.get(text);
       const isRepeated = isExpanded && records.at(-1)?.[1] !== number;
       if (kind === undefined || isRepeated) bytes += Buffer.byteLength(text);
@@ -150,6 +152,7 @@ function runMessages(
       let extras = suspect === undefined ? common : { ...common, suspectPerSlot: suspect };
       if (attempt > 1) extras = { failures: failuresOf(job, first), ...extras };
       if (job.spec.origin) extras = { origin: rangeOrigin(job, first), ...extras };
+      if (first === borrower) extras = { borrows: true, ...extras };
       if (results) extras = { results, ...extras };
       const record = [
         kind,
@@ -286,14 +289,15 @@ function hostsOf({ services }: State, { spec }: Job): Pick<JobKind, "hosts"> {
 }
 
 /** Splits a start at part boundaries and between tasks that differ, and attaches the inputs to each piece. */
-function piecesOf(job: Job, start: AssignedRange) {
+function piecesOf(job: Job, start: AssignedRange, borrower = -1) {
   const pieces: { first: number; count: number; inputs: Uint8Array }[] = [];
   const over = start.first + start.count;
   let first = start.first;
   while (first < over) {
     const part = present(partOf(job, first), "the part of an assigned task");
     const runEnd = job.spec.origin ? endOfRun(job.spec.origin, first) : over;
-    const end = endOfAlike(job, first, Math.min(over, runEnd, part.first + part.count));
+    const loanEnd = first > borrower ? over : Math.max(borrower, first + 1);
+    const end = endOfAlike(job, first, Math.min(over, runEnd, loanEnd, part.first + part.count));
     const inputs = present(inputsOf(job, first, end - first), "the inputs of an assigned task");
     pieces.push({ first, count: end - first, inputs });
     first = end;

@@ -22,7 +22,8 @@ export const flowLimits = {
    * Maximum number of sleeping parents of one kind per worker. Each one keeps its process.
    * @reached The worker gets no more parents with the same task name, queue, priority and needs. Other tasks are
    * unaffected. The same applies while sleeping parents need a quarter of the worker's memory, or a sixth of the
-   * processes that its limit on open files allows. On a hosted worker, the limit is per place.
+   * processes that its limit on open files allows. On a hosted worker, the limit is per place. Jobs that borrow the
+   * places of waiting tasks exceed a worker's slot limit by at most this many.
    * @user
    */
   asleepMax: 32,

@@ -9,6 +9,7 @@ import { jobStates } from "../model.ts";
 import type { FieldName } from "../model/job-fields.ts";
 import type { Route } from "../route.ts";
 import { waitQuery } from "./time-queries.ts";
+import { waiterQuery } from "./waiter-query.ts";
 import { jobSchema } from "../views.ts";
 
 const at = z.string().meta({
@@ -106,22 +107,6 @@ const resultQuery = z.object({
       "Returns a Map or Set as an array, and a bigint or bytes as a string, without type tags.",
   }),
 });
-const waiterQuery = {
-  waiter: z.string().optional().meta({
-    description:
-      "The full id of the job that is waiting. If it blocks this job, a wait fails with `cannot_wait`. An unknown id is ignored.",
-  }),
-  waiterTask: z.coerce.number().int().min(0).optional().meta({
-    description: "The index of the task that is waiting. The default is 0.",
-  }),
-  waiterAttempt: z.coerce.number().int().min(1).optional().meta({
-    description: "The attempt that is waiting. The default is the task's current one.",
-  }),
-  waiting: z.enum(["result", "items", "over"]).optional().meta({
-    description:
-      "What the attempt is waiting for: the job's result (the default with `wait`), more items of its stream, or nothing anymore.",
-  }),
-};
 const resultSchema = z.object({
   jobId: z.string(),
   state: z.enum(jobStates),
@@ -159,7 +144,7 @@ export const enqueueRoutes = {
     may: mayRead,
     summary: "The job's state, with its result or error; ?wait=MS waits for it to finish",
     params: callerPath,
-    query: resultQuery.extend(waiterQuery),
+    query: resultQuery.extend(waiterQuery.shape),
     answer: resultSchema.extend({
       watched: z.literal(true).optional().meta({
         description:

@@ -1,7 +1,7 @@
 // Tracks this worker's resources and how much of them is in use, in thousandths.
 //
 // `used` counts slots that have attempts, without the cpu and memory that sleeping attempts lend (F5). It
-// exceeds the capacity only when an attempt wakes, and then nothing fits until it is within the capacity again.
+// exceeds the capacity only when an attempt wakes or borrows (F15), and then nothing fits until it is within the capacity again.
 //
 // `warm` counts idle slots and reserves nothing. An idle process still holds memory, so the pool stops idle
 // slots before a new slot makes used + warm exceed the capacity.
@@ -84,6 +84,18 @@ export class WorkerResources {
   take(needs: NeedList): void {
     if (!this.fits(needs)) throw new Error("tried to reserve more than is free");
     add(this.#used, needs, 1);
+  }
+
+  /** Whether the amounts that cannot be lent are free. */
+  fitsOnLoan(needs: NeedList): boolean {
+    return needs
+      .filter(isKept)
+      .every(([name, amount]) => (this.#used.get(name) ?? 0) + amount <= this.capacityOf(name));
+  }
+
+  borrow(needs: NeedList): void {
+    add(this.#used, needs, 1);
+    this.#noteOverdraft();
   }
 
   release(needs: NeedList): void {

@@ -141,9 +141,28 @@ export class WorkerAttempts {
     const known = this.#jobs.known(job.number);
     const line = job.descriptor.serves ? this.replicas : this.#orders;
     const isNew = (task: number) => known.add(range.attempt, task);
+    if (range.borrows) return this.#borrow(job, range, isNew);
     if (job.descriptor.perSlot !== undefined && this.#mayPass())
       this.#shared.pass(job, range, isNew);
     line.push(job, range, isNew);
+  }
+
+  /** Starts an attempt in the place of one that waits for it, past the queue and whether it fits or not (F15). */
+  #borrow(job: WorkerJob, range: StartRange, isNew: (task: number) => boolean): void {
+    // The leader has counted the earlier attempts first, so this one must not take their room.
+    this.dispatch();
+    const order = new OrderQueue();
+    order.push(job, range, isNew);
+    for (const attempt of order.take(1)) {
+      this.#lanes.pool.borrowers.add(keyOf(job.number, attempt));
+      if (job.descriptor.perSlot === undefined) this.#lanes.borrow(attempt);
+      else this.#shared.borrow(attempt);
+    }
+  }
+
+  #endLoan(job: JobNumber, attempt: AttemptKey): void {
+    const { borrowers } = this.#lanes.pool;
+    if (borrowers.size > 0) borrowers.delete(keyOf(job, attempt));
   }
 
   /**
@@ -204,6 +223,7 @@ export class WorkerAttempts {
   }
 
   #keep(job: JobNumber, item: OutcomeItem): void {
+    this.#endLoan(job, item);
     this.#o.hints.ended(job, item.task, item.attempt);
     this.#o.reports.ended(job, item);
   }
@@ -259,6 +279,7 @@ export class WorkerAttempts {
   }
 
   #return(job: JobNumber, { task, attempt }: AttemptKey): void {
+    this.#endLoan(job, { task, attempt });
     this.#o.reports.returned.add(job, attempt, task);
     this.#o.onChange();
   }
@@ -369,4 +390,8 @@ export class WorkerAttempts {
 function withoutSuspicion(sent: StartRange): StartRange {
   const { suspectPerSlot: _, ...range } = sent;
   return range;
+}
+
+function keyOf(job: JobNumber, { task, attempt }: AttemptKey): string {
+  return `${job}/${task}/${attempt}`;
 }

@@ -48,6 +48,8 @@ const appBytesGuess = 256 * 2 ** 20;
 export class LanePool {
   /** The slots that are booked for shared attempts. Their lanes are in the pool only while they are idle. */
   sharedSlots = 0;
+  /** The attempts that run in the place of one that waits for them. */
+  readonly borrowers = new Set<string>();
   readonly #o: LanePoolOptions;
   readonly #lanes = new Map<number, Lane>();
   /** Ready lanes without attempts, the longest idle first. */
@@ -85,6 +87,12 @@ export class LanePool {
     return this.#awakeCount - this.#idle.size < this.#awakeMax;
   }
 
+  /** Whether borrowers take the worker beyond its capacity. No other attempt may then join their slots. */
+  get isOverbooked(): boolean {
+    if (this.borrowers.size === 0) return false;
+    return this.#o.room.isOverdrawn || this.#awakeCount - this.#idle.size > this.#o.slotsMax;
+  }
+
   get slots(): { readonly slots: number; readonly busy: number } {
     return { slots: this.#lanes.size, busy: this.#lanes.size - this.#idle.size };
   }
@@ -92,8 +100,8 @@ export class LanePool {
   // ── finding a lane ─────────────────────────────────────────────────────────────────────
 
   /** The most recently used idle lane that can serve this job. */
-  idleLane(job: WorkerJob): Lane | undefined {
-    if (!this.hasFreeSlot) return undefined;
+  idleLane(job: WorkerJob, borrows = false): Lane | undefined {
+    if (!this.hasFreeSlot && !borrows) return undefined;
     let found: Lane | undefined;
     for (const lane of this.#idle) {
       if (lane.job.slotKey === job.slotKey && !lane.wouldHoldUp(job)) found = lane;
@@ -116,14 +124,14 @@ export class LanePool {
   }
 
   /** Starts a slot, stopping idle ones to make room. Returns undefined if none can start now. */
-  startLane(job: WorkerJob, first: FirstAttempt | undefined): Lane | undefined {
+  startLane(job: WorkerJob, first: FirstAttempt | undefined, borrows = false): Lane | undefined {
     const isMember = first?.round !== undefined;
     const { executor } = this.#o;
     const slotsMax = this.#awakeMax;
     if (!this.mayStart()) return undefined;
     this.makeRoom(job.needs);
     while (this.#idle.size > 0 && this.#awakeCount >= slotsMax) this.#stopLongestIdle();
-    if (this.#awakeCount >= slotsMax && !isMember) return undefined;
+    if (this.#awakeCount >= slotsMax && !isMember && !borrows) return undefined;
     const lease = first && this.lease(job, first);
     if (lease === "held") return undefined;
     const lane = new Lane(this.newSlotId(), job);
@@ -216,12 +224,13 @@ export class LanePool {
   // ── busy and idle ──────────────────────────────────────────────────────────────────────
 
   /** Makes a lane hold its amounts, unless it is already busy. */
-  occupy(lane: Lane): void {
+  occupy(lane: Lane, borrows = false): void {
     if (lane.holds) return;
     const { job } = lane;
     const { room, clock } = this.#o;
     if (this.#idle.delete(lane)) room.cool(job.needs);
-    room.take(job.needs);
+    if (borrows) room.borrow(job.needs);
+    else room.take(job.needs);
     lane.holds = job.needs;
     lane.movedAt = clock.now();
   }

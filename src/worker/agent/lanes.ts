@@ -162,7 +162,7 @@ export class SlotLanes {
         return true;
       }
     }
-    if (reference || room.isOverdrawn) return false;
+    if (reference || room.isOverdrawn || this.#pool.isOverbooked) return false;
     const fed = this.#pool.laneWithRoom(job, clock.now() - stuckMs);
     if (fed) this.#assign(fed, orders.take(Infinity, laneFull - fed.load), false);
     return fed !== undefined;
@@ -188,6 +188,18 @@ export class SlotLanes {
     const lane = idle ?? this.#pool.startLane(job, orders.nextAttempt);
     if (lane) this.#assign(lane, orders.take(1), reference);
     return lane !== undefined;
+  }
+
+  /** Starts the attempt whether it fits or not. It could wait forever in the queue, so it returns if it cannot start. */
+  borrow(attempt: AssignedAttempt): void {
+    const { owner: job, input } = attempt;
+    attempt.recalled = true;
+    const lane = this.#o.room.fitsOnLoan(job.needs)
+      ? (this.#pool.idleLane(job, true) ?? this.#pool.startLane(job, attempt, true))
+      : undefined;
+    if (!lane) return this.#o.events.returned(attempt);
+    this.#pool.occupy(lane, true);
+    this.#assign(lane, [attempt], isReferenceLine(input));
   }
 
   #assign(lane: Lane, attempts: AssignedAttempt[], reference: boolean): void {

@@ -54,6 +54,26 @@ describe("a hosted worker's agent", () => {
     expect([host.jobs, host.returned.length]).toEqual([[[3]], 1]);
   });
 
+  test("starts a borrower past the line, and gives its place to nobody afterward", () => {
+    const host = new Host({ queues: { mail: 1 } });
+    for (const number of [1, 2]) host.send(number, mail);
+    host.send(3, mail, { borrows: true });
+    host.send(3, mail, { borrows: true });
+    expect(host.jobs).toEqual([[1, 3]]);
+    host.finish();
+    expect(host.jobs).toEqual([[3]]);
+    host.finish();
+    expect(host.jobs).toEqual([[2]]);
+  });
+
+  test("lets no borrower exceed the limit of its task, or a limit of 0", () => {
+    const host = new Host({ queues: { mail: 0 }, tasks: { pdf: 1 } });
+    host.send(1, { task: "pdf" });
+    host.send(2, { task: "pdf" }, { borrows: true });
+    host.send(3, mail, { borrows: true });
+    expect([host.jobs, host.returned.length]).toEqual([[[1]], 1]);
+  });
+
   test("starts an order once if it arrives twice", () => {
     const host = new Host({});
     host.send(1, mail);

@@ -72,6 +72,14 @@ export class PlaceBookings<Attempt extends { readonly job: JobDescriptor }> {
     this.#taken.set(key, (this.#taken.get(key) ?? 0) + 1);
   }
 
+  /** Takes a place beyond the limit of a queue (F15). Returns false for a task's limit, and for a limit of 0. */
+  borrow(attempt: Attempt): boolean {
+    const { of, key, limit } = this.#placesOf(attempt);
+    if (of === "task" || limit === 0) return false;
+    this.take(attempt, key);
+    return true;
+  }
+
   /** Call this when an attempt ends or falls asleep. */
   free(attempt: Attempt): void {
     const key = this.#awake.get(attempt);

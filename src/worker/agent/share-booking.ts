@@ -14,7 +14,11 @@ import type { WorkerJob } from "./jobs.ts";
 export interface BookingOptions {
   readonly room: WorkerResources;
   /** `sharedSlots` is the sum over all bookings. */
-  readonly pool: { sharedSlots: number; readonly hasFreeSlot: boolean };
+  readonly pool: {
+    sharedSlots: number;
+    readonly hasFreeSlot: boolean;
+    readonly isOverbooked: boolean;
+  };
 }
 
 export class ShareBookings {
@@ -28,7 +32,8 @@ export class ShareBookings {
 
   /** The places that are free in the booked slots. */
   openPlaces({ shareKey, descriptor: { perSlot = 1, needs } }: WorkerJob): number {
-    const { room } = this.#o;
+    const { room, pool } = this.#o;
+    if (pool.isOverbooked) return 0;
     const booking = this.#bookings.get(shareKey);
     const free = room.capacityOf("memory") - (room.used.get("memory") ?? 0);
     const memory = { needed: needs.amounts["memory"] ?? 0, free };

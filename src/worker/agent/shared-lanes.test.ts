@@ -222,3 +222,35 @@ describe("suspects", () => {
     expect(world.slots.map(({ batches }) => batches)).toEqual([[1], [1], [1], [1]]);
   });
 });
+
+describe("an attempt that borrows a place", () => {
+  const borrows = { borrows: true };
+
+  test("opens a shared slot whose other places stay empty", () => {
+    const world = new Sharing({ amounts: { cpu: 1_000 } });
+    world.send(shared(1), 4);
+    world.send(shared(2), 1);
+    world.send(shared(3), 1, borrows);
+    world.send(shared(4), 1);
+    expect(world.jobs).toEqual(["1111", "3"]);
+    world.finish(1, 1);
+    expect([world.jobs, world.cpu]).toEqual([["1111", ""], 1_000]);
+  });
+
+  test("gets a slot of its own past the queue, beyond the cpu and the limit of slots", () => {
+    const world = new Sharing({ amounts: { cpu: 1_000 }, slotsMax: 1 });
+    for (const number of [1, 2]) world.send(jobOf(number), 1);
+    world.send(jobOf(3), 1, borrows);
+    expect([world.jobs, world.cpu]).toEqual([["1", "3"], 2_000]);
+    world.finish(1, 1);
+    expect([world.jobs, world.cpu]).toEqual([["1", ""], 1_000]);
+  });
+
+  test("goes back to the leader if it needs what cannot be lent", () => {
+    const world = new Sharing({ amounts: { cpu: 1_000, licence: 1_000 } });
+    const needs = { amounts: { cpu: 1_000, licence: 1_000 }, required: {}, preferred: {} };
+    world.send({ ...jobOf(1), needs }, 1);
+    world.send({ ...jobOf(2), needs }, 1, borrows);
+    expect(namesIn(world.reports().flatMap(({ returned }) => returned))).toEqual(["2/0#1"]);
+  });
+});

@@ -190,6 +190,7 @@ const generation: Check = (value) =>
 const rangeExtras = {
   round: maybe(round),
   suspectPerSlot: maybe(isPositive),
+  borrows: maybe(isBoolean),
   fallbackFrom: maybe(isString),
   failures: maybe(isCount),
   origin: maybe(

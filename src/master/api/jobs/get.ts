@@ -9,10 +9,12 @@ import { findJob, seeJob } from "./lookup.ts";
 import { withProgress } from "./previews.ts";
 import { retryWarningOf } from "./retrying/warning.ts";
 import { wholeJobView, wholeViewOfRow } from "./view.ts";
+import { noteWaiting } from "./waiter.ts";
 import { undosOfJob } from "../records/undo-views.ts";
 
 export async function handleJob(context: ApiContext, call: Call<"job">): Promise<JobView> {
   const number = await findJob(context, call.params.job);
+  noteWaiting(context.master, call, number);
   const ms = call.query.wait ?? 0;
   const see = async () => {
     const view = await seeJob(

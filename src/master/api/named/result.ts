@@ -6,7 +6,6 @@ import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import { checkEndlessWait } from "../../../core/settling/endless-waits.ts";
 import { timeoutSignal } from "../../../lib/deadline.ts";
-import { may } from "../../../protocol/access/may.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { fitsStack } from "../../../protocol/data/exact-json.ts";
@@ -16,6 +15,7 @@ import type { NamedResult, NamedWait } from "../../../protocol/job-lines.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { isEndState, type StoredPayload } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
+import type { WaiterQuery } from "../../../protocol/routes/waiter-query.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { toError } from "../../deciding/loop/propose.ts";
@@ -27,9 +27,10 @@ import { notLeading } from "../http/not-leading.ts";
 import type { EndStream } from "../jobs/end-stream.ts";
 import { awaitEnd } from "../jobs/long-poll.ts";
 import { outcomeError, storedOf, unusableOf } from "../jobs/outcome-json.ts";
+import { waiterOf } from "../jobs/waiter.ts";
 import { handleNamedJob } from "./by-id.ts";
 import { findVisible, type FoundJob } from "./find.ts";
-import { isAmong, type Bearer } from "../../access/bearer.ts";
+import type { Bearer } from "../../access/bearer.ts";
 import { checkTaskScope } from "../jobs/app-scope.ts";
 
 /** The master holds the whole answer in memory. */
@@ -121,42 +122,32 @@ async function confirmForWaits(
   return () => true;
 }
 
-type WaitQuery = Omit<Call<"namedResult">["query"], "plain">;
-
 /** Returns whether the wait could become part of a deadlock. @throws SkeinError `cannot_wait` */
 function watchWait(
   { master }: ApiContext,
-  { bearer, params, query }: Pick<Call<"namedJob">, "bearer" | "params"> & { query: WaitQuery },
+  { bearer, params, query }: Pick<Call<"namedResult">, "bearer" | "params" | "query">,
 ): boolean {
-  const { waiting = query.wait ? "result" : undefined } = query;
-  const wait = waiting && waitOf(master, bearer, params, query);
-  if (waiting === "result" && wait?.refusal) throw toError(wait.refusal);
-  // A false name could fail the wait of another job, so it takes the right to cancel jobs.
-  if (!wait || !isAmong(bearer, may.produce)) return false;
-  const { loop, waits } = master;
-  if (waiting === "over") waits.withdraw(wait.from, wait.to);
-  if (waiting === "items") waits.note(wait.from, wait.to);
-  if (waiting !== "result") return false;
-  const verdict = loop.peek(() => waits.report(wait.from, wait.to));
+  const wait = query.wait ? waitOf(master, bearer, params, query) : undefined;
+  if (wait?.refusal) throw toError(wait.refusal);
+  const from = wait?.from;
+  const verdict = from && master.loop.peek(() => master.waits.report(from, wait.to));
   if (typeof verdict === "object") throw toError(verdict);
   return verdict === "watched";
 }
 
-/** A pass tells which attempt is waiting, and other tokens may name it (F14). */
 function waitOf(
   { loop }: Master,
-  { pass, scope }: Bearer,
+  bearer: Bearer,
   { task, id }: CallerRef,
-  { waiter: waiterId, waiterTask, waiterAttempt }: WaitQuery = {},
-): { from: Waiter; to: number; refusal: Refusal | undefined } | undefined {
-  if ((!pass && !waiterId) || loop.rebuilding) return undefined;
+  query: WaiterQuery = {},
+): { from: Waiter | undefined; to: number; refusal: Refusal | undefined } | undefined {
+  if ((!bearer.pass && !query.waiter) || loop.rebuilding) return undefined;
   return loop.peek((state) => {
-    const waiter = state.jobs.get(pass?.job ?? state.jobNumbers.get(waiterId ?? "") ?? 0);
+    const waiter = waiterOf(state, bearer, query);
     const awaited = waiter && jobOfCaller(state, task, id);
-    if (!awaited || checkTaskScope(scope, awaited.spec)) return undefined;
-    if (!pass && checkTaskScope(scope, waiter.spec)) return undefined;
-    const from = pass ?? { job: waiter.number, task: waiterTask, attempt: waiterAttempt };
-    return { from, to: awaited.number, refusal: checkEndlessWait(state, waiter, awaited) };
+    if (!awaited || checkTaskScope(bearer.scope, awaited.spec)) return undefined;
+    const refusal = checkEndlessWait(state, waiter.job, awaited);
+    return { from: loop.leads ? waiter.attempt : undefined, to: awaited.number, refusal };
   });
 }
 

@@ -190,7 +190,8 @@ export class LeaderTurns {
       const tasksMax = this.#lapsed() ? 0 : this.#inbox.share(this.#ports.dispatchMax());
       const [recalling, resting] = [this.#ports.recalling(), this.#ports.resting()];
       const tendAt = tend(turn, { tasksMax, resting });
-      const placed = place(turn, { tasksMax, recalling, resting, hostOf: this.#ports.hostOf });
+      const [hostOf, waits] = [this.#ports.hostOf, this.#ports.waits?.()];
+      const placed = place(turn, { tasksMax, recalling, resting, hostOf, waits });
       ({ recalls } = placed);
       lookAt = Math.min(placed.lookAt, tendAt);
       more ||= placed.more;

@@ -4,6 +4,7 @@ import type { BlobFacts } from "../../../core/data/blob-facts.ts";
 import type { Effect } from "../../../core/effect.ts";
 import type { MasterMemory } from "../../../core/footprint.ts";
 import type { Request } from "../../../core/machine.ts";
+import type { AttemptWaits } from "../../../core/placement/borrow.ts";
 import type { HostOf } from "../../../core/placement/gangs.ts";
 import type { Recall } from "../../../core/placement/recall.ts";
 import type { Refusal } from "../../../core/refusal.ts";
@@ -66,6 +67,8 @@ export interface LoopPorts {
   /** Workers that placement skips for now, because they are ailing or returned work unasked. */
   resting(): ReadonlySet<number>;
   readonly hostOf?: HostOf;
+  /** Undefined while no attempt is waiting for a job. */
+  waits?(): AttemptWaits | undefined;
   /** The leader's address. Undefined while no leader is known, in which case requests wait. */
   leaderElsewhere(): string | undefined;
   /** Whether a master that the state does not list may be waiting for renewals (L13). */

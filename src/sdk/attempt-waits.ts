@@ -1,0 +1,40 @@
+// Tells the slot, if there is one, that the running attempt is waiting for a job by its job id. The job can then run in
+// the attempt's place (F15). A client with a pass announces its waits itself.
+
+import type { Client } from "../client/index.ts";
+import { waitChannel, type WaitById } from "../client/named/line-channel.ts";
+
+export function whileWaiting<T>(client: Client, job: string, wait: () => Promise<T>): Promise<T> {
+  const stop = beginWait(client, job);
+  return stop ? wait().finally(stop) : wait();
+}
+
+/** The wait begins with the first read. */
+export function whileReading<Item>(
+  client: Client,
+  job: string,
+  items: AsyncGenerator<Item, void, undefined>,
+): AsyncGenerator<Item, void, undefined> {
+  if (client.hasPass || !waitChannel?.hasSubscribers) return items;
+  return (async function* () {
+    const stop = beginWait(client, job);
+    try {
+      yield* items;
+    } finally {
+      stop?.();
+    }
+  })();
+}
+
+const senders = new WeakMap<Client, WaitById["send"]>();
+
+function beginWait(client: Client, job: string): (() => void) | undefined {
+  if (client.hasPass || !waitChannel?.hasSubscribers) return undefined;
+  // The slot paces its reports by connection, which it tells by this function.
+  let send = senders.get(client);
+  send ??= (request, signal) => client.request(request, { signal, retryMs: 0 });
+  senders.set(client, send);
+  const wait: WaitById = { job, send };
+  waitChannel.publish(wait);
+  return wait.stop;
+}
