@@ -111,6 +111,7 @@ const flagsOfFields: Readonly<Record<string, string>> = {
   uniqueScope: "--unique-scope",
   overlap: "--unique",
   on: "--after-end",
+  undoRetry: "undoRetry",
 };
 
 /** This command sends only valid fields, so a master that lacks one is older. Rethrows other errors. */

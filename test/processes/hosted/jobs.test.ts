@@ -138,7 +138,7 @@ describe("a hosted worker", () => {
     const refunded = defer<number>();
     const deposit = defineTask({
       name: "deposit",
-      run: (_: unknown) => Promise.reject(new Error("503")),
+      run: (reason: string) => Promise.reject(new Error(reason)),
       undo: (_, ctx) =>
         ctx.step("refund", () => {
           if (ctx.failures < limits.undoTriesRecordedMax + 5) throw new Error("503");
@@ -147,7 +147,7 @@ describe("a hosted worker", () => {
       undoRetry: { attempts: Infinity, backoff: 1, backoffMax: 1 },
     });
     await worker.handle(deposit).start();
-    await expect(run(jobs, "deposit", null)).rejects.toThrow("503");
+    await expect(run(jobs, "deposit", "503")).rejects.toThrow("503");
     expect(await refunded.promise).toBe(Infinity);
   });
 
