@@ -10,16 +10,17 @@ const oldMessages = "src/protocol/old-messages.ts";
 const foreign: ReadonlySet<string> = new Set([
   "src/cli/daemon/moving.ts", // nobody's: it only gives a sentence its capital letter
   "src/cli/connection/inside-command.ts", // the user's command line
-  "src/cli/doctor/machine.ts", // Linux
   "src/cli/program.ts", // commander
   "src/journal/etcd/end.ts", // a stored mark with a fixed format
   "src/journal/etcd/errors.ts", // etcd
   "src/journal/postgres/errors.ts", // PgBouncer and pg
   "src/lib/files/no-space.ts", // the operating system
+  "src/lib/proc.ts", // Linux
   "src/master/api/http/validation.ts", // zod
   "src/protocol/data/values.ts", // V8
   "src/sdk/bundling/bundle.ts", // esbuild
   "src/worker/health.ts", // the operating system
+  "src/worker/open-files.ts", // the operating system
   "src/worker/slots/parent/exit-cause.ts", // V8
 ]);
 
