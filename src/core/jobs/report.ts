@@ -77,7 +77,7 @@ import { noteAttemptEnd } from "../retries/history.ts";
 import { mayLoadElsewhere } from "../retries/load-errors.ts";
 import { keyOwnersOf } from "../settling/held-keys.ts";
 import { affectsStreaks, noteOutcome } from "../retries/streaks.ts";
-import { noteUndoAttempt } from "../undos/failing.ts";
+import { noteUndoAttempt, noteUndoProgress } from "../undos/failing.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -414,6 +414,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
       noteUnstarted(state, job, task);
     if (isTracked && own) noteOutcome(state, job, task, reason.code);
     endTask(state, job, task, { state: byte, reason: reason.code, attemptOver: own });
+    if (byte === taskState.succeeded) noteUndoProgress(state, job);
     if (own) over++;
     micros += columns.micros[i] ?? 0;
     if ((code & storedBit) !== 0)
@@ -455,7 +456,7 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   else pinByAttempt(state, job, entry.task, entry.reason);
   if (entry.charged) chargeFailure(state, job, entry.task);
   noteAttemptEnd(state, job, entry);
-  if (job.spec.undoOf) noteUndoAttempt(state, job, entry);
+  noteUndoAttempt(state, job, entry);
   if (entry.reason === endReasons.slotDied.code) noteSlotDeath(state, job, entry.task);
   if (entry.reason === endReasons.retryLater.code)
     noteRetryLater(state, job, entry.task, entry.attempt);

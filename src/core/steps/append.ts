@@ -22,7 +22,7 @@ import { changeSteps } from "./hold.ts";
 import { nothing, stepsOf, type OpenWait, type StepsAdded, type TaskSteps } from "./steps.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { pinByRecords } from "../apps/pins.ts";
-import { stopFailing } from "../undos/failing.ts";
+import { noteUndoProgress } from "../undos/failing.ts";
 
 export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect[]): void {
   const { task, attempt, request, records, blobs } = entry;
@@ -35,7 +35,7 @@ export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect
   if (attempt === 0) return;
   changeSteps(state, job, task, (steps) => void Object.assign(steps, { attempt, request }));
   if (job.suspects && records.some(isFinished)) clearHostLosses(state, job, task);
-  if (job.spec.undoOf && records.some(isFinished)) stopFailing(state, job);
+  if (records.some(isFinished)) noteUndoProgress(state, job);
   // A gang counts its failures by rounds, and one member's step says nothing about the others.
   if (job.gang) return;
   // The attempt's own end charges the try that has just failed.

@@ -1,31 +1,61 @@
 // Tracks the undos that are failing but still being retried, and keeps their failures from ending them (Q20).
 // The start of the failures is part of the state, so a restart or a failover does not reset it.
+// The failures and the progress of a job below an undo count as the undo's, because it holds its key while it waits.
 
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { isInterrupted, type StepRecord } from "../../protocol/model/steps.ts";
 import { hasUnlimitedAttempts } from "../apps/policy.ts";
 import type { AttemptFailed } from "../entry.ts";
+import { parentOf } from "../flows/families.ts";
 import { clearHostLosses } from "../hosted/suspects.ts";
 import { noDeaths } from "../lean.ts";
 import { tenthLevel } from "../masters/feature-level.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
 
-/** Called when an attempt of an undo has ended without an outcome, while its task is still assigned. */
-export function noteUndoAttempt(state: State, undo: Job, entry: AttemptFailed): void {
+/** Called when an attempt has ended without an outcome, while its task is still assigned. */
+export function noteUndoAttempt(state: State, job: Job, entry: AttemptFailed): void {
   if (state.featureLevel < tenthLevel) return;
-  if (entry.reason === endReasons.suspended.code) return stopFailing(state, undo);
+  if (entry.reason === endReasons.suspended.code) {
+    // A sleep or a wait for an event is deliberate, but a child may be the one that is failing.
+    if (!waitsForChild(job, entry.task)) noteUndoProgress(state, job);
+    return;
+  }
   if (!entry.charged && entry.reason !== endReasons.retryLater.code) return;
+  const undo = undoAtOrAbove(state, job);
+  if (!undo) return;
   undo.failingSince ??= state.time;
+  state.touched.jobs.add(undo.number);
   indexFailing(state, undo);
-  if (!hasUnlimitedAttempts(state, undo)) return;
+  if (!hasUnlimitedAttempts(state, job)) return;
   // Its worker has survived this attempt. Otherwise unrelated crashes would add up to poison during a long outage.
-  undo.deaths = noDeaths;
-  clearHostLosses(state, undo, entry.task);
+  job.deaths = noDeaths;
+  clearHostLosses(state, job, entry.task);
 }
 
-/** Called when an undo has finished a step, is suspended or has ended. */
+/** Called when a task of the job has finished a step, has succeeded or is deliberately suspended. */
+export function noteUndoProgress(state: State, job: Job): void {
+  if (state.failingUndos.size === 0) return;
+  const undo = undoAtOrAbove(state, job);
+  if (!undo) return;
+  // Each failing attempt may run a child that succeeds. Only an invoked child runs once.
+  const isRetrying = (undo.tasks.run?.failures[0] ?? 0) > 0 && !waitsForChild(undo, 0);
+  if (job === undo || !isRetrying) stopFailing(state, undo);
+}
+
+/** The nearest undo among the job and its ancestors, unless that has ended. */
+function undoAtOrAbove(state: State, job: Job): Job | undefined {
+  if (job.spec.undoOf) return job.ended === "" ? job : undefined;
+  const parent = parentOf(state, job);
+  return parent && undoAtOrAbove(state, parent);
+}
+
+function waitsForChild(job: Job, task: number): boolean {
+  return stepsOf(job, task)?.waits.some(({ type }) => type === "child") ?? false;
+}
+
+/** Called when an undo has made progress or has ended. */
 export function stopFailing({ failingUndos, touched }: State, undo: Job): void {
   if (undo.failingSince === undefined) return;
   delete undo.failingSince;

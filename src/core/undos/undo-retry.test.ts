@@ -222,6 +222,72 @@ describe("an undo is overdue", () => {
   });
 });
 
+describe("an undo that waits for a child", () => {
+  function invoke(parent: Job, failures = 0): Job {
+    const child = cluster.invoked(parent, "refund", { task: "refund", retry: times(100) });
+    cluster.record(parent, { type: "child", name: "refund", value: child.id });
+    failTimes(child, failures);
+    cluster.suspend(parent);
+    return child;
+  }
+  function sleep(job: Job): void {
+    cluster.record(job, { type: "sleep", name: "later", ms: 60 * minute });
+    cluster.suspend(job);
+  }
+
+  test.each([1, 2])("is overdue if a job %i below it keeps failing", (depth) => {
+    const undo = undoOfFailed();
+    const child = depth === 1 ? invoke(undo) : invoke(invoke(undo));
+    cluster.reload();
+    failTimes(child, 14);
+    cluster.reload();
+    expect(overdue()).toEqual([]);
+    failTimes(child, 1);
+    expect(overdue()).toEqual([undo.id]);
+    cluster.end(child);
+    expect(overdue()).toEqual([]);
+  });
+
+  test("stays overdue when it is suspended for the child", () => {
+    const undo = undoOfFailed();
+    invoke(undo, 15);
+    expect(stepsOf(undo, 0)?.isSuspended).toBe(true);
+    expect(overdue()).toEqual([undo.id]);
+  });
+
+  test.each(["finishes a step", "sleeps"])("is overdue until the child %s", (how) => {
+    const undo = undoOfFailed();
+    const child = invoke(undo);
+    failTimes(child, 15);
+    expect(overdue()).toEqual([undo.id]);
+    if (how === "sleeps") sleep(child);
+    else cluster.record(child, { type: "value", name: "call", value: "1", call });
+    expect(overdue()).toEqual([]);
+  });
+
+  test("is not overdue if it sleeps after the child has failed permanently", () => {
+    const undo = undoOfFailed();
+    const child = invoke(undo);
+    failTimes(child, 15);
+    cluster.end(child, endReasons.finalError.code);
+    sleep(undo);
+    expect(overdue()).toEqual([]);
+  });
+
+  test("stays overdue if its own attempts keep failing after a child has succeeded", () => {
+    const undo = undoOfFailed();
+    failTimes(undo, 15);
+    cluster.end(cluster.child(undo));
+    expect(overdue()).toEqual([undo.id]);
+  });
+
+  test("stores nothing about the child's failures below level 10", () => {
+    cluster.state.featureLevel = ninthLevel;
+    failTimes(invoke(undoOfFailed({ undoRetry: undefined })), 15);
+    expect(cluster.state.failingUndos.size).toBe(0);
+  });
+});
+
 test("below level 10, the policy is refused and failing undos leave nothing in a snapshot", () => {
   cluster.state.featureLevel = ninthLevel;
   const manifest = manifestOf([{ name: "trip", undo: true, undoRetry: times(2), ...held() }]);
