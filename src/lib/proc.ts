@@ -71,8 +71,16 @@ export function switchesOf(pid: number): string | undefined {
   return counts?.join(" ");
 }
 
+let openFiles: { readonly limit: number | undefined } | undefined;
+
 /** This process's limit on open files. Node has raised it to the hard limit at its start. Windows has none. */
 export function openFilesLimit(): number | undefined {
+  // Outside Linux, each reading starts a shell.
+  openFiles ??= { limit: readOpenFilesLimit() };
+  return openFiles.limit;
+}
+
+function readOpenFilesLimit(): number | undefined {
   const soft = isLinux
     ? /^Max open files\s+(\S+)/m.exec(read("/proc/self/limits") ?? "")?.[1]
     : askShellForLimit();

@@ -12,9 +12,17 @@ import { labelsOf, type WorkerOptions } from "./options.ts";
 import { processInfo } from "./process-info.ts";
 
 /** The default is enough for tasks that need a fraction of a processor, and never cuts what `--cpus` offers. */
-export function slotsWantedBy({ slotsMax }: WorkerOptions, amounts: Amounts): number {
+function slotsWantedBy(options: WorkerOptions, amounts: Amounts): number {
   const byCores = availableParallelism() * limits.slotsPerCore;
-  return slotsMax ?? Math.max(limits.slotsLeast, byCores, Math.ceil((amounts["cpu"] ?? 0) / 1_000));
+  return options.slotsMax ?? Math.max(limits.slotsLeast, byCores, slotsOfferedBy(options, amounts));
+}
+
+/** The slots that the worker's options promise. A cap that only lowers the default is not worth a warning. */
+export function slotsOfferedBy(
+  { slotsMax }: Pick<WorkerOptions, "slotsMax">,
+  amounts: Amounts,
+): number {
+  return slotsMax ?? Math.ceil((amounts["cpu"] ?? 0) / 1_000);
 }
 
 export function slotLimitsOf(options: WorkerOptions, amounts: Amounts): SlotLimits {

@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { silentLog } from "../lib/log.ts";
+import { slotsOfferedBy } from "./info.ts";
 import { limitSlots, warnIfCapped } from "./open-files.ts";
 
 test("the limit on open files caps the slots, and leaves at least one", () => {
@@ -17,4 +18,15 @@ test("a capped worker names a limit that is enough, and any other is silent", ()
   ]);
   warnIfCapped(15, 256, log);
   expect(log.warn).toHaveBeenCalledOnce();
+});
+
+test.each([
+  { cpu: 8_000, slotsMax: undefined, warnings: 0 },
+  { cpu: 96_000, slotsMax: undefined, warnings: 1 },
+  { cpu: 8_000, slotsMax: 128, warnings: 1 },
+  { cpu: 96_000, slotsMax: 71, warnings: 0 },
+])("only a cap below the CPUs or an explicit limit is a warning: %o", ({ cpu, ...given }) => {
+  const log = { ...silentLog, warn: vi.fn() };
+  warnIfCapped(slotsOfferedBy(given, { cpu }), 1_024, log);
+  expect(log.warn).toHaveBeenCalledTimes(given.warnings);
 });

@@ -19,7 +19,7 @@ import { AppSlots } from "./apps/app-slots.ts";
 import { openData, type OpenedData, WorkerData } from "./data/worker-data.ts";
 import { Environments } from "./environments/environments.ts";
 import { Health } from "./health.ts";
-import { infoOf, slotLimitsOf, slotsWantedBy } from "./info.ts";
+import { infoOf, slotLimitsOf, slotsOfferedBy } from "./info.ts";
 import { exitOf, Incarnations } from "./incarnations.ts";
 import type { Life, RunningWorker, WorkerExit } from "./incarnations.ts";
 import { LeaderLink } from "./leader-link.ts";
@@ -75,7 +75,7 @@ export async function startWorker(given: WorkerOptions): Promise<RunningWorker> 
     const asideDir = join(dataDir, "set-aside");
     const first = await begin();
     if (options.ownsProcess)
-      warnIfCapped(slotsWantedBy(options, first.info.amounts), openFilesLimit(), log);
+      warnIfCapped(slotsOfferedBy(options, first.info.amounts), openFilesLimit(), log);
     return new Incarnations(first, { log, outcomes, asideDir, begin, lock });
   } catch (error) {
     await lock[Symbol.asyncDispose]();

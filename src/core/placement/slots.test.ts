@@ -81,6 +81,15 @@ test("parents and their children together stay within the open files", () => {
   expect(activeCount).toBeLessThanOrEqual(12);
 });
 
+test("why names the limit on open files, if nested parents have taken every process", () => {
+  const cluster = shortOfFiles();
+  let job = cluster.submit({ spec: small });
+  for (let depth = 1; depth <= 12; depth++)
+    job = cluster.child(job, { spec: { ...small, task: `level${depth}` } });
+  expect(cluster.letters(job)).toBe("r");
+  expect(cluster.why(job)).toContain("limit on open files (ulimit -n), which sleeping tasks");
+});
+
 test("a cluster that is held at level 9 does not store the number of processes", () => {
   expect(shortOfFiles(tenthLevel - 1).workerOf(1).info).not.toHaveProperty("processesMax");
 });
