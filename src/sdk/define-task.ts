@@ -43,7 +43,8 @@ export interface TaskOptions<
   /**
    * The retry policy of `undo`. By default the undo has the task's policy, so an outage that exhausts the task's
    * attempts can exhaust the undo's too. With `attempts: Infinity`, it is retried until it succeeds, throws a final
-   * error or is cancelled, and the job keeps its held key meanwhile.
+   * error or is cancelled, and the job keeps its held key meanwhile. A `catch` around a step then never sees a
+   * retryable error, so a best-effort step must catch its errors inside the step or throw a final error.
    */
   readonly undoRetry?: UndoRetry | undefined;
   /**

@@ -15,8 +15,8 @@ export function policyOf({ definitions }: State, spec: JobSettings): Policy {
   if (code.kind !== "app") return spec;
   const { retry, timeouts, undoRetry } = definitions.get(spec.task)?.task ?? spec;
   // The `retry` of an enqueue reaches its undo only if that has no policy of its own.
-  const isOwn = code.retry && undoRetry && spec.undoOf;
-  const given = isOwn ? { memoryMax: code.retry.memoryMax } : code.retry;
+  const hasOwnUndoPolicy = code.retry && undoRetry && spec.undoOf;
+  const given = hasOwnUndoPolicy ? { memoryMax: code.retry.memoryMax } : code.retry;
   return {
     retry: given ? retryWith(retry, given) : retry,
     timeouts: {

@@ -29,8 +29,9 @@ export type Change =
   | { readonly kind: "undrain"; readonly worker: string }
   /** Restart a worker with the labels that it lacks. */
   | { readonly kind: "label"; readonly worker: string; readonly labels: Labels }
-  /** Restart a worker with a higher limit of slots. */
+  /** Restart a worker with a higher limit on open files. */
   | { readonly kind: "openFiles"; readonly worker: string }
+  /** Restart a worker with a higher limit of slots. */
   | { readonly kind: "slotsMax"; readonly worker: string; readonly to: number }
   /** Raise the concurrency of a queue or task in the process of a hosted worker. */
   | ({ readonly kind: "concurrency"; readonly app: string; readonly to: number } & Pick<

@@ -1,6 +1,6 @@
-// Reports undos that have failed, or have been failing for long. One is enough, because it stands for a refund or a
-// release that is still owed, and nobody waits for its result. The state keeps such a job until its undo succeeds or it
-// is deleted (Q19), so no restart forgets it.
+// Reports undos that have failed, or have been failing for a long time. One is enough, because it stands for a refund
+// or a release that is still owed, and nobody waits for its result. The state keeps such a job until its undo succeeds
+// or it is deleted (Q19), so no restart forgets it.
 
 import { jobNumbered } from "../../../core/invariants.ts";
 import { overtakerOf } from "../../../core/settling/retried-undos.ts";
