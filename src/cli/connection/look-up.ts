@@ -40,7 +40,7 @@ const registrationsMax = 3;
 
 export async function lookUpForApp({ url, app, token }: AppLookUp, env: Environment) {
   const held = parseToken(token ?? "")?.secret;
-  const published = await readPublished({ url, env });
+  const published = await readPublished({ url, env, awaitsPromotion: true });
   const visit = await Visit.begin(published, app, env);
   const { pin, derivation, databaseId } = published;
   if (held) await visit.confirm();
@@ -61,7 +61,9 @@ export async function lookUpForCli(
   env: Environment,
 ): Promise<CliAccess> {
   const givenToken = () => secretVariable(env, "SKEIN_TOKEN");
-  const published = await readPublished({ url, env, givenToken });
+  // A running command has reached the primary by this URL before.
+  const awaitsPromotion = held !== undefined;
+  const published = await readPublished({ url, env, givenToken, awaitsPromotion });
   const visit = await Visit.begin(published, undefined, env);
   const accessBy = (generation: string, isPending = false) => {
     const secret = published.derivation.secret(undefined, generation);

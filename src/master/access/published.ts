@@ -30,13 +30,15 @@ export interface Published {
 interface Source {
   readonly url: string;
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** Whether to treat a read-only database as a replica that is about to be promoted, and not as a wrong URL. */
+  readonly awaitsPromotion: boolean;
   /** Called only if the database lacks the cluster's token. An application must not hold that token. */
   readonly givenToken?: () => string | undefined;
 }
 
 /** @throws SkeinError `unreachable` if the same URL may work later */
 export async function readPublished(source: Source): Promise<Published> {
-  const { url, env } = source;
+  const { url, env, awaitsPromotion } = source;
   const parse = (text: string) => parsePostgresUrl(text, env);
   try {
     await using database = connect(
@@ -52,8 +54,7 @@ export async function readPublished(source: Source): Promise<Published> {
         { hint: "" },
       );
     if (!(error instanceof DatabaseFailure)) throw error;
-    // A read-only database may be a replica that is about to be promoted.
-    const isLasting = error.kind === "refused";
+    const isLasting = error.kind === "refused" || (error.kind === "read_only" && !awaitsPromotion);
     const hint =
       error.code === "42501"
         ? "Connect with the masters' role, or grant it to this one: `GRANT masters_role TO this_role`. Or use an address and a token instead."

@@ -9,7 +9,7 @@ import { pipeline } from "node:stream";
 import { createServer } from "node:tls";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { clientOf, findCluster } from "../../../src/cli/connection/connection.ts";
-import { lookUpForApp } from "../../../src/cli/connection/look-up.ts";
+import { lookUpForApp, lookUpForCli } from "../../../src/cli/connection/look-up.ts";
 import { fakeIo, run } from "../../../src/cli/fakes.fixture.ts";
 import { runCli } from "../../../src/cli/program.ts";
 import { newKey } from "../../../src/lib/tls/certificate.ts";
@@ -140,7 +140,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
       expect((await list(token)).stdout).toContain("database-cli");
     });
 
-    test("waits out a replica, and refuses a copy that leads to the original's masters", async () => {
+    test("refuses a replica unless an app asks, and a copy that leads to the original's masters", async () => {
       const url = postgres.journalUrl();
       await start(url);
       const { token } = await forShop(url);
@@ -148,6 +148,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
       await postgres.set("synchronous_standby_names", "");
       const ofCopy = url.replace(`:${postgres.port}/`, `:${copy.port}/`);
       await expectFailure(ofCopy, "unreachable", /read-only replica/);
+      await expect(lookUpForCli({ url: ofCopy }, {})).rejects.toMatchObject({ code: "invalid" });
       await copy.promote();
       await expectFailure(ofCopy, "unreachable", /is a copy/);
       await expect(forShop(ofCopy, token)).rejects.toThrow("is a copy");
