@@ -5,7 +5,7 @@
 //   /readyz   the master leads or follows a leader, can use its journal (J13), is up to date, can write its archive,
 //             awaits no repair of it, and is not stopping. On PostgreSQL, a standby needs no leader, but must be able
 //             to take over (L13)
-//   /leaderz  the master leads, has heard from the journal within its lease, and is not stopping
+//   /leaderz  the master leads, has heard from the journal within its lease, can use it (J13), and is not stopping
 //
 // A probe without a token gets a one-word response, because a supervisor usually has no token. If a token is
 // sent, it must be valid, and /readyz then lists the failed checks. With a token and ?verbose, the probes

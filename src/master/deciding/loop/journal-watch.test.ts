@@ -82,6 +82,21 @@ describe("a lone leader", () => {
     },
   );
 
+  test("rests between probes of a full disk for longer than a rebuild takes", async () => {
+    await using world = await ApiWorld.open();
+    const { loop } = world.master;
+    const adopt = loop.adopt.bind(loop);
+    loop.adopt = (loaded) => void world.clock.after(4_000, () => adopt(loaded));
+    failAppends(world, { kind: "refuse", code: "no_space" });
+    let rebuildingSeconds = 0;
+    for (let second = 0; second < 60; second++) {
+      await world.pass(1_000);
+      if (loop.rebuilding) rebuildingSeconds++;
+    }
+    expect(rebuildingSeconds).toBeGreaterThan(4);
+    expect(rebuildingSeconds).toBeLessThan(20);
+  });
+
   test("appends nothing while it is idle and healthy", async () => {
     await using world = await ApiWorld.open();
     await world.pass(1_000);

@@ -72,6 +72,8 @@ interface PendingResignation {
 
 /** How often a lone leader retries a failing journal. Each refusal costs a rebuild, so this is slower than a renewal. */
 const probeMs = 3_000;
+/** After a rebuild, the next probe waits this many times its duration, so that a large state is mostly available. */
+const restPerRebuild = 4;
 
 export class LeaderTurns {
   readonly #machine: StateMachine;
@@ -92,6 +94,7 @@ export class LeaderTurns {
   /** When the last append began, and when the last successful one began. */
   #appendAt = 0;
   #goodAt = 0;
+  #probesNotBefore = 0;
 
   constructor(machine: StateMachine, inbox: Inbox, ports: LoopPorts, owner: Owner) {
     this.#machine = machine;
@@ -135,6 +138,10 @@ export class LeaderTurns {
 
   lead(): void {
     this.#leads = true;
+  }
+
+  rebuilt(tookMs: number): void {
+    this.#probesNotBefore = this.#ports.clock.now() + tookMs * restPerRebuild;
   }
 
   soon(): void {
@@ -257,7 +264,7 @@ export class LeaderTurns {
   /** A master that is not ready gets no requests, so without a probe its outage would never end. */
   #probesIn(): number {
     return this.#owner.needsCommit()
-      ? this.#appendAt + probeMs - this.#ports.clock.now()
+      ? Math.max(this.#appendAt + probeMs, this.#probesNotBefore) - this.#ports.clock.now()
       : Infinity;
   }
 

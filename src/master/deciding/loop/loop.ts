@@ -39,6 +39,7 @@ export class Loop {
   #electedIndex = 0;
   #halted = false;
   #rebuilding = false;
+  #rebuildBeganAt = 0;
   #holdsRequests = true;
   /** The discarded state may include a batch that was lost, so its index must not be reported. */
   #durableBeforeRebuild = 0;
@@ -237,6 +238,7 @@ export class Loop {
     if (this.#halted) return;
     this.#machine.adopt(loaded);
     this.#rebuilding = false;
+    this.#turns.rebuilt(this.#ports.clock.now() - this.#rebuildBeganAt);
     this.journalWatch.reached(loaded.state.index);
     this.#candidacy.followed(loaded.state.index);
     if (this.leads && !this.#machine.isLedBy(this.#identity)) this.#turns.depose();
@@ -323,6 +325,7 @@ export class Loop {
     this.#durableBeforeRebuild = this.durableIndex;
     for (const read of this.#turns.abandonBatch()) this.#afterRebuild.push(read.lost);
     this.#rebuilding = true;
+    this.#rebuildBeganAt = this.#ports.clock.now();
     this.#ports.rebuild(why);
   }
 
