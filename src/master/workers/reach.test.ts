@@ -63,9 +63,16 @@ test("a worker that the leader has rejected counts while it waits to reconnect",
   expect(await countAfter(world, 20_000)).toBe("0 reach it, 0 unserved");
 });
 
-test("an application that waits for its first token counts while it keeps asking", async () => {
+test("an application that waits for its first token counts only while it keeps asking", async () => {
   await using world = await ApiWorld.open();
-  world.master.sessions.reach.applied("a".repeat(64));
+  const ask = () => world.master.sessions.reach.noteTokenRequest("a".repeat(64));
+  ask();
+  expect(await countAfter(world, 1_000)).toBe("0 reach it, 0 unserved");
+  ask();
+  expect(await countAfter(world, 10_000)).toBe("0 reach it, 0 unserved");
+  ask();
   expect(await countAfter(world, 10_000)).toBe("1 reach it, 1 unserved");
   expect(await countAfter(world, 10_000)).toBe("0 reach it, 0 unserved");
+  ask();
+  expect(await countAfter(world)).toBe("0 reach it, 0 unserved");
 });

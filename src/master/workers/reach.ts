@@ -18,12 +18,19 @@ const applicantMs = 15_000;
 /** A count visits every session, and a standby composes its `standing` for each payload that it copies. */
 const recountMs = 200;
 
+interface Expiry {
+  readonly until: number;
+  /** The first and the latest of the consecutive contacts that have postponed it. */
+  readonly firstAt: number;
+  readonly lastAt: number;
+}
+
 export class Reach {
   readonly #clock: Pick<Clock, "now">;
   readonly #sessions: () => Iterable<WorkerSession>;
-  /** These map a worker's id, or the hash of a token, to the time until which it counts. */
-  readonly #rejected = new Map<string, number>();
-  readonly #applicants = new Map<string, number>();
+  /** The keys are workers' ids and the hashes of tokens, respectively. */
+  readonly #rejected = new Map<string, Expiry>();
+  readonly #applicants = new Map<string, Expiry>();
   #counted: { readonly at: number; readonly reach: WorkerReach } | undefined;
 
   constructor(clock: Pick<Clock, "now">, sessions: () => Iterable<WorkerSession>) {
@@ -45,7 +52,7 @@ export class Reach {
   }
 
   /** An application has asked for its first token. It can open no session until a leader has registered that. */
-  applied(tokenHash: string): void {
+  noteTokenRequest(tokenHash: string): void {
     this.#remember(this.#applicants, tokenHash, applicantMs);
   }
 
@@ -57,32 +64,33 @@ export class Reach {
   }
 
   #recount(state: State, now: number): WorkerReach {
-    const ids = new Set(this.#current(this.#rejected));
+    const ids = new Set(this.#current(this.#rejected).keys());
     for (const session of this.#sessions())
       if (session.hello && isTwoWay(session, now)) ids.add(session.hello.id);
-    const applicants = this.#current(this.#applicants).filter((hash) => !state.tokens.has(hash));
+    // A script that has asked once and exited must not move the lead.
+    const applicants = [...this.#current(this.#applicants)].filter(
+      ([hash, { firstAt, lastAt }]) =>
+        lastAt - firstAt >= limits.cutOffMs && !state.tokens.has(hash),
+    );
     let unserved = applicants.length;
     for (const id of ids) if (!isServed(state, id)) unserved++;
     return { workers: ids.size + applicants.length, unserved };
   }
 
-  #remember(untils: Map<string, number>, key: string, ms: number): void {
-    untils.delete(key);
-    untils.set(key, this.#clock.now() + ms);
-    this.#expire(untils);
+  #remember(expiries: Map<string, Expiry>, key: string, ms: number): void {
+    const now = this.#clock.now();
+    const firstAt = this.#current(expiries).get(key)?.firstAt ?? now;
+    expiries.delete(key);
+    expiries.set(key, { until: now + ms, firstAt, lastAt: now });
   }
 
-  #current(untils: Map<string, number>): string[] {
-    this.#expire(untils);
-    return [...untils.keys()];
-  }
-
-  /** The entries are in the order in which they expire. */
-  #expire(untils: Map<string, number>): void {
-    for (const [key, until] of untils) {
-      if (until > this.#clock.now()) return;
-      untils.delete(key);
+  /** Deletes what has expired. The entries are in the order in which they expire. */
+  #current(expiries: Map<string, Expiry>): ReadonlyMap<string, Expiry> {
+    for (const [key, { until }] of expiries) {
+      if (until > this.#clock.now()) break;
+      expiries.delete(key);
     }
+    return expiries;
   }
 }
 

@@ -103,7 +103,8 @@ export const masterLimits = {
    */
   journalOutageMs: 5_000,
   /**
-   * How long clearly more workers may reach a standby than the leader. It is short enough that none of them is lost.
+   * How long clearly more workers may reach a standby than the leader.
+   * A leader that has recently handed over for this reason waits longer, up to an hour.
    * @reached The leader hands over to that standby.
    */
   cutOffMs: 5_000,

@@ -85,7 +85,7 @@ export class DerivedRoute {
     const base = { kind: "makeToken", actor: ownBearer, hash, invitation: false, derived } as const;
     if (app === undefined)
       return propose(master, { ...base, role: "admin", name: cliTokenName }, 1_024);
-    master.sessions.reach.applied(hash);
+    master.sessions.reach.noteTokenRequest(hash);
     const register = (name: string) =>
       propose(master, { ...base, role: "app", name, app, queues: ["*"] }, 1_024);
     return register(plainAppName(app)).catch((error: unknown) => {

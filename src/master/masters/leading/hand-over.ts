@@ -1,5 +1,6 @@
 // A leader hands over when it is told to stop or to step down (L6), and when it finds that it is the one that is cut
-// off: its workers reach only a standby (L8), or the router prefers a standby (L14).
+// off: its workers reach only a standby (L8), or the router prefers a standby (L14). If the two rules disagree,
+// the workers take precedence, because no job runs without them.
 
 import type { Actor } from "../../../core/audit.ts";
 import type { Answer } from "../../../core/refusal.ts";
@@ -61,8 +62,11 @@ export async function handOverIfBypassed(
   master: Master,
   standbys: readonly AnnouncedStandby[],
 ): Promise<void> {
-  const { router, log } = master;
-  const to = router.judge(standbys);
+  const { router, loop, sessions, log } = master;
+  // Such a standby would only hand the lead back.
+  const isStillCutOff = ({ wasCutOff, reach }: AnnouncedStandby) =>
+    wasCutOff && (reach?.workers ?? 0) < loop.peek((state) => sessions.reach.count(state)).workers;
+  const to = router.judge(standbys.filter((standby) => !isStillCutOff(standby)));
   if (to === undefined || master.isLeaving) return;
   log.info("handing over, because the router sends its requests only to a standby", { to });
   if ((await stepDown(master, to)).ok) router.yielded();
@@ -70,23 +74,30 @@ export async function handOverIfBypassed(
 
 /** Call this for each report of a standby, whether it came over a connection or through the database. */
 export function handOverIfCutOff(
-  master: SteppingDown & Pick<Master, "loop" | "sessions" | "reachWatch" | "log" | "clock">,
+  master: SteppingDown &
+    Pick<Master, "loop" | "sessions" | "reachWatch" | "log" | "clock"> &
+    Partial<Pick<Master, "router">>,
   standby: Standby,
 ): void {
-  const { loop, sessions, reachWatch, log, clock } = master;
+  const { loop, sessions, reachWatch, router, log, clock } = master;
   if (!loop.leads || loop.rebuilding || master.isLeaving) return;
   const { term, leader } = loop.peek((state) => state);
   const own = () => loop.peek((state) => sessions.reach.count(state));
   if (!reachWatch.judge(term, standby, own)) return;
   const workers = plural(standby.reach?.unserved ?? 0, "worker");
-  const text = `${workers} could reach standby ${standby.id} but not leader ${leader?.id}, which therefore handed over.`;
+  const text = `${workers} could reach standby ${standby.id} but not leader ${leader?.id}, which therefore began a hand-over.`;
   log.warn(text);
   // The hand-over ends the silence before it has lasted long enough to be a trouble, and would hide its own cause.
   const since = Math.floor(clock.wall()) - limits.cutOffMs;
   const hint = "skein master list";
   const trouble = { name: "WorkersSilent", about: "", level: "warn", text, hint, since } as const;
   loop.request({ kind: "setTrouble", trouble, until: null }, 512, () => {
-    if (loop.leads && loop.peek((state) => state.term) === term) void stepDown(master, standby.id);
+    if (!loop.leads || loop.peek((state) => state.term) !== term) return;
+    void stepDown(master, standby.id).then((answer) => {
+      if (!answer.ok) return log.warn("failed to hand over", { why: answer.message });
+      reachWatch.yielded();
+      router?.yielded({ wasCutOff: true });
+    });
   });
 }
 

@@ -17,7 +17,10 @@ function leader() {
   ) => {
     const report = { id: "b", doubts: 0, ...standby } as Standby; // only what the watch reads
     for (let ms = 0; ms <= forMs; ms += limits.peerBeatMs, clock.pass(limits.peerBeatMs))
-      if (watch.judge(term, report, () => own)) return ms;
+      if (watch.judge(term, report, () => own)) {
+        watch.yielded();
+        return ms;
+      }
     return undefined;
   };
   return { clock, yieldsAfter };
@@ -56,8 +59,9 @@ test("short partitions do not add up, and neither do reports with a pause or an 
 
 test("a fault that follows the lead moves it ever more rarely, until a term has been calm", () => {
   const { yieldsAfter } = leader();
-  const cutOff = (term: number) => yieldsAfter({ reach: reach(1, 1) }, { term });
+  const cutOff = (term: number) => yieldsAfter({ reach: reach(1, 1) }, { term, forMs: 7_200_000 });
   expect([1, 3, 5, 7].map(cutOff)).toEqual([5_000, 20_000, 80_000, 320_000]);
-  yieldsAfter({ reach: reach(1) }, { term: 9, forMs: 61_000 });
-  expect(cutOff(9)).toBe(5_000);
+  expect([9, 11, 13].map(cutOff)).toEqual([1_280_000, 3_600_000, 3_600_000]);
+  yieldsAfter({ reach: reach(1) }, { term: 15, forMs: 61_000 });
+  expect(cutOff(15)).toBe(5_000);
 });

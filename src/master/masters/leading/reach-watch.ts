@@ -3,7 +3,7 @@
 //
 // The lead moves only to a master that clearly more workers reach, so in a stable network it cannot move back. A fault
 // may also follow the lead, as when only a leader's traffic overloads a link. So a process that has yielded waits
-// longer each time, until it has led for a minute without a better standby.
+// longer each time, up to an hour, until it has led for a minute without a better standby.
 
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -15,6 +15,7 @@ import { canTakeOver } from "./leadership.ts";
 const gainPerLoss = 2;
 /** Each hand-over multiplies the next wait by this factor. */
 const backoffFactor = 4;
+const waitMsMax = 3_600_000;
 const settledMs = 60_000;
 /** Standbys report twice per second. After a longer pause, nothing is known about the time in between. */
 const pauseMs = 3_000;
@@ -51,10 +52,15 @@ export class ReachWatch {
     const streak = this.#streaks.get(id);
     const since = streak && now - streak.lastAt <= pauseMs ? streak.since : now;
     this.#streaks.set(id, { since, lastAt: now });
-    if (now - since < limits.cutOffMs * backoffFactor ** this.#yields) return false;
+    const waitMs = Math.min(limits.cutOffMs * backoffFactor ** this.#yields, waitMsMax);
+    if (now - since < waitMs) return false;
     this.#streaks.clear();
-    this.#yields++;
     return true;
+  }
+
+  /** The hand-over has succeeded. */
+  yielded(): void {
+    this.#yields++;
   }
 
   #begin(term: number): void {

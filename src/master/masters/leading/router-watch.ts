@@ -29,6 +29,7 @@ export class RouterWatch {
   /** When the leader learned of the first refusal since its own last request. */
   #outageSince = Infinity;
   #yields = 0;
+  #wasCutOff = false;
 
   constructor(clock: Pick<Clock, "now">) {
     this.#clock = clock;
@@ -45,13 +46,14 @@ export class RouterWatch {
   refusals(): Refusals {
     const times = this.#ageOf(1) > pauseMs ? [] : this.#refusals;
     const refusedMs = times.map((at) => Math.ceil(this.#clock.now() - at));
-    return { refusedMs, yields: this.#yields };
+    return { refusedMs, yields: this.#yields, wasCutOff: this.#wasCutOff };
   }
 
   /** Leader: an authenticated request has arrived on the public port, or the term has begun. */
   reached(): void {
     this.#reachedAt = this.#clock.now();
     this.#outageSince = Infinity;
+    this.#wasCutOff = false;
   }
 
   /** Leader: takes the standbys' reports, and returns the id of the one to yield to, if any. */
@@ -71,8 +73,9 @@ export class RouterWatch {
     return this.#missedAt > this.#reachedAt && this.#clock.now() - this.#missedAt < pauseMs;
   }
 
-  yielded(): void {
+  yielded({ wasCutOff = false } = {}): void {
     this.#yields++;
+    this.#wasCutOff = wasCutOff;
   }
 
   /** The age of the nth latest refusal. */

@@ -48,8 +48,10 @@ export interface PresencePorts extends Omit<
 export interface Refusals {
   /** The ages of its latest refusals. */
   readonly refusedMs: readonly number[];
-  /** How often it has handed over because the router preferred another master. */
+  /** How often it has handed over because the router or the workers reached only another master. */
   readonly yields: number;
+  /** Whether it has not led since it handed over for the workers' sake (L8). Masters up to 0.9.0 do not send it. */
+  readonly wasCutOff?: boolean | undefined;
 }
 
 export interface AnnouncedStandby extends Standby, Refusals {
@@ -221,7 +223,7 @@ export class Presence {
     const { clock, identity } = this.#ports;
     const { ageMs } = row;
     if (ageMs > freshMs) return undefined;
-    const { hello, last, apartMs, refusedMs, yields } = parse(row);
+    const { hello, last, apartMs, refusedMs, yields, wasCutOff } = parse(row);
     if (!hello || hello.id === identity.id) return undefined;
     if (last?.kind === "goodbye" && this.#ports.isMember(hello)) this.#ports.onGoodbye?.(hello.id);
     if (last?.kind !== "standing" || hello.levels[1] < this.#ports.level()) return undefined;
@@ -231,6 +233,7 @@ export class Presence {
       isUnreachable: true,
       apartMs,
       yields,
+      wasCutOff,
       refusedMs: refusedMs.map((ms) => ms + ageMs),
     };
   }
