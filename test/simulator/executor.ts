@@ -364,10 +364,16 @@ export class SimSlot implements Slot {
   }
 
   #run(next: SlotAttempt, input: SimInput): void {
-    const { process } = this.#executor;
+    const { process, world, plan } = this.#executor;
     const { runMs } = this.job.timeouts;
+    const { running } = this;
+    const isRunning = () => this.running === running && running?.cancelCode === undefined;
+    const name = `${this.job.id}/${next.task}`;
+    const finish = () =>
+      this.#soon(0, "resumes", () => isRunning() && this.#run(next, { ...input, run: 0 }));
+    if (runMs === 0 && world.stalls?.hangs(plan.id, name, finish)) return;
     const late = runMs > 0 && input.run > runMs;
-    const outgrows = this.#executor.world.memory?.outgrows(this.job, next.task, next.attempt);
+    const outgrows = world.memory?.outgrows(this.job, next.task, next.attempt);
     const own = outgrows ? endReasons.outOfMemory.code : codeOf(input, next.attempt);
     const code = late ? endReasons.runTimeout.code : own;
     this.#cancelEnd = process.clock.after(late ? runMs : input.run, () => this.#end(code));

@@ -16,6 +16,7 @@ const names: Record<ListedMutant["workload"], string> = {
   builds: "a worker whose build has failed is not paused",
   memory: "a job whose memory was raised is booked with its first amounts",
   troubles: "the end of a trouble forgets when it began",
+  stalls: "the silence of an attempt is not counted",
   "shared slots": "a worker keeps the booking of a shared attempt that sleeps",
   apps: "enqueue: an id whose job has retired is taken for new",
   "reused ids": "reuseId: a resend after the job's end creates a second job",

@@ -5,6 +5,7 @@ import type { PerformingParts } from "../../src/master/deciding/perform.ts";
 import type { ReadGate } from "../../src/master/deciding/loop/read-gate.ts";
 import type { JournalTail } from "../../src/master/deciding/loop/tail.ts";
 import type { ReachWatch } from "../../src/master/masters/leading/reach-watch.ts";
+import type { ProgressWatch } from "../../src/master/health/progress/progress-watch.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EngineLink } from "./journal.ts";
 import type { MasterStore } from "./objects/master-store.ts";
@@ -28,5 +29,6 @@ export interface Parts extends PerformingParts {
   readonly watch: ClientWatch;
   readonly reachWatch: ReachWatch;
   readonly gate: ReadGate;
+  readonly progress: ProgressWatch;
   begin(): void;
 }

@@ -29,6 +29,7 @@ import { MasterStore } from "./objects/master-store.ts";
 import { dialPeer } from "./peer-links.ts";
 import { bundle } from "./plans.ts";
 import { masterServices } from "./services/master-services.ts";
+import { stallProblems, wireProgress } from "./stalls/progress.ts";
 import { watchIn } from "./troubles.ts";
 import type { World } from "./world.ts";
 
@@ -76,7 +77,8 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
   });
   const peers = createPeers(world, life, () => parts, copies);
   void new AbsentMasters({ clock, loop, own: identity.id, live: () => peers.live() });
-  if (world.troubles) watchIn(clock, loop, identity.id);
+  if (world.troubles)
+    watchIn(clock, loop, identity.id, () => (world.stalls ? stallProblems(parts) : []));
   const watch = new ClientWatch({ master: { loop, log: silentLog }, clock });
   const begin = () => {
     life.journal.follow(() => tail.look());
@@ -99,6 +101,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     sessions,
     watch,
     gate: new ReadGate({ clock, loop, headTerm }),
+    progress: wireProgress(clock, sessions),
     begin,
     log,
   };
@@ -282,5 +285,6 @@ function perform(world: World, life: MasterLife, parts: Parts, durable: Durable)
   if (durable.elected && world.damage?.victim !== life.master)
     checkElected(world, life, parts.loop);
   performDurable(parts, durable, (why) => life.master.halt(why));
+  parts.loop.peek((state) => parts.progress.performed(state, durable.effects));
   world.tokens.performed(life, durable.effects);
 }

@@ -9,6 +9,7 @@ import { mutants, type Mutant } from "./mutants.ts";
 import { objectMutants } from "./objects/mutants.ts";
 import { serviceMutants } from "./services/mutants.ts";
 import { sharingMutants } from "./sharing/mutants.ts";
+import { stallMutants } from "./stalls/mutants.ts";
 import { workMutants } from "./work/mutants.ts";
 import { workloadOf, type Workload } from "./workloads.ts";
 
@@ -24,6 +25,7 @@ export const allMutants: readonly ListedMutant[] = Object.entries({
   "test/simulator/data/mutants.ts": [...dataMutants, ...placeMutants],
   "test/simulator/services/mutants.ts": serviceMutants,
   "test/simulator/work/mutants.ts": workMutants,
+  "test/simulator/stalls/mutants.ts": stallMutants,
   "test/simulator/sharing/mutants.ts": sharingMutants,
   "test/simulator/apps/mutants.ts": appMutants,
   "test/simulator/objects/mutants.ts": objectMutants,

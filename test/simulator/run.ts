@@ -41,6 +41,8 @@ export interface RunResult {
   readonly objects: Readonly<Record<string, number>>;
   /** How many troubles began, ended, and were ended by a later leader. */
   readonly troubles: Readonly<Record<string, number>>;
+  /** Which fault never healed, and what came of it. */
+  readonly stalls: Readonly<Record<string, number>>;
   readonly tail: readonly string[];
 }
 
@@ -99,6 +101,7 @@ function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "f
     hosted: world.hosts?.counts ?? {},
     objects: world.objects?.counts ?? {},
     troubles: world.troubles?.counts ?? {},
+    stalls: world.stalls?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),
   };
 }

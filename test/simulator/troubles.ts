@@ -9,24 +9,30 @@ import { createLog } from "../../src/lib/log.ts";
 import type { Loop } from "../../src/master/deciding/loop/loop.ts";
 import { ofQueues, ofStuck } from "../../src/master/health/troubles/of-tasks.ts";
 import { ofWorkers } from "../../src/master/health/troubles/of-workers.ts";
+import type { Problem } from "../../src/master/health/troubles/problem.ts";
 import { TroubleWatch } from "../../src/master/health/troubles/watch.ts";
 import { pastLimits } from "../../src/protocol/limits/past.ts";
 
 export const firstTroubleSeed = 4_000_001;
 
-/** Lets troubles end within a short run. Returns the function that undoes this. */
+/** Lets troubles end, and tasks without a history stall, within a short run. Returns the function that undoes this. */
 export function endTroublesSoon(): () => void {
-  const { troubleGoneMs } = pastLimits;
-  Object.assign(pastLimits, { troubleGoneMs: 4_000 });
-  return () => void Object.assign(pastLimits, { troubleGoneMs });
+  const { troubleGoneMs, stallUnknownMs } = pastLimits;
+  Object.assign(pastLimits, { troubleGoneMs: 4_000, stallUnknownMs: 120_000 });
+  return () => void Object.assign(pastLimits, { troubleGoneMs, stallUnknownMs });
 }
 
 /** Every finding counts as having lasted, so that a short run has many troubles. */
-export function watchIn(clock: Clock, loop: Loop, own: string): void {
+export function watchIn(clock: Clock, loop: Loop, own: string, stalls: () => Problem[]): void {
   const find = (state: State) => {
     if (!loop.leads) return [];
     const time = loop.time();
-    return [...ofWorkers(state, time), ...ofStuck(state, time, new Map()), ...ofQueues(state)]
+    return [
+      ...ofWorkers(state, time),
+      ...ofStuck(state, time, new Map()),
+      ...ofQueues(state),
+      ...stalls(),
+    ]
       .flatMap(({ troubles = [] }) => troubles)
       .map((trouble) => ({ ...trouble, ages: { firstMs: 0, lastMs: 0 } }));
   };

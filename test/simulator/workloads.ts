@@ -7,6 +7,7 @@ import { firstHostedSeed } from "./hosted/knobs.ts";
 import { firstObjectSeed } from "./objects/knobs.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
 import { firstSharingSeed } from "./sharing/sharing.ts";
+import { firstStallSeed } from "./stalls/stalls.ts";
 import { firstStreamSeed } from "./stream.ts";
 import { firstTroubleSeed } from "./troubles.ts";
 import { firstBuildSeed } from "./work/builds.ts";
@@ -24,6 +25,7 @@ export const firstSeeds = {
   builds: firstBuildSeed,
   memory: firstMemorySeed,
   troubles: firstTroubleSeed,
+  stalls: firstStallSeed,
   "shared slots": firstSharingSeed,
   apps: firstAppSeed,
   "reused ids": firstReuseSeed,

@@ -41,6 +41,8 @@ import { Replicas } from "./replicas.ts";
 import { drawServiceKnobs, firstServiceSeed, withCards, withServices } from "./services/knobs.ts";
 import { SimServices } from "./services/services.ts";
 import { firstSharingSeed, SimSharing, withSharing } from "./sharing/sharing.ts";
+import { lookAtProgress } from "./stalls/progress.ts";
+import { firstStallSeed, SimStalls } from "./stalls/stalls.ts";
 import { SimStore } from "./store.ts";
 import { withStream } from "./stream.ts";
 import { Timeline } from "./timeline.ts";
@@ -92,6 +94,7 @@ const streams = [
   "repairs",
   "hosted",
   "packing",
+  "stalls",
 ] as const;
 
 export class World {
@@ -133,6 +136,8 @@ export class World {
   failure: Error | undefined;
   /** Set in the seeds whose masters watch for troubles. */
   readonly troubles: TroubleChecker | undefined;
+  /** Set in the seeds with troubles that also have a fault that never heals. */
+  readonly stalls: SimStalls | undefined;
   /** The submitted inputs, keyed by "job id/task". */
   readonly inputs = new Map<string, SimInput>();
   /** The faults are over. */
@@ -201,6 +206,7 @@ export class World {
     }
     this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     this.objects = hasObjects ? new SimObjects(this) : undefined;
+    this.stalls = hasTroubles && seed >= firstStallSeed ? new SimStalls(this) : undefined;
   }
 
   /** Runs the seed to its end, and throws on a violation. */
@@ -237,6 +243,7 @@ export class World {
     yield* this.#until(this.knobs.faultsMs, () => false);
     this.#heal();
     void new Liveness(this);
+    if (this.stalls) yield* this.stalls.play((end, isDone) => this.#until(end, isDone));
     const { services } = this;
     if (
       services &&
@@ -276,6 +283,7 @@ export class World {
       if (this.timeline.now < look) continue;
       look = this.timeline.now + 1_000;
       this.check(this.timeline.steps < stepsMax, `liveness: ${stepsMax} steps and no end`);
+      lookAtProgress(this);
       if (isDone()) return true;
     }
     return isDone();

@@ -15,6 +15,7 @@ const patterns = {
     "test/simulator/gate-{seeds,mutants}.test.ts",
     "test/steps/differential.test.ts",
     "test/combinations/gate-seeds.test.ts",
+    "test/combinations/liveness/gate-seeds.test.ts",
   ],
 
   /** The gate: the programs, types and data of each release. */

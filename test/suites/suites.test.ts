@@ -67,6 +67,7 @@ describe("docs/reliability.md names a test in the gate for", () => {
 describe("the sweep's shards", () => {
   const fresh = [
     "test/combinations/fresh-seeds.test.ts",
+    "test/combinations/liveness/fresh-seeds.test.ts",
     "test/simulator/fresh-seeds.test.ts",
     "test/steps/fresh-seeds.test.ts",
   ];

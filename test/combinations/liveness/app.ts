@@ -55,7 +55,7 @@ export function appTasks(outside: Outside, jobs: () => Producer, report: Report)
   async function run(job: Job, ctx: Context, act = job.act): Promise<void> {
     outside.started.add(job.id);
     report.say(`    ${job.id} runs as ${ctx.job.slice(0, 6)} on ${ctx.worker}`);
-    if (job.options?.timeouts && act.kind === "call")
+    if (job.options?.timeouts && act.kind !== "undo")
       ctx.signal.addEventListener("abort", () => end(job, "has timed out"));
     await perform(act, ctx);
     end(job, "has finished");

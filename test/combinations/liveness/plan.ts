@@ -55,7 +55,12 @@ export const briefly: Act = { kind: "work", partsMs: [50] };
 export function drawPlan(random: Random, cause: Cause): Plan {
   const bottleneck = random.pick(bottlenecksFor(cause));
   const hosts = random.pick([1, 1, 1, 2]);
-  const limit = random.chance(0.05) ? 10 : random.between(1, 3);
+  const drawn = random.chance(0.05) ? 10 : random.between(1, 3);
+  const nesting = random.pick(nestingsFor(cause));
+  const timeoutMs = timeoutFor(cause, random);
+  // After many intended failures, the status would rightly blame a worker for an hour.
+  const fails = nesting === "undo" || cause === "backoff" || timeoutMs !== undefined;
+  const limit = fails ? Math.min(drawn, 3) : drawn;
   const limits: Layout["limits"] =
     bottleneck === "places"
       ? [[{ queue }, limit]]
@@ -64,8 +69,6 @@ export function drawPlan(random: Random, cause: Cause): Plan {
         : [];
   const width = limits.length > 0 ? limit * hosts : bottleneck === "key" ? Math.min(limit, 2) : 1;
   const options = optionsFor(bottleneck, width, cause);
-  const nesting = random.pick(nestingsFor(cause));
-  const timeoutMs = timeoutFor(cause, random);
   const slow = slowPart({ cause, timeoutMs, options, random });
   const first = Array.from({ length: width }, (_, i) => nest(`first${i}`, nesting, options, slow));
   const behind = Array.from(

@@ -1,0 +1,13 @@
+// Searches for new ways to stop in silence. Every shard of the sweep runs this file with a different SKEIN_SEED.
+
+import { expect, test } from "vitest";
+import { testSeed } from "../../tools/seed.ts";
+import { failuresIn, runSeeds, seedsFrom } from "../run.ts";
+
+const count = 250;
+
+test("work finishes or is reported in fresh seeds", async () => {
+  const first = testSeed * count + 1;
+  console.log(`SKEIN_SEED=${testSeed}, liveness: seeds ${first}..${first + count - 1}`);
+  expect(failuresIn(await runSeeds(seedsFrom(first, count), { liveness: true }))).toEqual([]);
+});

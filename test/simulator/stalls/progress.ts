@@ -1,0 +1,42 @@
+// Runs the real rule of progress in the simulated masters of every seed. It has no timer and only reads, so it changes
+// no seed's events. All faults but those of stalls.ts end by themselves, so any other stall that it finds is a false alarm.
+
+import type { Clock } from "../../../src/lib/clock.ts";
+import { ProgressWatch } from "../../../src/master/health/progress/progress-watch.ts";
+import { ofProgress } from "../../../src/master/health/troubles/of-progress.ts";
+import type { Problem } from "../../../src/master/health/troubles/problem.ts";
+import type { WorkerSessions } from "../../../src/master/workers/sessions.ts";
+import type { Parts } from "../master-parts.ts";
+import type { World } from "../world.ts";
+
+export function wireProgress(clock: Clock, sessions: WorkerSessions): ProgressWatch {
+  return new ProgressWatch({
+    clock,
+    activeAt: (...attempt) => sessions.activity.lastAt(...attempt),
+    isStarted: (...attempt) => sessions.isStarted(...attempt),
+    // No simulated attempt waits through a producer.
+    awaitedBy: () => [],
+    ailing: (state) => sessions.conditions.ailing(state),
+    recallDuration: async () => null,
+  });
+}
+
+/** Call this once per second. */
+export function lookAtProgress(world: World): void {
+  for (const { life, engine } of world.masters) {
+    if (!life?.parts || life.process.stopped || life.parts.loop.rebuilding) continue;
+    const { loop, progress } = life.parts;
+    const canCommit = engine.isSound(world.timeline.now, world.store);
+    loop.peek((state) =>
+      progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit }),
+    );
+    if (world.stalls?.mayBeReported) continue;
+    const [problem] = stallProblems(life.parts);
+    if (problem) world.fail(`X29: a false alarm: ${problem.text}`);
+  }
+}
+
+/** The lines of the status that come from the rule, and from no diagnosis. */
+export function stallProblems({ loop, progress }: Parts): Problem[] {
+  return loop.peek((state) => ofProgress(state, loop.time(), progress));
+}

@@ -1,0 +1,123 @@
+// Adds a fault that outlasts all the others. It is removed only when the work has finished in spite of it, or the leader
+// has reported it. The oracle reads only which attempts have returned, and the problems that the status would show.
+
+import { ofWorkers } from "../../../src/master/health/troubles/of-workers.ts";
+import { pastLimits } from "../../../src/protocol/limits/past.ts";
+import { hashText } from "../random.ts";
+import type { SimWorker } from "../worker.ts";
+import type { World } from "../world.ts";
+import { stallProblems } from "./progress.ts";
+
+export const firstStallSeed = 4_500_001;
+
+type Fault = "hung task" | "idle worker" | "one-way partition";
+
+/** The longest ordinary task takes a minute, and a stall is reported after a multiple of the usual duration. */
+const reportMs = pastLimits.stallFactor * 60_000 + 120_000;
+/** The retries of a released attempt may take a minute each. */
+const recoveryMs = 240_000;
+const partitionMs = 86_400_000;
+
+type Until = (end: number, isDone: () => boolean) => Generator<void, boolean>;
+
+export class SimStalls {
+  readonly counts: Record<string, number> = {};
+  /** Set once an attempt hangs. If it fails when it is released, its silence still counts against its retries. */
+  mayBeReported = false;
+  readonly #world: World;
+  readonly #fault: Fault;
+  readonly #worker: SimWorker;
+  readonly #beginsAt: number;
+  readonly #hung: (() => void)[] = [];
+  #isRemoved = false;
+
+  constructor(world: World) {
+    const { stalls } = world.random;
+    this.#world = world;
+    // The other profiles promise that no running task is lost.
+    const isCut = world.knobs.profile === "everything" && stalls.chance(0.5);
+    this.#fault = isCut ? "one-way partition" : stalls.pick(["hung task", "idle worker"] as const);
+    this.#worker = stalls.pick(world.workers);
+    this.#beginsAt = stalls.float() * world.knobs.faultsMs * 0.5;
+  }
+
+  /** Returns true if the attempt hangs. `finish` is then called when the fault is removed. */
+  hangs(worker: string, task: string, finish: () => void): boolean {
+    if (this.#isRemoved || this.#world.timeline.now < this.#beginsAt) return false;
+    const isHit =
+      this.#fault === "hung task"
+        ? hashText(task) % 8 === 0
+        : this.#fault === "idle worker" && worker === this.#worker.plan.id;
+    if (!isHit) return false;
+    this.#world.timeline.trace(`task ${task} hangs on ${worker}`);
+    this.#hung.push(finish);
+    this.mayBeReported = true;
+    return true;
+  }
+
+  /** Call this when the other faults have ended. */
+  *play(until: Until): Generator<void> {
+    const { timeline } = this.#world;
+    if (this.#fault === "one-way partition") this.#partition();
+    const isDecided = () => this.#isFinished() || this.#isReported();
+    // A hang may begin late, behind a backlog. So the bound counts from the latest one.
+    let known: number;
+    do {
+      known = this.#hung.length;
+      if (yield* until(timeline.now + reportMs, isDecided)) break;
+      const isLater = this.#hung.length > known;
+      this.#world.check(isLater, `X29: a stall is not reported (${this.#fault})`);
+    } while (this.#hung.length > known);
+    this.counts[`${this.#fault}: ${this.#isFinished() ? "finished" : "reported"}`] = 1;
+    this.#remove();
+    const isQuiet = () => this.#problems().length === 0 && !this.#hasTrouble();
+    this.#world.check(
+      yield* until(timeline.now + recoveryMs, isQuiet),
+      `X29: a stall is still reported after its end: ${this.#problems()[0]?.text ?? "in the journal"}`,
+    );
+  }
+
+  #partition(): void {
+    const { random, timeline } = this.#world;
+    const { node, wires } = this.#worker;
+    const isMute = random.stalls.chance(0.5);
+    timeline.trace(`nothing gets ${isMute ? "from" : "to"} ${node} any more`);
+    for (const wire of wires)
+      for (const end of wire.ends) if ((end === node) === isMute) wire.block(end, partitionMs);
+  }
+
+  #remove(): void {
+    this.#world.timeline.trace(`the lasting fault is removed (${this.#fault})`);
+    this.#isRemoved = true;
+    for (const finish of this.#hung) finish();
+    if (this.#fault !== "one-way partition") return;
+    for (const wire of this.#worker.wires) {
+      wire.heal();
+      wire.reset();
+    }
+  }
+
+  #isFinished(): boolean {
+    const { clients, checker } = this.#world;
+    const hasEnded = [...checker.shadow.jobs.values()].every(({ ended }) => ended !== "");
+    return hasEnded && clients.every(({ finished }) => finished);
+  }
+
+  #isReported(): boolean {
+    if (this.#fault !== "one-way partition") return this.#problems().length > 0;
+    const loop = this.#world.leader?.life?.parts?.loop;
+    const problems = loop?.peek((state) => ofWorkers(state, loop.time())) ?? [];
+    // A worker that is only silent is not lost yet, and its tasks have not had to move.
+    return problems.some(({ text }) => text.includes("lost"));
+  }
+
+  #problems() {
+    const parts = this.#world.leader?.life?.parts;
+    return parts ? stallProblems(parts) : [];
+  }
+
+  #hasTrouble(): boolean {
+    const { troubles } = this.#world.checker.shadow;
+    return [...troubles.values()].some(({ name }) => name === "WorkStalled");
+  }
+}
