@@ -11,11 +11,11 @@
 //   the same places. Its attempts still count toward their queues' shares.
 
 import { timesReserved } from "../protocol/compute/mixing.ts";
-import { awakeSlotsMax } from "../protocol/compute/process-limit.ts";
 import { forgetLoan } from "./flows/loans.ts";
 import { freePlaces, placesOf, roomOnHosted, usePlaces } from "./hosted/places.ts";
 import { broken, jobNumbered, present } from "./invariants.ts";
 import { amountEach, isShared, openPlaces, perSlotOf, placesByMemory, share } from "./sharing.ts";
+import { slotsMaxNow } from "./slot-limit.ts";
 import type { Amount, HostedUse, Job, State, Worker } from "./state.ts";
 
 /** How many more of the job's attempts fit into what is free; at least 0. */
@@ -31,28 +31,6 @@ export function freeSlots(worker: Worker, job: Job, most: number): number {
   if (worker.hosted) return Math.min(most, roomOnHosted(worker, worker.hosted, job));
   const slots = job.spec.serves ? most : slotsMaxNow(worker) - worker.slotsUsed;
   return fitByAmounts(worker, job.amounts, Math.max(0, Math.min(most, slots)));
-}
-
-/** The most slots that may be awake now. Sleepers and replicas lower it if the worker is short of open files. */
-export function slotsMaxNow(worker: Worker): number {
-  const { slotsMax, slotsUsed, activeCount, info } = worker;
-  const { processesMax = Infinity } = info;
-  if (awakeSlotsMax(processesMax - activeCount) >= slotsMax) return slotsMax;
-  return Math.min(slotsMax, awakeSlotsMax(processesMax - processesOn(worker) + slotsUsed));
-}
-
-/** The processes of the worker's active attempts, including those of sleepers and replicas. */
-export function processesOn({ alone, active, sharing }: Worker): number {
-  let count = 0;
-  for (const job of alone) count += active.get(job) ?? 0;
-  for (const { slots } of sharing.values()) count += slots;
-  return count;
-}
-
-/** Whether a higher `--slots-max` would not help, because the worker's limit on open files allows no more. */
-export function isShortOfFiles(worker: Worker): boolean {
-  const { slotsMax, info } = worker;
-  return slotsMaxNow(worker) < slotsMax || slotsMax >= awakeSlotsMax(info.processesMax ?? Infinity);
 }
 
 /** Like `freeSlots`, without regard to the worker's limit of slots. */

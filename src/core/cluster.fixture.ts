@@ -14,7 +14,7 @@ import type { Entry, RequestKey } from "./entry.ts";
 import { explain } from "./explain/explain.ts";
 import type { MasterMemory } from "./footprint.ts";
 import { decide, openTurn, type AnswerOf, type Request } from "./machine.ts";
-import type { AttemptWaits } from "./placement/borrow.ts";
+import type { AttemptWaits } from "./placement/attempt-waits.ts";
 import { place } from "./placement/place.ts";
 import type { Recall } from "./placement/recall.ts";
 import { assert, present } from "./invariants.ts";

@@ -30,7 +30,7 @@ const senders = new WeakMap<Client, WaitById["send"]>();
 
 function beginWait(client: Client, job: string): (() => void) | undefined {
   if (client.hasPass || !waitChannel?.hasSubscribers) return undefined;
-  // The slot paces its reports by connection, which it tells by this function.
+  // The slot paces its reports by connection, which it identifies by this function.
   let send = senders.get(client);
   send ??= (request, signal) => client.request(request, { signal, retryMs: 0 });
   senders.set(client, send);

@@ -127,12 +127,12 @@ function waiterOn(connection: Send, name: WaiterName, over: AbortSignal): Waiter
   return waiter;
 }
 
-/** The returned signal is aborted with the given one, and by a refusal. A long poll is a report itself (`isKnown`). */
+/** The returned signal is aborted with the given one, and by a refusal. A long poll is a report itself (`needsWithdrawal`). */
 function startReports(
   waiter: Waiter,
   job: NamedWait | string,
   signal?: AbortSignal,
-  isKnown = false,
+  needsWithdrawal = false,
 ) {
   const ended = new AbortController();
   const forget = signal && onAbort(signal, () => ended.abort(signal.reason));
@@ -142,7 +142,7 @@ function startReports(
   const isOver = () => waiting === "over" || waiter.over.aborted;
   const report = async ({ gapMs }: Pace) => {
     if (isOver()) return;
-    hasBegun = isKnown = true;
+    hasBegun = needsWithdrawal = true;
     const { error, watched } = await reportOnce(waiter.send, job, waiting, ended.signal);
     if (isOver()) return;
     if (error?.code === "cannot_wait" && waiting === "result") {
@@ -162,14 +162,14 @@ function startReports(
     signal: ended.signal,
     /** The reader of a stream may not need the job's end, so its wait is no longer refused. */
     jobStarted: () => void (waiting = "progress"),
-    jobEnded: () => void (isKnown = false),
+    jobEnded: () => void (needsWithdrawal = false),
     close: () => {
       waiting = "over";
       clearTimeout(timer);
       forget?.();
       // An abort creates an error with a stack, which a quick wait should not pay for.
       if (hasBegun) ended.abort();
-      if (isKnown && !waiter.over.aborted)
+      if (needsWithdrawal && !waiter.over.aborted)
         inTurn(waiter, first, async () => void (await withdraw()));
     },
   };

@@ -4,7 +4,8 @@
 import { toolWords } from "../../protocol/compute/tools.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Amounts, Labels } from "../../protocol/model.ts";
-import { fitByAmounts, isShortOfFiles } from "../accounting.ts";
+import { fitByAmounts } from "../accounting.ts";
+import { isShortOfFiles } from "../slot-limit.ts";
 import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";
 import { asleepMaxOn } from "../flows/crowds.ts";

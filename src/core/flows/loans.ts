@@ -7,6 +7,7 @@ import type { JobNumber } from "../../protocol/ids.ts";
 import { attemptOf, workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { isOnAny } from "../on-worker.ts";
+import { slotsMaxNow } from "../slot-limit.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { PlaceLent } from "./entries.ts";
 import type { Loan } from "./flow.ts";
@@ -32,9 +33,15 @@ export function forgetLoan(worker: Worker, job: JobNumber): void {
 }
 
 /** Whether borrowers take the worker beyond its capacity. */
-export function isOverbooked({ loans, used, total, slotsUsed, slotsMax }: Worker): boolean {
-  if (!loans) return false;
-  return slotsUsed > slotsMax || [...used].some(([name, sum]) => sum > (total.get(name) ?? 0));
+export function isOverbooked(worker: Worker): boolean {
+  return worker.loans !== undefined && isOverCapacity(worker);
+}
+
+/** Only an attempt that wakes or borrows can cause this. */
+export function isOverCapacity(worker: Worker): boolean {
+  const { used, total, slotsUsed } = worker;
+  if (slotsUsed > slotsMaxNow(worker)) return true;
+  return [...used].some(([name, sum]) => sum > (total.get(name) ?? 0));
 }
 
 export function describeLoans({ loans }: Worker): number[][] {

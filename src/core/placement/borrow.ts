@@ -7,12 +7,13 @@
 import { loansProtocol } from "../../protocol/apps/places.ts";
 import { limits } from "../../protocol/limits.ts";
 import { taskState } from "../../protocol/model.ts";
-import { processesOn } from "../accounting.ts";
+import { roomNow } from "../accounting.ts";
+import { classFor } from "../classes.ts";
 import { attemptOf, workerOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { isAsleep } from "../flows/families.ts";
 import type { AttemptName } from "../flows/flow.ts";
-import { loanOf } from "../flows/loans.ts";
+import { isOverCapacity, loanOf } from "../flows/loans.ts";
 import { freePlaces, placesOf, runningSuspect } from "../hosted/places.ts";
 import { probationLeft, waitsAsSuspect } from "../hosted/suspects.ts";
 import { jobNumbered, present } from "../invariants.ts";
@@ -23,39 +24,19 @@ import { rateRoom } from "../rates/rates.ts";
 import { avoidedBy } from "../retries/avoidance.ts";
 import { retryOf } from "../retries/groups.ts";
 import { awaitedParts } from "../settling/endless-waits.ts";
+import { processesOn } from "../slot-limit.ts";
 import type { HostedUse, Job, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { eligibleForRetry, isSuitable, keyRoom, queueRoom } from "./filters.ts";
+import type { AttemptWaits, Lender, Wait } from "./attempt-waits.ts";
+import { eligibleForRetry, isEligible, isKept, isSuitable, keyRoom, queueRoom } from "./filters.ts";
 import { roomBesideGang } from "./gang-reservation.ts";
+import { depthOf, LeadingChains, needsHeadroom } from "./loan-chains.ts";
 import type { ExemptWorkers, Recall } from "./recall.ts";
 import { assignRun, nextTask } from "./runs.ts";
-import { UsageWithoutWaiters } from "./waiters-room.ts";
+import { UsageWithoutWaiters } from "./usage-without-waiters.ts";
 
-export interface WaitingAttempt extends AttemptName {
-  /** By job number. Some of the jobs may have ended. */
-  readonly awaited: ReadonlyMap<number, unknown>;
-  /** The cluster time at which a job was last recalled for it. */
-  recalledAt?: number;
-}
-
-/** The waits of running attempts, which only the leader knows. */
-export interface AttemptWaits {
-  /** The attempts for which a job was recalled. Placement adds and removes them. */
-  readonly recalling: Set<WaitingAttempt>;
-  /** Whether `take` has yet to return some attempts since the state last changed. */
-  readonly hasMore: boolean;
-  /** Returns up to `count` attempts in rotation, beginning with those that have just reported a wait. */
-  take(count: number): WaitingAttempt[];
-  isRunning(attempt: WaitingAttempt): boolean;
-  /** The tasks of the job whose attempts are waiting. */
-  waitingTasks(job: number): number[];
-  /** Whether the worker has said that the attempt is running. */
-  hasStarted(worker: number, attempt: AttemptName): boolean;
-}
-
-/** Thousands of attempts may wait for days, so a turn checks only some of them. */
-const waitersPerTurn = 64;
-const nextTurnMs = 10;
+/** Thousands of waits may last for days, so a turn checks only some of them. */
+const waitsPerTurn = 128;
 /** A recall may be lost, or may cross the start of the job. */
 const recallEveryMs = 2_000;
 
@@ -67,6 +48,7 @@ export class Borrowing {
   readonly #turn: Turn;
   readonly #waits: AttemptWaits;
   readonly #exempt: ExemptWorkers;
+  readonly #chains: LeadingChains;
   readonly #usage = new Map<Worker, UsageWithoutWaiters>();
   /** The attempts whose places are in use. */
   readonly #lenders = new Map<Worker, Set<string>>();
@@ -75,54 +57,65 @@ export class Borrowing {
     this.#turn = turn;
     this.#waits = waits;
     this.#exempt = exempt;
+    this.#chains = new LeadingChains(turn.state, waits);
   }
 
   beforePlacement(): void {
-    const { recalling } = this.#waits;
-    let left = waitersPerTurn;
-    for (const waiter of recalling) {
+    const { awaitingRecall } = this.#waits;
+    let left = Math.min(waitsPerTurn, awaitingRecall.size);
+    for (const wait of awaitingRecall) {
       if (left-- === 0) break;
-      const isOverdue = this.#turn.time >= (waiter.recalledAt ?? 0) + recallEveryMs;
-      if (isOverdue || !this.#waits.isRunning(waiter) || this.#lend(waiter))
-        recalling.delete(waiter);
+      // It is added again for as long as its job is queued.
+      awaitingRecall.delete(wait);
+      if (this.#waits.isCurrent(wait)) this.#lend(wait, (job) => !this.#hasRoom(job));
     }
   }
 
   afterPlacement(): void {
-    const { state, time } = this.#turn;
-    if (state.classes.size === 0 && ![...state.workers.values()].some(mayHaveQueued)) return;
+    const { time } = this.#turn;
     this.#usage.clear();
-    for (const waiter of this.#waits.take(waitersPerTurn)) this.#lend(waiter);
-    if (this.#waits.hasMore) this.lookAt = Math.min(this.lookAt, time + nextTurnMs);
+    for (const wait of this.#waits.take(waitsPerTurn, time)) this.#lend(wait, () => true);
+    this.lookAt = Math.min(this.lookAt, this.#waits.dueAt(time));
   }
 
-  /** Returns whether a job has borrowed the attempt's place. */
-  #lend(waiter: WaitingAttempt): boolean {
-    const { state, time } = this.#turn;
+  #lend(wait: Wait, needsLoan: (job: Job) => boolean): void {
+    const { state } = this.#turn;
+    const { waiter } = wait;
+    const awaited = state.jobs.peek(wait.to);
+    const worker = this.#lendingWorker(waiter);
+    if (!worker || !awaited || isPacked(awaited)) return;
+    for (const job of awaitedParts(state, awaited)) {
+      const isReady = (job.tasks.counts[taskState.ready] ?? 0) > 0;
+      const queuedOn = isReady ? undefined : this.#queuedOn(job);
+      if (isReady ? !this.#mayStart(job) || !needsLoan(job) : !queuedOn) continue;
+      if (this.#lendersOn(worker).has(keyOf(waiter))) return;
+      const isBooked = queuedOn === worker && !isAhead(worker, job);
+      if (!this.#fits(waiter, job, worker, isBooked)) continue;
+      if (queuedOn) this.#recall(wait, job, queuedOn);
+      else if (this.#start(waiter, job, worker)) return;
+    }
+  }
+
+  /** The attempt's worker, unless the attempt cannot lend its place. */
+  #lendingWorker(waiter: Lender): Worker | undefined {
+    const { state } = this.#turn;
     const own = jobNumbered(state, waiter.job);
     const worker = present(state.workers.get(workerOf(own.tasks, waiter.task)), "a worker");
-    if (!mayWrite(state, "placeLent") || worker.info.protocol < loansProtocol) return false;
+    if (!mayWrite(state, "placeLent") || worker.info.protocol < loansProtocol) return undefined;
     // An attempt that waits for a child has already lent its place to everyone (F5).
-    if (isAsleep(own, waiter.task) || this.#exempt.resting.has(worker.number)) return false;
-    const mayRecall = time >= (waiter.recalledAt ?? -Infinity) + recallEveryMs;
-    for (const job of this.#awaitedBy(waiter)) {
-      const isReady = (job.tasks.counts[taskState.ready] ?? 0) > 0;
-      const queuedOn = !isReady && mayRecall ? this.#queuedOn(job) : undefined;
-      if (!isReady && !queuedOn) continue;
-      if (this.#lendersOn(worker).has(keyOf(waiter))) return false;
-      if (!this.#fits(job, worker)) continue;
-      if (queuedOn) this.#recall(waiter, job, queuedOn);
-      else if (this.#mayStart(job) && this.#start(waiter, job, worker)) return true;
-    }
-    return false;
+    if (isAsleep(own, waiter.task) || this.#exempt.resting.has(worker.number)) return undefined;
+    return depthOf(worker, waiter) < limits.childDepthMax ? worker : undefined;
   }
 
-  *#awaitedBy({ awaited }: WaitingAttempt): Generator<Job> {
+  #hasRoom(job: Job): boolean {
     const { state } = this.#turn;
-    for (const number of awaited.keys()) {
-      const job = state.jobs.peek(number);
-      if (job && !isPacked(job) && job.ended === "") yield* awaitedParts(state, job);
-    }
+    const own = classFor(state, job);
+    return [...state.workers.values()].some(
+      (worker) =>
+        roomNow(worker, job, 1) > 0 &&
+        !this.#exempt.resting.has(worker.number) &&
+        isEligible(state, job, own, worker),
+    );
   }
 
   /** The worker in whose queue an attempt of the job may be. The state does not say which attempts are ahead. */
@@ -130,17 +123,21 @@ export class Borrowing {
     if ((job.tasks.counts[taskState.assigned] ?? 0) === 0) return undefined;
     const task = job.tasks.state.indexOf(taskState.assigned);
     const worker = this.#turn.state.workers.get(workerOf(job.tasks, task));
-    if (!worker || !mayHaveQueued(worker) || loanOf(worker, job)) return undefined;
+    if (!worker || loanOf(worker, job) || !mayBeQueued(worker, job)) return undefined;
     const attempt = { job: job.number, task, attempt: attemptOf(job.tasks, task) };
     return this.#waits.hasStarted(worker.number, attempt) ? undefined : worker;
   }
 
-  #recall(waiter: WaitingAttempt, job: Job, { number: worker }: Worker): void {
-    const isAsked = waiter.recalledAt === this.#turn.time;
-    if (isAsked || this.recalls.some((one) => one.job === job.number)) return;
+  #recall(wait: Wait, job: Job, { number: worker }: Worker): void {
+    const { time } = this.#turn;
+    const { waiter } = wait;
+    this.#waits.awaitingRecall.add(wait);
+    const dueAt = (waiter.recalledAt ?? -Infinity) + recallEveryMs;
+    this.lookAt = Math.min(this.lookAt, dueAt > time ? dueAt : time + recallEveryMs);
+    if (dueAt > time || this.#exempt.recalling.has(worker)) return;
+    if (this.recalls.some((one) => one.job === job.number)) return;
     this.recalls.push({ worker, job: job.number, count: 1 });
-    waiter.recalledAt = this.#turn.time;
-    this.#waits.recalling.add(waiter);
+    waiter.recalledAt = time;
   }
 
   #lendersOn(worker: Worker): Set<string> {
@@ -155,7 +152,8 @@ export class Borrowing {
     return lenders;
   }
 
-  #fits(job: Job, worker: Worker): boolean {
+  /** `isBooked` says that the worker's usage already includes the attempt, which would be recalled first. */
+  #fits(waiter: Lender, job: Job, worker: Worker, isBooked: boolean): boolean {
     const { state } = this.#turn;
     if (job.gang || job.spec.serves || loanOf(worker, job)) return false;
     if (!isSuitable(state, job, worker) || hasEnoughAsleep(state, job, worker)) return false;
@@ -163,10 +161,15 @@ export class Borrowing {
     // Each link of a chain of waits keeps a process.
     if (worker.slotsUsed >= worker.slotsMax + limits.asleepMax) return false;
     if (processesOn(worker) >= (worker.info.processesMax ?? Infinity)) return false;
+    if (needsHeadroom(worker, job) && !this.#chains.mayUseHeadroom(waiter, worker)) return false;
     let usage = this.#usage.get(worker);
-    usage ??= new UsageWithoutWaiters(state, worker, (one) => this.#waits.waitingTasks(one));
+    usage ??= new UsageWithoutWaiters(state, worker, (one) => this.#waitingTasks(one));
     this.#usage.set(worker, usage);
-    return usage.fits(job);
+    return usage.fits(job, isBooked ? 0 : 1, isKept(state, classFor(state, job), worker));
+  }
+
+  #waitingTasks(job: number): number[] {
+    return this.#waits.waitersIn(job).map(({ task }) => task);
   }
 
   #fitsHosted(job: Job, worker: Worker, hosted: HostedUse): boolean {
@@ -174,10 +177,9 @@ export class Borrowing {
     if (of === "task" ? freePlaces(hosted, job) === 0 : limit === 0) return false;
     if (!waitsAsSuspect(job)) return true;
     // The same losses may have made suspects of both, and the one that waits would block the other.
-    const waits = (other: Job, task: number) =>
-      this.#waits.waitingTasks(other.number).includes(task);
-    const isRested = probationLeft(job, worker, this.#turn.time) === 0;
-    return isRested && !runningSuspect(worker, hosted, waits);
+    const waits = (other: Job, task: number) => this.#waitingTasks(other.number).includes(task);
+    const isPastProbation = probationLeft(job, worker, this.#turn.time) === 0;
+    return isPastProbation && !runningSuspect(worker, hosted, waits);
   }
 
   #mayStart(job: Job): boolean {
@@ -190,7 +192,7 @@ export class Borrowing {
   }
 
   /** Returns false if the task is a retry that still avoids the worker (S16). */
-  #start(waiter: WaitingAttempt, job: Job, worker: Worker): boolean {
+  #start(waiter: Lender, job: Job, worker: Worker): boolean {
     const { state, time } = this.#turn;
     const task = nextTask(job);
     const avoided = retryOf(job, task)
@@ -206,14 +208,23 @@ export class Borrowing {
     emit(this.#turn, { kind: "placeLent", v: 1, ...borrower, worker: worker.number, lender });
     assignRun(this.#turn, { job, task, worker, count: 1, isProbe: streak !== undefined });
     this.#lendersOn(worker).add(keyOf(lender));
+    this.#chains.forget(worker);
     this.#usage.get(worker)?.add(job, 1);
     return true;
   }
 }
 
-/** An attempt that fitted when it was sent may lose its slot before it starts, and then finds the worker overbooked. */
-function mayHaveQueued({ aheadCount, loans, hosted }: Worker): boolean {
-  return aheadCount > 0 || (loans !== undefined && !hosted);
+/** An attempt that fitted when it was sent may find its place taken by one that has woken or borrowed since. */
+function mayBeQueued(worker: Worker, job: Job): boolean {
+  const { hosted } = worker;
+  if (isAhead(worker, job)) return true;
+  if (!hosted) return isOverCapacity(worker);
+  const { key, limit } = placesOf(hosted, job);
+  return (hosted.taken.get(key) ?? 0) > limit;
+}
+
+function isAhead({ ahead }: Worker, job: Job): boolean {
+  return ahead.some((run) => run.job === job.number);
 }
 
 function keyOf({ job, task, attempt }: AttemptName): string {

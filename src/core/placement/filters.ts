@@ -3,7 +3,8 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { lasting, plural } from "../../protocol/text.ts";
-import { fitByAmounts, isShortOfFiles, slotsMaxNow } from "../accounting.ts";
+import { fitByAmounts } from "../accounting.ts";
+import { isShortOfFiles, slotsMaxNow } from "../slot-limit.ts";
 import { failedBuildOf, isPausedFor } from "../environments/failed-builds.ts";
 import { firstOf } from "../job-line.ts";
 import {

@@ -35,7 +35,8 @@ import { recallsFor, type Recalled, type ExemptWorkers } from "./recall.ts";
 import { noteFallback } from "../apps/fallback.ts";
 import { groupHeads, retryOf, runInGroup } from "../retries/groups.ts";
 import { chooseForRetry } from "./choose-retry.ts";
-import { Borrowing, type AttemptWaits } from "./borrow.ts";
+import type { AttemptWaits } from "./attempt-waits.ts";
+import { Borrowing } from "./borrow.ts";
 import { assignRun, nextTask, type Run } from "./runs.ts";
 
 export interface PlaceOptions extends ExemptWorkers {

@@ -1,13 +1,14 @@
 import fc from "fast-check";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { assertState } from "../../../test/simulator/check-state.ts";
 import { appWorker, enqueue, manifestOf } from "../../core/apps/apps.fixture.ts";
 import { digestOf } from "../../core/digest.ts";
 import { explain } from "../../core/explain/explain.ts";
 import { attempts, needs } from "../../core/flows/flows.fixture.ts";
 import { hostedInfo } from "../../core/hosted/hosted.fixture.ts";
-import type { AnswerOf, Request } from "../../core/machine.ts";
+import { openTurn, type AnswerOf, type Request } from "../../core/machine.ts";
 import { ninthLevel, tenthLevel } from "../../core/masters/feature-level.ts";
+import { place } from "../../core/placement/place.ts";
 import { decodeState, encodeState } from "../../core/snapshot.ts";
 import type { Job } from "../../core/state.ts";
 import { undoable, UndoCluster } from "../../core/undos/undos.fixture.ts";
@@ -23,9 +24,12 @@ const shop = manifestOf(["mail", "pdf", { name: "scan", queue: "scans" }]);
 class Lending extends UndoCluster {
   override attemptWaits = this.#newWaits();
 
+  /** The jobs whose attempts the worker has not started yet. */
+  readonly starting = new Set<number>();
+
   #newWaits(): WatchedWaits {
     const isStarted = (worker: number, [job]: readonly number[]) =>
-      this.workerOf(worker).active.has(job ?? 0);
+      this.workerOf(worker).active.has(job ?? 0) && !this.starting.has(job ?? 0);
     return new WatchedWaits(() => this.state, { isStarted, onReport() {} });
   }
 
@@ -183,7 +187,8 @@ describe("on a hosted worker", () => {
     for (const [i, job] of delayed.entries())
       cluster.attemptWaits.report({ job: waiters[i]?.number ?? 0 }, job.number);
     cluster.wait(1_000);
-    for (let turns = 0; cluster.attemptWaits.hasMore && turns < 20; turns++) cluster.wait(10);
+    for (let turns = 0; cluster.attemptWaits.dueAt(cluster.time) < Infinity && turns < 20; turns++)
+      cluster.wait(10);
     expect(cluster.all(...delayed)).toBe("a".repeat(150));
   });
 });
@@ -236,6 +241,18 @@ describe("on a worker with amounts", () => {
     expect(cluster.all(large)).toBe("a");
   });
 
+  test("what is free on a reserved worker counts only once all its attempts are waiting", () => {
+    cluster.machine(4);
+    const [waiter, busy] = [submit(), submit()];
+    submit(needs({ cpu: 4_000 }));
+    cluster.wait(limits.reserveAfterMs);
+    const awaited = submit(needs({ cpu: 2_000 }));
+    cluster.awaits(waiter, awaited);
+    expect(cluster.all(awaited)).toBe("r");
+    cluster.end(busy);
+    expect(cluster.all(awaited)).toBe("a");
+  });
+
   test("the shared slot that a borrower opens takes no other job", () => {
     cluster.machine(1);
     const shared = () => submit({ perSlot: 2 });
@@ -267,5 +284,115 @@ describe("on a worker with amounts", () => {
       expect(cluster.all(...jobs)).toBe("S".repeat(jobs.length));
     });
     fc.assert(finishes, { numRuns: 60 });
+  });
+});
+
+describe("chains of waits", () => {
+  /** Each job awaits the next of its chain. Returns the most jobs that ran at once. */
+  function runChains(count: number, depth: number, spec: Partial<JobSpec> = {}): number {
+    const chains = Array.from({ length: count }, () => [submit(spec)]);
+    let most = 0;
+    for (let round = 0; round < 2 * count * depth; round++) {
+      for (const chain of chains) {
+        const last = chain.findLast(({ ended }) => !ended);
+        if (!last || cluster.all(last) !== "a") continue;
+        most = Math.max(most, cluster.workerOf(1).activeCount);
+        if (chain.length === depth) cluster.end(last);
+        else cluster.awaits(last, (chain[chain.length] = submit(spec)));
+      }
+    }
+    expect(chains.flat().filter(({ ended }) => !ended).length).toBe(0);
+    return most;
+  }
+
+  test("finish on a worker whose slots are all taken by their first jobs", () => {
+    cluster.worker("w", { cpu: 40_000 }, { protocol: loansProtocol, slotsMax: 40 });
+    expect(runChains(40, 4)).toBeLessThanOrEqual(40 + limits.asleepMax);
+  });
+
+  test("pass the allowance of memory one at a time", () => {
+    cluster.worker("w", { cpu: 8_000, memory: 8_000 }, { protocol: loansProtocol });
+    expect(runChains(8, 3, needs({ cpu: 1_000, memory: 1_000 }))).toBe(8 + 2 + 1);
+  });
+
+  test("the chain that may pass an allowance includes the running jobs that it awaits", () => {
+    cluster.worker("w", { cpu: 2_000, memory: 2_000 }, { protocol: loansProtocol });
+    const sized = () => submit(needs({ cpu: 1_000, memory: 1_000 }));
+    const [a, other, b, last] = [sized(), sized(), sized(), sized()];
+    cluster.awaits(a, b);
+    cluster.awaits(other, last);
+    expect(cluster.all(b, last)).toBe("ar");
+    cluster.awaits(b, other);
+    expect(cluster.all(b, last)).toBe("aa");
+  });
+
+  test("are no deeper than children may be", () => {
+    cluster.host();
+    const jobs = Array.from({ length: limits.childDepthMax + 2 }, () => enqueue(cluster, "mail"));
+    for (const [i, job] of jobs.entries()) cluster.awaits(job, ...jobs.slice(i + 1, i + 2));
+    expect(cluster.all(...jobs)).toBe(`${"a".repeat(limits.childDepthMax + 1)}r`);
+  });
+});
+
+describe("an awaited job that has not started on its worker", () => {
+  test("is not recalled from a place of its own", () => {
+    cluster.machine(3);
+    const [a, b, busy, borrower] = [submit(), submit(), submit(), submit()];
+    cluster.awaits(a, borrower);
+    for (const job of [a, busy]) cluster.end(job);
+    const awaited = submit();
+    cluster.starting.add(awaited.number);
+    cluster.awaits(b, awaited);
+    expect([cluster.all(awaited), cluster.recalls]).toEqual(["a", []]);
+  });
+
+  test("is recalled if a sleeper has woken in its place, and again until it returns", () => {
+    const worker = cluster.machine(1);
+    const parent = submit();
+    const child = cluster.child(parent, { spec: needs({ cpu: 2_000 }) });
+    const awaited = submit();
+    cluster.starting.add(awaited.number);
+    cluster.cancel(child);
+    expect(cluster.used(worker)).toBe(2_000);
+    cluster.awaits(parent, awaited);
+    const recall = { worker, job: awaited.number, count: 1 };
+    expect(cluster.recalls).toEqual([recall]);
+    cluster.wait(1_999);
+    expect(cluster.recalls).toEqual([]);
+    cluster.wait(1);
+    expect(cluster.recalls).toEqual([recall]);
+    cluster.giveBack(awaited);
+    expect(cluster.all(awaited)).toBe("a");
+  });
+});
+
+describe("the work for waits", () => {
+  function awaitPaused(count: number) {
+    cluster.host();
+    cluster.setQueue({}, true, "scans");
+    const [waiter] = named("mail");
+    const awaited = Array.from({ length: count }, () => enqueue(cluster, "scan"));
+    cluster.awaits(waiter, ...awaited);
+    return awaited;
+  }
+
+  test("covers only some of one attempt's jobs in a turn", () => {
+    const awaited = awaitPaused(150);
+    const peek = vi.spyOn(cluster.state.jobs, "peek");
+    const { state, time, resting, attemptWaits: waits } = cluster;
+    const options = { tasksMax: 1, recalling: new Set<number>(), resting, waits };
+    place(openTurn(state, 1, time, state.wall), options);
+    const seen = new Set(peek.mock.calls.map(([number]) => number));
+    expect(awaited.filter(({ number }) => seen.has(number)).length).toBeLessThan(150);
+  });
+
+  test("pauses between passes while the state keeps changing", () => {
+    awaitPaused(150);
+    const pauses = Array.from({ length: 8 }, () => {
+      enqueue(cluster, "scan");
+      cluster.wait(10);
+      return cluster.attemptWaits.dueAt(cluster.time) - cluster.time;
+    });
+    expect(Math.max(...pauses)).toBeGreaterThan(10);
   });
 });

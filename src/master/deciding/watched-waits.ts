@@ -11,7 +11,7 @@ import { attemptOf, stateOf } from "../../core/columns.ts";
 import type { AttemptName } from "../../core/flows/flow.ts";
 import type { StartedAttempt } from "../../core/workers/worker.ts";
 import { isPacked } from "../../core/packing/scanned.ts";
-import type { AttemptWaits, WaitingAttempt as Lender } from "../../core/placement/borrow.ts";
+import type { AttemptWaits, Lender, Wait } from "../../core/placement/attempt-waits.ts";
 import type { Refusal } from "../../core/refusal.ts";
 import {
   involvesKeyOrUndo,
@@ -30,8 +30,14 @@ export interface Waiter {
 }
 
 interface WaitingAttempt extends Lender {
-  /** By the number of the awaited job. A wait has a watch once it could be part of a deadlock. */
-  readonly awaited: Map<number, Watch | undefined>;
+  /** By the number of the awaited job. */
+  readonly awaited: Map<number, KnownWait>;
+}
+
+interface KnownWait extends Wait {
+  readonly waiter: WaitingAttempt;
+  /** A wait has a watch once it could be part of a deadlock. */
+  watch?: Watch;
 }
 
 /** Its times count this master's checks. */
@@ -48,18 +54,22 @@ export interface WaitPorts {
 }
 
 const checksPerPrune = 1_000;
+const nextTurnMs = 10;
+/** A busy cluster changes all the time, so a pass over many waits is repeated only after this long for each of its turns. */
+const passGapPerTurnMs = 100;
+const passGapMaxMs = 5_000;
 
 export class WatchedWaits implements AttemptWaits {
-  readonly recalling = new Set<Lender>();
+  readonly awaitingRecall = new Set<Wait>();
   readonly #state: () => State;
   readonly #ports: WaitPorts;
   /** By job and task. */
   readonly #attempts = new Map<number, Map<number, WaitingAttempt>>();
-  /** The same attempts, in the order in which placement gets them. Those in `#reported` go first. */
-  readonly #rotation = new Set<WaitingAttempt>();
-  readonly #reported = new Set<WaitingAttempt>();
-  /** How many of the rotation placement has not seen since the batch with this index. */
-  #unseen = { count: 0, index: 0 };
+  /** Their waits, in the order in which placement gets them. Those in `#reported` go first. `take` drops ended ones. */
+  readonly #rotation = new Set<KnownWait>();
+  readonly #reported = new Set<KnownWait>();
+  /** The latest pass over the rotation: the index at which it began, the waits left, and the earliest time for the next. */
+  #pass = { index: 0, left: 0, nextAt: 0 };
   /** The jobs at either end of a watched wait. */
   #watching = new Set<number>();
   #watched = new Set<number>();
@@ -84,8 +94,8 @@ export class WatchedWaits implements AttemptWaits {
 
   /** Does the same, and also checks whether the wait is part of a deadlock or could become so. */
   report(waiter: Waiter, to: number): Refusal | "watched" | undefined {
-    const waiting = this.#record(waiter, to);
-    return waiting && this.#watch(waiting, to);
+    const wait = this.#record(waiter, to);
+    return wait && this.#watch(wait);
   }
 
   withdraw({ job, task = 0, attempt }: Waiter, to: number): void {
@@ -95,40 +105,50 @@ export class WatchedWaits implements AttemptWaits {
 
   /** Call this when the term ends, because withdrawals then go to another master. */
   clear(): void {
-    for (const all of [this.#attempts, this.#rotation, this.#reported, this.recalling]) all.clear();
+    for (const all of [this.#attempts, this.#rotation, this.#reported, this.awaitingRecall])
+      all.clear();
+    this.#pass = { index: 0, left: 0, nextAt: 0 };
     this.#prune();
   }
 
   // ── for placement ──────────────────────────────────────────────────────────────────────
 
-  unlessEmpty(): this | undefined {
+  ifAny(): this | undefined {
     return this.#rotation.size > 0 ? this : undefined;
   }
 
-  get hasMore(): boolean {
-    return this.#reported.size + this.#unseen.count > 0;
-  }
-
-  take(count: number): WaitingAttempt[] {
+  take(count: number, time: number): Wait[] {
     const { index } = this.#state();
-    if (index !== this.#unseen.index) this.#unseen = { count: this.#rotation.size, index };
-    const taken = new Set(takeFirst(this.#reported, count / 2));
-    const next = takeFirst(this.#rotation, count - taken.size);
-    this.#unseen.count = Math.max(0, this.#unseen.count - next.length);
-    for (const waiting of next) {
-      this.#rotation.add(waiting);
-      taken.add(waiting);
+    if (this.#pass.left === 0 && index !== this.#pass.index && time >= this.#pass.nextAt) {
+      const left = this.#rotation.size;
+      const gapMs = Math.min(passGapMaxMs, Math.floor(left / count) * passGapPerTurnMs);
+      this.#pass = { index, left, nextAt: time + gapMs };
     }
-    return [...taken].filter((waiting) => this.#isWaiting(waiting));
+    const reported = takeFirst(this.#reported, count / 2);
+    const next = takeFirst(this.#rotation, count - reported.length);
+    this.#pass.left = Math.max(0, this.#pass.left - next.length);
+    const current = next.filter((wait) => this.isCurrent(wait));
+    for (const wait of current) this.#rotation.add(wait);
+    if (this.#rotation.size === 0) this.clear();
+    return [...new Set([...reported.filter((wait) => this.isCurrent(wait)), ...current])];
   }
 
-  isRunning({ job, task, attempt }: Lender): boolean {
-    return runningAttempt(this.#state(), job, task) === attempt;
+  dueAt(time: number): number {
+    const { index, left, nextAt } = this.#pass;
+    if (this.#reported.size + left > 0) return time + nextTurnMs;
+    const isUpToDate = index === this.#state().index || this.#rotation.size === 0;
+    return isUpToDate ? Infinity : Math.max(nextAt, time + nextTurnMs);
   }
 
-  waitingTasks(job: number): number[] {
+  isCurrent(wait: Wait): boolean {
+    const { waiter, to } = wait;
+    if (waiter.awaited.get(to) !== wait) return false;
+    return this.#isRunning(waiter) && isUnfinished(this.#state(), to);
+  }
+
+  waitersIn(job: number): Lender[] {
     const all = [...(this.#attempts.get(job)?.values() ?? [])];
-    return all.filter((waiting) => this.#isWaiting(waiting)).map(({ task }) => task);
+    return all.filter((waiting) => this.#isWaiting(waiting));
   }
 
   hasStarted(worker: number, { job, task, attempt }: AttemptName): boolean {
@@ -137,7 +157,7 @@ export class WatchedWaits implements AttemptWaits {
 
   // ── recording and checking ─────────────────────────────────────────────────────────────
 
-  #record({ job, task = 0, attempt: named }: Waiter, to: number): WaitingAttempt | undefined {
+  #record({ job, task = 0, attempt: named }: Waiter, to: number): KnownWait | undefined {
     if (++this.#checks % checksPerPrune === 0) this.#prune();
     const attempt = runningAttempt(this.#state(), job, task);
     if (attempt === undefined || attempt !== (named ?? attempt)) return undefined;
@@ -147,23 +167,25 @@ export class WatchedWaits implements AttemptWaits {
     const tasks = this.#attempts.get(job) ?? new Map<number, WaitingAttempt>();
     const waiting = known?.attempt === attempt ? known : { job, task, attempt, awaited: new Map() };
     this.#attempts.set(job, tasks.set(task, waiting));
-    if (!waiting.awaited.has(to)) waiting.awaited.set(to, undefined);
-    this.#rotation.add(waiting);
-    this.#reported.add(waiting);
+    const wait: KnownWait = waiting.awaited.get(to) ?? { waiter: waiting, to };
+    waiting.awaited.set(to, wait);
+    this.#rotation.add(wait);
+    this.#reported.add(wait);
     this.#ports.onReport();
-    return waiting;
+    return wait;
   }
 
-  #watch(waiting: WaitingAttempt, to: number): Refusal | "watched" | undefined {
+  #watch(wait: KnownWait): Refusal | "watched" | undefined {
+    const { waiter: waiting, to } = wait;
     const state = this.#state();
     if (state.heldKeys.size === 0 && state.predecessors.size === 0) return undefined;
     const [waiter, awaited] = [state.jobs.get(waiting.job), state.jobs.get(to)];
     if (!waiter || !awaited) return undefined;
     const now = this.#checks;
-    const watch = waiting.awaited.get(to) ?? { firstAt: now, lastAt: now };
+    const watch = wait.watch ?? { firstAt: now, lastAt: now };
     const needed = jobsNeededBy(state, awaited, (job) => this.#olderWaits(job, watch, 0));
     if (![waiter, ...needed].some((job) => this.#isInvolved(job))) return undefined;
-    waiting.awaited.set(to, watch);
+    wait.watch = watch;
     this.#watching.add(waiting.job);
     this.#watched.add(to);
     const since = needed.has(waiter) ? (watch.suspectedAt ?? now) : undefined;
@@ -178,7 +200,7 @@ export class WatchedWaits implements AttemptWaits {
 
   *#olderWaits({ number }: Job, than: Watch, repeatedSince: number): Generator<number> {
     for (const { awaited } of this.#attempts.get(number)?.values() ?? []) {
-      for (const [to, watch] of awaited)
+      for (const [to, { watch }] of awaited)
         if (watch && watch.firstAt < than.firstAt && watch.lastAt > repeatedSince) yield to;
     }
   }
@@ -190,9 +212,13 @@ export class WatchedWaits implements AttemptWaits {
     return [job, ...jobsAbove(state, job.spec)].some(({ number }) => this.#watched.has(number));
   }
 
-  /** Forgets the attempt if not. It may await thousands of jobs, so this stops at the first unfinished one. */
+  #isRunning({ job, task, attempt }: Lender): boolean {
+    return runningAttempt(this.#state(), job, task) === attempt;
+  }
+
+  /** Forgets an attempt that is no longer waiting. It may await thousands of jobs, so this stops at the first unfinished one. */
   #isWaiting(waiting: WaitingAttempt): boolean {
-    for (const to of this.isRunning(waiting) ? waiting.awaited.keys() : []) {
+    for (const to of this.#isRunning(waiting) ? waiting.awaited.keys() : []) {
       if (isUnfinished(this.#state(), to)) return true;
       waiting.awaited.delete(to);
     }
@@ -201,7 +227,7 @@ export class WatchedWaits implements AttemptWaits {
   }
 
   #forget(waiting: WaitingAttempt): void {
-    for (const all of [this.#rotation, this.#reported, this.recalling]) all.delete(waiting);
+    waiting.awaited.clear();
     const tasks = this.#attempts.get(waiting.job);
     if (tasks?.delete(waiting.task) && tasks.size === 0) this.#attempts.delete(waiting.job);
   }
@@ -209,9 +235,9 @@ export class WatchedWaits implements AttemptWaits {
   #prune(): void {
     this.#watching = new Set();
     this.#watched = new Set();
-    for (const waiting of this.#rotation) {
+    for (const waiting of [...this.#attempts.values()].flatMap((tasks) => [...tasks.values()])) {
       if (!this.#isWaiting(waiting)) continue;
-      for (const [to, watch] of waiting.awaited) {
+      for (const [to, { watch }] of waiting.awaited) {
         if (!isUnfinished(this.#state(), to)) waiting.awaited.delete(to);
         else if (watch) {
           this.#watching.add(waiting.job);

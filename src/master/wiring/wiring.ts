@@ -330,7 +330,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     dispatchMax: () => (parts().memory.mayDispatch() ? usage.dispatchMax() : 0),
     recalling: () => parts().sessions.recalls.recalling(),
     hostOf: (worker) => workerHost(parts(), worker),
-    waits: () => parts().waits.unlessEmpty(),
+    waits: () => parts().waits.ifAny(),
     runsApp: (worker) => parts().sessions.conditions.runsApp(worker),
     resting() {
       const { conditions, recalls } = parts().sessions;

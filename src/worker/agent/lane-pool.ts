@@ -90,7 +90,7 @@ export class LanePool {
   /** Whether borrowers take the worker beyond its capacity. No other attempt may then join their slots. */
   get isOverbooked(): boolean {
     if (this.borrowers.size === 0) return false;
-    return this.#o.room.isOverdrawn || this.#awakeCount - this.#idle.size > this.#o.slotsMax;
+    return this.#o.room.isOverdrawn || this.#awakeCount - this.#idle.size > this.#awakeMax;
   }
 
   get slots(): { readonly slots: number; readonly busy: number } {

@@ -193,6 +193,7 @@ export class SlotLanes {
   /** Starts the attempt whether it fits or not. It could wait forever in the queue, so it returns if it cannot start. */
   borrow(attempt: AssignedAttempt): void {
     const { owner: job, input } = attempt;
+    // If its slot drops it, it then goes back to the leader instead of into the queue.
     attempt.recalled = true;
     const lane = this.#o.room.fitsOnLoan(job.needs)
       ? (this.#pool.idleLane(job, true) ?? this.#pool.startLane(job, attempt, true))

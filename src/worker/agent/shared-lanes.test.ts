@@ -246,6 +246,13 @@ describe("an attempt that borrows a place", () => {
     expect([world.jobs, world.cpu]).toEqual([["1", ""], 1_000]);
   });
 
+  test("gets the next lane of suspects although their lenders fill the limit", () => {
+    const world = new Sharing({ slotsMax: 1 });
+    for (const number of [1, 2]) world.send(shared(number), 1, { suspectPerSlot: 1 });
+    world.send(shared(3), 1, { suspectPerSlot: 1, ...borrows });
+    expect(world.jobs).toEqual(["1", "3"]);
+  });
+
   test("goes back to the leader if it needs what cannot be lent", () => {
     const world = new Sharing({ amounts: { cpu: 1_000, licence: 1_000 } });
     const needs = { amounts: { cpu: 1_000, licence: 1_000 }, required: {}, preferred: {} };

@@ -18,7 +18,7 @@ export function waiterOf(
   const job = jobs.get(pass?.job ?? jobNumbers.get(waiter) ?? 0);
   if (!job || (!pass && checkTaskScope(scope, job.spec))) return undefined;
   const attempt = pass ?? { job: job.number, task: waiterTask, attempt: waiterAttempt };
-  // A false name could fail the wait of another job, so it takes the right to cancel jobs.
+  // A forged waiter could fail another job's wait, so this requires permission to cancel jobs.
   return { job, attempt: isAmong(bearer, may.produce) ? attempt : undefined };
 }
 

@@ -4,7 +4,7 @@ import type { BlobFacts } from "../../../core/data/blob-facts.ts";
 import type { Effect } from "../../../core/effect.ts";
 import type { MasterMemory } from "../../../core/footprint.ts";
 import type { Request } from "../../../core/machine.ts";
-import type { AttemptWaits } from "../../../core/placement/borrow.ts";
+import type { AttemptWaits } from "../../../core/placement/attempt-waits.ts";
 import type { HostOf } from "../../../core/placement/gangs.ts";
 import type { Recall } from "../../../core/placement/recall.ts";
 import type { Refusal } from "../../../core/refusal.ts";

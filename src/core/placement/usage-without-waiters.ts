@@ -30,14 +30,18 @@ export class UsageWithoutWaiters {
     }
   }
 
-  /** Whether one more attempt of the job stays within the worker's capacity. */
-  fits(job: Job): boolean {
-    const { total, slotsMax } = this.#worker;
-    this.add(job, 1);
+  /**
+   * Whether `more` further attempts of the job stay within the worker's capacity. What is free on a reserved worker does not
+   * count, unless all its attempts are waiting, because then nothing else would ever end there.
+   */
+  fits(job: Job, more: 0 | 1, isReserved: boolean): boolean {
+    const { total, used, slotsMax } = this.#worker;
+    const available = isReserved && this.#slots > 0 ? used : total;
+    this.add(job, more);
     const isWithin = ([name]: Job["amounts"][number]) =>
-      (this.#used.get(name) ?? 0) <= (total.get(name) ?? 0);
+      (this.#used.get(name) ?? 0) <= Math.min(total.get(name) ?? 0, available.get(name) ?? 0);
     const fits = this.#slots <= slotsMax && job.amounts.every(isWithin);
-    this.add(job, -1);
+    this.add(job, -more);
     return fits;
   }
 
