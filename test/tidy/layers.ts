@@ -75,6 +75,7 @@ const coreMayUse = [
   "apps/undos",
   "compute/memory-max",
   "compute/mixing",
+  "compute/process-limit",
   "compute/tools",
   "access/app-scope",
 ];
