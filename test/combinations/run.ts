@@ -73,14 +73,15 @@ export async function runSeeds(
   return results;
 }
 
-/** A build has no fixtures, so those still come from this source. */
+/** A build has no fixtures, and the package of 0.9.0 has its hosted worker only as a bundle. Those come from this source. */
 function importingFrom(build: string): Plugin {
   return {
     name: "other build",
     setup(bundler) {
       bundler.onResolve({ filter: /^(\.\.\/){2,3}src\/.*\.ts$/ }, ({ path }) => {
         if (path.endsWith(".fixture.ts")) return undefined;
-        return { path: resolve(build, path.replace(/^[./]+src/, "dist").replace(/ts$/, "js")) };
+        const built = resolve(build, path.replace(/^[./]+src/, "dist").replace(/ts$/, "js"));
+        return path.includes("/worker/") && !existsSync(built) ? undefined : { path: built };
       });
       // In 0.8.0, the transport had another name and signature.
       bundler.onLoad({ filter: /link\/node-transport\.js$/ }, ({ path }) => {
