@@ -55,7 +55,10 @@ async function finish(n) {
 async function begin(n) {
   for (const id of [`paid-${n}`, `cancelled-${n}`])
     await jobs.enqueue("trip", id, { id, concurrency: { key: id, hold: true } });
-  await jobs.enqueue("measure", "next", { id: `next-${n}`, concurrency: { key: `paid-${n}`, hold: true } });
+  await jobs.enqueue("measure", "next", {
+    id: `next-${n}`,
+    concurrency: { key: `paid-${n}`, hold: true },
+  });
   await jobs.enqueue("measure", "x".repeat(Number(inputBytes)), { id: `later-${n}`, delay: "1d" });
   await jobs.schedule("often", { every: "1s" }, "tick", n);
   for (const id of [`paid-${n}`, `cancelled-${n}`])

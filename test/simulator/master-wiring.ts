@@ -77,8 +77,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
   });
   const peers = createPeers(world, life, () => parts, copies);
   void new AbsentMasters({ clock, loop, own: identity.id, live: () => peers.live() });
-  if (world.troubles)
-    watchIn(clock, loop, identity.id, () => (world.stalls ? stallProblems(parts) : []));
+  watchTroubles(world, life, loop, () => parts);
   const watch = new ClientWatch({ master: { loop, log: silentLog }, clock });
   const begin = () => {
     life.journal.follow(() => tail.look());
@@ -106,6 +105,16 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     log,
   };
   return parts;
+}
+
+function watchTroubles(
+  world: World,
+  life: MasterLife,
+  loop: Parts["loop"],
+  parts: () => Parts,
+): void {
+  const stalls = () => (world.stalls ? stallProblems(parts()) : []);
+  if (world.troubles) watchIn(life.process.clock, loop, life.identity.id, stalls);
 }
 
 function findNobody({ master, process }: MasterLife, done: (answers: boolean) => void): void {

@@ -68,4 +68,4 @@ async function read() {
   await worker.close();
 }
 
-worker.start().then(era === "old" ? write : read);
+void worker.start().then(era === "old" ? write : read);
