@@ -19,7 +19,8 @@ export function withStall(view: WhyView, { stall, hasInheritedStall }: StallFact
   const workers = attempt ? [attempt.worker.info.id] : [];
   return {
     ...view,
-    verdict: `${view.verdict} ${text}`,
+    // A verdict may end with a command, so it comes last.
+    verdict: `${text} ${view.verdict}`,
     reasons: [...view.reasons, { rule: "progress", text, workers }],
     forecast: view.forecast && {
       ...forecast,

@@ -5,6 +5,7 @@ import { command, needs } from "../../../core/flows/flows.fixture.ts";
 import { held } from "../../../core/settling/settling.fixture.ts";
 import type { Job } from "../../../core/state.ts";
 import { endReasons, flowsProtocol } from "../../../protocol/model.ts";
+import { worstStalls } from "../troubles/of-progress.ts";
 import { ProgressCluster } from "./progress.fixture.ts";
 
 const hour = 3_600;
@@ -137,6 +138,7 @@ describe("work that waits for a hung attempt is a trouble that names it", () => 
     cluster.submit({ spec: held() });
     cluster.run(1);
     expect(blamed(cluster)).toEqual([["bad", undo?.id]]);
+    expect(cluster.problems()[0]?.hint).not.toContain("cancel");
   });
 
   test("as the rest of a map, whose remedy cancels only the task", () => {
@@ -177,7 +179,9 @@ describe("other stalls", () => {
     cluster.awaits.set(waiter, [awaited]);
     cluster.run(65);
     expect(blamed(cluster)).toEqual([["bad", waiter.id]]);
-    expect(cluster.problems()[0]?.text).toContain("deadlock");
+    expect(cluster.problems()[0]?.text).toContain(
+      `deadlock: it is waiting for job ${awaited.id.slice(0, 8)} (send)`,
+    );
   });
 
   test("ready work with nothing in its way is a stall, with the reason that placement gives", () => {
@@ -214,8 +218,29 @@ describe("other stalls", () => {
       cluster.ask({ kind: "report", ...from, blocks: [], returned });
     };
     const each = (second: number) => (second + 1) % period === 0 && giveBack();
-    expect(cluster.run(120, each)).toEqual([]);
-    expect(cluster.run(120, each)).toEqual(["warn"]);
+    expect(cluster.run(60, each)).toEqual([]);
+    expect(cluster.run(60, each)).toEqual(["warn"]);
+  });
+
+  test("an attempt that replaces a hung one starts over, and so does one that was cancelled", () => {
+    const { cluster, worker, one } = shop();
+    const job = one("send");
+    expect(cluster.run(300)).toEqual(["warn"]);
+    cluster.lose(worker);
+    cluster.host();
+    expect([cluster.run(55), cluster.run(15)]).toEqual([[], ["warn"]]);
+    cluster.cancel(job);
+    expect([cluster.run(55), cluster.run(15)]).toEqual([[], ["warn"]]);
+  });
+
+  test("the status counts the stalls that it has no room for", () => {
+    const { cluster, one } = shop({ queues: { a: 1, b: 1, c: 1 } });
+    for (const queue of ["a", "b", "c", "a", "b", "c"]) one("send", { queue });
+    cluster.run(65);
+    expect(worstStalls(cluster.problems(), 1)).toMatchObject([
+      { level: "bad", text: expect.stringContaining('queue "a"') },
+      { level: "bad", text: "There are 2 more stalls, in queues b, c." },
+    ]);
   });
 
   test("an attempt is reported once its worker has failed to enforce its timeouts.run", () => {

@@ -37,6 +37,8 @@ export interface WorkStall {
   readonly job: Job;
   readonly attempt: Attempt | undefined;
   readonly isDeadlock: boolean;
+  /** The first job that the attempt is waiting for. */
+  readonly awaited: Job | undefined;
   readonly silentMs: number;
   readonly usualMs: number | null;
   /** Work that waits for it. Undefined for an attempt with nothing behind it. */
@@ -48,8 +50,6 @@ const gapMs = 5_000;
 /** The pause after a look grows with the attempts and jobs that it has visited, so a huge cluster is checked less often. */
 const restMsPerVisit = 0.1;
 const restMaxMs = 10_000;
-/** A replaced attempt starts over, so this many attempts in a row each get the full time. */
-const attemptsMax = 3;
 
 export class ProgressWatch {
   readonly #ports: ProgressPorts;
@@ -120,7 +120,7 @@ export class ProgressWatch {
       const isReady = stateOf(job.tasks, task) === taskState.ready;
       const start = own ? graph.attempt(own) : isReady ? graph.ready(job) : graph.job(job);
       const cause = stalledIn(graph, [start]).get(start);
-      return cause && this.#stall(start, cause);
+      return cause && this.#stall(state, start, cause);
     });
   }
 
@@ -145,7 +145,7 @@ export class ProgressWatch {
     });
     this.#found = stalls
       .toSorted((a, b) => graph.compare(a.cause.node, b.cause.node))
-      .flatMap(({ start, cause }) => this.#stall(start, cause) ?? [])
+      .flatMap(({ start, cause }) => this.#stall(state, start, cause) ?? [])
       .toSorted((a, b) => Number(!a.blocked) - Number(!b.blocked));
     this.#restMs = Math.min(restMaxMs, (attempts.length + graph.visits) * restMsPerVisit);
   }
@@ -158,7 +158,7 @@ export class ProgressWatch {
   #isOverdue(state: State, { job, silence }: Pick<Attempt, "job" | "silence">): boolean {
     // Asking a little early gives the archive time to supply a history.
     if (!silence || silence.ms < pastLimits.stallMs / 2) return false;
-    if (silence.ms < this.#allowedMs(job) * Math.min(silence.attempts, attemptsMax)) return false;
+    if (silence.ms < this.#allowedMs(job)) return false;
     // The worker starts the timeout a little later, and needs time to enforce it.
     const { runMs } = policyOf(state, job.spec).timeouts;
     return runMs === 0 || silence.attemptMs >= runMs + pastLimits.stallMs;
@@ -182,7 +182,7 @@ export class ProgressWatch {
     }
   }
 
-  #stall(start: Node, { node, isCycle }: Cause<Node>): WorkStall | undefined {
+  #stall(state: State, start: Node, { node, isCycle }: Cause<Node>): WorkStall | undefined {
     if (node.kind === "group" || start.kind === "group") return undefined;
     const { job } = node;
     const attempt = node.kind === "attempt" ? node.attempt : undefined;
@@ -191,7 +191,9 @@ export class ProgressWatch {
       return undefined;
     const isAlone = start.kind === "attempt" && !isWaiting(start.attempt);
     const blocked = isAlone ? undefined : start.job;
-    return { job, attempt, isDeadlock: isCycle, silentMs, usualMs: this.#usual.of(job), blocked };
+    const awaited = state.jobs.get(attempt?.silence?.awaited[0] ?? 0);
+    const usualMs = this.#usual.of(job);
+    return { job, attempt, isDeadlock: isCycle, awaited, silentMs, usualMs, blocked };
   }
 }
 

@@ -2,10 +2,10 @@
 //
 // - Silence is the sum of the intervals between this leader's looks. So an outage, an election or a sleeping laptop
 //   never counts against an attempt.
-// - A task keeps its silence when its attempt is replaced. Otherwise a worker that keeps taking work and losing it
+// - A new attempt starts over, but only a few times in a row. Otherwise a worker that keeps taking work and losing it
 //   would look busy forever.
 
-import { attemptOf, stateOf } from "../../../core/columns.ts";
+import { attemptOf, isEnded, stateOf } from "../../../core/columns.ts";
 import { isAsleep } from "../../../core/flows/families.ts";
 import { ownResult } from "../../../core/flows/flow.ts";
 import { placesOf } from "../../../core/hosted/places.ts";
@@ -30,14 +30,14 @@ export interface Silence {
   /** For how long the current attempt has been seen, and for how much of that it was not queued. */
   assignedMs: number;
   attemptMs: number;
-  /** For how long the task has run without progress, and in how many attempts. */
+  /** For how long it has run without progress, and how many attempts in a row have made none. */
   ms: number;
   attempts: number;
   hasProgressed: boolean;
   /** The unfinished jobs that it waits for, and the time since it last said so. */
   awaited: readonly number[];
   awaitedAgeMs: number;
-  /** Changes with each recorded step or checkpoint. */
+  /** Changes with each recorded step or checkpoint, and with the outcome of a task that is still being stopped. */
   recorded: string;
   activeAt: number | undefined;
   look: number;
@@ -56,6 +56,8 @@ export interface Attempt {
 
 /** A job may wait for any number of others. The oldest start first, so they stand for the rest. */
 const awaitedMax = 100;
+/** The number of consecutive attempts without progress that each get the full time. */
+const freshAttemptsMax = 3;
 /** Workers report their starts with a delay, and never those of short attempts. */
 const startReportedMs = 5_000;
 
@@ -135,14 +137,16 @@ export class Silences {
     const activeAt = this.#signals.activeAt(worker.number, job.number, task);
     const silence = this.#silenceOf(job.number, task);
     const isNew = silence.attempt === 0;
-    if (silence.attempt !== attempt) {
+    const isReplaced = silence.attempt !== attempt;
+    if (isReplaced) {
       silence.attempts++;
       Object.assign(silence, { attempt, assignedMs: 0, attemptMs: 0, awaited: [] });
     } else {
       silence.assignedMs += passedMs;
       silence.attemptMs = isQueued ? 0 : silence.attemptMs + passedMs;
     }
-    silence.ms = isNew || isQueued ? 0 : silence.ms + passedMs;
+    const startsOver = isReplaced && silence.attempts <= freshAttemptsMax;
+    silence.ms = startsOver || isQueued ? 0 : silence.ms + passedMs;
     const hasProgressed =
       (!isNew && recorded !== silence.recorded) ||
       (activeAt !== undefined && activeAt !== silence.activeAt) ||
@@ -196,7 +200,7 @@ function recordedBy(job: Job, task: number): string {
   const steps = stepsOf(job, task);
   const save = job.saves?.byTask.get(task)?.at(-1);
   const recorded = steps?.request ? `${steps.attempt}.${steps.request}` : "";
-  return `${recorded} ${save?.attempt}.${save?.step}`;
+  return `${recorded} ${save?.attempt}.${save?.step} ${isEnded(job.tasks, task)}`;
 }
 
 function isReady({ jobs }: State, number: number, task: number): boolean {

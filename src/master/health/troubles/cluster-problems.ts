@@ -17,7 +17,7 @@ import { ofFailures } from "./of-failures.ts";
 import { ofLeader } from "./of-leader.ts";
 import { ofMemory } from "./of-memory.ts";
 import { ofTokens } from "./of-owners.ts";
-import { ofProgress } from "./of-progress.ts";
+import { ofProgress, worstStalls } from "./of-progress.ts";
 import { ofSchedules } from "./of-schedules.ts";
 import { ofSelf } from "./of-self.ts";
 import { ofStandbys, ofUnreachable } from "./of-standbys.ts";
@@ -80,7 +80,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     data: found.data,
     blobs: blobProblems(master, state),
     stuck: found.stuck.slice(0, eachMax),
-    stalled: found.stalled.slice(0, eachMax),
+    stalled: worstStalls(found.stalled, eachMax),
     failures: found.failures.slice(0, eachMax),
     undos: found.undos.slice(0, eachMax),
     lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),

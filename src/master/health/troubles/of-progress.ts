@@ -6,7 +6,7 @@ import { explain } from "../../../core/explain/explain.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Trouble } from "../../../core/troubles/trouble.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { count, duration, shortId } from "../../../protocol/text.ts";
+import { count, duration, listed, shortId } from "../../../protocol/text.ts";
 import type { ProgressWatch, WorkStall } from "../progress/progress-watch.ts";
 import { asTrouble, bad, warn, type Observation, type Problem } from "./problem.ts";
 
@@ -33,6 +33,17 @@ export function ofProgress(state: State, time: number, watch: ProgressWatch): Pr
   ];
 }
 
+/** Keeps the first few stalls, and adds one line that counts the others. */
+export function worstStalls(stalls: readonly Problem[], most: number): Problem[] {
+  const [next, ...rest] = stalls.slice(most);
+  if (!next || rest.length === 0) return [...stalls];
+  const queues = [next, ...rest].flatMap(({ troubles = [] }) => troubles.map(({ about }) => about));
+  const where =
+    queues.length === 0 ? "" : `, in ${queues.length === 1 ? "queue" : "queues"} ${listed(queues)}`;
+  const text = `There are ${count(rest.length + 1)} more stalls${where}.`;
+  return [...stalls.slice(0, most), { ...next, text, hint: null, link: "/queues" }];
+}
+
 /** The stalls that block other work now. Their troubles stay open for a minute longer. */
 export function blockingStalls(state: State, time: number, watch: ProgressWatch): Observation[] {
   return ofProgress(state, time, watch).flatMap(({ troubles = [] }) => troubles);
@@ -45,11 +56,14 @@ export function blamedName({ job, attempt }: WorkStall): string {
 
 /** "job 4f2a (charge) has made no progress for 1m 10s on worker w1, and usually takes 5 ms" */
 export function silenceText(stall: WorkStall): string {
-  const { job, attempt, silentMs, usualMs, isDeadlock } = stall;
+  const { job, attempt, awaited, silentMs, usualMs, isDeadlock } = stall;
   const what = attempt && job.tasks.count > 1 ? "task" : "job";
   const where = attempt ? ` on worker ${attempt.worker.info.id}` : "";
   const silent = `${what} ${blamedName(stall)} (${job.spec.task}) has made no progress for ${duration(silentMs)}${where}`;
-  if (isDeadlock) return `${silent}, because it is in a deadlock with the work that it waits for`;
+  if (isDeadlock) {
+    const other = awaited ? `job ${shortId(awaited.id)} (${awaited.spec.task})` : "work";
+    return `${silent}. It is in a deadlock: it is waiting for ${other}, which cannot finish before it does`;
+  }
   return attempt && usualMs !== null
     ? `${silent}, and usually takes ${duration(Math.max(1, usualMs))}`
     : silent;
@@ -64,16 +78,25 @@ export function remedyOf(stall: WorkStall): Remedy {
   const { job, attempt, isDeadlock } = stall;
   const name = blamedName(stall);
   const cancel = `skein ${name.includes("/") ? "task" : "job"} cancel ${name}`;
+  const worker = attempt?.worker.info.id;
+  const restart = (text: string) => ({ text, command: `skein worker get ${worker}` });
+  if (attempt && isHeld(job.tasks, attempt.task))
+    return restart(
+      `Restart worker ${worker}, because it has not stopped ${name}, which has ended.`,
+    );
+  if (job.spec.undoOf && attempt) {
+    const first = isDeadlock
+      ? "Cancel the job that it is waiting for"
+      : "If it hangs, restart its worker, and set timeouts.run";
+    return restart(
+      `${first}. Do not cancel ${name}: it is an undo, so its work would stay unreversed.`,
+    );
+  }
   if (isDeadlock) {
-    const text = `Cancel ${name}, or raise the limit that the awaited job has reached. A task that waits with ctx.invoke holds no place.`;
+    const text = `Cancel ${name}. If a limit blocks the awaited job, raise it, or wait with ctx.invoke, which holds no place.`;
     return { text, command: cancel };
   }
   if (!attempt) return { text: `Find out why ${name} cannot start.`, command: `skein why ${name}` };
-  const { id } = attempt.worker.info;
-  if (isHeld(job.tasks, attempt.task)) {
-    const text = `Restart worker ${id}, because it has not stopped ${name}, which has ended.`;
-    return { text, command: `skein worker get ${id}` };
-  }
   const [limit, report] =
     job.spec.code.kind === "command"
       ? ["--timeout", "print its progress"]
