@@ -1,16 +1,21 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { readdir } from "node:fs/promises";
+import fs from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { PeerFiles } from "./peer-files.ts";
 
-vi.mock("node:fs/promises", { spy: true });
-
 test("a finished file of the history is found without listing the thousands beside it", async () => {
   const dir = mkdtempSync(join(tmpdir(), "skein-peer-files-"));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const readdir = vi.spyOn(fs, "readdir");
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    readdir.mockRestore();
+    syncBuiltinESMExports();
+    rmSync(dir, { recursive: true });
+  });
   const history = join(dir, "history");
   mkdirSync(history);
   const stores = { archive: {} as Archive, history: { async write() {} } };
