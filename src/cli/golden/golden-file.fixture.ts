@@ -46,9 +46,10 @@ function withJson(line: string): string {
   return line.includes(" -- ") ? line.replace(" -- ", " --json -- ") : `${line} --json`;
 }
 
+/** The placeholder for the version is as wide as the version, so that columns stay aligned. */
 function scrubbed(text: string): string {
   return withoutLog(text)
-    .replaceAll(version, "1.2.3")
+    .replaceAll(version, "1.23.4")
     .replaceAll(process.version, "v20.20.2")
     .replace(/127\.0\.0\.1:\d{5}/g, "127.0.0.1:17420")
     .replace(/\.localhost:\d{5}/g, ".localhost:17420")
