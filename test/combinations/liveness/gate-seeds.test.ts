@@ -4,10 +4,13 @@ import { beforeAll, expect, test } from "vitest";
 import type { SeedResult } from "../report.ts";
 import { failuresIn, runSeeds, seedsFrom } from "../run.ts";
 
+/** A connection closes in the middle of a request's body, which the master logged as its own error. */
+const cutDuringUpload = 61_736_951_907;
+
 let results: SeedResult[] = [];
 
 beforeAll(async () => {
-  results = await runSeeds([...seedsFrom(1, 40), 1], { liveness: true });
+  results = await runSeeds([...seedsFrom(1, 40), cutDuringUpload, 1], { liveness: true });
 });
 
 test("work never stops in silence, and no alarm is false", () => {

@@ -174,6 +174,9 @@ export function bodyTooLarge(bytesMax: number, path?: string): SkeinError {
 function toSkeinError(error: unknown, request: FastifyRequest): SkeinError | undefined {
   if (error instanceof SkeinError) return error;
   if (!(error instanceof Error)) return undefined;
+  // Whatever was reading the body rethrows the error of a connection that closed, which is no failure of the master.
+  if (error === request.raw.errored)
+    return new SkeinError("bad_request", "The connection closed before the request was complete.");
   const { code, statusCode } = error as Error & { code?: string; statusCode?: number };
   if (code === "FST_ERR_CTP_BODY_TOO_LARGE")
     return bodyTooLarge(request.routeOptions.bodyLimit, request.routeOptions.url);
