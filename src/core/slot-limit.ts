@@ -19,7 +19,7 @@ export function processesOn({ alone, active, sharing }: Worker): number {
   return count;
 }
 
-/** Whether a higher `--slots-max` would not help, because the worker's limit on open files allows no more. */
+/** Whether a higher `--slots-max` would not help, because the worker has reached its limit on open files. */
 export function isShortOfFiles(worker: Worker): boolean {
   const { slotsMax, info } = worker;
   return slotsMaxNow(worker) < slotsMax || slotsMax >= awakeSlotsMax(info.processesMax ?? Infinity);

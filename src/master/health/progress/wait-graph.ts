@@ -19,7 +19,7 @@ export interface Cause<Node> {
 
 export interface Graph<Node> {
   readonly statusOf: (node: Node) => NodeStatus<Node>;
-  /** Of several causes, the first in this order is named. */
+  /** If there are several causes, the first in this order is reported. */
   readonly compare: (a: Node, b: Node) => number;
 }
 

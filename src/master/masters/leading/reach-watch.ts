@@ -70,7 +70,7 @@ export class ReachWatch {
   }
 }
 
-/** The unserved workers that reach the leader too are no gain. Assuming that they are the same ones errs toward staying. */
+/** An unserved worker that also reaches the leader gains nothing from a hand-over. Assuming the largest overlap favors the leader. */
 function isBetterPlaced(theirs: WorkerReach, own: WorkerReach): boolean {
   const gain = theirs.unserved - own.unserved;
   const loss = Math.max(0, own.workers + gain - theirs.workers);
