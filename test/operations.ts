@@ -79,6 +79,7 @@ function callsOf(
     markTask: () => client.markTask("4f2a", 0, { state: "failed" }),
     retryTask: () => client.retryTask("4f2a", 0),
     waits: () => client.waits("4f2a"),
+    passed: () => client.passed(["4f2a"]),
     why: () => client.why("4f2a", 0),
     logs: () => first(client.logs("4f2a", 0)),
     ...dataCallsOf(client),

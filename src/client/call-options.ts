@@ -9,6 +9,8 @@ export interface SubmitOptions extends CallOptions {
   readonly cancelOnAbort?: boolean | undefined;
   /** Overrides the field of the spec, without changing the body that a key compares. Masters before 0.9.0 ignore it. */
   readonly ifClientGone?: "close" | "cancel" | undefined;
+  /** With a pass: the step that submits, or "." outside of steps. Masters before 0.10.0 ignore it. */
+  readonly step?: string | undefined;
   /** The idempotency key, for a caller that repeats the submit itself. */
   readonly requestKey?: string | undefined;
   /** W3C trace context, which goes with the job to every attempt. */

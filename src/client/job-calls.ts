@@ -154,6 +154,8 @@ export interface JobClient {
   retryTask(job: string, task: number, options?: CallOptions): Promise<TaskView>;
   /** Reports that this attempt waits for a child, so that it lends its cpu and memory. It needs a pass. */
   waits(job: string, options?: CallOptions): Promise<{ readonly asleep: boolean }>;
+  /** Reports that this attempt continues past these failed children, so that they never run again. It needs a pass. */
+  passed(children: readonly string[], options?: CallOptions): Promise<object>;
   why(job: string, task: number, options?: WhyOptions): Promise<WhyView>;
   /** Streams outcomes as they are recorded. Each arrives once, even across reconnects. */
   outcomes(job: string, options?: OutcomesOptions): AsyncGenerator<OutcomeEvent, void, undefined>;
@@ -175,21 +177,29 @@ const bulkMs = 24 * 3_600_000;
 export function submitCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups) {
   const calls: Pick<JobClient, "submit" | "submitJobs" | "part" | "close" | "cancelJob"> = {
     submit: async (submit, options = {}) => {
-      const { waitMs, ifClientGone } = options;
+      const { waitMs, ifClientGone, step } = options;
       if (options.signal?.aborted) throw abortReason(options.signal);
       const { traceparent } = options;
       const headers = traceparent === undefined ? undefined : { traceparent };
       const { json, lines } = submitBody(submit);
       const send = async (key: string) => {
-        const keyed = { query: { wait: waitMs, ifClientGone }, waitMs, headers, json, lines, key };
+        const keyed = {
+          query: { wait: waitMs, ifClientGone, step },
+          waitMs,
+          headers,
+          json,
+          lines,
+          key,
+        };
         // A group cannot wait, retry, abort or send a query for one of its members.
-        const isPlain = (waitMs ?? ifClientGone ?? options.retryMs ?? options.signal) === undefined;
+        const isPlain =
+          (waitMs ?? ifClientGone ?? step ?? options.retryMs ?? options.signal) === undefined;
         if (groups && isPlain) return groups.submit(keyed);
         try {
           return await ask("submit", keyed, options);
         } catch (error) {
           if (options.cancelOnAbort && options.signal?.aborted)
-            await revoke(calls, submit, { requestKey: key, traceparent, ifClientGone });
+            await revoke(calls, submit, { requestKey: key, traceparent, ifClientGone, step });
           throw error;
         }
       };
@@ -215,11 +225,17 @@ export function submitCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: Submi
 export async function revoke(
   client: Pick<JobClient, "submit" | "cancelJob">,
   submit: SubmitInput | LinesSubmit,
-  { requestKey, traceparent, ifClientGone }: SubmitOptions,
+  { requestKey, traceparent, ifClientGone, step }: SubmitOptions,
 ): Promise<void> {
   const retryMs = 5_000;
   try {
-    const job = await client.submit(submit, { requestKey, traceparent, ifClientGone, retryMs });
+    const job = await client.submit(submit, {
+      requestKey,
+      traceparent,
+      ifClientGone,
+      step,
+      retryMs,
+    });
     if (job.skipped) return;
     await client.cancelJob(job.id, { reason: "its client aborted the submit" }, { retryMs });
   } catch {
@@ -282,6 +298,7 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
         ask("retryTask", { params: { job, task }, json: {}, key }, options),
       ),
     waits: (job, options) => ask("waits", { params: { job } }, options),
+    passed: (children, options) => ask("passed", { json: { children: [...children] } }, options),
     why: (job, task, options) =>
       ask(
         "why",
@@ -298,6 +315,8 @@ export interface GroupOptions extends CallOptions {
   readonly waitMs?: number | undefined;
   /** The time within which a dead connection must be replaced, in milliseconds, if the caller does its own retries. */
   readonly callMs?: number | undefined;
+  /** For submits: as for a single one, and the same for all members. */
+  readonly step?: string | undefined;
 }
 
 /** Both calls yield the lines that have arrived together. They throw if the response is cut off. */
@@ -328,10 +347,10 @@ const groupHeaders = { "content-type": "application/json", accept: pulsedLinesTy
 
 export function groupCalls(caller: Caller): GroupClient {
   async function* linesOf(name: GroupRoute, json: () => object, options: GroupOptions) {
-    const { waitMs = 0 } = options;
+    const { waitMs = 0, step } = options;
     const request = {
       method: addresses[name][0],
-      path: pathOf(name, {}, { wait: waitMs }),
+      path: pathOf(name, {}, { wait: waitMs, step }),
       headers: groupHeaders,
       get body() {
         return JSON.stringify(json());

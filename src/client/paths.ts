@@ -76,6 +76,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   markTask: ["POST", "/v1/jobs/:job/tasks/:task/mark"],
   retryTask: ["POST", "/v1/jobs/:job/tasks/:task/retry"],
   waits: ["PUT", "/v1/attempt/waits/:job"],
+  passed: ["POST", "/v1/attempt/passed"],
   steps: ["GET", "/v1/jobs/:job/steps"],
   sendEvent: ["POST", "/v1/jobs/:job/events/:name"],
   sendNamedEvent: ["POST", "/v1/tasks/:task/jobs/:id/events/:name"],

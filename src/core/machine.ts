@@ -56,6 +56,8 @@ import {
 import { compared } from "./flows/parts.ts";
 import { submit } from "./jobs/submit.ts";
 import { resultsWait, type ResultsWaitRequest } from "./flows/results-wait.ts";
+import { pass, type PassRequest } from "./flows/child-records.ts";
+import { addProgress, type ProgressRequest } from "./flows/progress.ts";
 import { wait, type WaitRequest } from "./flows/wait.ts";
 import { unreachable } from "./invariants.ts";
 import type { Answer } from "./refusal.ts";
@@ -100,6 +102,8 @@ type Command =
   | PartRequest
   | CloseRequest
   | WaitRequest
+  | PassRequest
+  | ProgressRequest
   | ResultsWaitRequest
   | AnswerRequest
   | CancelJobRequest
@@ -184,6 +188,8 @@ export interface Answers {
   readonly cancelJob: Answer;
   readonly cancelTask: Answer;
   readonly markTask: Answer;
+  readonly pass: Answer;
+  readonly progress: Answer;
   readonly deleteJobs: ReturnType<typeof deleteJobs>;
   readonly expireJobs: ReturnType<typeof expireJobs>;
   readonly setQueue: Answer;
@@ -256,6 +262,10 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return compared(turn, request, () => audited(turn, request, close));
     case "wait":
       return wait(turn, request);
+    case "pass":
+      return pass(turn, request);
+    case "progress":
+      return addProgress(turn, request);
     case "answer":
       return audited(turn, request, answer);
     case "cancelJob":

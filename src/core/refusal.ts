@@ -18,12 +18,14 @@ export interface Refusal {
   readonly failure?: string;
   /** With `conflict` from a retry from a step: the steps that succeeded after it. */
   readonly laterSteps?: readonly string[];
+  /** With `stalled` from a task's submit: the child whose runs the leader must look up first (F2). */
+  readonly lookUp?: { readonly first: string; readonly final: string | undefined };
 }
 
 export function refuse(
   code: ErrorCode,
   message: string,
-  more: Pick<Refusal, "hint" | "retryAfter" | "leader" | "job" | "failure" | "laterSteps"> = {},
+  more: Omit<Refusal, "ok" | "code" | "message"> = {},
 ): Refusal {
   return { ok: false, code, message, ...more };
 }

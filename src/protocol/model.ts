@@ -273,6 +273,8 @@ export interface JobSpec {
   readonly callKey?: string | undefined;
   /** The rank of the version that wrote a child's input (U11). It is in the spec so that every retry keeps it. */
   readonly parentRank?: number | undefined;
+  /** For every later run of a submitted child: the id of its first run. A run with `childOf` has all of its tasks (F2). */
+  readonly firstRun?: JobId | undefined;
 }
 
 /** What a job's `ctx.stepKey` is derived from (Q13). */

@@ -33,6 +33,7 @@ import type {
 } from "./handle-types.ts";
 import { whileReading, whileWaiting } from "./attempt-waits.ts";
 import { allOutputs, oneOutput, type OutputsRef, type Ref } from "./refs.ts";
+import { sawFailure } from "./seen-failures.ts";
 import { collectResults } from "./results/collect.ts";
 import {
   DecodedBlock,
@@ -175,6 +176,7 @@ export class JobHandle<out Output> {
       for (let ready = early.get(next); ready; ready = early.get(next)) {
         if (ready.state !== "succeeded") {
           const cause = isBystander(ready) && [...early.values()].find((one) => !isBystander(one));
+          sawFailure(this.#client, this.id);
           throw taskFailed(this.id, cause || ready);
         }
         early.delete(next++);
@@ -335,8 +337,13 @@ export class JobHandle<out Output> {
 
   async #job(options: Parameters<Client["job"]>[1]): Promise<JobView> {
     const job = await this.#client.job(this.id, options);
-    if (isEndState(job.state)) this.#onEnd();
+    if (isEndState(job.state)) this.#ended(job.state === "succeeded");
     return job;
+  }
+
+  #ended(hasSucceeded: boolean): void {
+    if (!hasSucceeded) sawFailure(this.#client, this.id);
+    this.#onEnd();
   }
 
   /** With `atEnd`, no outcome is needed before the job's end, so the wait needs no connection of its own. */
@@ -350,13 +357,13 @@ export class JobHandle<out Output> {
   ): AsyncGenerator<OutcomeEvent, void, undefined> {
     const ended = atEnd ? await multiplexed(this.#client)?.wait(this.id, { signal }) : undefined;
     if (ended !== "timeout" && ended?.outcome !== undefined) {
-      this.#onEnd();
+      this.#ended(ended.state === "succeeded");
       return yield* recordsIn(ended.outcome);
     }
     for await (const event of this.#client.outcomes(this.id, { follow: true, signal })) {
       if (event.kind === "end") {
         this.#hasSucceeded = event.state === taskState.succeeded;
-        this.#onEnd();
+        this.#ended(this.#hasSucceeded);
       }
       yield event;
     }
@@ -452,9 +459,10 @@ export async function resultOfRun<Output>(
     const submitted = { isNew: false, tasks: job.tasks };
     return new TaskHandle<Output>(client, job.id, submitted).result({ signal });
   }
-  if (outcome.state !== "succeeded") throw taskFailed(job.id, outcome);
   // Types do not cross the wire, so trust the task's definition.
-  return outcome.value as Output;
+  if (outcome.state === "succeeded") return outcome.value as Output;
+  sawFailure(client, job.id);
+  throw taskFailed(job.id, outcome);
 }
 
 /** Inside a task, a wait fails when the attempt ends. If nothing awaits it, that must not end an application's process. */

@@ -489,8 +489,9 @@ export class Skein implements AsyncDisposable {
     if (spec.delayMs) this.#onLater?.("A job has a delay");
     const { dependencies = [], onJob, traceparent } = more;
     const mayBeClaimed = this.#mayBeClaimed(options);
-    const plan = { spec, options, bundle, dependencies, onJob, traceparent, mayBeClaimed };
     const parent = this.#parent;
+    const step = parent?.step();
+    const plan = { spec, options, bundle, dependencies, onJob, traceparent, mayBeClaimed, step };
     if (!(options.environment ?? task.policy.environment ?? layers ?? parent?.environment))
       return plan;
     return import("./submit/job-environment.ts").then(({ withEnvironment }) =>

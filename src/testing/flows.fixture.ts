@@ -208,3 +208,28 @@ export const connectsInSetup = defineTask({
   setup: () => connect(),
   run: () => 0,
 });
+
+const picky = defineTask({
+  name: "picky",
+  run: (input: string) => {
+    if (input === "bad") throw new Error(randomUUID());
+    return randomUUID();
+  },
+});
+
+/** Returns what its first and its second attempt have seen of a map with a failure, and of equal submits. */
+export const tolerates = defineTask({
+  name: "tolerates",
+  retry: { attempts: 2, backoff: 0 },
+  async run(_: null, ctx) {
+    const options = { priority: ctx.attempt };
+    const inside = await ctx.step("inside", () => ctx.skein.run(picky, "good", options));
+    const seen = [await ctx.skein.run(picky, "good", options)];
+    for await (const outcome of (await ctx.skein.map(picky, ["good", "bad"], options)).outcomes())
+      seen[outcome.task + 1] =
+        outcome.state === "succeeded" ? outcome.value : outcome.error.message;
+    const first = await ctx.step("note", () => seen);
+    if (ctx.attempt === 1) throw new Error("once more");
+    return { inside, first, second: seen };
+  },
+});

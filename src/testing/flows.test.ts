@@ -26,6 +26,12 @@ describe("ctx.skein on one cpu", () => {
     expect(await skein.run(tasks.fansOut, 100)).toBe((99 * 100 * 199) / 6);
   });
 
+  test("a second attempt with other options sees the same outcomes, and not those of a step", async () => {
+    const { inside, first, second } = await skein.run(tasks.tolerates, null);
+    expect(second).toEqual(first);
+    expect(second).not.toContain(inside);
+  });
+
   test("a race is won by a child that has no seat, and the others go on", async () => {
     const parent = await skein.submit(tasks.races, 40);
     expect(await parent.result()).toBe(49);

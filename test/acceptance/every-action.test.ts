@@ -48,6 +48,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   save: "the same",
   saved: "the same",
   attemptSteps: "the same",
+  passed: "the same",
   hookWork: "the same",
   undoWork: "the same",
   demand: "a scaler such as KEDA reads it",

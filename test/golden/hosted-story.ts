@@ -1,6 +1,9 @@
 // The part of the golden journal about hosted workers. An application crashes twice, and its job becomes a suspect.
 
 import { manifestOf } from "../../src/core/apps/apps.fixture.ts";
+import type { AttemptName } from "../../src/core/flows/flow.ts";
+import { addRecords } from "../../src/core/steps/record.ts";
+import { childName } from "../../src/protocol/model/steps.ts";
 import { namedSpec } from "../../src/core/apps/named-spec.ts";
 import { lines } from "../../src/core/cluster.fixture.ts";
 import { hostedInfo } from "../../src/core/hosted/hosted.fixture.ts";
@@ -24,10 +27,23 @@ export function tellOfHosted(state: State, keep: (turn: Turn) => void): void {
     if (attempt === 2)
       emit(turn, { kind: "placeLent", v: 1, job, task: 0, attempt, worker, lender });
     emit(turn, { kind: "assigned", v: 1, job, first: 0, count: 1, attempt, worker });
+    if (attempt === 2) claimInherited(turn, { job, task: 0, attempt });
     const how = { reason: "its process exited", gone: false, silent: false, started: [] };
     decide(turn, { kind: "loseWorker", worker, incarnation: info.incarnation, ...how });
     keep(turn);
   }
+}
+
+function claimInherited(turn: Turn, attempt: AttemptName): void {
+  const first = "c41d000000000001";
+  const call = { code: "", after: 0, submit: { body: "b", work: "w", step: "s", inParts: false } };
+  const record = { name: childName(first), value: first };
+  const records = [
+    { type: "invoked", ...record, call },
+    { type: "passed", ...record },
+  ] as const;
+  addRecords(turn, { job: attempt.job, task: attempt.task, records });
+  emit(turn, { kind: "claimed", v: 2, ...attempt, child: 1, first });
 }
 
 function enqueue(turn: Turn): void {

@@ -198,8 +198,8 @@ function hasFamily(state: State, { flow, spec, number }: Job): boolean {
 function countJob(job: Job, counts: readonly number[], held: number, counted: Counted): void {
   const { spec } = job;
   counted.bytes += bytesOfJob(job) + bytesOfColumns(job) + bytesOfRetries(job.retries);
-  for (const { children } of job.flow?.families.values() ?? []) {
-    counted.bytes += children.size * bytesPerChild;
+  for (const { children, inherited } of job.flow?.families.values() ?? []) {
+    counted.bytes += (children.size + (inherited?.size ?? 0)) * bytesPerChild;
   }
   const queue = counted.queues.get(spec.queue) ?? {
     jobs: 0,

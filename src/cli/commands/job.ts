@@ -174,7 +174,7 @@ function defineRetry(retry: Command, cli: Cli): void {
   const about =
     "Retry the tasks that did not succeed, as a new job.\n" +
     "If the job is unfinished, its held tasks get another attempt in the same job.\n" +
-    "The retry reuses completed steps, including those of invoked children, and replays errors that were caught.\n" +
+    "The retry reuses completed steps, including those of children, and replays errors that were caught.\n" +
     "A filter retries the oldest job first, and skips jobs that a later one with the same id or unique name has superseded.\n" +
     "A named job can be retried only once. The retry inherits its caller's id.";
   described(retry, about, [

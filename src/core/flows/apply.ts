@@ -7,9 +7,10 @@ import { bytesPerChild, isEnded, workerOf } from "../columns.ts";
 import { noteRetirable } from "../jobs/end-job.ts";
 import { rememberKey } from "../jobs/keys.ts";
 import type { Effect } from "../effect.ts";
-import { present } from "../invariants.ts";
+import { jobNumbered, present } from "../invariants.ts";
 import { isAsking } from "./asks.ts";
-import { flowOf, setChild } from "./families.ts";
+import { updateChild } from "./child-records.ts";
+import { familyOf, flowOf, setChild } from "./families.ts";
 import { startWaiting } from "./sleep.ts";
 import type { Job, State } from "../state.ts";
 import { noteReady, startAsking, stopAsking } from "../tasks.ts";
@@ -30,6 +31,10 @@ export function applyFlow(state: State, entry: FlowEntry, effects: Effect[]): vo
     case "childAdded":
       return applyChildAdded(state, job, family, entry);
     case "claimed": {
+      if (entry.first !== undefined) {
+        const change = { attempt: entry.attempt, reused: entry.child };
+        return void updateChild(job, family, { first: entry.first }, change);
+      }
       const before = present(family.children.get(entry.child), `child ${entry.child}`);
       return setChild(job, family, entry.child, { ...before, attempt: entry.attempt });
     }
@@ -47,18 +52,13 @@ export function applyFlow(state: State, entry: FlowEntry, effects: Effect[]): vo
   }
 }
 
-function familyOf(job: Job, task: number): Family {
-  const { families } = flowOf(job);
-  let family = families.get(task);
-  if (family) return family;
-  family = { job: job.number, task, children: new Map(), waits: new Set(), startedOver: 0 };
-  families.set(task, family);
-  return family;
-}
-
 function applyChildAdded(state: State, job: Job, family: Family, entry: ChildAdded): void {
   const { child, body, inParts, attempt } = entry;
-  setChild(job, family, child, { body, inParts, born: attempt, attempt });
+  const { firstRun: first, retryOf } = jobNumbered(state, child).spec;
+  const own = state.jobNumbers.get(retryOf ?? "");
+  const earlier = first && updateChild(job, family, { first, own }, { isContinued: true });
+  const { reused: _reused, ...identity } = earlier || { born: attempt, reused: 0 };
+  setChild(job, family, child, { ...identity, body, inParts, attempt });
   flowOf(job).children++;
   pinByChild(state, job, family.task);
   state.bytes += bytesPerChild;
@@ -76,6 +76,7 @@ function applyChildrenLeft(state: State, job: Job, family: Family, entry: Childr
   state.bytes -= entry.children.length * bytesPerChild;
   if (family.children.size > 0 || !isEnded(job.tasks, family.task)) return;
   flowOf(job).families.delete(family.task);
+  state.bytes -= (family.inherited?.size ?? 0) * bytesPerChild;
   state.orphans.delete(family);
   noteUndoReady(state, job, family.task);
   noteRetirable(state, job);

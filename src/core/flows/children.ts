@@ -1,8 +1,7 @@
-// The rules for what a running task may submit and wait for (F1, F4, F6, F7), and how it finds the children of
-// its earlier attempts (F2).
+// The rules for what a running task may submit and wait for (F1, F4, F6, F7).
 
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, type JobSpec } from "../../protocol/model.ts";
+import type { JobSpec } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
 import { isLendable } from "../accounting.ts";
 import { rankForChild } from "../apps/pins.ts";
@@ -53,7 +52,8 @@ function depthOf(state: State, job: Job): number {
 
 /**
  * An invoked child that comes in parts starts only when it has all of them. So one that never gets them has had
- * no effects, and can be replaced (Q14). `addChild` marks it with `ifClientGone`.
+ * no effects, and can be replaced (Q14). A child that runs again waits for its progress in the same way (F2).
+ * `addChild` marks both with `ifClientGone`.
  */
 export function awaitsInputs({ open, spec }: Job): boolean {
   return open && spec.ifClientGone === "cancel" && Boolean(spec.childOf && spec.origin);
@@ -78,7 +78,7 @@ export function checkChild(
       { hint: "Use a loop in one task instead of recursion, or submit the job with `detached`." },
     );
   }
-  if ((family?.children.size ?? 0) >= limits.childrenMax) {
+  if (!spec.firstRun && (family?.children.size ?? 0) >= limits.childrenMax) {
     const hint = "Use map to create one job with many tasks.";
     return refuse("too_large", `A task can have at most ${limits.childrenMax} children.`, { hint });
   }
@@ -156,36 +156,4 @@ function checkAfter(state: State, { after }: JobSpec, family?: Family): Refusal 
     return refuse("cannot_wait", message);
   }
   return undefined;
-}
-
-/** The oldest child of an earlier attempt that has the same body, and has succeeded or is still running (F2). */
-export function claimable(state: State, job: Job, parent: Parent): Job | undefined {
-  const family = parent.attempt > 1 ? job.flow?.families.get(parent.task) : undefined;
-  if (!family) return undefined;
-  for (const [number, { body, attempt, inParts }] of family.children) {
-    if (attempt >= parent.attempt || body !== parent.body) continue;
-    // Each child with changing parts would cost a new start, and would be stale again after it.
-    if (inParts && family.startedOver > 0) continue;
-    const child = state.jobs.get(number);
-    if (child && (!isUnsuccessful(child) || isOutcomeOfStep(child, body))) return child;
-  }
-  return undefined;
-}
-
-const stepPrefix = "step ";
-
-/** What stands for the body of an invoked child, which is found by the name of its step whatever its input is. */
-export function stepBody(name: string): string {
-  return stepPrefix + name;
-}
-
-/** The failure of an invoked child is its step's, unless the child never got its inputs from its parent. */
-function isOutcomeOfStep({ stopping }: Job, body: string): boolean {
-  const lacksInputs = [endReasons.clientGone.code, endReasons.replaced.code];
-  return body.startsWith(stepPrefix) && !lacksInputs.includes(stopping?.reason ?? 0);
-}
-
-/** Whether the job has ended without success, or is about to. */
-export function isUnsuccessful({ ended, stopping }: Job): boolean {
-  return stopping !== null || (ended !== "" && ended !== "succeeded");
 }

@@ -1,6 +1,6 @@
 // The entries for children, sleeping tasks, tasks that ask, unique names and successors.
 
-import type { JobNumber, WorkerNumber } from "../../protocol/ids.ts";
+import type { JobId, JobNumber, WorkerNumber } from "../../protocol/ids.ts";
 import type { AttemptName } from "./flow.ts";
 import type { RequestKey } from "../jobs/request-key.ts";
 
@@ -15,8 +15,10 @@ export interface ChildAdded extends AttemptName {
 /** The attempt takes over a child of an earlier attempt (F2). */
 export interface Claimed extends AttemptName {
   readonly kind: "claimed";
-  readonly v: 1;
+  readonly v: 1 | 2;
   readonly child: JobNumber;
+  /** Version 2: `child` is a finished run outside the family, of the child whose first run has this id. */
+  readonly first?: JobId;
 }
 /** The attempt sleeps until this child has ended, or until the attempt is over (F5). Version 2 has `ownResult` as its child. */
 export interface Lent extends AttemptName {

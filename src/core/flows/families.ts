@@ -22,6 +22,15 @@ export function flowOf(job: Job): JobFlow {
   return job.flow;
 }
 
+export function familyOf(job: Job, task: number): Family {
+  const { families } = flowOf(job);
+  let family = families.get(task);
+  if (family) return family;
+  family = { job: job.number, task, children: new Map(), waits: new Set(), startedOver: 0 };
+  families.set(task, family);
+  return family;
+}
+
 /** The job that submitted this one as a child, while it is in the state. */
 export function parentOf(state: State, { spec: { childOf } }: Job): Job | undefined {
   return childOf && state.jobs.get(state.jobNumbers.get(childOf.job) ?? 0);

@@ -1,6 +1,6 @@
 // What the state knows about children, sleeping tasks, and tasks that ask.
 
-import type { JobNumber, WorkerNumber } from "../../protocol/ids.ts";
+import type { JobId, JobNumber, WorkerNumber } from "../../protocol/ids.ts";
 
 /** Stands for a child in `waits` while the attempt's result waits for the store (O15). No job has this number. */
 export const ownResult: JobNumber = 0;
@@ -26,6 +26,8 @@ export interface Family {
   readonly task: number;
   /** Oldest first. */
   readonly children: Map<JobNumber, Child>;
+  /** The submitted children of the task that this one retries, by the id of their first run, oldest first (F2). */
+  inherited?: Map<JobId, Child>;
   /** The unfinished children that the current attempt waits for. The task sleeps while there are any. */
   readonly waits: Set<JobNumber>;
   /** The attempt that had to start over, or 0 (F2). */
@@ -33,13 +35,23 @@ export interface Family {
 }
 
 export interface Child {
-  /** The hash of the submit's body. */
+  /** The hash of the submit's body. An inherited child has only its beginning. */
   readonly body: string;
   /** The submit left the job open, so its body does not cover all inputs. */
   readonly inParts: boolean;
-  /** The attempt that submitted the child, and the latest one that submitted or claimed it. */
+  /** The attempt that submitted the child, and the latest one that submitted or claimed it. Both are 0 once inherited. */
   readonly born: number;
   readonly attempt: number;
+  /** Since level 10, for a submitted child: the id of its first run, and what `Parent` says about its submit. */
+  readonly first?: JobId;
+  readonly work?: string;
+  readonly step?: string;
+  /** The run whose failure the parent has continued past. */
+  readonly final?: JobId;
+  /** A run outside the family that the latest claim has returned. */
+  readonly reused?: JobNumber;
+  /** A later run has taken its place. */
+  readonly isContinued?: true;
 }
 
 /** One attempt of one task. */
@@ -52,6 +64,10 @@ export interface AttemptName {
 /** What the core must know about a submit that came with a pass. */
 export interface Parent extends AttemptName {
   readonly body: string;
+  /** The hash of the submit's task and inputs, and of the options that can affect its result. An invoke has none. */
+  readonly work?: string | undefined;
+  /** The step that submits, or `outsideSteps`. Older workers do not say. */
+  readonly step?: string | undefined;
   /** The submit names no queue, or no priority. */
   readonly inherits: { readonly queue: boolean; readonly priority: boolean };
   readonly outlive: boolean;

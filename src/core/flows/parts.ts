@@ -7,6 +7,7 @@ import type { CloseRequest, PartRequest } from "../jobs/create.ts";
 import type { Answer } from "../refusal.ts";
 import { emit, type Turn } from "../turn.ts";
 import { attemptOver, runningJob } from "./children.ts";
+import { recordOf } from "./claims.ts";
 
 /** The refusals that mean other inputs: a different part, more parts, or fewer. */
 const differences: readonly string[] = ["part_differs", "job_closed", "conflict"];
@@ -20,13 +21,14 @@ export function compared<T extends object>(
   const job = runningJob(turn.state, from);
   if (!job) return attemptOver(from);
   const answer = decide();
+  if (answer.ok) return answer;
   const family = job.flow?.families.get(from.task);
-  const record = family?.children.get(number);
+  const record = recordOf(job, from.task, number);
   const isClaimed = record?.attempt === from.attempt && record.born < from.attempt;
-  if (answer.ok || !isClaimed || !differences.includes(answer.code)) return answer;
+  if (!isClaimed || !differences.includes(answer.code)) return answer;
   // A child that a person has cancelled is closed for that reason, and its parent must learn of it.
   if (turn.state.jobs.get(number)?.stopping?.reason === endReasons.cancelled.code) return answer;
-  stopJob(turn, number, "replaced");
+  if (turn.state.jobs.has(number)) stopJob(turn, number, "replaced");
   if (family?.startedOver !== from.attempt) {
     emit(turn, {
       kind: "startedOver",

@@ -7,7 +7,8 @@ import { countAsleep } from "./sleep.ts";
 import { addUnique } from "./unique.ts";
 
 type Stored = Omit<JobFlow, "families" | "asleepOn"> & {
-  readonly families: readonly (Omit<Family, "children" | "waits"> & {
+  readonly families: readonly (Omit<Family, "children" | "inherited" | "waits"> & {
+    readonly inherited?: readonly [string, Child][];
     readonly children: readonly [number, Child][];
     readonly waits: readonly number[];
   })[];
@@ -19,9 +20,14 @@ export function encodeFlow({ asleepOn: _derived, families, ...rest }: JobFlow): 
 
 export function decodeFlow(stored: unknown): JobFlow {
   const { families, ...rest } = stored as Stored;
-  const pairs = families.map((one): [number, Family] => [
+  const pairs = families.map(({ inherited, ...one }): [number, Family] => [
     one.task,
-    { ...one, children: new Map(one.children), waits: new Set(one.waits) },
+    {
+      ...one,
+      children: new Map(one.children),
+      waits: new Set(one.waits),
+      ...(inherited && { inherited: new Map(inherited) }),
+    },
   ]);
   return { ...rest, families: new Map(pairs), asleepOn: new Map() };
 }

@@ -57,12 +57,23 @@ export interface SubmitRequest extends NamesBlobs {
   readonly strictQueues: boolean;
   /** Set if the submit came with a pass. */
   readonly parent?: Parent | undefined;
+  /** What the leader has found in the archive, after a first decision has asked for it (F2). */
+  readonly earlier?: EarlierRuns | undefined;
   /** The run of a schedule, which is accepted although its queue is full (C3). */
   readonly due?: boolean | undefined;
   /** Set for an enqueue, and for a retry that must be its job's only one. */
   readonly enqueued?: Enqueued | undefined;
   /** Refuses the retry of an undo whose successor has started (F12). */
   readonly unlessSuperseded?: boolean | undefined;
+}
+
+/** The runs of a submitted child. `run` is the one to return, or with `spec` the one that a new job continues. */
+export interface EarlierRuns {
+  readonly first: string;
+  readonly run: number;
+  readonly spec?: JobSpec | undefined;
+  /** The term of the lookup. */
+  readonly term: number;
 }
 
 export interface PartInput {
@@ -391,10 +402,13 @@ export interface CloseRequest {
   readonly parts: number | null;
   /** The sender states that these parts are all the inputs, so a job that was stopped meanwhile lacks none (K1). */
   readonly confirmsInputs?: boolean;
+  /** The leader has found that the sender's inputs are not those of the child that it has claimed (F2). */
+  readonly differs?: boolean;
   readonly from?: AttemptName | undefined;
 }
 
 export function close(turn: Turn, request: CloseRequest): Answer {
+  if (request.differs) return refuse("part_differs", "The child has had different inputs before.");
   const job = turn.state.jobs.get(request.job);
   if (!job) return refuse("not_found", `There is no job ${request.job}.`);
   if (job.spec.serves) return refuseVersion(job);

@@ -6,7 +6,7 @@ import type { JobSpec } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
 import { findKey } from "./keys.ts";
 import { stopJob } from "./stop.ts";
-import { checkJob, createJob, type SubmitRequest } from "./create.ts";
+import { checkJob, createJob, type EarlierRuns, type SubmitRequest } from "./create.ts";
 import { present } from "../invariants.ts";
 import { namesakesOf } from "../flows/unique.ts";
 import type { Actor } from "../audit.ts";
@@ -15,15 +15,10 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Parent } from "../flows/flow.ts";
-import {
-  attemptOver,
-  checkChild,
-  childSpec,
-  claimable,
-  isUnsuccessful,
-  runningJob,
-  stepBody,
-} from "../flows/children.ts";
+import { recordChild } from "../flows/child-records.ts";
+import { attemptOver, checkChild, childSpec, runningJob } from "../flows/children.ts";
+import { findChild, isClaimable, isInvoke, isUnsuccessful } from "../flows/claims.ts";
+import { stepBody, type Match } from "../flows/claims.ts";
 import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
 import { causeOfChild, withCause } from "../steps/causes.ts";
 import { addRecords } from "../steps/record.ts";
@@ -75,60 +70,122 @@ function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent
       : submitJob(turn, request);
   }
   const step = request.spec.labels[stepLabel];
-  const named = step === undefined ? parent : { ...parent, body: stepBody(step) };
-  const answer = claim(turn, request, job, named) ?? addChild(turn, request, job, named);
-  return answer.ok || !isCommand ? answer : submitJob(turn, request);
+  const named =
+    step === undefined
+      ? parent
+      : { ...parent, body: stepBody(step), work: undefined, step: undefined };
+  const match = findChild(turn.state, job, named);
+  const answer = match
+    ? submitAgain(turn, request, { ...match, job, parent: named })
+    : addChild(turn, request, job, named);
+  return answer.ok || answer.lookUp || !isCommand ? answer : submitJob(turn, request);
 }
 
-function claim(
+interface Claim extends Match {
+  readonly job: Job;
+  readonly parent: Parent;
+}
+
+/** A submit that has had a child before gets that child, a finished run of it, or a new run (F2). */
+function submitAgain(turn: Turn, request: SubmitRequest, claim: Claim): Submitted {
+  const { job, parent, record, child } = claim;
+  const first = present(record.first ?? child?.id, "the first run of a child");
+  // The child is from before level 10, or from an older worker.
+  if (record.first === undefined || (record.step === undefined && parent.step !== undefined))
+    recordChild(turn, job, parent, { first, inParts: record.inParts });
+  if (child && isClaimable(job, parent.task, claim))
+    return claimRun(turn, request, claim, { child: child.number });
+  const { earlier } = request;
+  if (earlier?.first !== first || earlier.term !== turn.term) {
+    const lookUp = { first, final: record.final };
+    return refuse("stalled", `The runs of job ${first} are being looked up.`, { lookUp });
+  }
+  if (!earlier.spec) return claimRun(turn, request, claim, { child: earlier.run, first });
+  return continueChild(turn, { ...request, spec: earlier.spec }, claim, earlier);
+}
+
+function claimRun(
   turn: Turn,
   { key }: SubmitRequest,
-  job: Job,
-  parent: Parent,
-): Submitted | undefined {
-  const child = claimable(turn.state, job, parent)?.number;
-  if (child === undefined) return undefined;
-  const { task, attempt } = parent;
-  emit(turn, { kind: "claimed", v: 1, job: job.number, task, attempt, child });
-  if (key) emit(turn, { kind: "keyNoted", v: 1, job: child, key, skipped: false });
-  return { ok: true, job: child, isNew: false };
+  { job, parent: { task, attempt } }: Claim,
+  run: { readonly child: number; readonly first?: string },
+): Submitted {
+  emit(turn, { kind: "claimed", v: run.first ? 2 : 1, job: job.number, task, attempt, ...run });
+  if (key) emit(turn, { kind: "keyNoted", v: 1, job: run.child, key, skipped: false });
+  return { ok: true, job: run.child, isNew: false };
+}
+
+/** The new run stays open until the leader has added the progress of the earlier ones. */
+function continueChild(
+  turn: Turn,
+  request: SubmitRequest,
+  { job, parent }: Claim,
+  { run }: EarlierRuns,
+): Submitted {
+  const { state } = turn;
+  const last = state.jobs.get(run);
+  const follows = last && blocksReplacement(state, last) ? last : undefined;
+  const spec = { ...request.spec, ifClientGone: "cancel" } as const;
+  const held = { ...request, spec, open: true };
+  const answer = createChild(turn, held, job, { parent, inParts: request.open, follows });
+  if (!answer.ok) return answer;
+  emit(turn, { kind: "jobRetried", v: 1, job: run, by: request.id });
+  return { ...answer, isNew: false };
 }
 
 function addChild(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
   const { state } = turn;
-  const { task, attempt, body } = parent;
   const inParts = request.open;
-  // Of all children, only the invoked ones arrive with an origin.
+  // Of all new children, only the invoked ones arrive with an origin.
   const step = request.spec.origin && request.spec.labels[stepLabel];
   const ifClientGone = inParts ? "cancel" : "close";
-  const own =
+  const spec =
     step === undefined
       ? withCause(state, request.spec, causeOfChild(job, parent, inParts))
       : ({ ...request.spec, ifClientGone } as const);
-  const spec = childSpec(state, own, job, parent);
-  const asChild = { ...request, spec };
-  makeRoom(turn, job, parent);
-  const refusal = checkChild(state, spec, job, parent) ?? checkJob(turn, asChild);
-  if (refusal) return refusal;
-  const child = createJob(turn, asChild, replacedChild(state, job, parent));
-  emit(turn, { kind: "childAdded", v: 1, job: job.number, task, attempt, child, body, inParts });
+  const follows = replacedChild(state, job, parent);
+  const answer = createChild(turn, { ...request, spec }, job, { parent, inParts, follows });
+  if (!answer.ok) return answer;
+  recordChild(turn, job, parent, { first: request.id, inParts });
   // The attempt may end before it records its wait, and a retry of the parent must still find the child (Q14).
   if (step !== undefined && spec.retryOf === null) {
     const records = [{ type: "invoked", name: step, value: request.id }] as const;
-    addRecords(turn, { job: job.number, task, records });
+    addRecords(turn, { job: job.number, task: parent.task, records });
   }
+  return answer;
+}
+
+interface Birth {
+  readonly parent: Parent;
+  readonly inParts: boolean;
+  /** The job whose undos the child must wait for. */
+  readonly follows: Job | undefined;
+}
+
+function createChild(turn: Turn, request: SubmitRequest, job: Job, birth: Birth): Submitted {
+  const { state } = turn;
+  const { parent, inParts, follows } = birth;
+  const { task, attempt, body } = parent;
+  const spec = childSpec(state, request.spec, job, parent);
+  const asChild = { ...request, spec };
+  makeRoom(turn, job, parent, spec);
+  const refusal = checkChild(state, spec, job, parent) ?? checkJob(turn, asChild);
+  if (refusal) return refusal;
+  const child = createJob(turn, asChild, follows);
+  emit(turn, { kind: "childAdded", v: 1, job: job.number, task, attempt, child, body, inParts });
   return { ok: true, job: child, isNew: true };
 }
 
-/** The failed children of earlier attempts must not keep a task from making them again. */
-function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent): void {
+/** The failed children of earlier attempts must not keep a task from creating others. */
+function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent, { firstRun }: JobSpec): void {
   const all = job.flow?.families.get(task)?.children;
   if (attempt === 1 || !all || all.size < limits.childrenMax) return;
   const children: number[] = [];
   for (const [number, record] of all) {
+    // A child that runs again is exempt from the limit, so it displaces none that may still be claimed.
+    if (isInvoke(record) || record.final || (firstRun && !record.isContinued)) continue;
     const child = present(turn.state.jobs.get(number), `child ${number}`);
-    const isInvoked = record.body.startsWith(stepBody(""));
-    if (isInvoked || isAwaited(turn.state, child) || blocksReplacement(turn.state, child)) continue;
+    if (isAwaited(turn.state, child) || blocksReplacement(turn.state, child)) continue;
     if (record.attempt < attempt && isUnsuccessful(child)) children.push(number);
   }
   if (children.length > 0)

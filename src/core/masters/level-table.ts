@@ -104,7 +104,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
 
   // Flows
   childAdded: { 1: 5 },
-  claimed: { 1: 5 },
+  claimed: { 1: 5, 2: 10 },
   lent: { 1: 5, 2: 7 },
   startedOver: { 1: 5 },
   childrenLeft: { 1: 5 },

@@ -1,10 +1,10 @@
-// Orders a child against the unsuccessful child of an earlier attempt that it replaces (F2). It repeats the same work
-// with new keys, so like a retry it may run only when the undos in and below that child have succeeded (Q19).
+// Orders a child against the unsuccessful child of an earlier attempt that it continues or replaces (F2). It repeats
+// what was undone with new keys, so like a retry it may run only when the undos in and below that child have succeeded (Q19).
 //
 // A failed undo cancels the replacement. If it stayed blocked, its parent would keep a process and its keys until an
 // operator steps in. The submit is never refused, because a command would then get a job without a parent (F7).
 
-import { isUnsuccessful } from "../flows/children.ts";
+import { isUnsuccessful } from "../flows/claims.ts";
 import type { Parent } from "../flows/flow.ts";
 import { jobNumbered } from "../invariants.ts";
 import { mayWrite } from "../masters/level-table.ts";

@@ -41,11 +41,12 @@ export function sharesName(job: Job, other: Job): boolean {
 }
 
 /**
- * For a job in `job.waitsFor`: whether it is a sibling with the same task, and not a dependency. This reads no family,
- * because a replacement may outlive its parent.
+ * For a job in `job.waitsFor`: whether it is an earlier run, or a sibling with the same task that is not a dependency.
+ * This reads no family, because a replacement may outlive its parent.
  */
 export function replaces({ spec }: Job, upstream: Job): boolean {
   const [own, other] = [spec.childOf, upstream.spec.childOf];
+  if (own && spec.firstRun && spec.retryOf === upstream.id) return true;
   if (!own || own.job !== other?.job || own.task !== other.task) return false;
   return spec.task === upstream.spec.task && !spec.after.some(({ job }) => job === upstream.id);
 }

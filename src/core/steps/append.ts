@@ -11,6 +11,7 @@ import { markBlobs } from "../data/blobs.ts";
 import { dataOf } from "../data/job-data.ts";
 import { useStored } from "../data/payload-uses.ts";
 import type { Effect } from "../effect.ts";
+import { foldChildRecord } from "../flows/child-records.ts";
 import { parentOf } from "../flows/families.ts";
 import { clearHostLosses } from "../hosted/suspects.ts";
 import { jobNumbered } from "../invariants.ts";
@@ -85,6 +86,7 @@ function append(
       hasEndedWait ||= steps.waits.length < open;
     }
   });
+  for (const record of records) foldChildRecord(state, job, task, record);
   effects.push({ kind: "steps", job: job.number, task, first, records });
   const steps = stepsOf(job, task);
   if (steps?.isSuspended && steps.lastEnd >= first) wake(state, job, task, 1);

@@ -1,6 +1,6 @@
 // Selects the records that the retry of a task begins with (Q9).
 
-import type { StepRecord } from "../../protocol/model/steps.ts";
+import { isOfSubmit, type StepRecord } from "../../protocol/model/steps.ts";
 
 /** The records of one task of a part. */
 export interface StepsCopy {
@@ -21,8 +21,11 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
   const ended = lastByName(all.filter(isChildsEnd));
   // Jobs from before 0.8.0 have no `invoked` records.
   const children = new Map([...began, ...lastByName(all.filter(({ type }) => type === "invoked"))]);
+  const submits = openSubmits(all, outcomes);
   const kept = rewritten(all, (record) => {
     const { type, name } = record;
+    if (type === "passed") return submits.has(name) ? [record] : [];
+    if (isOfSubmit(record)) return submits.get(name) === record ? [record] : [];
     const outcome = outcomes.get(name) ?? [];
     if (isChildsEnd(record)) return outcome.map((one) => withCallOf(began.get(name), one));
     if (type === "child" || type === "invoked") {
@@ -34,6 +37,28 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
     return type === "failed" || type === "reset" || type === "woken" ? [] : [record];
   });
   return kept.map(withoutAttempt);
+}
+
+/**
+ * The submitted children that the retry may claim, by name (F2). A finished step does not repeat its submits. If the
+ * step is unknown, it may be any that has finished since, and an equal submit elsewhere would lose its effect.
+ */
+function openSubmits(all: readonly StepRecord[], finished: ReadonlyMap<string, unknown>) {
+  const lastEnd = all.findLastIndex(({ type }) => type === "value" || type === "error");
+  const open = new Map<string, StepRecord>();
+  for (const [index, record] of all.entries()) {
+    const submit = record.call?.submit;
+    if (!submit) continue;
+    const isOpen = submit.step === undefined ? index > lastEnd : !finished.has(submit.step);
+    if (isOpen) open.set(record.name, record);
+    else open.delete(record.name);
+  }
+  return open;
+}
+
+/** The first runs of the submitted children that a retry either claims, or knows to belong to a finished step. */
+export function knownSubmitsIn(all: readonly StepRecord[]): string[] {
+  return Array.from(openSubmits(all, new Map()).values(), ({ value }) => value);
 }
 
 /** An unfinished invoke may be all that the retry inherits, so it must keep the rank that pins the retry (U11). */

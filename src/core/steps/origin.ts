@@ -23,22 +23,25 @@ export function endOfRun({ runs = [] }: Origin, task: number): number {
 
 /**
  * The origin of a retry of these tasks, which must ascend. The steps in `renew` get new keys, and so do all steps of
- * the tasks in `undone`, whose numbers move beyond those that any task has had.
+ * the tasks in `undone`, whose numbers move beyond those that any task has had. `places` are the tasks' numbers in
+ * the retry, if it does not count them from 0.
  */
 export function originOfRetry(
   job: Seeded,
   tasks: Iterable<number>,
   renew: readonly string[] = [],
   undone?: ReadonlySet<number>,
+  places?: Uint32Array,
 ): Origin {
   const runs: [task: number, offset: number][] = [];
-  let next = 0;
+  let index = 0;
   for (const task of tasks) {
+    const next = places?.[index] ?? index;
     const shift = undone?.has(task) ? limits.tasksPerJobMax : 0;
     const offset = taskOrigin(job, task).task + shift - next;
     if (offset !== (runs.at(-1)?.[1] ?? 0)) runs.push([next, offset]);
     if (runs.length > limits.retryGapsMax) return { seed: "" };
-    next++;
+    index++;
   }
   const renewed = new Map(job.spec.origin?.renewed);
   for (const name of renew) renewed.set(name, (renewed.get(name) ?? 0) + 1);

@@ -13,7 +13,8 @@ import {
 } from "../../protocol/model/steps.ts";
 import { count } from "../../protocol/text.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
-import { attemptOver, isHeldUpBy, runningJob, stepBody } from "../flows/children.ts";
+import { attemptOver, isHeldUpBy, runningJob } from "../flows/children.ts";
+import { stepBody } from "../flows/claims.ts";
 import type { AttemptName } from "../flows/flow.ts";
 import { lendFor } from "../flows/wait.ts";
 import { present } from "../invariants.ts";

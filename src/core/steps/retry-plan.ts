@@ -8,6 +8,8 @@ import { rewind, type Rewind } from "./rewind.ts";
 export type RetryMode =
   /** `invoked` is like `resume`, for a child that its parent's retry has reached. */
   | { readonly kind: "resume" | "invoked" }
+  /** Like `invoked`, for a run that has all tasks of a submitted child. `places` are the retried ones' numbers in it. */
+  | { readonly kind: "submitted"; readonly places: Uint32Array }
   | { readonly kind: "fromStart"; readonly keepsKeys?: boolean }
   | ({ readonly kind: "from" } & Rewind);
 
@@ -25,9 +27,13 @@ export const afterUndo: Answer<TaskRetry> = { ok: true, records: [], renew: [], 
 /** `all` are the records of a task that has ended. */
 export function planTask(all: readonly StepRecord[], mode: RetryMode): Answer<TaskRetry> {
   const undo = all.findLast(({ type }) => type === "undo");
-  if (undo && (mode.kind === "fromStart" || mode.kind === "invoked")) return afterUndo;
-  if (mode.kind === "fromStart")
-    return { ok: true, records: all.filter(({ type }) => type === "event"), renew: [] };
+  if (undo && mode.kind !== "resume" && mode.kind !== "from") return afterUndo;
+  if (mode.kind === "fromStart") {
+    // New children would have new keys.
+    const isKept = ({ type, call }: StepRecord) =>
+      type === "event" || (mode.keepsKeys && call?.submit);
+    return { ok: true, records: all.filter(isKept), renew: [] };
+  }
   if (undo) {
     const message = `The task was undone by job ${undo.value}, so its finished steps are no longer valid.`;
     const hint =
@@ -38,9 +44,10 @@ export function planTask(all: readonly StepRecord[], mode: RetryMode): Answer<Ta
   return { ok: true, records: recordsForRetry(all), renew: [] };
 }
 
-/** The `invoked` records of the invokes that a retry with these records will make again (Q14). */
+/** The `invoked` records of the children, invoked or submitted, that a retry with these records may continue (Q14). */
 export function unfinishedInvokes(records: readonly StepRecord[]): StepRecord[] {
-  const failed = new Set(records.filter(({ type }) => type === "error").map(({ name }) => name));
+  const isFinal = ({ type }: StepRecord) => type === "error" || type === "passed";
+  const failed = new Set(records.filter(isFinal).map(({ name }) => name));
   return records.filter(({ type, name }) => type === "invoked" && !failed.has(name));
 }
 
@@ -58,6 +65,8 @@ export function replayedFailures(all: readonly StepRecord[]): StepRecord[] {
   if (all.some(runsAgain)) return [];
   return all.filter(
     ({ type, name, value }) =>
-      type === "error" || (type === "over" && value === "wait" && !stopped.has(name)),
+      type === "error" ||
+      type === "passed" ||
+      (type === "over" && value === "wait" && !stopped.has(name)),
   );
 }

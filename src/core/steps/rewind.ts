@@ -11,9 +11,16 @@ export interface Rewind {
   readonly later?: "keep" | "repeat" | undefined;
 }
 
-/** These are never discarded. So an invoke that has no value keeps its child. */
+/** These outlast their call. So an invoke that has no value keeps its child, and so does a submit outside a step. */
 const lastingTypes: readonly StepType[] = ["event", "defaults", "invoked"];
-const endingTypes: readonly StepType[] = ["value", "exhausted", "error", "over", "received"];
+const endingTypes: readonly StepType[] = [
+  "value",
+  "exhausted",
+  "error",
+  "over",
+  "received",
+  "passed",
+];
 const waitingTypes: readonly StepType[] = ["sleep", "wait", "received", "stopped"];
 const namesShown = 20;
 
@@ -36,7 +43,12 @@ export function rewind(
   const kept = new Set(later === "keep" ? successes : []);
   const isDiscarded = ({ type, name }: StepRecord) =>
     !lastingTypes.includes(type) && (own.has(name) || following.has(name));
+  const isInDiscarded = ({ call }: StepRecord) =>
+    call?.submit?.step !== undefined &&
+    (own.has(call.submit.step) || following.has(call.submit.step));
+  const lostChildren = new Set(copy.filter(isInDiscarded).map(({ name }) => name));
   const records = rewritten(copy, (record, index) => {
+    if (lostChildren.has(record.name)) return [];
     if (kept.has(record)) return [unordered(record)];
     const isLaterWait = index > cut && waitingTypes.includes(record.type);
     return isLaterWait || isDiscarded(record) ? [] : [record];
@@ -46,7 +58,9 @@ export function rewind(
 }
 
 function checkName(all: readonly StepRecord[], from: string): Refusal | undefined {
-  const calls = all.filter(({ type }) => !["defaults", "reset", "woken"].includes(type));
+  const calls = all.filter(
+    ({ type, call }) => !["defaults", "reset", "woken"].includes(type) && !call?.submit,
+  );
   const names = [...new Set(calls.map(({ name }) => name))];
   if (names.includes(from)) return undefined;
   const message = `The job has no step or wait ${JSON.stringify(from)}.`;

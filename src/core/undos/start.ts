@@ -42,6 +42,7 @@ function specOf(job: Job, task: number): JobSpec {
     origin: _origin,
     childOf: _childOf,
     parentRank: _parentRank,
+    firstRun: _firstRun,
     scheduled: _scheduled,
     unique: _unique,
     uniqueScope: _uniqueScope,

@@ -80,6 +80,7 @@ import { handleTask } from "./tasks/get.ts";
 import { handleTaskImage } from "./tasks/image.ts";
 import { handleTasks } from "./tasks/list.ts";
 import { handleRetryTask } from "./tasks/retry.ts";
+import { handlePassed } from "./tasks/passed.ts";
 import { handleWaits } from "./tasks/waits.ts";
 import { handleWhy } from "./tasks/why.ts";
 import { handleJoin } from "./tokens/join.ts";
@@ -162,6 +163,7 @@ const handlers = {
   markTask: handleMarkTask,
   retryTask: handleRetryTask,
   waits: handleWaits,
+  passed: handlePassed,
   why: handleWhy,
   workerAttempts: handleWorkerAttempts,
 

@@ -23,6 +23,7 @@ export const stepTypes = [
   "skipped",
   "defaults",
   "invoked",
+  "passed",
   "undo",
 ] as const;
 export type StepType = (typeof stepTypes)[number];
@@ -46,6 +47,8 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  *   ordered directly after the record `call.after`.
  * - `defaults` has the values that the task's schema added to its input, and its other changes (accepted-input.ts).
  * - `invoked` has the id of an invoke's first child, so that a retry finds it (Q14). Attempts ignore it.
+ *   Since level 10, a submitted child has one too, with `call.submit` and the name that `childName` returns (F2).
+ * - `passed` has the name of a submitted child, and the id of the run whose failure the function has continued past.
  * - `undo` has the id of the job that undoes the task. Each retry of that job adds another. Its name is empty.
  */
 export interface StepRecord {
@@ -119,6 +122,36 @@ export interface CallFacts {
   readonly versionRank?: number | undefined;
   /** The length of a wait that was given as a duration. The leader adds it, and a retry waits no longer (Q9). */
   readonly waitMs?: number | undefined;
+  /** With `invoked`: what identifies a submitted child. Only masters know it. */
+  readonly submit?: SubmitFacts | undefined;
+}
+
+export interface SubmitFacts {
+  /** The hashes of the submit's body, and of those parts of it that can affect the result. */
+  readonly body: string;
+  readonly work: string;
+  /** The step that has submitted it, or `outsideSteps`. Absent if the worker was older than 0.10.0. */
+  readonly step?: string;
+  readonly inParts: boolean;
+}
+
+/** Stands for the step of a submit that is in none. No step can have this name. */
+export const outsideSteps = ".";
+
+const childPrefix = "skein.child/";
+
+/** The name of a submitted child's records. `first` is the id of its first run. */
+export function childName(first: string): string {
+  return childPrefix + first;
+}
+
+/** The inverse of `childName`. */
+export function childNamed(name: string): string {
+  return name.slice(childPrefix.length);
+}
+
+export function isOfSubmit({ type, call }: Pick<StepRecord, "type" | "call">): boolean {
+  return type === "passed" || call?.submit !== undefined;
 }
 
 /**
@@ -200,10 +233,10 @@ export const stepLabel = "skein.step";
 
 /** A worker may send a record's call back, and a request cannot have the facts that masters add. */
 export function withoutMasterFacts(record: StepRecord): StepRecord {
+  // An attempt only counts these records, and every worker knows this type.
+  if (record.type === "invoked" || record.type === "passed")
+    return { type: "invoked", name: record.name, value: record.value };
   if (record.call?.versionRank === undefined && record.call?.waitMs === undefined) return record;
-  // The call of such a record holds nothing but the rank.
-  if (record.type === "invoked")
-    return { type: record.type, name: record.name, value: record.value };
   const { versionRank: _rank, waitMs: _ms, ...call } = record.call;
   return { ...record, call };
 }

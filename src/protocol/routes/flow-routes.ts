@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { may } from "../access/may.ts";
 import { jobRef } from "../fields.ts";
+import { limits } from "../limits.ts";
 import type { Route } from "../route.ts";
 import { taskSchema } from "../views.ts";
 
@@ -15,6 +16,14 @@ export const flowRoutes = {
     params: z.object({ job: jobRef }),
     /** `asleep` is false if nothing is lent, as when the job has ended. */
     answer: z.object({ asleep: z.boolean() }),
+  },
+  passed: {
+    method: "POST",
+    path: "/v1/attempt/passed",
+    may: may.attempt,
+    summary: "Report that the attempt continues past failed children, which then do not run again",
+    body: z.strictObject({ children: z.array(jobRef).max(limits.childrenMax) }),
+    answer: z.object({}),
   },
   retryTask: {
     method: "POST",

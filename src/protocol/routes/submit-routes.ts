@@ -56,6 +56,10 @@ const memberSchema = groupedSubmitSchema.omit({ body: true }).extend({
   pass,
 });
 
+const step = z.string().min(1).max(limits.stepNameCharsMax).optional().meta({
+  description: `With a pass: the step that submits, or "." outside of steps. Only that step can reuse the child.`,
+});
+
 const jobId = z.string().regex(jobIdPattern, "a full job id");
 const linesType = "application/x-ndjson";
 
@@ -72,6 +76,7 @@ export const submitRoutes = {
         description:
           "Overrides the field of the spec. Unlike the body, it may differ when a key is reused.",
       }),
+      step,
     }),
     body: submitSchema,
     takes: ["application/json", "application/x-ndjson"],
@@ -83,7 +88,7 @@ export const submitRoutes = {
     may: may.createJobs,
     summary:
       "Submit several small jobs in one request; each succeeds or fails independently. With ?wait=MS the response has one line per submit, and another when its job finishes.",
-    query: z.object({ wait: waitQuery.optional() }),
+    query: z.object({ wait: waitQuery.optional(), step }),
     body: z
       .strictObject({
         submits: z.array(groupedSubmitSchema).max(limits.groupMembersMax).optional(),

@@ -21,6 +21,7 @@ import { abortReason, onAbort } from "../../client/wait.ts";
 import { makeFilesWith } from "../data/files.ts";
 import { RequestMultiplexer } from "../multiplexing/multiplexer.ts";
 import { multiplexed } from "../multiplexing/registry.ts";
+import { onFailureSeen } from "../seen-failures.ts";
 import { Skein } from "../skein.ts";
 import { submitsChildren, type Parent } from "../submit/parent.ts";
 import { PutFiles } from "./put-files.ts";
@@ -58,6 +59,7 @@ export async function openForAttempt(parent: Parent): Promise<Skein> {
   const { requests } = senderTo(parent.url);
   requests.add({ client, pass: token, over, lasting, traceparent, patience });
   makeFilesWith(client, parent.makeFile);
+  if (isParent) onFailureSeen(client, parent.onFailureSeen);
   over.throwIfAborted();
   const skein = new Skein(client, async () => {}, { parent });
   onAbort(over, () => void skein.close());
@@ -78,7 +80,8 @@ function forChildren(client: WholeClient, parent: Parent): WholeClient {
   const wrapped: WholeClient = {
     ...client,
     submit: (submit, given = {}) => {
-      const options = { ...given, traceparent: given.traceparent ?? parent.traceparent };
+      const { traceparent = parent.traceparent, step = parent.step() } = given;
+      const options = { ...given, traceparent, step };
       const lines = "head" in submit ? submit.lines : "";
       const sendWith = (requestKey: string) =>
         files.sendWith(lines, () => send(submit, { ...options, requestKey }));
@@ -94,7 +97,11 @@ function forChildren(client: WholeClient, parent: Parent): WholeClient {
         client.request(mayWait ? request : withoutWait(request), options);
       return pollOnSeat(poll, options?.signal);
     },
-    cancelJob: (job, body, options) => parent.track(client.cancelJob(job, body, options)),
+    cancelJob: async (job, body, options) => {
+      const view = await parent.track(client.cancelJob(job, body, options));
+      parent.onFailureSeen(view.id);
+      return view;
+    },
     // The cast is safe: a read with `at` does not wait, and is passed on as it is.
     job: ((job, options) => seats.job(job, options)) satisfies Seats["job"] as Client["job"],
     outcomes: (job, options) =>

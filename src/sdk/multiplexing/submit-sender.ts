@@ -20,6 +20,7 @@ import { onAbort, type OutageTolerance } from "../../client/wait.ts";
 import { fromProblem, type Problem } from "../../protocol/errors.ts";
 import type { AcceptedLine, EndedLine } from "../../protocol/job-lines.ts";
 import { limits } from "../../protocol/limits.ts";
+import { outsideSteps } from "../../protocol/model/steps.ts";
 import { splitSpec, type SplitSpec } from "../../protocol/own-fields.ts";
 import { defer, type Deferred } from "../deferred.ts";
 import type { Receipt } from "./registry.ts";
@@ -124,11 +125,11 @@ export class SubmitSender {
   }
 
   async #sendSingle({ submitter, submit, options, requestKey }: Submitting): Promise<Receipt> {
-    const { signal, traceparent } = options;
+    const { signal, traceparent, step } = options;
     // With older masters, each caller needs a connection of its own anyway.
     const waitMs = this.#seats-- > 0 || this.#older.areKnown ? options.waitMs : undefined;
     try {
-      const single = { signal, cancelOnAbort: true, traceparent, waitMs, requestKey };
+      const single = { signal, cancelOnAbort: true, traceparent, waitMs, requestKey, step };
       return await submitter.client.submit(submit, single);
     } finally {
       this.#seats++;
@@ -169,7 +170,9 @@ export class SubmitSender {
     try {
       // Each attempt has its own reasons to wait or to give up, which only its own calls can see.
       const retryMs = submitter.pass ? 0 : undefined;
-      const options: OwnGroupOptions = { waitMs, signal: stop?.signal, retryMs, readsToEnd: true };
+      const { step } = members[0]?.options ?? {};
+      const signal = stop?.signal;
+      const options: OwnGroupOptions = { waitMs, signal, retryMs, step, readsToEnd: true };
       for await (const lines of carrier.submitGroup(body, options)) {
         if (this.#written) await endOfTurn();
         isAnswered = true;
@@ -197,9 +200,10 @@ function hasAborted({ options }: Member): boolean {
   return options.signal?.aborted === true;
 }
 
-/** Returns undefined for a submit that is too large for a group. */
+/** Returns undefined for a submit that is too large for a group, or is inside a step. Older masters reject a new field. */
 function toMember({ submitter, submit, options, requestKey }: Submitting): Member | undefined {
   const { lines } = submit;
+  if ((options.step ?? outsideSteps) !== outsideSteps) return undefined;
   if (typeof lines !== "string" || lines.length > linesCharsMax) return undefined;
   const { common, own } = splitSpec(submit.head.spec);
   const base = JSON.stringify(common);

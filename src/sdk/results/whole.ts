@@ -76,8 +76,8 @@ export async function lineageOf(
     const older = await client.job(retryOf, options).catch((error: unknown) => {
       throw forgotten(retryOf, lineage[0], error);
     });
-    // `again` has repeated a success, and replaces its result.
-    if (older.state === "succeeded" && newer.tasks > 0) break;
+    // `again` replaces a success, and the new run of a submitted child has the earlier results itself (F2).
+    if (newer.tasks > older.tasks - older.counts.succeeded) break;
     lineage = [older.id, ...lineage];
     newer = older;
   }

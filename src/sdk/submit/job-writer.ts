@@ -40,6 +40,8 @@ export interface JobPlan {
   readonly traceparent: string | undefined;
   /** The job may be a child of an earlier attempt. */
   readonly mayBeClaimed?: boolean;
+  /** The step that submits such a job. */
+  readonly step?: string | undefined;
   /** The clock for polling an open job. */
   readonly clock?: Clock;
 }
@@ -153,7 +155,7 @@ export class JobWriter {
 
   /** Submits the whole job in one request. With `waitMs`, the response waits for the job to end. */
   async whole(part: InputPart, jobs: ReadonlySet<string>, waitMs?: number) {
-    const { bundle, options, traceparent } = this.#plan;
+    const { bundle, options, traceparent, step } = this.#plan;
     const { signal } = options;
     warnOfUntrackedPaths(this.#plan.spec, part);
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
@@ -166,7 +168,7 @@ export class JobWriter {
         () =>
           submitter.submit(
             { head: this.#head(jobs, { payloads: [...part.payloads.keys()] }), lines: part.body },
-            { signal, cancelOnAbort: true, traceparent, waitMs },
+            { signal, cancelOnAbort: true, traceparent, waitMs, step },
           ),
         bundle,
       ),
@@ -187,14 +189,14 @@ export class JobWriter {
 
   async #open(jobs: ReadonlySet<string>, first: InputPart | undefined): Promise<SubmittedView> {
     this.#known = new Set(jobs);
-    const { bundle, options, onJob, traceparent } = this.#plan;
+    const { bundle, options, onJob, traceparent, step } = this.#plan;
     if (first) await this.#uploads.put(first.payloads, options.signal);
     const more = { open: true, ...(first && { payloads: [...first.payloads.keys()] }) };
     const open = () =>
       this.#client.submit(
         { head: this.#head(jobs, more), lines: first?.body ?? "" },
         // If this were in the spec, keys and claims would not match the jobs of earlier releases.
-        { ...this.#call(), cancelOnAbort: true, ifClientGone: "cancel", traceparent },
+        { ...this.#call(), cancelOnAbort: true, ifClientGone: "cancel", traceparent, step },
       );
     const job = await this.#submitted(() =>
       this.#uploads.sendWith(

@@ -25,6 +25,10 @@ export interface Parent {
   readonly patience: OutageTolerance | undefined;
   /** Delays the attempt's success until the change has been made or has failed. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
+  /** The step in which the current call of `ctx.skein` was made, or `outsideSteps`. */
+  readonly step: () => string;
+  /** Called when the task learns that a job has not succeeded. */
+  readonly onFailureSeen: (job: string) => void;
   /** Returns the hash of the parent's bundle, or undefined if the task is one of its app. @throws SkeinError `unknown_task` */
   readonly bundleOf: (task: Task<never, unknown>) => string | undefined;
   /** The environment of the attempt's job, and what the definition of its task says about it. */

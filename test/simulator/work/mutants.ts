@@ -12,9 +12,9 @@ export const workMutants: readonly Mutant[] = [
   ),
   one(
     "a parent that runs again does not find its children that have succeeded",
-    "src/core/flows/children.ts",
-    "if (child && (!isUnsuccessful(child) ||",
-    `if (child?.ended === "" && (!isUnsuccessful(child) ||`,
+    "src/core/flows/claims.ts",
+    "if (!isUnsuccessful(child)) return false;",
+    `if (!isUnsuccessful(child)) return child.ended !== "";`,
     3_000_002,
   ),
   one(

@@ -74,6 +74,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   retryTask: "retry a task",
   markTask: "set a task's outcome",
   waits: "report that its attempt is waiting",
+  passed: "report that its attempt continues past a failed child",
   findCached: "query the cache as a worker",
   pushLogs: "send logs",
   putPayload: "upload",

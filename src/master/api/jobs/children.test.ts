@@ -44,17 +44,6 @@ test("a child takes its parent's queue and priority unless it names its own, eve
   expect((await viewOf(world, id)).children).toBe(2);
 });
 
-test("a retry warns that a submitted child that has succeeded will run again", async () => {
-  const { id, pass } = await parent();
-  const child = await submitAs(world, pass);
-  await running(world, child);
-  await succeed(world, child);
-  await fail(world, id);
-  const retry = async (body: object) => (await world.post(`/v1/jobs/${id}/retry`, body)).json;
-  expect(await retry({})).toMatchObject({ warnings: [expect.stringContaining(child)] });
-  expect(await retry({ fromStart: true })).not.toHaveProperty("warnings");
-});
-
 test("a resent submit finds its child new, unless an earlier attempt has created it", async () => {
   const { id, pass } = await parent(twice);
   const resent = async (who: typeof pass, key: string) => {

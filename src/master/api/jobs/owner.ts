@@ -1,6 +1,7 @@
 // Keeps a submitter to the jobs of its own name (D7). A named job belongs to its task's name, whoever sent it (U6).
 // But a pass has that right only if an app's code holds it: a replica that is broken into must not delete an app's jobs.
 
+import { recordOf } from "../../../core/flows/claims.ts";
 import { isOfApp } from "../../../core/flows/families.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { isAmong, requireAccess, type Bearer } from "../../access/bearer.ts";
@@ -23,6 +24,7 @@ export async function findOwnJob(
   const live = context.master.loop.peek(({ jobs }) => jobs.get(job)?.spec);
   const { by, code } = live ?? (await seeJob(context, job, ({ spec }) => spec, specOfRow));
   if (code.kind === "app" && mayUseAllNamed(context, bearer, use)) return job;
+  if (by !== bearer.name && hasClaimed(context, bearer, job)) return job;
   requireAccess(bearer, { may: may.submit, act: "use a job that was not enqueued by name" });
   requireOwner(bearer, by);
   return job;
@@ -37,6 +39,13 @@ export async function requireNamedOwner(
 ): Promise<void> {
   if (mayUseAllNamed(context, bearer, use)) return;
   requireOwner(bearer, (await seeJob(context, job, ({ spec }) => spec, specOfRow)).by);
+}
+
+/** A retry belongs to whoever asked for it, and its inherited children do not (F2). */
+function hasClaimed({ master }: ApiContext, { pass }: Bearer, job: number): boolean {
+  return Boolean(
+    pass && master.loop.peek(({ jobs }) => recordOf(jobs.get(pass.job), pass.task, job)),
+  );
 }
 
 function mayUseAllNamed({ master }: ApiContext, { pass }: Bearer, use: Use): boolean {

@@ -10,6 +10,7 @@ import { toPart } from "./input-lines.ts";
 import { checkArchived, retiredView, seeJob } from "./lookup.ts";
 import { requireKnown, securePart } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
+import { startRun } from "./retrying/submitted.ts";
 import { checkCapacity } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
 import { referredJobs, requireUpstreamInScope } from "./app-scope.ts";
@@ -42,8 +43,15 @@ export async function handlePart(
   } catch (error) {
     context.poisoned.note(bytes, error);
     const retired = error instanceof SkeinError && error.code === "not_found";
-    if (retired) return archivedPart(context, job, query.first, input);
-    throw error;
+    if (!retired) throw error;
+    return archivedPart(context, job, query.first, input).catch(async (refusal: unknown) => {
+      // The core starts the attempt over if this is an inherited child, and refuses in any case.
+      if (call.bearer.pass && refusal instanceof SkeinError && refusal.code === "part_differs") {
+        const request = { kind: "close", job, parts: null, differs: true } as const;
+        await propose(master, { ...request, from: call.bearer.pass }).catch(() => {});
+      }
+      throw refusal;
+    });
   }
 }
 
@@ -74,7 +82,12 @@ export async function handleClose(context: ApiContext, call: Call<"close">): Pro
   const retired = await retiredView(context, job);
   if (retired) return retired;
   const parts = call.body.parts ?? null;
-  const confirmsInputs = parts !== null;
-  await propose(context.master, { kind: "close", job, parts, confirmsInputs, ...sender(call) });
+  const { master } = context;
+  const spec = master.loop.peek(({ jobs }) => jobs.get(job)?.spec);
+  // The new run of a child is complete only with its progress (F2).
+  const isNewRun = Boolean(spec?.firstRun && spec.childOf);
+  if (isNewRun) await startRun(context, job, { from: call.bearer.pass, inParts: true });
+  const confirmsInputs = parts !== null && !isNewRun;
+  await propose(master, { kind: "close", job, parts, confirmsInputs, ...sender(call) });
   return seeJob(context, job, jobView, viewOfRow);
 }

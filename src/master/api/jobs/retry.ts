@@ -203,8 +203,12 @@ async function retryEnded(
   const hasKeys = master.loop.peek(({ featureLevel }) => featureLevel >= stepsLevel);
   // A second retry with the same keys would reuse them after the undo of the first.
   const mayBeUndone = source.spec.undo === true && plan.origin !== undefined;
+  const isOfSubmits = plan.firstRun !== undefined || plan.submits.length > 0;
   const isOnly =
-    isNamed(source) || mayBeUndone || (hasKeys && (isInvoked(source) || plan.invokes.length > 0));
+    isNamed(source) ||
+    mayBeUndone ||
+    isOfSubmits ||
+    (hasKeys && (isInvoked(source) || plan.invokes.length > 0));
   const atWall = isNamed(source) ? 0 : undefined;
   // A job whose id was reused has none to pass on (I10).
   const callerId = old.idReusedBy === undefined ? (old.callerId ?? "") : "";
@@ -338,10 +342,10 @@ async function warningsOf(
   ].filter((text) => typeof text === "string");
 }
 
-/** Only the attempts of one job share the children of `ctx.skein` (F2). No record says which step submitted one. */
+/** A retry cannot claim a child from before level 10, or one that an older worker may have submitted in a step (F2). */
 async function childWarnings(
   { master }: ApiContext,
-  { source, tasks }: RetryPlan,
+  { source, tasks, knownSubmits: known }: RetryPlan,
 ): Promise<string[]> {
   const retried = new Set(tasks);
   const term = { kind: "is", field: "parent", not: false, values: [source.id] } as const;
@@ -349,11 +353,13 @@ async function childWarnings(
     const child = rows.find((row) => {
       const spec = specOfRow(row);
       const mayRepeat = spec.childOf && retried.has(spec.childOf.task) && !isInvoked({ spec });
-      return mayRepeat && viewOfRow(row).counts.succeeded > 0;
+      return (
+        mayRepeat && !known.has(spec.firstRun ?? row.id) && viewOfRow(row).counts.succeeded > 0
+      );
     });
     if (!child) continue;
     return [
-      `It does not reuse submitted children, such as job ${child.id}. Unless a recorded step contains the submit, they run again with new step keys. Only ctx.invoke keeps a child across retries.`,
+      `It cannot reuse children that a release before 0.10.0 has submitted, such as job ${child.id}. Unless a recorded step contains the submit, they run again with new step keys.`,
     ];
   }
   return [];

@@ -58,13 +58,14 @@ export async function handleSubmitJobs(
 
 function membersOf(context: ApiContext, call: Call<"submitJobs">): Member[] {
   const { submits, specs = [], members = [] } = call.body;
+  const { step } = call.query;
   const mayWait = call.query.wait !== undefined;
   if (submits) {
     const { bearer } = call;
     return submits.map(({ body, idempotencyKey, traceparent }) => () => {
       const bytes = Buffer.from(body);
       const { head, lines } = readSubmit(bytes, true, bearer.name);
-      return { head, lines, bearer, bytes, idempotencyKey, traceparent, waits: mayWait };
+      return { head, lines, bearer, bytes, idempotencyKey, traceparent, step, waits: mayWait };
     });
   }
   const bases = specs.map(checkBase);
@@ -73,7 +74,16 @@ function membersOf(context: ApiContext, call: Call<"submitJobs">): Member[] {
     const { idempotencyKey, traceparent, waits = true } = member;
     const bearer = bearerFor(member.pass);
     const { head, lines, bytes } = readMember(bases[member.base], member, bearer.name);
-    return { head, lines, bearer, bytes, idempotencyKey, traceparent, waits: mayWait && waits };
+    return {
+      head,
+      lines,
+      bearer,
+      bytes,
+      idempotencyKey,
+      traceparent,
+      step,
+      waits: mayWait && waits,
+    };
   });
 }
 

@@ -14,6 +14,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { clientKeyPrefix } from "../../../protocol/headers/own-headers.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { type JobSpec, environmentHash } from "../../../protocol/model.ts";
+import { outsideSteps } from "../../../protocol/model/steps.ts";
 import { age, shortId } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
@@ -36,6 +37,8 @@ import { readSubmit, type SubmitBody, type SubmitHead } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 import { invokeOf, retryInvoked } from "./retrying/invoked.ts";
+import { awaitsProgress, startRun, submitWithRuns } from "./retrying/submitted.ts";
+import { workOf } from "./child-identity.ts";
 import { resolveHead } from "./named-head.ts";
 import { requireNewInScope } from "./app-scope.ts";
 
@@ -50,6 +53,8 @@ export interface Submission extends SubmitBody {
   readonly waits: boolean;
   /** Overrides the field of the spec, and is not part of what a repeat must match (K8). */
   readonly ifClientGone?: JobSpec["ifClientGone"] | undefined;
+  /** As in `Parent`. It is not part of that either, because the children of earlier releases must still match. */
+  readonly step?: string | undefined;
 }
 
 export type AcceptedJob = Accepted<Submitted>;
@@ -58,7 +63,7 @@ export async function handleSubmit(context: ApiContext, call: Call<"submit">): P
   const { bearer, bytes, request, query, reply } = call;
   const { "content-type": type, "idempotency-key": idempotencyKey, traceparent } = request.headers;
   const { head, lines } = readSubmit(bytes, type?.includes("ndjson") ?? false, bearer.name);
-  const { wait: ms = 0, ifClientGone } = query;
+  const { wait: ms = 0, ifClientGone, step } = query;
   const submission = {
     head,
     lines,
@@ -68,6 +73,7 @@ export async function handleSubmit(context: ApiContext, call: Call<"submit">): P
     traceparent,
     waits: ms > 0,
     ifClientGone,
+    step,
   };
   return submit(context, submission, (accepted) =>
     answerOf(context, accepted, ms > 0 ? { ms, response: reply.raw } : undefined),
@@ -137,7 +143,7 @@ async function decide<Answer>(
   const { id, isOwn } = authorshipOf(context, submission);
   const parts = toParts(lines, head.payloads);
   const { spec: traced, span } = traceSubmit(submission.traceparent, spec, id);
-  const parent = parentOf(submission, head, key);
+  const parent = parentOf(master, submission, head, key);
   const resolved = after.length === 0 ? traced : { ...traced, after };
   const invoke = parent && master.loop.peek((state) => invokeOf(state, { id, spec, parent }));
   const decision: SubmitRequest & Request = {
@@ -158,16 +164,47 @@ async function decide<Answer>(
     // The child has its original inputs, and `skipped` tells the client to send no more.
     return onAccepted({ ok: true, job, isNew: false, skipped: true });
   }
+  return propose(context, { decision, bytes, isOwn, span }, onAccepted);
+}
+
+interface Proposal extends Pick<ReturnType<typeof traceSubmit>, "span"> {
+  readonly decision: SubmitRequest & Request;
+  readonly bytes: Uint8Array;
+  readonly isOwn: (job: number) => boolean;
+}
+
+function propose<Answer>(
+  context: ApiContext,
+  { decision, bytes, isOwn, span }: Proposal,
+  onAccepted: (accepted: AcceptedJob) => Answer | Promise<Answer>,
+): Promise<Answer> {
+  const { loop } = context.master;
+  const { open, parent } = decision;
+  const size = bytes.length + 512;
   return new Promise((resolve, reject) => {
-    requestSubmit(context, decision, bytes.length + 512, (answer) => {
-      span?.end();
+    const respond = (answer: Submitted) => {
       if (!answer.ok) {
         context.poisoned.note(bytes, toError(answer));
         return void submitError(context, decision, answer).then(reject);
       }
-      if (decision.open && !answer.skipped) context.watch.opened(answer.job);
+      if (open && !answer.skipped) context.watch.opened(answer.job);
       const isResent = !answer.isNew && !answer.skipped && isOwn(answer.job);
       resolve(onAccepted(isResent ? { ...answer, isNew: true } : answer));
+    };
+    // With parts, the run starts when its client closes it.
+    const mustStart = (job: number) => !open && loop.peek((state) => awaitsProgress(state, job));
+    const continueChild = async (first: Submitted) => {
+      const again = { ...decision, id: newJobId() };
+      const answer = first.ok ? first : await submitWithRuns(context, again, size);
+      if (answer.ok && mustStart(answer.job))
+        await startRun(context, answer.job, { from: parent, inParts: false });
+      loop.read(() => answer, respond);
+    };
+    requestSubmit(context, decision, size, (answer) => {
+      span?.end();
+      if (parent && (answer.ok ? mustStart(answer.job) : answer.lookUp))
+        continueChild(answer).catch(reject);
+      else respond(answer);
     });
   });
 }
@@ -185,6 +222,7 @@ function authorshipOf({ master }: ApiContext, { bearer, head, idempotencyKey }: 
 }
 
 function parentOf(
+  { loop }: Master,
   submission: Submission,
   { inherits, outlive }: SubmitHead,
   key: SubmitRequest["key"],
@@ -193,7 +231,13 @@ function parentOf(
   if (!bearer.pass) return undefined;
   const { job, task, attempt } = bearer.pass;
   const body = key?.fingerprint ?? hash("sha256", contentOf(submission));
-  return { job, task, attempt, body, inherits, outlive, waits };
+  const parent = { job, task, attempt, body, inherits, outlive, waits };
+  return loop.peek((state) => {
+    const spec = state.jobs.get(job)?.spec;
+    if (outlive || spec?.serves) return parent;
+    const step = spec?.code.kind === "command" ? outsideSteps : submission.step;
+    return { ...parent, work: workOf(state, submission), step };
+  });
 }
 
 /** What a repeat must have in common with the first submit (K8). It may come from another folder. */

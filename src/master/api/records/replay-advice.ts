@@ -3,6 +3,7 @@
 import { replayedFailures } from "../../../core/steps/retry-plan.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { endReasons } from "../../../protocol/model.ts";
+import type { StepRecord } from "../../../protocol/model/steps.ts";
 import { shortId } from "../../../protocol/text.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { errorMessage } from "../../storage/archive/error-message.ts";
@@ -29,12 +30,15 @@ export async function replayedBy(
     message !== undefined && errorMessage(Buffer.from(json)) === message;
   const found = failures.find(({ value }) => isRethrown(value)) ?? failures.at(-1);
   if (!found) return undefined;
-  const { type, name } = found;
-  const what =
-    type === "error"
-      ? `replays the recorded error of step ${JSON.stringify(name)} instead of running it again`
-      : `replays the recorded timeout of ${JSON.stringify(name)} instead of waiting again`;
-  return { name, what };
+  return { name: found.name, what: replayText(found) };
+}
+
+function replayText({ type, name, value }: StepRecord): string {
+  if (type === "passed")
+    return `replays the failure of its child ${value} instead of running it again`;
+  return type === "error"
+    ? `replays the recorded error of step ${JSON.stringify(name)} instead of running it again`
+    : `replays the recorded timeout of ${JSON.stringify(name)} instead of waiting again`;
 }
 
 export function fromCommand(job: string, name: string): string {

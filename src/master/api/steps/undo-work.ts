@@ -7,7 +7,7 @@ import { stepsOf } from "../../../core/steps/steps.ts";
 import { originalOf } from "../../../core/undos/status.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { endReason } from "../../../protocol/model.ts";
-import { recordsForUndo, withoutMasterFacts } from "../../../protocol/model/steps.ts";
+import { isOfSubmit, recordsForUndo, withoutMasterFacts } from "../../../protocol/model/steps.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { outcomeError } from "../jobs/outcome-json.ts";
@@ -31,7 +31,7 @@ export async function handleUndoWork(
     return { number: original.number, task, origin: taskOrigin(original, task), count, code };
   });
   const stored = await wholeRecords(master, { job: number, task }, { after: 0, count });
-  const records = stored.map(withoutMasterFacts);
+  const records = stored.filter((one) => !isOfSubmit(one)).map(withoutMasterFacts);
   const { outcome = { code, value: new Uint8Array(0) } } = await master.archive.task(number, task);
   const state = endReason(code).state === "failed" ? "failed" : "cancelled";
   // A worker of 0.8.0 would not find the interrupted values itself.

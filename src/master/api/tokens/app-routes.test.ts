@@ -21,7 +21,7 @@ const admitted = {
     changeJob cancelJob retryJob deleteJob cancelTask retryTask sendEvent
     payload smallPayloads putPayload postPayload putSmallPayloads checkUpload`,
   token: "setQueue setSchedule removeSchedule declareTasks pushLogs",
-  pass: "submit submitJobs part close waits attemptSteps undoWork hookWork saved save",
+  pass: "submit submitJobs part close waits passed attemptSteps undoWork hookWork saved save",
   neither: `probe openapi reference status overview series events incidents report whatIf
     cancelJobs jobErrors findTasks taskImage markTask freeResults findCached stream grid errors graph
     queues queueActivity apps appActivity removeApp schedule pauseSchedule runSchedule
@@ -53,6 +53,7 @@ const bodies: Partial<Record<RouteName, object>> = {
   setQueue: json({ weight: 2 }),
   setSchedule: json({ everyMs: 86_400_000, task: "order" }),
   attemptSteps: json({ after: 0 }),
+  passed: { children: [] },
   putSmallPayloads: json({ payloads: [] }),
   putPayload: noBytes,
   pushLogs: noBytes,

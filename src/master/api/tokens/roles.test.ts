@@ -92,6 +92,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/jobs/:job/tasks/:task/mark": "OAC",
   "POST /v1/jobs/:job/tasks/:task/retry": "SOAC",
   "PUT /v1/attempt/waits/:job": "",
+  "POST /v1/attempt/passed": "",
   "GET /v1/attempt/saves": "",
   "PUT /v1/attempt/saves/:step": "",
   "POST /v1/jobs/:job/cancel": "SOAC",

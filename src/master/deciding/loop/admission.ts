@@ -68,6 +68,7 @@ function namedBy(request: Request): readonly string[] {
   if (request.kind === "report") return request.blocks.flatMap(namedByBlock);
   if (request.kind === "submit") return namedByParts(request.parts);
   if (request.kind === "recordSteps") return request.payloads;
+  if (request.kind === "progress") return namedByPart(request);
   if (request.kind === "part") return namedByPart(request.input);
   if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;
   if (request.kind === "setService") return filesOf(request.change);
@@ -79,7 +80,10 @@ function namedByParts(parts: readonly PartInput[]): readonly string[] {
   return parts.length === 1 && parts[0] ? namedByPart(parts[0]) : parts.flatMap(namedByPart);
 }
 
-function namedByPart({ payloads, steps }: PartInput): readonly string[] {
+function namedByPart({
+  payloads,
+  steps,
+}: Pick<PartInput, "payloads" | "steps">): readonly string[] {
   return steps ? [...payloads, ...steps.flatMap((copy) => copy.payloads)] : payloads;
 }
 

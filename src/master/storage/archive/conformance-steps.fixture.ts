@@ -62,7 +62,7 @@ export const stepCases: readonly ArchiveCase[] = [
     async run({ open }) {
       await using archive = await open();
       const idOf = (job: number) => jobEvent(job).facts.id;
-      const labels = { [stepLabel]: "a" };
+      const labels = { flow: idOf(1), [stepLabel]: "a" };
       const jobs: Record<number, TestJob> = {
         2: { labels },
         3: { labels },

@@ -1,7 +1,6 @@
 // Decides which ended jobs must stay because the retry of a parent may need them (Q14). The `invoked` records say
 // so, and a retry has copies of them. So a child stays as long as its parent or a retry of that does.
 
-import { stepLabel } from "../../../protocol/model/steps.ts";
 import type { JobRow } from "./archive.ts";
 import { decodeJob } from "./job-json.ts";
 
@@ -16,8 +15,8 @@ export function isNeededChild(lookups: ChildLookups, job: number): boolean {
     const parent = lookups.row(number);
     return parent !== undefined && parent.state !== "succeeded";
   };
-  // A record names the first child, whose retries have the rest of the results.
-  for (let row = lookups.row(job); row && stepLabel in row.labels;) {
+  // A record names the first child, whose retries have the rest of the results. They all have the label `flow`.
+  for (let row = lookups.row(job); row && "flow" in row.labels;) {
     if (lookups.invokers(row.id).some(mayBeRetried)) return true;
     const { retryOf } = decodeJob(row.json);
     row = retryOf ? lookups.row(retryOf) : undefined;

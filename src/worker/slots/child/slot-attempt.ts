@@ -155,6 +155,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     pass: attempt.pass,
     stalls: stallsOf(host, attempt),
     mayBeRetry: mayBeRetry(attempt),
+    steps: () => attempt.steps,
     successor() {
       if (!isLeftBehind(host, attempt)) return skeinOf(host, attempt);
       attempt.abandoned?.acted();

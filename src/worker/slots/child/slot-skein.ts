@@ -4,8 +4,10 @@
 // - A task that returns succeeds only after its submits are acknowledged, so an unawaited submit is not lost.
 // - Once the attempt has ended or is aborted, every call fails with `attempt_over`. After a suspension, no call
 //   settles, except those of an app's `wrap`.
+// - A child's failure that the task has seen is recorded as final before its next step or submit begins (F2).
 // - Steps are still recorded after an abort, until the attempt ends (Q12).
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { isGeneratorObject } from "node:util/types";
 import { offerAttempts } from "../../../client/named/attempt-line.ts";
@@ -33,6 +35,8 @@ import type { AttemptAccess } from "../../../sdk/flows/slot-transport.ts";
 import type { Parent } from "../../../sdk/submit/parent.ts";
 import type { StepLink } from "../../../sdk/flows/step-link.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
+import { outsideSteps } from "../../../protocol/model/steps.ts";
+import { lacksRoute } from "../../../protocol/old-messages.ts";
 import { never, type StepPort } from "../steps/step-port.ts";
 import { checkList } from "../../../protocol/data/plain-json.ts";
 
@@ -65,9 +69,20 @@ export interface SlotSkeinOptions {
   readonly isReplica?: boolean;
   /** Whether the job may be a retry. Only then can its children be retries, which costs a request each to check. */
   readonly mayBeRetry?: boolean;
+  /** The attempt's steps, once it has used any. */
+  readonly steps?: () => Steps | undefined;
   /** After a suspension, returns the connection that takes this one's place, if the caller may continue. */
   readonly successor?: () => SlotSkein | undefined;
 }
+
+interface Steps {
+  readonly currentStep: { readonly name: string } | undefined;
+  /** Whether the function has ended, or its attempt is bound to fail. */
+  readonly isEnding: boolean;
+}
+
+/** The step in which a call was made. An unawaited submit may be sent after that step has ended. */
+const callingStep = new AsyncLocalStorage<string>();
 
 /** The calls that a producer makes. */
 export type NamedCalls = Pick<Skein, "enqueue" | "enqueueMany" | typeof sendNamed> & {
@@ -136,6 +151,9 @@ export class SlotSkein {
   #givenUp: Error | undefined;
   /** A call has failed because the attempt is over, or the task has a handle or a stream whose calls would. */
   #canSeeEnd = false;
+  /** The jobs that the task has seen fail since it last continued. */
+  #failures: Set<string> | undefined;
+  #passing: Promise<void> | undefined;
 
   constructor(options: SlotSkeinOptions) {
     this.#o = options;
@@ -263,15 +281,45 @@ export class SlotSkein {
           if (!this.#o.mayBeRetry) return skein.job(child).results();
           return (await import("../../../sdk/flows/invoke.ts")).mergedResults(skein, child);
         });
-        const readable = results.catch((error: unknown) => [deferUnusable(error)]);
+        const readable = results.catch((error: unknown) => {
+          // The step of the invoke records this failure.
+          this.#failures?.delete(child);
+          return [deferUnusable(error)];
+        });
         return this.#stalled(readable, "it is waiting for a finished child's results");
       },
+      pass: () => this.#pass(),
       ready: () => {
         if (!this.#stepLink?.isBlocked && !isRecordingStalled()) return undefined;
         const ready = this.#onLink((link) => link.ready());
         return this.#stalled(ready, "its next step is waiting until it can be recorded");
       },
     };
+  }
+
+  /** Call this when the task begins something new, which must wait for the returned promise. */
+  #pass(): Promise<void> | undefined {
+    const failures = this.#failures;
+    if (!failures?.size || this.#returned.signal.aborted || this.#o.steps?.()?.isEnding)
+      return this.#passing;
+    this.#failures = undefined;
+    const recorded = this.#useForInvoke(({ client }) => client.passed([...failures]));
+    const passing = Promise.all([this.#passing, recorded]).then(
+      () => {},
+      (error: unknown) => {
+        // An older leader runs such a child again.
+        if (!lacksRoute(error)) throw error;
+      },
+    );
+    // A step awaits it only after its records have been read.
+    passing.catch(() => {});
+    return (this.#passing = passing);
+  }
+
+  #submit<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
+    const passing = this.#pass();
+    const submit = (skein: Skein) => this.track(Promise.resolve(passing)).then(() => act(skein));
+    return passing ? this.#use(submit) : this.#use(act);
   }
 
   #stalled<T>(wait: Promise<T>, what: string, isRecording = false): Promise<T> {
@@ -342,7 +390,9 @@ export class SlotSkein {
   }
 
   #use<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
-    return handledIfOver(this.#call(act, "task"));
+    const step = this.#o.steps?.()?.currentStep?.name;
+    const call = () => handledIfOver(this.#call(act, "task"));
+    return step === undefined ? call() : callingStep.run(step, call);
   }
 
   /** Skein makes these calls itself, so their failure does not interrupt a step that runs beside the invoke. */
@@ -411,6 +461,8 @@ export class SlotSkein {
       traceparent,
       returned: this.#returned.signal,
       track: this.track,
+      step: () => callingStep.getStore() ?? outsideSteps,
+      onFailureSeen: (job) => void (this.#failures ??= new Set()).add(job),
       bundleOf: (task) => {
         scope.checkChild(task, name);
         return scope.app ? undefined : bundle;
@@ -460,12 +512,16 @@ export class SlotSkein {
         map: (task, inputs, given) => {
           this.#canSeeEnd = true;
           const [copies, options] = [captureInputs(inputs), capture(given)];
-          return this.#use((skein) => skein.map(task, copies, options));
+          return this.#submit((skein) => skein.map(task, copies, options));
         },
         submit: (task, value, given) => {
           this.#canSeeEnd = true;
           const [input, options] = [capture(value), capture(given)];
-          return this.#use((skein) => skein.submit(task, input, options));
+          return this.#submit((skein) => skein.submit(task, input, options));
+        },
+        run: (task, value, given) => {
+          const [input, options] = [capture(value), capture(given)];
+          return this.#submit((skein) => skein.run(task, input, options));
         },
         enqueueMany: (...given) => handledIfOver(enqueueCopies((act) => this.#use(act), ...given)),
         ...(!isReplica && { put }),

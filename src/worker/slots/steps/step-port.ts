@@ -44,6 +44,8 @@ export interface StepPort {
    * resolves when recording works again, and rejects if the attempt is aborted or over.
    */
   ready?(): Promise<void> | undefined;
+  /** Call this when the function makes a call. It may not begin until the failures of children before it are final (F2). */
+  pass?(): Promise<void> | undefined;
 }
 
 export interface StepTimers {

@@ -92,6 +92,10 @@ export class StepRun {
     return this.#work.running.size > 0;
   }
 
+  get isEnding(): boolean {
+    return (this.#doom ?? this.#onIdle) !== undefined;
+  }
+
   /** The step whose code is being executed. */
   get currentStep(): StepWork["currentStep"] {
     return this.#work.currentStep;
@@ -201,9 +205,11 @@ export class StepRun {
     this.#isQuiet = false;
     this.#calls.add(call);
     if (!this.#onIdle) this.#markErrors();
+    const passing = this.#host.port.pass?.();
     void this.#whileBusy(async () => {
       await this.#log.open();
       await this.#marking;
+      if (passing) await passing;
       const isNew = !this.#log.has(type, name);
       if (burst && burst.cause === undefined) this.#patience.readEnded(isNew);
       if (isNew) await this.#begin(call);

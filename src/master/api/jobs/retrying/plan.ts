@@ -4,14 +4,16 @@
 
 import { isHeld, workerOf } from "../../../../core/columns.ts";
 import { offers } from "../../../../core/apps/versions.ts";
-import { checkLevel, stepsLevel } from "../../../../core/masters/feature-level.ts";
+import { checkLevel, stepsLevel, tenthLevel } from "../../../../core/masters/feature-level.ts";
 import type { State, Worker } from "../../../../core/state.ts";
+import { knownSubmitsIn } from "../../../../core/steps/copy.ts";
 import { originOfRetry } from "../../../../core/steps/origin.ts";
+import { allSteps } from "../../../../core/steps/steps.ts";
 import { afterUndo, planTask, unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
 import type { RetryMode, TaskRetry } from "../../../../core/steps/retry-plan.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { stepsLabel, type JobSpec, type Origin } from "../../../../protocol/model.ts";
-import type { StepRecord } from "../../../../protocol/model/steps.ts";
+import { isOfSubmit, stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
 import type { Position } from "../../../../protocol/outcome-stream.ts";
 import { count } from "../../../../protocol/text.ts";
 import { readState, toError } from "../../../deciding/loop/propose.ts";
@@ -36,7 +38,13 @@ export interface RetryPlan {
   readonly origin: Origin | undefined;
   /** The `invoked` records of the children that the new job will retry. */
   readonly invokes: readonly StepRecord[];
-  /** It has such children, but only workers of 0.7.0 serve it. Those invoke them from their start. */
+  /** The same for the submitted children that it can claim, including those that have succeeded (F2). */
+  readonly submits: readonly StepRecord[];
+  /** The first runs of the submitted children that it repeats only on request. Any other may run again with new keys. */
+  readonly knownSubmits: ReadonlySet<string>;
+  /** Set if the job is itself a run of a submitted child. */
+  readonly firstRun: string | undefined;
+  /** It has invoked children, but only workers of 0.7.0 serve it. Those invoke them from their start. */
   readonly restartsChildren: boolean;
   /** The names of the events that it does not inherit, because an undo may have reversed them. */
   readonly lostEvents: readonly string[];
@@ -54,32 +62,34 @@ export async function planRetry(
   const { code, gang } = source.spec;
   const keeps = mode.kind !== "fromStart" && code.kind !== "command";
   const keepsKeys = (mode.kind !== "fromStart" || mode.keepsKeys) && code.kind !== "command";
-  const { hasLevel, isServed } = await readState(master, (state) => {
+  const { level, isServed, undoing } = await readState(master, (state) => {
     if (mode.kind === "from") checkFrom(state, source, tasks);
     if (keeps) checkReleased(state, source, tasks);
-    const undoing = checkOwnUndos(state, source.id);
-    if (undoing) throw toError(undoing);
     return {
-      hasLevel: state.featureLevel >= stepsLevel,
+      level: state.featureLevel,
       isServed: isBoundToNew(source.spec) || hasNewWorker(state, source.spec),
+      undoing: tasksWithUndo(state, source, mode),
     };
   });
+  const hasLevel = level >= stepsLevel;
   const hasSteps = !gang && code.kind !== "command";
-  const stepped = new Set(hasSteps ? await master.archive.steppedTasks(source.number) : []);
+  const stepped = new Set(await master.archive.steppedTasks(source.number));
   const isInDoubt = !keeps && stepped.size > 0 && (await mayLackUndo(master, source.number));
-  const lostEvents = new Set<string>();
+  const [lostEvents, knownSubmits] = [new Set<string>(), new Set<string>()];
   const planOf = async (task: number): Promise<TaskRetry> => {
-    const all = await recordsIn(master, source, task, mode);
-    const plan = isInDoubt ? afterUndo : planTask(all, mode);
+    const found = await recordsIn(master, source, task, mode);
+    const all = hasSteps ? found : found.filter(isOfSubmit);
+    const plan = isInDoubt || undoing.has(task) ? afterUndo : planTask(all, mode);
     if (!plan.ok) throw toError(plan);
+    for (const id of knownSubmitsIn(all)) knownSubmits.add(id);
     for (const { type, name } of plan.isUndone ? all : [])
       if (type === "event") lostEvents.add(name);
     if (hasLevel) return plan;
     return { ...plan, records: plan.records.filter(({ type }) => type !== "invoked") };
   };
   const renew: string[] = [];
-  const invokes: StepRecord[] = [];
-  const undone = new Set<number>();
+  const children: StepRecord[] = [];
+  const undone = new Set(undoing);
   const mayLack = keeps && hasSteps && master.archive.lacks.length > 0;
   if (mayLack) await checkUndoRecords(master, source);
   for (const task of tasks) {
@@ -89,13 +99,18 @@ export async function planRetry(
     const plan = await planOf(task);
     renew.push(...plan.renew);
     if (plan.isUndone) undone.add(task);
-    invokes.push(...unfinishedInvokes(plan.records));
+    children.push(...unfinishedInvokes(plan.records));
   }
+  const invokes = children.filter((record) => !isOfSubmit(record));
+  const places = mode.kind === "submitted" ? mode.places : undefined;
   return {
     source,
     tasks,
-    origin: keepsKeys && hasLevel ? originOfRetry(source, tasks, renew, undone) : undefined,
+    origin: keepsKeys && hasLevel ? originOfRetry(source, tasks, renew, undone, places) : undefined,
     invokes: isServed ? invokes : [],
+    submits: children.filter(isOfSubmit),
+    knownSubmits,
+    firstRun: level >= tenthLevel ? firstRunOf(source) : undefined,
     restartsChildren: !isServed && invokes.length > 0,
     lostEvents: [...lostEvents],
     recordsOf: (task) =>
@@ -103,8 +118,21 @@ export async function planRetry(
   };
 }
 
+/** The new run of a submitted child waits for the undos that are still owed, and any other retry is refused. */
+function tasksWithUndo(state: State, { number, id }: Source, mode: RetryMode): Set<number> {
+  const refusal = mode.kind === "submitted" ? undefined : checkOwnUndos(state, id);
+  if (refusal) throw toError(refusal);
+  const steps = [...allSteps(state.jobs.get(number) ?? {})];
+  return new Set(steps.filter(({ undo }) => undo).map(({ task }) => task));
+}
+
+function firstRunOf({ id, spec: { firstRun, childOf, labels } }: Source): string | undefined {
+  return firstRun ?? (childOf && !(stepLabel in labels) ? id : undefined);
+}
+
 /** The spec of the retry. Only a worker of 0.8.0 merges the results of a child's runs. */
-export function plannedSpec(given: JobSpec, { source, origin, invokes }: RetryPlan): JobSpec {
+export function plannedSpec(given: JobSpec, plan: RetryPlan): JobSpec {
+  const { source, origin, invokes, firstRun } = plan;
   const { origin: _origin, childOf: _childOf, ...spec } = given;
   const { [stepsLabel.name]: _label, ...others } = spec.needs.required;
   // The retry has the old inputs, even if another version of the parent asks for it.
@@ -118,6 +146,7 @@ export function plannedSpec(given: JobSpec, { source, origin, invokes }: RetryPl
     needs: { ...spec.needs, required },
     retryOf: source.id,
     ...(origin && { origin }),
+    ...(firstRun && { firstRun }),
     ...(parentRank !== undefined && { parentRank }),
   };
 }

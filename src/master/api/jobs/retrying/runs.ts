@@ -16,7 +16,7 @@ export type Run = JobJson;
 /** The child and its retries, oldest first. @throws SkeinError `archive_gone` */
 export async function runsOf(
   master: Master,
-  { name, value: id }: StepRecord,
+  { name, value: id }: Pick<StepRecord, "name" | "value">,
 ): Promise<[Run, ...Run[]]> {
   const find = async (job: string) => {
     const run = await runWithId(master, job);
@@ -70,6 +70,15 @@ export async function checkChildren(master: Master, plan: RetryPlan): Promise<st
   for (const invoke of plan.invokes) {
     const [first, ...retries] = await runsOf(master, invoke);
     const inner = await planChild(master, retries.at(-1) ?? first, invoke.name);
+    for (const task of await checkChildren(master, inner)) restarting.add(task);
+  }
+  for (const submit of plan.submits) {
+    const runs = await runsOf(master, submit);
+    if (runs.some(({ state }) => state === "succeeded")) continue;
+    const last = runs.at(-1) ?? runs[0];
+    if (last.ended === null) throw new StillStopping(last.id);
+    const places = await failedTasks(master.archive, last.number);
+    const inner = await planRetry(master, last, places, { kind: "submitted", places });
     for (const task of await checkChildren(master, inner)) restarting.add(task);
   }
   return [...restarting];

@@ -1,6 +1,5 @@
 // The SQL statements of the table of jobs.
 
-import { stepLabel } from "../../../../protocol/model/steps.ts";
 import { archiveLimits } from "../archive.ts";
 import type { ArchiveConnection } from "./connection.ts";
 import { inHashes, numberOfKey } from "./job-hashes.ts";
@@ -10,12 +9,12 @@ import { columnCount } from "./job-row.ts";
 // oxfmt-ignore
 export type ExpiredJobRow = [
   number: number, group: number, kind: number | null, state: number, ended: number, bytes: number,
-  spilled: number, retired: number, mayBeInvoked?: number,
+  spilled: number, retired: number, mayBeChild?: number,
 ];
 
 export function prepareAll({ db }: ArchiveConnection) {
   const doomed = (where: string) => {
-    const columns = `number, job_group, kind, state, ended, bytes, spilled, retired, instr(labels, '"${stepLabel}"')`;
+    const columns = `number, job_group, kind, state, ended, bytes, spilled, retired, instr(labels, '"flow"')`;
     const statement = db.prepare(`SELECT ${columns} FROM job_rows WHERE ${where}`);
     statement.setReturnArrays(true);
     return statement;

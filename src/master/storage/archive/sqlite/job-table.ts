@@ -423,10 +423,10 @@ export class JobTable implements JobsKnown {
     const gone: number[] = [];
     let last: Pruning["after"] | undefined;
     for (const job of this.#statements.oldest.all(before, ...after, count) as ExpiredJobRow[]) {
-      const [number, , , , ended, , , , mayBeInvoked] = job;
+      const [number, , , , ended, , , , mayBeChild] = job;
       if (ended >= endedBefore && this.bytes <= bytesMax) break;
       last = [ended, number];
-      if (mayBeInvoked && isNeeded(number)) continue;
+      if (mayBeChild && isNeeded(number)) continue;
       if (gone.length === 0) begin(this.#connection);
       gone.push(this.#release(job));
       this.prunedUntil = Math.max(this.prunedUntil, ended);

@@ -1,0 +1,104 @@
+// Finds the child that a submit has had before, in an earlier attempt or in the job that this one retries (F2).
+//
+// - An attempt claims each child at most once, so equal submits stay separate children.
+// - A finished step does not repeat its submits, so their children must not be claimed from anywhere else. Workers
+//   before 0.10.0 do not say which step submits, and then only an identical body matches.
+
+import type { JobNumber } from "../../protocol/ids.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { jobNumbered } from "../invariants.ts";
+import { tenthLevel } from "../masters/feature-level.ts";
+import type { Job, State } from "../state.ts";
+import { stepsOf } from "../steps/steps.ts";
+import type { Child, Parent } from "./flow.ts";
+
+export interface Match {
+  readonly record: Child;
+  /** Absent for an inherited child, which only the archive knows. */
+  readonly child?: Job;
+}
+
+/** An identical submit takes precedence over one with other options, and then the oldest child does. */
+export function findChild(state: State, job: Job, parent: Parent): Match | undefined {
+  const family = job.flow?.families.get(parent.task);
+  if (!family || (parent.attempt === 1 && !family.inherited)) return undefined;
+  // A checkpoint skips submits as a step does, but nothing says which.
+  const own = job.saves?.byTask.has(parent.task) ? { ...parent, work: undefined } : parent;
+  const fitOf = (record: Child) =>
+    // Each child with changing parts would cost a new start, and would be stale again after it.
+    record.inParts && family.startedOver > 0 ? undefined : fit(record, own);
+  let loose: Match | undefined;
+  let unrecorded: Match | undefined;
+  for (const record of family.inherited?.values() ?? []) {
+    const how = fitOf(record);
+    if (how === "exact") return { record };
+    if (how) loose ??= { record };
+  }
+  for (const [number, record] of family.children) {
+    const how = fitOf(record);
+    if (!how) continue;
+    const match = { record, child: jobNumbered(state, number) };
+    // An earlier release may have replaced such a child, so only the newest of them can run again.
+    if (record.first === undefined && lacksOutcome(match.child, record)) unrecorded = match;
+    else if (how === "exact") return match;
+    else loose ??= match;
+  }
+  const mayContinue = state.featureLevel >= tenthLevel && parent.work !== undefined;
+  return (mayContinue ? unrecorded : undefined) ?? loose;
+}
+
+function fit(record: Child, { attempt, body, work, step }: Parent): "exact" | "loose" | undefined {
+  if (record.attempt >= attempt || record.isContinued) return undefined;
+  const knowsSteps = record.step !== undefined && step !== undefined;
+  if (knowsSteps && record.step !== step) return undefined;
+  if (record.body === body || (record.born === 0 && body.startsWith(record.body))) return "exact";
+  return knowsSteps && record.work === work ? "loose" : undefined;
+}
+
+/** Whether a submit gets this child of its own job as it is. Otherwise the child runs again. */
+export function isClaimable(job: Job, task: number, { record, child }: Match): boolean {
+  if (!child) return false;
+  return !lacksOutcome(child, record) || record.final !== undefined || onlyResumes(job, task);
+}
+
+/** The failure of an invoked child is its step's, unless the child never got its inputs from its parent. */
+function lacksOutcome(child: Job, record: Child): boolean {
+  if (!isUnsuccessful(child)) return false;
+  return !isInvoke(record) || lacksInputs.includes(child.stopping?.reason ?? 0);
+}
+
+const lacksInputs: readonly number[] = [endReasons.clientGone.code, endReasons.replaced.code];
+
+/** A task that has not failed since its last wait must see what it would have seen without the suspension. */
+function onlyResumes(job: Job, task: number): boolean {
+  const hasFailed = Boolean(job.tasks.run?.failures[task]) || job.laterRetries?.has(task);
+  return !hasFailed && (stepsOf(job, task)?.lastEnd ?? 0) > 0;
+}
+
+/** Whether the job has ended without success, or is about to. */
+export function isUnsuccessful({ ended, stopping }: Job): boolean {
+  return stopping !== null || (ended !== "" && ended !== "succeeded");
+}
+
+const stepPrefix = "step ";
+
+/** What stands for the body of an invoked child, which is found by the name of its step whatever its input is. */
+export function stepBody(name: string): string {
+  return stepPrefix + name;
+}
+
+export function isInvoke({ body }: Pick<Child, "body">): boolean {
+  return body.startsWith(stepPrefix);
+}
+
+/** The record by which the task has, or has claimed, this job. */
+export function recordOf(job: Job | undefined, task: number, child: JobNumber): Child | undefined {
+  const family = job?.flow?.families.get(task);
+  if (!family) return undefined;
+  const own = family.children.get(child);
+  if (own && !own.isContinued) return own;
+  for (const records of [family.inherited, family.children]) {
+    for (const record of records?.values() ?? []) if (record.reused === child) return record;
+  }
+  return own;
+}

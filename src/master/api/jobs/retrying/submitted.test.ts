@@ -1,0 +1,317 @@
+// What the submits of a parent get when it runs again, in another attempt or a manual retry. The tests play the worker w1.
+
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
+import { taskOrigin } from "../../../../core/steps/origin.ts";
+import { stepKey } from "../../../../lib/step-key.ts";
+import { endReasons, stepsLabel } from "../../../../protocol/model.ts";
+import { childName, outsideSteps, type StepAsk } from "../../../../protocol/model/steps.ts";
+import { ApiWorld, commandSpec } from "../../api-world.fixture.ts";
+import type { Holder } from "../../tokens/holders.fixture.ts";
+import { fail, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
+
+let world: ApiWorld;
+beforeEach(async () => {
+  world = await ApiWorld.open();
+  const manifest = manifestOf(["order", "pay", "ship"]);
+  const tasks = manifest.tasks.map((task) => ({ ...task, undo: task.name === "ship" }));
+  const labels = { [stepsLabel.name]: stepsLabel.value };
+  await world.register("w1", { cpu: 64_000, memory: 1e9 }, { ...manifest, tasks }, labels);
+});
+afterEach(() => world[Symbol.asyncDispose]());
+
+const code = { kind: "app" };
+const call = { code: "c", after: 0 };
+const value = (name: string): StepAsk => ({ type: "value", name, value: "1", call });
+const retrying = { retry: { attempts: 9, backoffMs: 0 } };
+let requests = 0;
+
+interface Submit {
+  readonly spec?: object;
+  /** Null for a worker that does not say. */
+  readonly step?: string | null;
+  readonly open?: boolean;
+}
+
+/** The current attempt of a job with one task. */
+class Attempt {
+  readonly id: string;
+  readonly number: number;
+  readonly #pass: Holder;
+
+  constructor(id: string, number: number, pass: Holder) {
+    this.id = id;
+    this.number = number;
+    this.#pass = pass;
+  }
+
+  static async of(id: string, number = 1): Promise<Attempt> {
+    return new Attempt(id, number, await running(world, id, 0, number));
+  }
+
+  async submit(inputs: unknown[], { spec, step = outsideSteps, open }: Submit = {}) {
+    const path = step === null ? "/v1/jobs" : `/v1/jobs?step=${step}`;
+    const body = { spec: { task: "pay", code, ...spec }, inputs, open };
+    return String((await this.post(path, body))["id"]);
+  }
+
+  /** Submits the first input with the job, and the second in a part. Returns the job and any refusal. */
+  async submitInParts(first: string, second: string) {
+    const id = await this.submit([first], { open: true });
+    const part = { ...this.#pass, body: `"${second}"\n`, type: "application/x-ndjson" };
+    const sent = await world.call("PUT", `/v1/jobs/${id}/parts/1?first=1`, part);
+    const close = () => world.post(`/v1/jobs/${id}/close`, { parts: 2 }, this.#pass);
+    return { id, refusal: sent.json["code"] ?? (await close()).json["code"] };
+  }
+
+  async post(path: string, body: object) {
+    const { json, text, status } = await world.post(path, body, this.#pass);
+    expect(status, text).toBeLessThan(300);
+    return json;
+  }
+
+  record(...add: StepAsk[]) {
+    return this.post("/v1/attempt/steps", { after: 0, request: ++requests, add, version: 2 });
+  }
+
+  pass(child: string) {
+    return this.post("/v1/attempt/passed", { children: [child] });
+  }
+
+  async next(): Promise<Attempt> {
+    await fail(world, this.id, 0, this.number);
+    return Attempt.of(this.id, this.number + 1);
+  }
+
+  async retried(body = {}): Promise<Attempt> {
+    await world.report(w1, this.id, [{ attempt: this.number, code: endReasons.finalError.code }]);
+    return Attempt.of(String((await retry(this.id, body))["id"]));
+  }
+}
+
+async function retry(id: string, body = {}) {
+  const { json, text } = await world.post(`/v1/jobs/${id}/retry`, body);
+  expect(json["code"], text).toBeUndefined();
+  return json;
+}
+
+const parent = async () =>
+  Attempt.of(await world.submit([null], {}, { task: "order", code, ...retrying }));
+const tasksOf = (id: string) => world.assigned(w1, id).map(({ task }) => task);
+
+function keyOf(id: string, task: number): string {
+  return world.master.loop.peek(({ jobs, jobNumbers }) => {
+    const job = jobs.get(jobNumbers.get(id) ?? 0);
+    return job ? stepKey(taskOrigin(job, task), "charge") : id;
+  });
+}
+
+async function resultsOf(id: string): Promise<unknown[]> {
+  const { text } = await world.get(`/v1/jobs/${id}/results`);
+  const lines = text.trim().split("\n");
+  return lines.map((line) => (line.startsWith("@") ? undefined : (JSON.parse(line) as unknown)));
+}
+
+/** A map whose first and last tasks have succeeded. */
+async function partlyFailed(attempt: Attempt, spec = {}): Promise<string> {
+  const child = await attempt.submit(["a", "b", "c"], { spec });
+  await running(world, child, 2);
+  const result = (task: number) => ({ task, value: Buffer.from(`"r${task}"`) });
+  await world.report(w1, child, [result(0), result(2)]);
+  await fail(world, child, 1);
+  return child;
+}
+
+const ways = {
+  "another attempt": (attempt: Attempt) => attempt.next(),
+  "a manual retry": (attempt: Attempt) => attempt.retried(),
+};
+
+describe.each(Object.entries(ways))("%s", (_name, again) => {
+  test.each([
+    [{ timeouts: { runMs: 5_000 }, priority: 3, retry: { attempts: 4 } }, true],
+    [{ needs: { amounts: { memory: 9_000 } } }, true],
+    [{ needs: { required: { zone: "b" } } }, false],
+    [{ queue: "eu" }, false],
+    [{ labels: { mode: "live" } }, false],
+    [{ task: "ship" }, false],
+  ])("with %j finds the child: %s", async (spec, isFound) => {
+    const first = await parent();
+    const child = await first.submit(["a"]);
+    await succeed(world, child);
+    expect((await (await again(first)).submit(["a"], { spec })) === child).toBe(isFound);
+  });
+
+  test("keeps equal submits apart, and serves an identical one first", async () => {
+    const first = await parent();
+    const urgent = { spec: { priority: 5 } };
+    const children = [await first.submit(["a"]), await first.submit(["a"], urgent)];
+    for (const child of children) await succeed(world, child);
+    const next = await again(first);
+    expect(await next.submit(["a"], urgent)).toBe(children[1]);
+    const others = await Promise.all([next.submit(["a"], urgent), next.submit(["a"])]);
+    expect(others.filter((id) => children.includes(id))).toEqual([children[0]]);
+  });
+
+  test("gives the child of a step only to that step", async () => {
+    const first = await parent();
+    const done = await first.submit(["a"], { step: "done" });
+    const open = await first.submit(["a"], { step: "open" });
+    for (const child of [done, open]) await succeed(world, child);
+    await first.record(value("done"));
+    const next = await again(first);
+    expect([done, open]).not.toContain(await next.submit(["a"]));
+    expect(await next.submit(["a"], { step: "open" })).toBe(open);
+  });
+
+  test("matches only identical submits of a worker that does not name its steps", async () => {
+    const first = await parent();
+    const child = await first.submit(["a"], { step: null });
+    await succeed(world, child);
+    const next = await again(first);
+    expect(await next.submit(["a"], { spec: { priority: 1 } })).not.toBe(child);
+    expect(await next.submit(["a"])).toBe(child);
+  });
+
+  test("runs only the unsuccessful tasks of a child again, with their numbers, keys and steps", async () => {
+    const first = await parent();
+    const child = await first.submit(["a", "b", "c"]);
+    const add = { after: 0, request: ++requests, add: [value("reserve")], version: 2 };
+    await world.post("/v1/attempt/steps", add, await running(world, child, 1));
+    await world.report(w1, child, [{ task: 2, value: Buffer.from('"c"') }]);
+    for (const task of [0, 1]) await fail(world, child, task);
+    const run = await (await again(first)).submit(["a", "b", "c"]);
+    await expect.poll(() => tasksOf(run)).toEqual([0, 1]);
+    expect(keyOf(run, 1)).toBe(keyOf(child, 1));
+    expect((await world.get(`/v1/jobs/${run}/steps?task=1`)).json).toMatchObject({
+      items: [{ name: "reserve" }],
+    });
+    await world.work(w1, run);
+    expect(await resultsOf(run)).toEqual(["a", "b", "c"]);
+    expect(await viewOf(world, child)).toMatchObject({ retriedBy: run });
+  });
+
+  test("gets the same failure once the parent has continued past it", async () => {
+    const first = await parent();
+    const child = await partlyFailed(first);
+    await first.pass(child);
+    expect(await (await again(first)).submit(["a", "b", "c"])).toBe(child);
+  });
+
+  test("keeps what a manual retry of the child has achieved", async () => {
+    const first = await parent();
+    const child = await partlyFailed(first);
+    await world.work(w1, String((await retry(child))["id"]));
+    const run = await (await again(first)).submit(["a", "b", "c"]);
+    expect(await viewOf(world, run)).toMatchObject({ state: "succeeded", attempts: 0 });
+    expect(await resultsOf(run)).toEqual(["r0", "b", "r2"]);
+  });
+
+  test("keeps the successes of a map over the outputs of a child that runs again", async () => {
+    const first = await parent();
+    const over = (attempt: Attempt, job: string) =>
+      attempt.submit([job, job, job], { spec: { after: [{ job, mode: "each" }] } });
+    const upstream = await partlyFailed(first);
+    const paired = await over(first, upstream);
+    for (const task of [0, 2]) await succeed(world, paired, task);
+    const next = await again(first);
+    const upstreamRun = await next.submit(["a", "b", "c"]);
+    const run = await over(next, upstreamRun);
+    await succeed(world, upstreamRun, 1);
+    await expect.poll(() => tasksOf(run)).toEqual([1]);
+  });
+
+  test.each([
+    ["b", undefined],
+    ["x", "part_differs"],
+  ])("compares inputs in parts before a task runs again: %s", async (second, refusal) => {
+    const first = await parent();
+    const { id: child } = await first.submitInParts("a", "b");
+    await succeed(world, child, 0);
+    await fail(world, child, 1);
+    const run = await (await again(first)).submitInParts("a", second);
+    expect(run.refusal).toBe(refusal);
+    await expect.poll(() => tasksOf(run.id)).toEqual(refusal ? [] : [1]);
+  });
+
+  test("continues the children of a command", async () => {
+    const first = await Attempt.of(await world.submit([null], {}, retrying));
+    const child = await partlyFailed(first, commandSpec);
+    const spec = { ...commandSpec, priority: 2 };
+    const run = await (await again(first)).submit(["a", "b", "c"], { spec, step: null });
+    expect(await viewOf(world, run)).toMatchObject({ retryOf: child });
+    await expect.poll(() => tasksOf(run)).toEqual([1]);
+  });
+});
+
+test("a child runs again and again with its first keys, across attempts and retries", async () => {
+  let attempt = await parent();
+  const child = await partlyFailed(attempt);
+  for (const again of [...Object.values(ways), ...Object.values(ways)]) {
+    attempt = await again(attempt);
+    const run = await attempt.submit(["a", "b", "c"]);
+    await fail(world, run, 1);
+    expect([keyOf(run, 1), await resultsOf(run)]).toEqual([
+      keyOf(child, 1),
+      ["r0", undefined, "r2"],
+    ]);
+  }
+});
+
+test("a parent that resumes after a wait sees a failure that it has not read yet", async () => {
+  const first = await parent();
+  const child = await partlyFailed(first);
+  await first.record({ type: "wait", name: "go", ms: 60_000, call });
+  await world.report(w1, first.id, [{ code: endReasons.suspended.code }]);
+  await world.post(`/v1/jobs/${first.id}/events/go`, {});
+  const resumed = await Attempt.of(first.id, 2);
+  expect(await resumed.submit(["a", "b", "c"])).toBe(child);
+  expect(await (await resumed.next()).submit(["a", "b", "c"])).not.toBe(child);
+});
+
+test("an undone task waits for its undo, and gets new keys", async () => {
+  const first = await parent();
+  const child = await partlyFailed(first, { task: "ship" });
+  const run = await (await first.next()).submit(["a", "b", "c"], { spec: { task: "ship" } });
+  expect(await viewOf(world, run)).toMatchObject({ counts: { succeeded: 2, waiting: 1 } });
+  expect(keyOf(run, 1)).not.toBe(keyOf(child, 1));
+});
+
+describe("a manual retry", () => {
+  test("from the start has new children", async () => {
+    const first = await parent();
+    const child = await first.submit(["a"]);
+    await succeed(world, child);
+    expect(await (await first.retried({ fromStart: true })).submit(["a"])).not.toBe(child);
+  });
+
+  test("from a step discards only the children of the steps that it discards", async () => {
+    const first = await parent();
+    const inside = await first.submit(["a"], { step: "bill" });
+    const outside = await first.submit(["b"]);
+    for (const child of [inside, outside]) await succeed(world, child);
+    await first.record({ type: "error", name: "bill", value: "{}", call });
+    const next = await first.retried({ from: "bill" });
+    expect(await next.submit(["a"], { step: "bill" })).not.toBe(inside);
+    expect(await next.submit(["b"])).toBe(outside);
+  });
+
+  test("from a child's final failure runs its failed tasks again", async () => {
+    const first = await parent();
+    const child = await partlyFailed(first);
+    await first.pass(child);
+    const run = await (await first.retried({ from: childName(child) })).submit(["a", "b", "c"]);
+    await expect.poll(() => tasksOf(run)).toEqual([1]);
+  });
+
+  test("warns of a child that an older worker may have submitted in a finished step", async () => {
+    const first = await parent();
+    const child = await first.submit(["a"], { step: null });
+    await succeed(world, child);
+    await first.record(value("bill"));
+    await world.report(w1, first.id, [{ code: endReasons.finalError.code }]);
+    const { id, warnings } = await retry(first.id);
+    expect(warnings).toEqual([expect.stringContaining(child)]);
+    expect(await (await Attempt.of(String(id))).submit(["a"])).not.toBe(child);
+  });
+});
