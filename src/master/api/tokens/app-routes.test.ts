@@ -53,7 +53,7 @@ const bodies: Partial<Record<RouteName, object>> = {
   setQueue: json({ weight: 2 }),
   setSchedule: json({ everyMs: 86_400_000, task: "order" }),
   attemptSteps: json({ after: 0 }),
-  passed: { children: [] },
+  passed: json({ children: [] }),
   putSmallPayloads: json({ payloads: [] }),
   putPayload: noBytes,
   pushLogs: noBytes,
