@@ -368,10 +368,10 @@ export class SimSlot implements Slot {
     const { runMs } = this.job.timeouts;
     const { running } = this;
     const isRunning = () => this.running === running && running?.cancelCode === undefined;
-    const name = `${this.job.id}/${next.task}`;
     const finish = () =>
       this.#soon(0, "resumes", () => isRunning() && this.#run(next, { ...input, run: 0 }));
-    if (runMs === 0 && world.stalls?.hangs(plan.id, name, finish)) return;
+    const hang = { job: this.job.id, task: next.task, finish };
+    if (runMs === 0 && world.stalls?.hangs(plan.id, hang)) return;
     const late = runMs > 0 && input.run > runMs;
     const outgrows = world.memory?.outgrows(this.job, next.task, next.attempt);
     const own = outgrows ? endReasons.outOfMemory.code : codeOf(input, next.attempt);

@@ -1,6 +1,7 @@
 // Adds a fault that outlasts all the others. It is removed only when the work has finished in spite of it, or the leader
 // has reported it. The oracle reads only which attempts have returned, and the problems that the status would show.
 
+import { isEnded } from "../../../src/core/columns.ts";
 import { ofWorkers } from "../../../src/master/health/troubles/of-workers.ts";
 import { pastLimits } from "../../../src/protocol/limits/past.ts";
 import { hashText } from "../random.ts";
@@ -18,17 +19,22 @@ const reportMs = pastLimits.stallFactor * 60_000 + 120_000;
 const recoveryMs = 240_000;
 const partitionMs = 86_400_000;
 
+interface Hang {
+  readonly job: string;
+  readonly task: number;
+  /** Called when the fault is removed. */
+  readonly finish: () => void;
+}
+
 type Until = (end: number, isDone: () => boolean) => Generator<void, boolean>;
 
 export class SimStalls {
   readonly counts: Record<string, number> = {};
-  /** Set once an attempt hangs. If it fails when it is released, its silence still counts against its retries. */
-  mayBeReported = false;
   readonly #world: World;
   readonly #fault: Fault;
   readonly #worker: SimWorker;
   readonly #beginsAt: number;
-  readonly #hung: (() => void)[] = [];
+  readonly #hung: Hang[] = [];
   #isRemoved = false;
 
   constructor(world: World) {
@@ -41,8 +47,18 @@ export class SimStalls {
     this.#beginsAt = stalls.float() * world.knobs.faultsMs * 0.5;
   }
 
-  /** Returns true if the attempt hangs. `finish` is then called when the fault is removed. */
-  hangs(worker: string, task: string, finish: () => void): boolean {
+  /** If a released attempt fails, its silence counts against its retries. So a stall may last until the task ends. */
+  get mayBeReported(): boolean {
+    const { jobs, jobNumbers } = this.#world.checker.shadow;
+    return this.#hung.some(({ job: id, task }) => {
+      const job = jobs.get(jobNumbers.get(id) ?? 0);
+      return job?.ended === "" && !isEnded(job.tasks, task);
+    });
+  }
+
+  /** Returns true if the attempt hangs. */
+  hangs(worker: string, hang: Hang): boolean {
+    const task = `${hang.job}/${hang.task}`;
     if (this.#isRemoved || this.#world.timeline.now < this.#beginsAt) return false;
     const isHit =
       this.#fault === "hung task"
@@ -50,8 +66,7 @@ export class SimStalls {
         : this.#fault === "idle worker" && worker === this.#worker.plan.id;
     if (!isHit) return false;
     this.#world.timeline.trace(`task ${task} hangs on ${worker}`);
-    this.#hung.push(finish);
-    this.mayBeReported = true;
+    this.#hung.push(hang);
     return true;
   }
 
@@ -89,7 +104,7 @@ export class SimStalls {
   #remove(): void {
     this.#world.timeline.trace(`the lasting fault is removed (${this.#fault})`);
     this.#isRemoved = true;
-    for (const finish of this.#hung) finish();
+    for (const { finish } of this.#hung) finish();
     if (this.#fault !== "one-way partition") return;
     for (const wire of this.#worker.wires) {
       wire.heal();
