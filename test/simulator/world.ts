@@ -251,8 +251,7 @@ export class World {
     ) {
       this.fail(`liveness: ${services.settle()}`);
     }
-    const leftMs = this.apps ? appSettleMs : settleMs;
-    const settled = yield* this.#until(this.timeline.now + leftMs, () => isSettled(this));
+    const settled = yield* this.#settle();
     if (!settled) this.fail(`liveness: ${unsettledText(this)}\n${stuckText(this)}`);
     finalChecks(this);
     const rest = this.data ?? this.work ?? this.objects;
@@ -262,6 +261,16 @@ export class World {
     ) {
       this.fail(`liveness: ${rest.settle()}`);
     }
+  }
+
+  /** The time that rates impose depends only on the workload, so it does not count against the bound. */
+  *#settle(): Generator<void, boolean> {
+    for (let leftMs = this.apps ? appSettleMs : settleMs; leftMs > 0;) {
+      const before = this.work?.ratedMs ?? 0;
+      if (yield* this.#until(this.timeline.now + leftMs, () => isSettled(this))) return true;
+      leftMs = (this.work?.ratedMs ?? 0) - before;
+    }
+    return false;
   }
 
   /** The first master starts at once. The others find it leading, or compete with it. */
