@@ -25,7 +25,7 @@ const tell = defineTask({
 
 export const report = defineTask({
   name: "report",
-  run: async (shops: string[], { skein, job, labels }) => {
+  run: async (shops: string[], { invokeAllSettled, skein, job, labels }) => {
     // The label has the time that was meant, so a run that comes late still reports the right day.
     const yesterday = Date.parse(labels["scheduled"] ?? "") - 86_400_000;
     const day = new Date(yesterday).toISOString().slice(0, 10);
@@ -43,10 +43,10 @@ export const report = defineTask({
       },
     );
 
-    const each = await skein.map(
-      sales,
-      shops.map((shop) => ({ shop, day })),
-    );
-    return (await each.results()).reduce((sum, sold) => sum + sold, 0);
+    const questions = shops.map((shop) => ({ shop, day }));
+    const outcomes = await invokeAllSettled("ask-shops", sales, questions);
+    const missing = shops.filter((_, i) => outcomes[i]?.state !== "succeeded");
+    if (missing.length > 0) throw new Error(`no sales figures from ${missing.join(", ")}`);
+    return outcomes.reduce((sum, one) => sum + (one.state === "succeeded" ? one.value : 0), 0);
   },
 });

@@ -1,5 +1,6 @@
 // The members of a task's context with which it waits without a process.
 
+import type { TaskError } from "../protocol/model.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { Task } from "./task.ts";
@@ -11,6 +12,11 @@ export type InvokeOptions = Omit<
   SubmitOptions<Cores>,
   "key" | "unique" | "uniqueScope" | "overlap" | "detached" | "outlive" | "signal"
 >;
+
+/** How one task of `ctx.invokeAllSettled` ended. `skein why` shows an error's stack. */
+export type InvokeOutcome<Output> =
+  | { readonly state: "succeeded"; readonly value: Output }
+  | { readonly state: "failed" | "cancelled"; readonly error: Omit<TaskError, "stack" | "tail"> };
 
 /** A step's value is serialized like a result, so a Date becomes a string. The exception is undefined, which is preserved. */
 export type StepValue<Value> = Value extends void ? undefined : Json<Value>;
@@ -85,4 +91,18 @@ export interface StepContext {
     inputs: Iterable<NoInfer<Input>>,
     options?: InvokeOptions,
   ) => Promise<Output[]>;
+  /**
+   * Like `invokeAll`, but returns every outcome instead of throwing if a task fails, as `Promise.allSettled` does.
+   * The failures are recorded too, so a retry of this task does not run them again.
+   *
+   * @example
+   * const outcomes = await ctx.invokeAllSettled("mails", mail, users);
+   * const unreached = users.filter((_, i) => outcomes[i]?.state !== "succeeded");
+   */
+  readonly invokeAllSettled: <Input, Output>(
+    name: string,
+    task: Task<Input, Output>,
+    inputs: Iterable<NoInfer<Input>>,
+    options?: InvokeOptions,
+  ) => Promise<InvokeOutcome<Output>[]>;
 }

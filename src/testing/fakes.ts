@@ -83,6 +83,7 @@ export function fakeTaskContext<Setup = undefined>(
     stopWaiting: async () => null,
     invoke: noChildren,
     invokeAll: noChildren,
+    invokeAllSettled: noChildren,
     checkpoint,
     save: checkpoint,
     lastCheckpoint,

@@ -304,6 +304,51 @@ test("a step whose value cannot be recorded runs once, and only a use of that va
   expect([effects, warnings.length]).toEqual([["post", "post"], 2]);
 });
 
+describe("invokeAllSettled", () => {
+  const half = (n: number) => {
+    effects.push(`half ${n}`);
+    if (n % 2) throw Object.assign(new RangeError("odd"), { code: "odd" });
+    return n / 2;
+  };
+  const child = defineTask({ name: "half", run: half });
+
+  test.each([
+    ["children", {}],
+    ["stubs", { half }],
+  ])("runs %s after a failed one, and none again after a wait", async (_, children) => {
+    const run = async (ctx: TaskContext) => {
+      const outcomes = await ctx.invokeAllSettled("halves", child, [1, 4]);
+      await ctx.sleep("night", "1d");
+      return outcomes;
+    };
+    expect((await ran(run, { children })).result).toEqual([
+      { state: "failed", error: { name: "RangeError", message: "odd", fields: { code: "odd" } } },
+      { state: "succeeded", value: 2 },
+    ]);
+    expect(effects).toEqual(["half 1", "half 4"]);
+  });
+
+  test("takes over the results that an invokeAll recorded before a deploy", async () => {
+    const { result } = await ran(async (ctx) => {
+      const isDeployed = ctx.attempt > 2;
+      const all = await (isDeployed ? ctx.invokeAllSettled : ctx.invokeAll)("halves", child, [4]);
+      await ctx.sleep("night", "1d");
+      return all;
+    });
+    expect([result, effects]).toEqual([[{ state: "succeeded", value: 2 }], ["half 4"]]);
+  });
+
+  test("fails only a read of a result that could not be stored", async () => {
+    const children = { half: (n: number) => (n > 0 ? n : new Blob([])) };
+    const run = async (ctx: TaskContext) => {
+      const [lost, kept] = await ctx.invokeAllSettled("halves", child, [0, 1]);
+      expect(() => lost?.state === "succeeded" && lost.value).toThrow("could not be stored");
+      return kept;
+    };
+    expect((await ran(run, { children })).result).toEqual({ state: "succeeded", value: 1 });
+  });
+});
+
 test("a sleep whose time has passed ends at once", async () => {
   expect((await ran((ctx) => ctx.sleep("due", -5_000))).elapsedMs).toBe(0);
 });

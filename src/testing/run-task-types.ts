@@ -13,7 +13,7 @@ export interface RunTaskOptions {
   /** Advances the task's `Date` with its waits, so that a loop reaches its deadline. The test's own date is unaffected. */
   readonly advanceDate?: boolean | undefined;
   /**
-   * Stubs the children of `ctx.invoke` and `ctx.invokeAll`, by the name of the step or of the task. It is
+   * Stubs the children of `ctx.invoke`, `invokeAll` and `invokeAllSettled`, by the name of the step or of the task. It is
    * called once for each input. Other children run for real, like this task.
    */
   readonly children?: Readonly<Record<string, (input: never) => unknown>> | undefined;

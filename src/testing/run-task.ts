@@ -9,6 +9,7 @@ import { decodeValue } from "../protocol/data/decode.ts";
 import { parseDuration } from "../protocol/data/duration.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { toPlain } from "../protocol/data/plain-json.ts";
+import { successfulOutcome, unsuccessfulOutcome } from "../protocol/data/recorded-outcomes.ts";
 import { isRetryAfter } from "../protocol/data/retry-after.ts";
 import { emittedJson } from "../protocol/data/stream-items.ts";
 import {
@@ -26,6 +27,7 @@ import { sizeText } from "../protocol/text.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
 import type { Skein, Task, TaskContext } from "../sdk/index.ts";
 import type { InputSchema } from "../worker/slots/child/slot-scope.ts";
+import { errorFields } from "../worker/slots/common/error-fields.ts";
 import { issuesText } from "../worker/slots/common/input-issues.ts";
 import { awaitable, whyNotStored } from "../worker/slots/common/returned-value.ts";
 import { isFinalError, toTaskError } from "../worker/slots/common/task-errors.ts";
@@ -403,7 +405,7 @@ async function childResults(
   { children = {}, context, advanceDate }: RunTaskOptions,
   place: Required<FlowPosition> & Pick<Trial, "childValues">,
 ): Promise<unknown[]> {
-  const { name, input, isMany } = invocation;
+  const { name, input, isMany, isSettled } = invocation;
   const task = invokedTask(invocation);
   const standIn = [name, task.name].find((one) => Object.hasOwn(children, one));
   const inherited = context?.skein && { skein: context.skein };
@@ -413,15 +415,22 @@ async function childResults(
     context: { ...inherited, stepKey: fakeTaskContext({ job: seed, task: index }).stepKey },
   });
   const results: unknown[] = [];
-  for (const one of isMany ? (input as Iterable<unknown>) : [input]) {
-    if (standIn === undefined) {
-      const run = runWith(task, one, optionsOf(results.length), place);
-      place.runs.push(run);
-      results.push((await run).result);
-    } else {
+  const resultOf = async (one: unknown) => {
+    if (standIn !== undefined) {
       const { input: value } = await validatedInput({ task }, encodeValue(one ?? null));
-      results.push(storedResult(await awaitable(children[standIn]?.(value as never))));
+      return storedResult(await awaitable(children[standIn]?.(value as never)));
     }
+    const run = runWith(task, one, optionsOf(results.length), place);
+    place.runs.push(run);
+    return (await run).result;
+  };
+  const failureOf = (error: unknown) => {
+    const state = place.stop.aborted ? "cancelled" : "failed";
+    return unsuccessfulOutcome(state, { ...toTaskError(error), ...errorFields(error) });
+  };
+  for (const one of isMany ? (input as Iterable<unknown>) : [input]) {
+    const result = resultOf(one);
+    results.push(await (isSettled ? result.then(successfulOutcome, failureOf) : result));
     place.childValues.set(name, { value: isMany ? results : results[0] });
   }
   return results;

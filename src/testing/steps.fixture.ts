@@ -43,6 +43,18 @@ export const order = defineTask({
   },
 });
 
+export const bulky = defineTask({ name: "bulky", run: (): unknown => new Blob([]) });
+
+export const tolerant = defineTask({
+  name: "tolerant",
+  async run(_: null, ctx) {
+    const outcomes = await ctx.invokeAllSettled("some", double, [1, -1, 3]);
+    const [unstored] = await ctx.invokeAllSettled("unstored", bulky, [null]);
+    await ctx.waitFor("checked", { timeout: "1h" });
+    return { outcomes, unstored: unstored?.state };
+  },
+});
+
 export const napper = defineTask({ name: "napper", run: (_: null, ctx) => ctx.sleep("nap", 300) });
 
 /** Leaves behind calls and errors that must not disturb its neighbours. */

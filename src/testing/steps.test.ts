@@ -41,6 +41,22 @@ test.each(["bundled", "named"])(
   },
 );
 
+test("neither a replay nor a retry runs the tasks of an invokeAllSettled again", async () => {
+  const { jobId } = await skein.enqueue("tolerant");
+  const waitsOf = async () => (await skein.client.job(jobId)).suspended?.waits;
+  await expect.poll(waitsOf, { timeout: 20_000 }).toMatchObject([{ name: "checked" }]);
+  await skein.client.cancelJob(jobId);
+  const retry = await skein.job(jobId).retry();
+  await skein.client.sendEvent(retry.id, "checked");
+  const outcomes = [
+    { state: "succeeded", value: 2 },
+    { state: "failed", error: { name: "RangeError", message: "negative" } },
+    { state: "succeeded", value: 6 },
+  ];
+  expect(await retry.results()).toEqual([{ outcomes, unstored: "succeeded" }]);
+  expect((await skein.client.jobs({ filter: `parent:${retry.id}` })).items).toEqual([]);
+});
+
 test("a suspension ends in the wrapper, and what it leaves behind does not retire a shared slot", async () => {
   const { id } = await skein.enqueue("untidy");
   expect(await skein.job("untidy", id).result()).toEqual({

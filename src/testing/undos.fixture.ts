@@ -92,6 +92,7 @@ export const party = defineTask({
       ctx.invoke("declined", fare, 0),
       ctx.invokeAll("list", fare, [2]),
       ctx.invokeAll("some", fare, [3, 0, 4]),
+      ctx.invokeAllSettled("settled", fare, [0, 5]),
     ]),
   undo: (input, _ctx, { values }) => note(input, "repay", { values }),
 });

@@ -126,13 +126,17 @@ test("an undo gets the results that its task never collected, and no cleanup rem
   await untilSuspended(jobId);
   await parties.set({ paused: true });
   await fares.set({ paused: false });
-  await expect.poll(() => fares.counts()).toMatchObject({ succeeded: 2, failed: 2 });
+  await expect.poll(() => fares.counts()).toMatchObject({ succeeded: 2, failed: 3 });
   await skein.client.cancelJob(jobId);
   expect(await fares.delete({ state: "succeeded" })).toMatchObject({ done: 0 });
   await parties.set({ paused: false });
   await undoOf(jobId);
+  const settled = [
+    { state: "failed", error: { name: "Error", message: "declined" } },
+    { state: "succeeded", value: 5 },
+  ];
   expect(ledger()).toEqual([
-    { effect: "repay a", values: { one: 1, list: [2], some: [3, null, 4] } },
+    { effect: "repay a", values: { one: 1, list: [2], some: [3, null, 4], settled } },
   ]);
 });
 

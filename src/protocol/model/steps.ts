@@ -243,3 +243,5 @@ export function withoutMasterFacts(record: StepRecord): StepRecord {
 
 /** Marks a child of `ctx.invokeAll` that may have exactly one task, so that an undo still gets its result as a list. */
 export const listLabel = "skein.list";
+/** The value of that label for a child of `ctx.invokeAllSettled`, whose list has outcomes. */
+export const settledList = "settled";

@@ -1,8 +1,16 @@
-// Reads what an invoked child has achieved, for the undo of a parent that never collected its results (Q17).
+// Reads what an invoked child has achieved, for `invokeAllSettled` and for the undo of a parent that never collected
+// its results (Q17).
 
+import {
+  deliveredOutcomes,
+  successfulOutcome,
+  unsuccessfulOutcome,
+  type RecordedOutcome,
+} from "../../protocol/data/recorded-outcomes.ts";
 import { deferUnusable } from "../../protocol/data/unusable.ts";
-import { listLabel } from "../../protocol/model/steps.ts";
+import { listLabel, settledList } from "../../protocol/model/steps.ts";
 import type { JobView } from "../../protocol/views.ts";
+import type { Outcome } from "../results/outcomes.ts";
 import type { Skein } from "../skein.ts";
 
 /**
@@ -13,15 +21,27 @@ import type { Skein } from "../skein.ts";
  */
 export async function childValue(skein: Skein, child: string) {
   const run = await lastRunOf(skein, child);
+  const outcomes = await outcomesOf(skein, run.id, true);
   const results: unknown[] = [];
-  let tasks = 0;
-  for await (const outcome of skein.job(run.id).outcomes({ whole: true })) {
-    tasks++;
+  for (const outcome of outcomes)
     if (outcome.state === "succeeded") results[outcome.task] = resultOf(outcome);
-  }
   if (results.length === 0) return undefined;
-  results.length = tasks;
-  return { value: tasks > 1 || listLabel in run.labels ? results : results[0] };
+  if (run.labels[listLabel] === settledList)
+    return { value: deliveredOutcomes(outcomes.map(recordedOutcome)) };
+  results.length = outcomes.length;
+  return { value: outcomes.length > 1 || listLabel in run.labels ? results : results[0] };
+}
+
+/** They are in the order of the inputs. */
+export async function outcomesOf(skein: Skein, job: string, whole: boolean) {
+  const outcomes: Outcome<unknown>[] = [];
+  for await (const outcome of skein.job(job).outcomes({ whole })) outcomes.push(outcome);
+  return outcomes.toSorted((a, b) => a.task - b.task);
+}
+
+export function recordedOutcome(outcome: Outcome<unknown>): RecordedOutcome {
+  if (outcome.state === "succeeded") return successfulOutcome(resultOf(outcome));
+  return unsuccessfulOutcome(outcome.state, outcome.error);
 }
 
 /** The child itself has ended before the undo began. A manual retry may not have, and an undo cannot wait for that. */

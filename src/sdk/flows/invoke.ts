@@ -1,7 +1,9 @@
 // Submits the child of a `ctx.invoke` or `ctx.invokeAll`. Its label lets a later attempt find it by its step (Q6).
 
 import { SkeinError } from "../../protocol/errors.ts";
-import { listLabel, stepLabel } from "../../protocol/model/steps.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { listLabel, settledList, stepLabel } from "../../protocol/model/steps.ts";
+import { outcomesOf, recordedOutcome } from "./child-value.ts";
 import type { Skein } from "../skein.ts";
 import type { SubmitOptions } from "../spec.ts";
 import { isTask, type Task } from "../task.ts";
@@ -14,6 +16,7 @@ interface Invocation {
   readonly input: unknown;
   readonly options: unknown;
   readonly isMany: boolean;
+  readonly isSettled?: boolean;
 }
 
 /** With these, the job would not be a child that only its step decides about. */
@@ -38,6 +41,7 @@ export async function submitInvoked(skein: Skein, invocation: Invocation): Promi
     ...given.labels,
     [stepLabel]: name,
     ...(mayLookSingle && { [listLabel]: "true" }),
+    ...(invocation.isSettled && { [listLabel]: settledList }),
   };
   const options = { ...given, labels };
   const job = isMany
@@ -68,14 +72,35 @@ export function invokedTask(invocation: Invocation): Task<unknown, unknown> {
   );
 }
 
-/** The results of a child that may be a retry, with the successes of its earlier runs in their places (Q14). */
-export async function mergedResults(skein: Skein, child: string): Promise<unknown[]> {
+/** With `whole`, the child may be a retry, and the successes of its earlier runs are in their places (Q14). */
+export async function invokedResults(
+  skein: Skein,
+  child: string,
+  { whole, isSettled }: { readonly whole: boolean; readonly isSettled: boolean },
+): Promise<unknown[]> {
   try {
-    return await skein.job(child).results({ whole: true });
+    return await (isSettled
+      ? settledOutcomes(skein, child, whole)
+      : skein.job(child).results({ whole }));
   } catch (cause) {
-    if (!(cause instanceof SkeinError && cause.code === "not_found")) throw cause;
+    if (!(whole && cause instanceof SkeinError && cause.code === "not_found")) throw cause;
     const hint =
       "Cancel the job. Retry it with --from-start if all of its steps are safe to repeat.";
     throw new SkeinError("archive_gone", cause.message, { cause, hint });
   }
+}
+
+/** Recorded outcomes are final. So each input must have one, and none may be due to the parent's own end. */
+async function settledOutcomes(skein: Skein, child: string, whole: boolean): Promise<unknown[]> {
+  const [{ incomplete }, outcomes] = await Promise.all([
+    skein.client.job(child),
+    outcomesOf(skein, child, whole),
+  ]);
+  const { name, text } = endReasons.parentEnded;
+  const isOrphan = outcomes.some(({ reason }) => reason === name);
+  if (!incomplete && !isOrphan) return outcomes.map(recordedOutcome);
+  const why = isOrphan ? `because ${text}` : "before all its inputs were sent";
+  throw new SkeinError("task_failed", `Job ${child} was stopped ${why}.`, {
+    hint: `For details, run skein why ${child}.`,
+  });
 }

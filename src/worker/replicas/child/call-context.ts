@@ -148,6 +148,10 @@ export class CallContext {
     return cannotWait;
   }
 
+  get invokeAllSettled(): () => Promise<never> {
+    return cannotWait;
+  }
+
   /** A call runs alone. */
   get gang(): SlotGang {
     return (this.#gang ??= new SlotGang());

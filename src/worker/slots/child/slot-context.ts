@@ -216,6 +216,10 @@ export class SlotTaskContext {
     return (...call) => this.#steps().invokeAll(...call);
   }
 
+  get invokeAllSettled(): SlotStepCalls["invokeAllSettled"] {
+    return (...call) => this.#steps().invokeAllSettled(...call);
+  }
+
   #steps(): SlotStepCalls {
     return stepCallsOf(SlotTaskContext.stepsOf(this));
   }

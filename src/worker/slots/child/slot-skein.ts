@@ -276,10 +276,10 @@ export class SlotSkein {
           const { submitInvoked } = await import("../../../sdk/flows/invoke.ts");
           return submitInvoked(skein, invocation);
         }),
-      results: (child) => {
+      results: (child, isSettled = false) => {
         const results = this.#useForInvoke(async (skein) => {
-          if (!this.#o.mayBeRetry) return skein.job(child).results();
-          return (await import("../../../sdk/flows/invoke.ts")).mergedResults(skein, child);
+          const { invokedResults } = await import("../../../sdk/flows/invoke.ts");
+          return invokedResults(skein, child, { whole: this.#o.mayBeRetry === true, isSettled });
         });
         const readable = results.catch((error: unknown) => {
           // The step of the invoke records this failure.

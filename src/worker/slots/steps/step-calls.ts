@@ -6,13 +6,14 @@ import type { StepRun } from "./step-run.ts";
 
 export function stepCallsOf(run: StepRun) {
   const invoking =
-    (isMany: boolean) => (name: string, task: unknown, input: unknown, options?: unknown) =>
+    (isMany: boolean, isSettled = false) => (name: string, task: unknown, input: unknown, options?: unknown) =>
       run.invoke({
         name,
         task,
         input: isMany ? captureInputs(input) : capture(input),
         options: capture(options),
         isMany,
+        isSettled,
       });
   return {
     step: (name: string, act: unknown) => run.step(name, act),
@@ -22,6 +23,7 @@ export function stepCallsOf(run: StepRun) {
     stopWaiting: (name: string) => run.stopWaiting(name),
     invoke: invoking(false),
     invokeAll: invoking(true),
+    invokeAllSettled: invoking(true, true),
   };
 }
 

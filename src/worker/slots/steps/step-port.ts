@@ -27,6 +27,8 @@ export interface Invocation {
   readonly input: unknown;
   readonly options: unknown;
   readonly isMany: boolean;
+  /** It is a `ctx.invokeAllSettled`. */
+  readonly isSettled?: boolean;
 }
 
 export interface StepPort {
@@ -37,8 +39,8 @@ export interface StepPort {
   load(line: string): Promise<string>;
   /** Returns the id of the child. */
   submit(invocation: Invocation): Promise<string>;
-  /** The results of a child that has ended. @throws SkeinError `task_failed` */
-  results(child: string): Promise<readonly unknown[]>;
+  /** The results of a child that has ended, or with `isSettled` its `RecordedOutcome`s. @throws SkeinError `task_failed` */
+  results(child: string, isSettled?: boolean): Promise<readonly unknown[]>;
   /**
    * Call this before a step's function. It returns a promise only if the step may not be recordable now. That
    * resolves when recording works again, and rejects if the attempt is aborted or over.

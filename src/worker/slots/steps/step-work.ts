@@ -3,6 +3,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { isInstance } from "../../../lib/untrusted.ts";
+import { deliveredOutcomes } from "../../../protocol/data/recorded-outcomes.ts";
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -314,7 +315,9 @@ export class StepWork {
     if (facts?.unusable !== undefined) return { value: unusableValue(name, facts.unusable) };
     const json = await jsonOf(host, value);
     if (type !== "value") return this.#failure(name, json, n);
-    return { value: json === "" ? undefined : host.decode(json) };
+    const recorded = json === "" ? undefined : host.decode(json);
+    const isSettled = request.type === "child" && request.invocation.isSettled;
+    return { value: isSettled ? deliveredOutcomes(recorded) : recorded };
   }
 
   #failure(name: string, line: string, n: number): Outcome {
@@ -324,11 +327,11 @@ export class StepWork {
   }
 
   /** Records the result of a child that has ended. If that has failed, it returns the error's line instead. */
-  async #collect(call: Call, { isMany }: Invocation): Promise<string | undefined> {
+  async #collect(call: Call, { isMany, isSettled }: Invocation): Promise<string | undefined> {
     const { host, log, errors } = this.#o;
     let results: readonly unknown[];
     try {
-      results = await host.port.results(log.find("child", call.name)?.value ?? "");
+      results = await host.port.results(log.find("child", call.name)?.value ?? "", isSettled);
     } catch (error) {
       if (!(error instanceof SkeinError && error.code === "task_failed")) throw error;
       return errors.thrown(call.name, finalIfLasting(error));
