@@ -187,6 +187,14 @@ describe("a caught error", () => {
     expect(warnings).toContainEqual(expect.stringMatching(/the class CardError.*"charge"/));
   });
 
+  test("of another class causes no warning when it is tested for a declared one", async () => {
+    class OutageError extends Error {}
+    const isCard = (ctx: TaskContext) =>
+      ctx.step("charge", fail(new OutageError())).catch((error) => error instanceof CardError);
+    const { result } = await ran(isCard, { errors: [CardError] });
+    expect([result, warnings]).toEqual([false, []]);
+  });
+
   test("causes no warning if the function only passes it on", async () => {
     const flow = ran((ctx) => ctx.step("charge", fail(new CardError("declined"))), { errors: [] });
     await expect(flow).rejects.toThrow("declined");
@@ -226,6 +234,21 @@ describe("a caught error", () => {
 });
 
 describe("the tries of a step", () => {
+  test.each([
+    ["CardError", new CardError(), 1],
+    ["CardError", new (class ExpiredCard extends CardError {})(), 3],
+    ["Error", Object.assign(new Error(), { name: "Timeout" }), 3],
+  ])("end early if finalErrors has the error's own class (%#)", async (name, error, tries) => {
+    const charge = vi.fn<() => Promise<never>>(fail(error));
+    const task = defineTask({
+      name: "flow",
+      retry: { attempts: 3, finalErrors: [name] },
+      run: (_: null, ctx) => ctx.step("charge", charge),
+    });
+    await expect(runTask(task, null)).rejects.toBe(error);
+    expect(charge).toHaveBeenCalledTimes(tries);
+  });
+
   test("are not used up by failures before it, and only its last one is the last attempt", async () => {
     let starts = 0;
     const lasts: boolean[] = [];

@@ -43,7 +43,7 @@ export interface TaskRetry {
   readonly backoff?: Duration | undefined;
   /** The maximum delay. Defaults to "1m", or to `backoff` if that is longer. */
   readonly backoffMax?: Duration | undefined;
-  /** Names of errors that are never retried. */
+  /** Errors that are never retried, by their `name` or the name of their own class. */
   readonly finalErrors?: readonly string[] | undefined;
   /** A task that exceeds `needs.memory` is retried with twice as much, up to this limit. A number means MiB. */
   readonly memoryMax?: Size | number | undefined;

@@ -42,12 +42,16 @@ export function toTaskError(thrown: unknown): TaskError {
   };
 }
 
-/** Whether an error must not be retried, because the job lists its name or it is marked as final. */
+/** Whether an error must not be retried, because it is marked as final, or the job lists its name or class. */
 export function isFinalError(thrown: unknown, finalErrors: readonly string[]): boolean {
   if (typeof thrown !== "object" || thrown === null) return false;
   const name = textOf(thrown, "name");
   if (name === "SkeinError" && fieldOf(fieldOf(thrown, "details"), "final") === true) return true;
-  return fieldOf(thrown, "final") === true || (name !== undefined && finalErrors.includes(name));
+  if (fieldOf(thrown, "final") === true) return true;
+  // A plain `Error` that was given another name is known only by that name.
+  const isOfClass = (one: string) =>
+    one !== "Error" && one === fieldOf(fieldOf(thrown, "constructor"), "name");
+  return finalErrors.some((one) => one === name || isOfClass(one));
 }
 
 function isErrorLike(thrown: unknown): boolean {

@@ -210,7 +210,7 @@ function lostClass(
 export interface RebuildOptions {
   readonly declared: readonly ErrorClass[];
   /** Called with what the function has looked for, such as "the class CardError". Without it, gaps are not watched. */
-  readonly onGap?: ((what: string) => void) | undefined;
+  readonly onGap?: ((what: string, isInstanceOf?: true) => void) | undefined;
 }
 
 export function rebuild(shape: Shape, how: RebuildOptions): unknown {
@@ -276,7 +276,7 @@ function watchMessage(made: object, message: unknown, onGap: (what: string) => v
 function watchGaps(
   made: object,
   { lost, dropped }: { readonly lost: string | undefined; readonly dropped: readonly string[] },
-  onGap: (what: string) => void,
+  onGap: NonNullable<RebuildOptions["onGap"]>,
 ): void {
   // `Object.create` is declared to return any.
   const above = Object.create(Reflect.getPrototypeOf(made)) as object;
@@ -297,7 +297,7 @@ function watchGaps(
       return Reflect.has(target, name);
     },
     getPrototypeOf(target) {
-      if (lost !== undefined) onGap(`the class ${lost}`);
+      if (lost !== undefined) onGap(`the class ${lost}`, true);
       return Reflect.getPrototypeOf(target);
     },
   };

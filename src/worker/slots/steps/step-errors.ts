@@ -32,6 +32,8 @@ export interface Gap {
   readonly what: string;
   /** The first run got the error itself, so it may have taken another branch. */
   readonly wasLive: boolean;
+  /** An `instanceof` does not reveal which class it tests. If the task declares any, it is taken to be one of those. */
+  readonly isHarmless: boolean;
 }
 
 const retriedMessageChars = 200;
@@ -80,8 +82,10 @@ export class StepErrors {
 
   #rebuilt(step: string, line: string, n: number): unknown {
     const wasLive = recordedIn(line).wasLive === true;
-    const onGap = (what: string) => this.#onGap({ step, n, what, wasLive });
-    return thrownOfLine(line, { declared: this.#declared ?? [], onGap });
+    const declared = this.#declared ?? [];
+    const onGap = (what: string, isInstanceOf = false) =>
+      this.#onGap({ step, n, what, wasLive, isHarmless: isInstanceOf && declared.length > 0 });
+    return thrownOfLine(line, { declared, onGap });
   }
 
   /** Whether the error is the outcome of another call, so that it would be the same in every try. */

@@ -296,7 +296,8 @@ export class StepRun {
   #onGap(gap: Gap): void {
     if (this.#onIdle) return;
     if (gap.wasLive) this.#order.requireCallsAfter(gap);
-    if (!this.#warned.has(gap.step)) this.#host.warn(texts.gapWarning(gap));
+    if (gap.isHarmless || this.#warned.has(gap.step)) return;
+    this.#host.warn(texts.gapWarning(gap));
     this.#warned.add(gap.step);
   }
 
