@@ -1,9 +1,7 @@
-// What a replay shows the function, seen through `runTask`: reads beside waits, errors, tries, values and defaults.
+// What a replay shows the function, seen through `runTask`: reads beside waits, errors, tries and values.
 
-import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { z } from "zod";
 import { defineTask, SkeinError, type TaskContext } from "../sdk/index.ts";
 import { runTask } from "./run-task.ts";
 import type { RunTaskOptions } from "./run-task-types.ts";
@@ -374,22 +372,6 @@ describe("invokeAllSettled", () => {
 
 test("a sleep whose time has passed ends at once", async () => {
   expect((await ran((ctx) => ctx.sleep("due", -5_000))).elapsedMs).toBe(0);
-});
-
-test("a schema's random defaults stay the same after a wait", async () => {
-  const inputs: unknown[] = [];
-  const line = z.object({ key: z.string().default(randomUUID) });
-  let day = 0;
-  const task = defineTask({
-    name: "flow",
-    input: z.object({ lines: z.array(line), at: z.date().default(() => new Date(++day)) }),
-    async run(input, ctx) {
-      inputs.push(structuredClone(input));
-      await ctx.sleep("night", "1d");
-    },
-  });
-  await runTask(task, { lines: [{}, { key: "given" }] });
-  expect(inputs).toEqual([inputs[0], inputs[0]]);
 });
 
 test("an AggregateError without a message says what its inner errors say", async () => {

@@ -22,7 +22,7 @@ import { warnOnce } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
-import type { StepRecord } from "../protocol/model/steps.ts";
+import { inputRecordIn, type StepRecord } from "../protocol/model/steps.ts";
 import { sizeText } from "../protocol/text.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
 import type { Skein, Task, TaskContext } from "../sdk/index.ts";
@@ -33,13 +33,7 @@ import { awaitable, whyNotStored } from "../worker/slots/common/returned-value.t
 import { isFinalError, toTaskError } from "../worker/slots/common/task-errors.ts";
 import { stepCallsOf } from "../worker/slots/steps/step-calls.ts";
 import { AbandonedFunction } from "../worker/slots/child/abandoned-functions.ts";
-import {
-  acceptedInput,
-  acceptedWarning,
-  inputRecorder,
-  rejectedAgain,
-} from "../worker/slots/steps/accepted-input.ts";
-import { defaultsIn, restoreDefaults } from "../worker/slots/steps/input-defaults.ts";
+import { ParsedInput, rejectedAgain } from "../worker/slots/steps/parsed-input.ts";
 import { thrownOfLine } from "../worker/slots/steps/step-errors.ts";
 import { Halt } from "../worker/slots/steps/step-halts.ts";
 import { Suspended, type Invocation } from "../worker/slots/steps/step-port.ts";
@@ -52,7 +46,7 @@ import { abortError, cancelError, MemoryFlow, onCancel } from "./memory-flow.ts"
 import { MemorySteps } from "./memory-steps.ts";
 import { undoName } from "../protocol/apps/undos.ts";
 import { attemptsAsNumber, unlimitedAttempts } from "../protocol/model/unlimited-attempts.ts";
-import { inputRecordIn, undoneTask, type UndoWork } from "../worker/slots/child/undone-task.ts";
+import { undoneTask, type UndoWork } from "../worker/slots/child/undone-task.ts";
 import type { EmittedValue, RanStep, RanTask, RunTaskOptions } from "./run-task-types.ts";
 import { withinRunTimeout } from "./run-timeout.ts";
 import { atRealDate, withDateAhead } from "./virtual-date.ts";
@@ -262,15 +256,15 @@ interface Trial extends FlowPosition {
   abandoned?: AbandonedFunction | undefined;
 }
 
-interface ParsedInput {
+interface AttemptInput {
   readonly input: unknown;
-  readonly inputRecord?: ReturnType<typeof inputRecorder>;
+  readonly parsed?: ParsedInput;
 }
 
 /** Resolves to a `Halt` at a suspension. */
 function attempt(
   trial: Trial,
-  { input, inputRecord }: ParsedInput,
+  { input, parsed }: AttemptInput,
   number: number,
   timeout: AbortSignal,
 ): Promise<unknown> {
@@ -287,7 +281,7 @@ function attempt(
       port,
       code: "test",
       errors: task.errors,
-      inputRecord,
+      input: parsed,
       finalErrors,
       attemptsMax,
       isLast,
@@ -370,7 +364,7 @@ function emitOf({ emitted, base }: Trial, run: StepRun): (value: unknown) => voi
 async function validatedInput(
   trial: Pick<Trial, "task"> & Partial<Trial>,
   json: string,
-): Promise<ParsedInput> {
+): Promise<AttemptInput> {
   const { task, port, undoneRecord } = trial;
   const schema: InputSchema | undefined = task.input;
   if (!schema) return { input: decode(json) };
@@ -378,25 +372,14 @@ async function validatedInput(
     (value) => schema["~standard"].validate(value),
     decode(json),
   );
-  const source = { schema, code: () => "test", given: () => decode(json) };
-  const recorded = port && inputRecordIn(port.records);
-  if (!validated.issues) {
-    const input = validated.value;
-    const defaults = defaultsIn(decode(json), input);
-    restoreDefaults(defaults, [recorded, undoneRecord]);
-    return { input, inputRecord: inputRecorder(source, input, defaults, warn) };
-  }
-  const issues = issuesText(validated.issues);
-  const accepted = acceptedInput(source, [undoneRecord, recorded]);
-  if ("why" in accepted) {
-    const text =
-      (trial.hasStarted ?? undoneRecord)
-        ? rejectedAgain(issues, accepted.why, { isOfApp: true })
-        : issues;
-    throw new SkeinError("bad_input", `${task.name}: ${text}`);
-  }
-  warn(acceptedWarning(issues));
-  return { input: accepted.value };
+  const source = { code: () => "test", given: () => decode(json), warn };
+  const issues = validated.issues ? issuesText(validated.issues) : "";
+  const parsed = new ParsedInput(source, validated.issues ? { issues } : validated);
+  const restored = parsed.restore(port && inputRecordIn(port.records), undoneRecord);
+  if ("value" in restored) return { input: restored.value, parsed };
+  const isFirst = !(trial.hasStarted ?? undoneRecord);
+  const text = isFirst ? issues : rejectedAgain(issues, restored.why, { isOfApp: true });
+  throw new SkeinError("bad_input", `${task.name}: ${text}`);
 }
 
 async function childResults(

@@ -27,7 +27,9 @@ export function deliveredOutcomes(recorded: unknown): unknown[] {
   const items: unknown[] = Array.isArray(recorded) ? recorded : [recorded];
   if (!items.every(isOutcome)) return items.map((value) => ({ state: "succeeded", value }));
   return items.map((one) =>
-    "unusable" in one ? withUnusable({ state: one.state, value: null }, "value", one.unusable) : one,
+    "unusable" in one
+      ? withUnusable({ state: one.state, value: null }, "value", one.unusable)
+      : one,
   );
 }
 

@@ -45,7 +45,7 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * - `woken` ends a provisional suspension, and has a `WakeCause`. Its name is that of the late call, or empty.
  * - `skipped` names a recorded call that a replay did not reach, and has a `SkipCause`. The call's outcome is then
  *   ordered directly after the record `call.after`.
- * - `defaults` has the values that the task's schema added to its input, and its other changes (accepted-input.ts).
+ * - `defaults` says how the task's schema changed its input (input-record.ts). A later one replaces it.
  * - `invoked` has the id of an invoke's first child, so that a retry finds it (Q14). Attempts ignore it.
  *   Since level 10, a submitted child has one too, with `call.submit` and the name that `childName` returns (F2).
  * - `passed` has the name of a submitted child, and the id of the run whose failure the function has continued past.
@@ -70,6 +70,10 @@ export function isInterrupted({ type, call }: Pick<StepRecord, "type" | "call">)
 /** Whether the record has a value that a step returned, which may refer to stored payloads. */
 export function hasStepValue(record: Pick<StepRecord, "type" | "call">): boolean {
   return record.type === "value" || isInterrupted(record);
+}
+
+export function inputRecordIn(records: readonly StepRecord[]): string | undefined {
+  return records.findLast(({ type }) => type === "defaults")?.value;
 }
 
 /** The `value` of an interrupted step whose value could not be recorded. It is not JSON. */

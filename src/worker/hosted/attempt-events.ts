@@ -61,6 +61,11 @@ export class AttemptEvents implements RunnerWatcher {
     this.#listeners.emit("log", { ...(attempt && this.#eventOf(attempt)), level, message, fields });
   }
 
+  problem({ job }: RunnerAttempt, text: string): void {
+    const message = `Job ${job.job} of the task ${job.name}: ${text}`;
+    this.#listeners.emit("problem", { kind: "warning", message });
+  }
+
   settled(attempt: RunnerAttempt, end: FunctionEnd): void {
     const running = this.#running.get(attempt);
     if (running) running.end = end;

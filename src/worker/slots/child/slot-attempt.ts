@@ -13,8 +13,9 @@ import { SlotSkein } from "./slot-skein.ts";
 import { AttemptStalls } from "./slot-stalls.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
 import { isWrapOf } from "./slot-wrap.ts";
+import type { ParsedInput } from "../steps/parsed-input.ts";
 import type { Halt } from "../steps/step-halts.ts";
-import type { Drain, InputRecord, Suspended, FunctionEnd } from "../steps/step-port.ts";
+import type { Drain, Suspended, FunctionEnd } from "../steps/step-port.ts";
 import type { AbandonedFunction, AbandonedFunctions } from "./abandoned-functions.ts";
 import type { RangeOrigin } from "../../../protocol/model.ts";
 import type { StepRun } from "../steps/step-run.ts";
@@ -56,8 +57,8 @@ export interface RunnerAttempt {
   stalls?: AttemptStalls;
   /** Set once the task has asked for a step or a wait. */
   steps?: StepRun;
-  /** From `inputRecorder`. */
-  inputRecord?: () => InputRecord;
+  /** Set if the task has a schema. */
+  parsedInput?: ParsedInput;
   /** Set for an undo. It has what its task recorded about the input. */
   undone?: { readonly inputRecord: string | undefined };
   /** The function has been called, and has not returned its promise yet. */
@@ -82,6 +83,8 @@ export interface ContextHandle {
 export interface AttemptWatcher {
   started(attempt: RunnerAttempt, input: unknown): void;
   progress(attempt: RunnerAttempt, percent: number, message: string | undefined): void;
+  /** Called with a warning in the attempt's log that an operator should know of. */
+  problem(attempt: RunnerAttempt, message: string): void;
   /** Called with what the attempt has returned or thrown, after its steps have had their say. */
   settled(attempt: RunnerAttempt, end: FunctionEnd): void;
   /** Called once for every attempt that is not given back, whether or not it has started or settled. */

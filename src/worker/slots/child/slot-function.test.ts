@@ -1,8 +1,10 @@
 // An input that its schema accepted when the job began, and later rejects or parses differently.
+// src/testing/inputs.test.ts has the kinds of values, and this file the deploys, the requests and the old records.
 
 import { randomUUID } from "node:crypto";
 import { afterEach, expect, test, vi } from "vitest";
 import { z } from "zod";
+import { capture } from "../../../protocol/data/capture.ts";
 import { endReason } from "../../../protocol/model.ts";
 import type { StepRecord } from "../../../protocol/model/steps.ts";
 import { processScope } from "./process-scope.ts";
@@ -23,9 +25,6 @@ const booking = (more = {}) =>
     key: z.string().default(randomUUID),
     ...more,
   });
-const undescribed = (schema: z.ZodType) => ({
-  "~standard": { validate: schema["~standard"].validate },
-});
 
 /** Runs a first attempt, and lets the day pass. */
 async function begun(first: object) {
@@ -39,16 +38,19 @@ async function begun(first: object) {
   vi.spyOn(SlotSkein.prototype, "stepPort").mockReturnValue({ exchange } as unknown as StepPort);
   vi.spyOn(SlotSkein.prototype, "undoWork").mockResolvedValue({ records } as never);
   const warn = vi.fn<(text: string) => void>();
-  const undo = (input: unknown) => void inputs.push(structuredClone(input));
+  const problem = vi.fn<(attempt: unknown, text: string) => void>();
+  const watcher = { problem, started() {}, settled() {} };
+  const undo = (input: unknown) => void inputs.push(capture(input));
   const run = async (input: { guests: string[] }, ctx: SlotTaskContext) => {
     undo(input);
     input.guests.push("added by the function");
     await ctx.step("input", () => void recordsAtEffect.push(...records));
   };
-  const next = (input: object, { name = "book", attempt = 2, code = "v2" } = {}) =>
+  const next = (input: object, { name = "book", attempt = 2, code = "v2", failures = 0 } = {}) =>
     new Promise<string>((resolve) => {
       const host = {
         scope: { ...processScope, codeOf: () => code, app: {}, warn },
+        watcher,
         files: {},
         filesOf: () => ({}),
         within: (_: unknown, act: () => unknown) => act(),
@@ -58,14 +60,14 @@ async function begun(first: object) {
         endWithValue: () => resolve("succeeded"),
       } as unknown as AttemptHost;
       const job = { name, finalErrors: [], stepsVersion: 2 };
-      const given = { input: json, attempt, failures: 0, startedAt: 0, job };
+      const given = { input: json, attempt, failures, startedAt: 0, job };
       const task = { name, input, run, undo } as never;
       new FunctionRunner(host, { task, setup: undefined }).run(given as unknown as RunnerAttempt);
     });
   isPast = false;
   expect(await next(first, { attempt: 1, code: "v1" })).toMatch(/^succeeded/);
   isPast = true;
-  return { next, inputs, exchange, warn, records, recordsAtEffect };
+  return { next, inputs, exchange, warn, problem, records, recordsAtEffect };
 }
 
 const asUndo = { name: "book/undo", attempt: 1 };
@@ -88,47 +90,23 @@ test("a schema that modifies its argument does not leave the input unparsed", as
   expect(inputs[1]).toStrictEqual(inputs[0]);
 });
 
-test.each([
-  ["requires a field", {}, { room: z.string() }],
-  ["adds a default", {}, { room: z.string().default("any") }],
-  [
-    "changes a transform",
-    { extra: z.number().transform((n) => n * 10) },
-    { extra: z.number().transform((n) => n * 100) },
-  ],
-])("a deploy that %s fails the job and its undo, with the remedy", async (_, before, after) => {
-  const { next } = await begun(booking(before));
-  const refusal = /^bad_input .*changed the schema.*deploy a schema that accepts it/;
-  expect(await next(booking(after))).toMatch(refusal);
-  expect(await next(booking(after), asUndo)).toMatch(refusal);
-});
-
-test("a schema that cannot describe itself counts as changed by any deploy", async () => {
-  const schema = undescribed(booking());
-  const { next } = await begun(schema);
-  expect(await next(schema, { code: "v1" })).toMatch(/^succeeded/);
-  expect(await next(schema)).toMatch(/^bad_input .*changed the schema/);
+test("a job that a deploy's schema rejects continues with its recorded input, as a problem", async () => {
+  const { next, inputs, problem } = await begun(booking());
+  expect(await next(booking({ room: z.string() }))).toMatch(/^succeeded/);
+  expect(inputs[1]).toStrictEqual(inputs[0]);
+  expect(problem.mock.calls[0]?.[1]).toContain("room: ");
 });
 
 test.each([
-  ["an instance", () => new Set()],
-  ["many changes", () => Array.from({ length: 500 }, () => true)],
-  ["many values", () => Array.from({ length: 3_000 })],
-])("a parsed input with %s is not rebuilt", async (_, make) => {
+  ["an instance", () => new URL("https://example.com")],
+  ["too many changes", () => keys(3_000)],
+])("a rejected input with %s fails the job and its undo, with the remedy", async (_, make) => {
   const schema = booking({ extra: z.number().transform((): unknown => make()) });
   const { next } = await begun(schema);
-  expect(await next(schema)).toMatch(/^bad_input .*too large to store/);
+  const refusal = /^bad_input .*could not be recorded.*deploy a schema that accepts it/;
+  expect(await next(schema)).toMatch(refusal);
+  expect(await next(schema, asUndo)).toMatch(refusal);
 });
-
-test.each(["hunter2", 4_111_111_111, 4_111_111_111n])(
-  "a secret that a transform looks up, such as %s, is not stored",
-  async (secret) => {
-    const schema = booking({ extra: z.number().transform(async () => secret) });
-    const { next, records } = await begun(schema);
-    expect(JSON.stringify(records)).not.toContain(String(secret));
-    expect(await next(schema)).toMatch(/^bad_input .*computed by a transform/);
-  },
-);
 
 test("a value that only changes its type or case is rebuilt", async () => {
   const schema = booking({ extra: z.coerce.bigint(), guests: z.array(z.string().toUpperCase()) });
@@ -151,12 +129,6 @@ test("a failure to read the records is not blamed on the input", async () => {
 
 class Entity {
   readonly kind = "entity";
-}
-class Sealed {
-  readonly #names: string[] = [];
-  push(name: string) {
-    this.#names.push(name);
-  }
 }
 const guests = z.array(z.string());
 const keyed = z.object({ guests, key: z.string().default(randomUUID) });
@@ -181,22 +153,91 @@ test.each([
   expect(warn).not.toHaveBeenCalled();
 });
 
+const priced = (convert: (extra: number) => unknown) =>
+  z.object({ guests, extra: z.number().transform(convert) });
+const same = (extra: number) => extra;
+const cents = (extra: number) => extra * 100;
+
 test.each([
-  ["is an instance", adding(() => new Set()), "input.added"],
-  ["is frozen", adding(() => Object.freeze({ key: 1 })), "input.added.key"],
+  ["adds", same, cents, 1],
+  ["removes", cents, same, 100],
+])("a deploy that %s a conversion is reported, and changes no input", async (_, v1, v2, extra) => {
+  const { next, inputs, problem, warn } = await begun(priced(v1));
+  await next(priced(v2));
+  await next(priced(v2), asUndo);
+  expect(inputs).toMatchObject([{ extra }, { extra }, { extra }]);
+  expect(problem.mock.calls[0]?.[1]).toMatch(/input\.extra .*the recorded value/);
+  expect(warn.mock.calls[0]?.[0]).toMatch(/input\.extra .*the recorded value/);
+});
+
+test("a deploy that changes a field's type gives the new code its type, and says so", async () => {
+  const { next, inputs, problem } = await begun(priced(same));
+  const schema = priced((extra) => new Date(extra));
+  await next(schema);
+  expect(inputs[1]).toMatchObject({ extra: new Date(1) });
+  expect(problem.mock.calls[0]?.[1]).toMatch(/input\.extra .*the new value/);
+});
+
+test("a default that a deploy adds is recorded with the next new step", async () => {
+  const { next, inputs, records, warn } = await begun(keyed);
+  records.length = 1;
+  const schema = keyed.extend({ room: z.string().default(randomUUID) });
+  await next(schema);
+  await next(schema);
+  await next(schema, asUndo);
+  expect(inputs[1]).toEqual({ ...Object(inputs[0]), room: expect.any(String) });
+  expect(inputs.slice(2)).toStrictEqual([inputs[1], inputs[1]]);
+  expect(warn).not.toHaveBeenCalled();
+});
+
+test("an attempt that began without reading its record restarts uncharged if the input differs", async () => {
+  const { next, inputs, records, recordsAtEffect } = await begun(priced(cents));
+  records.length = recordsAtEffect.length;
+  expect(await next(priced(same), { failures: 1 })).toMatch(/^drained .*recorded input/);
+  expect(records).toHaveLength(1);
+  expect(await next(priced(same), { failures: 1, attempt: 3 })).toMatch(/^succeeded/);
+  expect(inputs.at(-1)).toMatchObject({ extra: 100 });
+});
+
+test("an attempt after a failure does not wait for its records if the schema only converts", async () => {
+  const schema = z.object({ guests, day: z.coerce.date() });
+  const { next, inputs } = await begun(schema);
+  const ended = next(schema, { failures: 1 });
+  expect(inputs).toHaveLength(2);
+  expect(await ended).toMatch(/^succeeded/);
+});
+
+test.each([
+  ["decrypts", z.object({ guests: z.array(z.string().transform(() => "hunter2")) })],
   [
-    "may be private",
-    keyed.extend({ guests: guests.transform(() => new Sealed()) }),
-    "input.guests",
+    "decrypts into an object",
+    z.object({
+      guests,
+      day: z.string().transform(() => ({ password: "hunter2", pin: 4_111_111 })),
+    }),
   ],
-  ["is too long", adding(() => "x".repeat(300_000)), "input.added"],
-  ["is one of too many", adding(() => keys(3_000)), "input.added[].key"],
-])("the first step warns of a default that %s, and keeps the others", async (_, schema, field) => {
-  const { next, inputs, warn } = await begun(schema);
-  expect(warn.mock.calls.join()).toContain(`defaults for ${field}. `);
-  expect(await next(schema)).toMatch(/^succeeded/);
-  expect(inputs[1]).toHaveProperty("key", (inputs[0] as { key: string }).key);
-  expect(warn).toHaveBeenCalledTimes(1);
+  [
+    "decrypts into bytes",
+    z.object({ guests, day: z.string().transform(() => Buffer.from("hunter2")) }),
+  ],
+  ["decrypts and moves", z.object({ guests: guests.transform(() => ["", "hunter2"]) })],
+  [
+    "decrypts, and keeps the original elsewhere",
+    keyed
+      .extend({ day: z.string() })
+      .transform((one) => ({ ...one, raw: one.day, day: "hunter2" })),
+  ],
+  [
+    "puts into a Map",
+    z.object({ guests, day: z.string().transform(() => new Map([["db", "hunter2"]])) }),
+  ],
+  ["puts into an instance", adding(() => Object.assign(new Entity(), { password: "hunter2" }))],
+])("a secret that a transform %s is not stored", async (_, schema) => {
+  const { next, records, inputs, warn } = await begun(schema);
+  expect(JSON.stringify(records)).not.toMatch(/hunter2|aHVudGVyM|4111111/);
+  await next(schema);
+  expect(inputs[1]).toStrictEqual(inputs[0]);
+  expect(warn).not.toHaveBeenCalled();
 });
 
 test("a constant default survives a deploy that changes it", async () => {
@@ -212,6 +253,30 @@ test("a record of 0.8.0 is restored", async () => {
   expect(inputs[1]).toMatchObject({ key: "old" });
 });
 
+test("a record of 0.9.0 is restored, even if the schema rejects the input", async () => {
+  const { next, records, inputs } = await begun(booking());
+  const changes = '[[["day"],"date",5],[["extra"],"deleted"],[["key"],"json","old"]]';
+  const value = `[[["key"],"old"],[[],{"code":"v1","shape":"abc","changes":${changes}}]]`;
+  Object.assign(records[0] ?? {}, { value });
+  await next(booking());
+  isPast = false;
+  await next(booking(), asUndo);
+  expect(inputs[1]).toEqual({ day: new Date(5), guests: [" Ana "], key: "old", none: null });
+  expect(inputs[2]).toMatchObject({ key: "old" });
+});
+
+test("a released worker finds the defaults in a record, and no other value that it could restore", async () => {
+  const more = { at: z.date().default(new Date(5)), day: z.string().transform(() => "secret") };
+  const { records, inputs } = await begun(keyed.extend(more));
+  const entries: [string[], unknown][] = JSON.parse(records[0]?.value ?? "");
+  const usable = entries.filter(([, value]) => typeof value !== "object");
+  expect(usable.map(([path, value]) => [path.join(), value])).toEqual([
+    ["key", Object(inputs[0]).key],
+    ["at", 5],
+  ]);
+  expect(entries.filter(([path]) => path.length === 0)).toEqual([[[], { code: "v1", version: 2 }]]);
+});
+
 test("defaults survive a crash inside the first step", async () => {
   const { next, records, recordsAtEffect, inputs } = await begun(keyed);
   records.length = recordsAtEffect.length;
@@ -219,7 +284,7 @@ test("defaults survive a crash inside the first step", async () => {
   expect(inputs[1]).toStrictEqual(inputs[0]);
 });
 
-test("a schema that supplies no default costs no request", async () => {
+test("a schema that only converts costs no request", async () => {
   const { exchange } = await begun(z.object({ guests, day: z.coerce.date() }));
   expect(exchange.mock.calls.filter(([{ add }]) => add?.length)).toHaveLength(1);
 });

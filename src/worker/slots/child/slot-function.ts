@@ -7,6 +7,7 @@ import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { hookInputStart } from "../../../protocol/model/hooks.ts";
+import { inputRecordIn } from "../../../protocol/model/steps.ts";
 import { awaitable } from "../common/returned-value.ts";
 import { phase } from "../common/rows.ts";
 import { checkReturn } from "./interruption.ts";
@@ -28,19 +29,12 @@ import { errorJson, toTaskError } from "../common/task-errors.ts";
 import type { SlotJob } from "../common/wire.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { issuesText } from "../common/input-issues.ts";
-import {
-  acceptedInput,
-  acceptedWarning,
-  inputRecorder,
-  rejectedAgain,
-  type InputSource,
-} from "../steps/accepted-input.ts";
-import { defaultsIn, restoreDefaults } from "../steps/input-defaults.ts";
+import { ParsedInput, rejectedAgain, type InputSource } from "../steps/parsed-input.ts";
 import { Halt } from "../steps/step-halts.ts";
 import type { FunctionEnd } from "../steps/step-port.ts";
 import { endHalted, suspendSkein, untilHalt } from "./slot-steps.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
-import { inputRecordIn, undoneTask } from "./undone-task.ts";
+import { undoneTask } from "./undone-task.ts";
 
 /** By task name. They outlive the job: setup runs once per slot and bundle, for each task of it. */
 export type PreparedTasks = Map<string, FunctionRunner>;
@@ -178,13 +172,12 @@ export class FunctionRunner {
     try {
       const schema = ready.task.input;
       if (!schema?.["~standard"]) return this.#call(attempt, input, this.#contextOf(attempt));
-      const code = () => this.#runner.scope.codeOf(attempt.job);
-      const source = { schema, code, given: () => this.#decode(json) };
+      const source = this.#sourceOf(attempt, json);
       const validated = validateJson((value) => schema["~standard"].validate(value), input);
       if (!isThenable(validated))
-        return this.#callValidated(attempt, source, input, validated as Validated);
+        return this.#callValidated(attempt, source, validated as Validated);
       Promise.resolve(validated)
-        .then((value) => this.#callValidated(attempt, source, input, value as Validated))
+        .then((value) => this.#callValidated(attempt, source, value as Validated))
         .catch((error: unknown) => this.#fail(attempt, error));
     } catch (error) {
       this.#fail(attempt, error);
@@ -196,63 +189,42 @@ export class FunctionRunner {
     return codec ? codec.decode(json, this.#runner.files.makeFile) : JSON.parse(json);
   }
 
-  #callValidated(
-    attempt: RunnerAttempt,
-    source: InputSource,
-    given: unknown,
-    validated: Validated,
-  ): void {
-    if (this.#runner.endsUnstarted(attempt)) return;
-    if (validated.issues) {
-      const issues = issuesText(validated.issues);
-      if (!attempt.undone && !mayHaveRecords(attempt)) return this.#refuse(attempt, issues);
-      this.#callIfAccepted(attempt, source, issues).catch((error: unknown) =>
-        this.#fail(attempt, error),
-      );
-      return;
-    }
-    const { value } = validated;
-    const context = this.#contextOf(attempt);
-    // A schema that returns its argument may have filled it in.
-    const isInPlace = typeof value === "object" && value === given;
-    const defaults = defaultsIn(isInPlace ? source.given() : given, value);
-    const report = (text: string) => warn(this.#runner, attempt, text);
-    attempt.inputRecord = inputRecorder(source, value, defaults, report);
-    if (defaults.length === 0 || !mayHaveRecords(attempt)) {
-      if (attempt.undone) restoreDefaults(defaults, [attempt.undone.inputRecord]);
-      return this.#call(attempt, value, context);
-    }
-    void SlotTaskContext.stepsOf(context)
-      .recordedInput()
-      .then(({ json: recorded }) => {
-        if (attempt.steps?.isHalted || this.#runner.endsUnstarted(attempt)) return;
-        restoreDefaults(defaults, [recorded, attempt.undone?.inputRecord]);
-        this.#call(attempt, value, context);
-      });
+  #sourceOf(attempt: RunnerAttempt, json: string): InputSource {
+    const runner = this.#runner;
+    return {
+      code: () => runner.scope.codeOf(attempt.job),
+      given: () => this.#decode(json),
+      warn(text, isProblem) {
+        warn(runner, attempt, text);
+        if (isProblem) runner.watcher?.problem(attempt, text);
+      },
+    };
   }
 
-  /** The schema rejects the input now, but may have accepted it when the job began. */
-  async #callIfAccepted(
-    attempt: RunnerAttempt,
-    source: InputSource,
-    issues: string,
-  ): Promise<void> {
+  #callValidated(attempt: RunnerAttempt, source: InputSource, validated: Validated): void {
+    const runner = this.#runner;
+    if (runner.endsUnstarted(attempt)) return;
+    const issues = validated.issues ? issuesText(validated.issues) : "";
+    const input = new ParsedInput(source, validated.issues ? { issues } : validated);
     const context = this.#contextOf(attempt);
-    const steps = mayHaveRecords(attempt) ? SlotTaskContext.stepsOf(context) : undefined;
-    const { json: own, doom } = (await steps?.recordedInput()) ?? {};
-    if (steps?.isHalted || this.#runner.endsUnstarted(attempt)) return;
-    // A failure to read the records says nothing about the input.
-    if (doom) throw doom.error;
-    const accepted = acceptedInput(source, [attempt.undone?.inputRecord, own]);
-    if ("why" in accepted) {
-      const isFirstCheck = attempt.attempt === 1 && !attempt.undone && own === undefined;
-      if (isFirstCheck) return this.#refuse(attempt, issues);
-      const isOfApp = this.#runner.scope.app !== undefined;
-      return this.#refuse(attempt, rejectedAgain(issues, accepted.why, { isOfApp }));
-    }
-    warn(this.#runner, attempt, acceptedWarning(issues));
-    restoreDefaults(defaultsIn(source.given(), accepted.value), [attempt.undone?.inputRecord]);
-    this.#call(attempt, accepted.value, context);
+    attempt.parsedInput = input;
+    const callWith = (own: string | undefined) => {
+      const restored = input.restore(own, attempt.undone?.inputRecord);
+      if ("value" in restored) return this.#call(attempt, restored.value, context);
+      const isFirst = attempt.attempt === 1 && !attempt.undone && own === undefined;
+      const isOfApp = runner.scope.app !== undefined;
+      this.#refuse(attempt, isFirst ? issues : rejectedAgain(issues, restored.why, { isOfApp }));
+    };
+    if (!mustReadRecord(attempt, input)) return callWith(undefined);
+    SlotTaskContext.stepsOf(context)
+      .recordedInput()
+      .then(({ json, doom }) => {
+        if (attempt.steps?.isHalted || runner.endsUnstarted(attempt)) return;
+        // Without its record, the function could get another input than before.
+        if (doom) throw doom.error;
+        callWith(json);
+      })
+      .catch((error: unknown) => this.#fail(attempt, error));
   }
 
   #contextOf(attempt: RunnerAttempt): SlotTaskContext {
@@ -339,9 +311,16 @@ export class FunctionRunner {
   }
 }
 
-function mayHaveRecords(attempt: RunnerAttempt): boolean {
-  const { job } = attempt;
-  return job.stepsVersion === 2 && !job.isCached && (attempt.attempt > 1 || mayBeRetry(attempt));
+/**
+ * A job without steps must not pay for a read. So a predictable input is checked only at the first call, unless the task
+ * has been resumed. If that check fails, the attempt ends uncharged, which a gang's member cannot do.
+ */
+function mustReadRecord(attempt: RunnerAttempt, input: ParsedInput): boolean {
+  const { job, failures, round } = attempt;
+  if (job.stepsVersion !== 2 || job.isCached) return false;
+  const isResumed = attempt.attempt > failures + 1;
+  const mayHaveRecords = attempt.attempt > 1 || mayBeRetry(attempt);
+  return isResumed || (mayHaveRecords && (!input.isPredictable || round !== undefined));
 }
 
 function runTask(

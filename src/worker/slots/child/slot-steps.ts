@@ -48,7 +48,7 @@ export function beginSteps(
     encode: (value) => (codec ? codec.encode(value) : serialise(value)),
     decode: (json): unknown => (codec ? codec.decode(json, host.files.makeFile) : JSON.parse(json)),
     errors: task.errors,
-    inputRecord: () => attempt.inputRecord?.(),
+    input: attempt.parsedInput,
     finalErrors: job.finalErrors,
     // A gang counts its failures by rounds.
     attemptsMax: isCurrent && !round ? job.attemptsMax : undefined,

@@ -67,7 +67,3 @@ async function uncollected(reader: Reader, name: string, child: string) {
     return undefined;
   }
 }
-
-export function inputRecordIn(records: readonly StepRecord[]): string | undefined {
-  return records.find(({ type }) => type === "defaults")?.value;
-}

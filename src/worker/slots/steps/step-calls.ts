@@ -6,7 +6,8 @@ import type { StepRun } from "./step-run.ts";
 
 export function stepCallsOf(run: StepRun) {
   const invoking =
-    (isMany: boolean, isSettled = false) => (name: string, task: unknown, input: unknown, options?: unknown) =>
+    (isMany: boolean, isSettled = false) =>
+    (name: string, task: unknown, input: unknown, options?: unknown) =>
       run.invoke({
         name,
         task,

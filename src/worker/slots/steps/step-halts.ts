@@ -31,9 +31,9 @@ export function suspended(waits: readonly string[], { seen, isProvisional }: Sus
   return new Halt(code, value, isProvisional);
 }
 
-export function handedOver(): Halt {
+export function handedOver(message = "it was handed over between two steps"): Halt {
   const { name, code } = endReasons.drained;
-  return new Halt(code, errorJson({ name, message: "it was handed over between two steps" }));
+  return new Halt(code, errorJson({ name, message }));
 }
 
 export function lacksRecords({ message, hint }: SkeinError): Halt {

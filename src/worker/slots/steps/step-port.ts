@@ -77,8 +77,8 @@ export interface StepHost {
   readonly decode: (json: string) => unknown;
   /** The classes that the task has declared. */
   readonly errors?: readonly ErrorClass[] | undefined;
-  /** Returns what the schema has made of the input, if the task has a schema. */
-  readonly inputRecord?: (() => InputRecord | undefined) | undefined;
+  /** Set if the task has a schema. */
+  readonly input?: InputKeeper | undefined;
   readonly finalErrors: readonly string[];
   /** The tries that each step gets. Without it, steps share the task's failures, and `isLast` decides. */
   readonly attemptsMax: number | undefined;
@@ -145,9 +145,16 @@ export function never(): Promise<never> {
   return new Promise(() => {});
 }
 
+/** See `ParsedInput`. Both methods take the log's record of the input. */
+export interface InputKeeper {
+  isStale(own: string | undefined): boolean;
+  record(own: string | undefined): InputRecord | undefined;
+}
+
 export interface InputRecord {
   readonly json: string;
-  readonly hasDefaults: boolean;
+  /** Another parse may give another value, so the record must be durable before the first call begins. */
+  readonly mayVary: boolean;
 }
 
 /** The error that the attempt will fail with, even if its function catches it. */

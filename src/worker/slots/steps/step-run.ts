@@ -13,7 +13,7 @@ import { isInstance } from "../../../lib/untrusted.ts";
 import { checkStepName, isStepName } from "../../../protocol/apps/step-name.ts";
 import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { SkipCause } from "../../../protocol/model/steps.ts";
+import { inputRecordIn, type SkipCause } from "../../../protocol/model/steps.ts";
 import { CallOrder, keyOf } from "./call-order.ts";
 import { isBlocked, SuspensionDelay } from "./suspension-delay.ts";
 import { StepErrors, type Gap } from "./step-errors.ts";
@@ -48,6 +48,7 @@ export class StepRun {
   #busy = 0;
   #marking: Promise<unknown> | undefined;
   #settled = 0;
+  #hasCheckedInput = false;
   #isSettling = false;
   #isPolling = false;
   #drain: Drain | undefined;
@@ -104,7 +105,7 @@ export class StepRun {
   /** What an earlier attempt has recorded about the input. `doom` is set if it could not be read. Never rejects. */
   async recordedInput(): Promise<{ json: string | undefined; doom: Doom | undefined }> {
     await this.#whileBusy(() => this.#log.open());
-    return { json: this.#log.find("defaults", texts.defaultsName)?.value, doom: this.#doom };
+    return { json: inputRecordIn(this.#log.records), doom: this.#doom };
   }
 
   /** Call this before the attempt's signal aborts, so that no `catch` can begin a step. */
@@ -208,6 +209,7 @@ export class StepRun {
     const passing = this.#host.port.pass?.();
     void this.#whileBusy(async () => {
       await this.#log.open();
+      if (!this.#hasCheckedInput) this.#checkInput();
       await this.#marking;
       if (passing) await passing;
       const isNew = !this.#log.has(type, name);
@@ -215,6 +217,13 @@ export class StepRun {
       if (isNew) await this.#begin(call);
       else Object.assign(call, { state: "open", hasRecord: true });
     });
+  }
+
+  /** No call has begun or settled yet, and the next attempt reads the record before it calls the function. */
+  #checkInput(): void {
+    this.#hasCheckedInput = true;
+    if (!this.#doom && this.#host.input?.isStale(inputRecordIn(this.#log.records)))
+      this.#halt(handedOver("it was restarted with its recorded input"));
   }
 
   #openCalls(): Call[] {

@@ -5,7 +5,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { toTaskError } from "../common/task-errors.ts";
 import type { Gap } from "./step-errors.ts";
 
-/** The name of the record that has the input's defaults. */
+/** The name of the record of the parsed input. */
 export const defaultsName = "input";
 
 export function invalid(message: string, hint: string): SkeinError {

@@ -9,6 +9,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
   type CallFacts,
+  inputRecordIn,
   type StepAsk,
   type StepTiming,
   unrecordedValue,
@@ -85,7 +86,7 @@ export class StepWork {
   readonly unrecorded = new Set<Call>();
   #cutOff: SkeinError | undefined;
   #hasBegun = false;
-  #storingDefaults: Promise<unknown> | undefined;
+  #storingInput: Promise<unknown> | undefined;
 
   constructor(options: StepWorkOptions) {
     this.#o = options;
@@ -145,16 +146,16 @@ export class StepWork {
 
   /** No call may begin before the returned promise resolves, because a default may be the key of its effect. */
   recordInput(): Promise<unknown> | undefined {
-    if (this.#hasBegun) return this.#storingDefaults;
+    if (this.#hasBegun) return this.#storingInput;
     this.#hasBegun = true;
     const { host, log } = this.#o;
-    if (host.code === undefined || log.find("defaults", texts.defaultsName)) return undefined;
-    const record = host.inputRecord?.();
+    if (host.code === undefined) return undefined;
+    const record = host.input?.record(inputRecordIn(log.records));
     if (!record) return undefined;
     const ask = { type: "defaults", name: texts.defaultsName, value: record.json } as const;
-    if (record.hasDefaults) this.#storingDefaults = log.add(ask);
+    if (record.mayVary) this.#storingInput = log.add(ask);
     else log.addLater(ask);
-    return this.#storingDefaults;
+    return this.#storingInput;
   }
 
   async #runStep(call: Call, act: unknown): Promise<boolean> {
