@@ -45,6 +45,7 @@ async function attempt(run: Run, records: StepRecord[] = [], wrap?: Wrap) {
     settled: (_attempt, how) => onSettled(how),
     logged: (_attempt, _level, message) => warnings.push(message),
     started() {},
+    problem() {},
     progress() {},
     ended() {},
   });
