@@ -9,7 +9,7 @@ import { rememberKey } from "../jobs/keys.ts";
 import type { Effect } from "../effect.ts";
 import { jobNumbered, present } from "../invariants.ts";
 import { isAsking } from "./asks.ts";
-import { updateChild } from "./child-records.ts";
+import { updateChild } from "./fold-records.ts";
 import { familyOf, flowOf, setChild } from "./families.ts";
 import { startWaiting } from "./sleep.ts";
 import type { Job, State } from "../state.ts";

@@ -11,7 +11,7 @@ import { markBlobs } from "../data/blobs.ts";
 import { dataOf } from "../data/job-data.ts";
 import { useStored } from "../data/payload-uses.ts";
 import type { Effect } from "../effect.ts";
-import { foldChildRecord } from "../flows/child-records.ts";
+import { foldChildRecord } from "../flows/fold-records.ts";
 import { parentOf } from "../flows/families.ts";
 import { clearHostLosses } from "../hosted/suspects.ts";
 import { jobNumbered } from "../invariants.ts";
