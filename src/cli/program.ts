@@ -72,7 +72,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "journal",
-      summary: "move the journal to PostgreSQL or etcd",
+      summary: "move the journal, or acknowledge lost batches",
       load: async () => (await import("./commands/fleet/journal.ts")).defineJournal,
     },
     {

@@ -40,6 +40,7 @@ import { tokenTraits } from "../protocol/access/token.ts";
 import { asWaiting, isFull, isOutage, SkeinError, waitsRetryMs } from "../protocol/errors.ts";
 import type { ErrorCode } from "../protocol/errors.ts";
 import { positionHeader, seenHeader } from "../protocol/headers/own-headers.ts";
+import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
 import { pulseHeader, receiptsHeader } from "../protocol/headers/own-headers.ts";
 import { idleMs } from "../protocol/routes/link.ts";
 import {
@@ -113,6 +114,7 @@ export class Caller {
   #seen = 0;
   /** The position header of that response, which lets a master detect restored data. */
   #position: string | undefined;
+  #witness = "";
   #isOlderCopy = false;
   /** Whether the master at an address keeps receipts, if that is known. */
   readonly #hasReceipts = new Map<string, boolean>();
@@ -337,17 +339,21 @@ export class Caller {
     // On Node 20, adding a field to the result of a spread takes microseconds.
     const headers: Record<string, string> = {};
     Object.assign(headers, this.#headers, request.headers);
-    if (this.#position !== undefined && headers["authorization"] !== undefined)
+    if (this.#position !== undefined && headers["authorization"] !== undefined) {
       headers[seenHeader] = this.#position;
+      headers[witnessHeader] = this.#witness;
+    }
     if (request.key !== undefined) headers["idempotency-key"] = request.key;
     return headers;
   }
 
   #see(response: TransportResponse): void {
     const index = Number(response.header("skein-index")) || 0;
-    if (index < this.#seen) return;
+    // A master that refuses to serve has not checked the position, so that must be kept for the leader.
+    if (index < this.#seen || response.status >= 500) return;
     this.#seen = index;
     this.#position = response.header(positionHeader);
+    this.#witness = witnessText((name) => response.header(name)) ?? "";
   }
 
   async #probe(aside: Transport, master: string, signal: AbortSignal): Promise<void> {

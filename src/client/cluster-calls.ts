@@ -26,6 +26,8 @@ export type LoginCode = Answer<"loginCode">;
 export type SteppedDown = Answer<"stepDown">;
 
 interface AddedClusterCalls {
+  /** Ends the trouble `BatchesLost`. `batch` is the first lost batch, which the trouble is about. */
+  acknowledgeLoss(batch: number, options?: CallOptions): Promise<void>;
   /** The figures of named tasks over 15 minutes or 24 hours, worst first. */
   appActivity(
     query?: Partial<Query<"appActivity">>,
@@ -127,27 +129,11 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
       return view;
     },
     stepDown: (body, options) => ask("stepDown", { json: body }, options),
-    eventList: (query, options) => ask("events", { query }, options),
-    events: (given) => {
-      const topics = given?.topics?.join(",");
-      return closable(given, (options) =>
-        clusterEvents(
-          (place) =>
-            caller.call<TransportResponse>(
-              {
-                method: "GET",
-                path: pathOf("events", {}, { ...place, topics }),
-                headers: { accept: eventsType },
-                silenceMs: eventsSilenceMs,
-                streams: true,
-              },
-              options,
-              async (response) => response,
-            ),
-          options,
-        ),
-      );
+    acknowledgeLoss: async (batch, options) => {
+      await ask("acknowledgeLoss", { params: { batch }, json: {} }, options);
     },
+    eventList: (query, options) => ask("events", { query }, options),
+    events: (given) => eventStream(caller, given),
     incidents: (query, options) => ask("incidents", { query, waitMs: reportMs }, options),
     report: (query, options) => ask("report", { query, waitMs: reportMs }, options),
     whatIf: async (body = {}, options = {}) =>
@@ -178,4 +164,25 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
       ask("queueActivity", { query }, options).catch(explainNoSummaries),
     setQueue: (queue, body, options) => ask("setQueue", { params: { queue }, json: body }, options),
   } satisfies ClusterClient;
+}
+
+function eventStream(caller: Caller, given: Parameters<ClusterClient["events"]>[0]) {
+  const topics = given?.topics?.join(",");
+  return closable(given, (options) =>
+    clusterEvents(
+      (place) =>
+        caller.call<TransportResponse>(
+          {
+            method: "GET",
+            path: pathOf("events", {}, { ...place, topics }),
+            headers: { accept: eventsType },
+            silenceMs: eventsSilenceMs,
+            streams: true,
+          },
+          options,
+          async (response) => response,
+        ),
+      options,
+    ),
+  );
 }

@@ -440,8 +440,9 @@ export interface Asked {
     | "forgetWorker"
     | "declareTasks"
     | "removeApp"
+    | "acknowledgeLoss"
     | "stepDown";
-  /** The public name of the job, task, queue, worker, app or master. */
+  /** The public name of the job, task, queue, worker, app or master, or the first batch of a loss. */
   readonly on: string;
 }
 /** The journal continues in etcd or PostgreSQL. */

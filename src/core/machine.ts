@@ -72,6 +72,7 @@ import type { SetServiceRequest } from "./services/change.ts";
 import { replicasIdle, serving } from "./services/serving.ts";
 import type { ReplicasIdleRequest, ServingRequest } from "./services/serving.ts";
 import type { State } from "./state.ts";
+import { acknowledgeLoss, type AcknowledgeLossRequest } from "./troubles/losses.ts";
 import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
@@ -134,6 +135,7 @@ type Command =
   | BeginDrillRequest
   | EndDrillRequest
   | SetTroubleRequest
+  | AcknowledgeLossRequest
   | SaveRequest
   | RecordStepsRequest
   | SendEventRequest
@@ -225,6 +227,7 @@ export interface Answers {
   readonly beginDrill: ReturnType<typeof beginDrill>;
   readonly endDrill: ReturnType<typeof endDrill>;
   readonly setTrouble: Answer;
+  readonly acknowledgeLoss: Answer;
   readonly setService: ReturnType<typeof setService>;
   readonly removeService: Answer;
   readonly scaleService: Answer;
@@ -324,6 +327,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return endDrill(turn, request);
     case "setTrouble":
       return setTrouble(turn, request);
+    case "acknowledgeLoss":
+      return acknowledgeLoss(turn, request);
     case "save":
       return save(turn, request);
     case "recordSteps":

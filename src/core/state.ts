@@ -184,6 +184,13 @@ export interface Election {
   readonly index: number;
   /** The incarnation of the elected master. */
   readonly incarnation: string;
+  /** The wall-clock times of the election, and of the last batch of a term that is over. Since 0.10.0. */
+  readonly wall?: number;
+  lastWall?: number;
+  /** It took place in the cluster from whose backup this one was restored. */
+  readonly isInherited?: true;
+  /** It replaced lost batches (X30). `leader` is the incarnation that the first witness had followed, or "". */
+  loss?: { readonly witness: string; readonly leader: string; readonly isAcknowledged: boolean };
 }
 
 export interface MasterRecord {

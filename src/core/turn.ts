@@ -48,6 +48,8 @@ export interface BatchPosition {
 /** Advances the state to a batch, before the batch's entries are applied. */
 export function openBatch(state: State, at: BatchPosition): void {
   noteWall(state, at);
+  const ended = at.term > state.term && state.elections.at(-1);
+  if (ended) ended.lastWall = state.wall;
   state.index = at.index;
   state.term = at.term;
   state.time = Math.max(state.time, at.time);

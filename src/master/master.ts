@@ -240,7 +240,7 @@ async function createMaster(
     levels: levelsWith(options.featureLevel),
     ...ownProcess(),
   };
-  const master = await wire({
+  const master: Master = await wire({
     clock: systemClock,
     identity,
     token: dir.token,
@@ -268,7 +268,7 @@ async function createMaster(
       const wanted = { journal, archive, history, payloads, downloads, log, snapshot, incarnation };
       return onceEngineAnswers(() => loadState(wanted), options);
     },
-    halt,
+    halt: (why) => master.losses.beforeHalt(why, () => halt(why)),
   });
   master.code = options.code;
   // This master may outlive its files, and a package that fails to load inside a decision would halt it.

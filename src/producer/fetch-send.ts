@@ -5,6 +5,7 @@
 // - Any other error that fails over moves on to the next address.
 // - After a silence, the address that has responded first is kept (client/silence.ts).
 // - No redirect is followed.
+// - Each request names the batch of the last change, so that the leader can report it if that was lost (X30).
 
 import type { NamedRequest } from "../client/named/tries.ts";
 import { producerPaths } from "../client/paths.ts";
@@ -15,6 +16,7 @@ import { jobLineParser, type OnLines, type OpenWait } from "../client/wait-strea
 import { atLimit, onAbort } from "../client/wait.ts";
 import { fromProblem, SkeinError, type ErrorCode } from "../protocol/errors.ts";
 import { pulsedLinesType, pulseHeader } from "../protocol/headers/own-headers.ts";
+import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
 import { idleMs } from "../protocol/routes/link.ts";
 import { isPlainLoopback, type ClusterAddress } from "./place.ts";
 
@@ -64,7 +66,12 @@ interface Tried {
   readonly stream?: Received;
 }
 
-export function sendByFetch({ origins, token }: ClusterAddress, exchange: Exchange): FetchSend {
+/** The last change in each cluster. A program may create a producer per request, so its producers share this. */
+const lastChanges = new Map<string, string>();
+
+export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
+  const { origins, token } = place;
+  const exchange = withWitness(origins.join(), plain);
   let turn = 0;
   /** One of `origins`, or a leader on this machine that a standby has named. */
   let current = origins[0] ?? "";
@@ -131,6 +138,26 @@ export function sendByFetch({ origins, token }: ClusterAddress, exchange: Exchan
       forget();
     }
   };
+}
+
+function withWitness(cluster: string, exchange: Exchange): Exchange {
+  return async (origin, request, headers, signal, sending) => {
+    const sent = lastChanges.get(cluster);
+    if (sent) headers[witnessHeader] = sent;
+    const response = await exchange(origin, request, headers, signal, sending);
+    // Only a leader accepts a change, and by then it has checked the position that was sent.
+    const isChange =
+      response.status < 300 && request.method !== "GET" && request.waitMs === undefined;
+    const text = isChange && witnessText((name) => response.headers.get(name));
+    const last = lastChanges.get(cluster);
+    // Responses may overtake each other.
+    if (text && (last === sent || indexIn(text) > indexIn(last))) lastChanges.set(cluster, text);
+    return response;
+  };
+}
+
+function indexIn(witness = ""): number {
+  return Number(witness.split(".")[2]);
 }
 
 export const byFetch: Exchange = (origin, { method, path, body = null }, headers, signal) =>

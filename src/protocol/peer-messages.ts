@@ -54,6 +54,8 @@ export interface PeerStanding {
   readonly heapBytes?: number;
   /** Absent if the standby could not take over. Masters up to 0.9.0 neither send nor read it. */
   readonly reach?: WorkerReach | undefined;
+  /** The first batch of a loss that the journal has not recorded (X30). Also since 0.10.0. */
+  readonly lost?: number | undefined;
 }
 
 /** The workers that can reach a master (L8). */

@@ -209,7 +209,11 @@ describe.skipIf(chromiumFound === undefined)(
         const lines = await commandsOn(page, dashboard.cluster.url + path);
         for (const line of lines)
           shown.add(
-            line.replace("NAME", "default").replace(" ID", " w2").replace(" JOB", ` ${waits}`),
+            line
+              .replace("NAME", "default")
+              .replace(" BATCH", " 1")
+              .replace(" ID", " w2")
+              .replace(" JOB", ` ${waits}`),
           );
       }
       const byShown = new Set<string>();
@@ -305,6 +309,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   "skein worker remove w1",
   "skein master list",
   "skein master step-down",
+  "skein journal acknowledge 1",
   "skein events",
   "skein incident",
   "skein incident --since 1h",

@@ -329,6 +329,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   restore: [line("restore night.backup --data new"), line("restore night.backup")],
   master: [line("master --data own --port 0", { env: { SKEIN_TOKEN: "" }, endsAt: /ready/ })],
   journal: [line("journal")],
+  "journal acknowledge": [line("journal acknowledge 4711"), line("journal acknowledge all")],
   "journal move": [
     line(`journal move ${movedUrl} --data moved`, { prepare: makeMovedDir }),
     line("journal move sqlite:other.db"),

@@ -466,6 +466,7 @@ export function worldRoutes(url: () => string): FakeRoutes {
     "PATCH /v1/queues/film": () => film,
     "GET /v1/masters": () => ({ items: masters(url()), term: 3, survives }),
     "POST /v1/masters/step-down": () => ({ id: "m1", to: "m2", term: 3, done: true }),
+    "POST /v1/losses/4711/acknowledge": () => ({ batch: 4711, done: true }),
     "GET /v1/events": ({ query }) => {
       const fits = events.filter(({ worker }) => !query.get("filter") || worker === "w3");
       return page(fits, 120);

@@ -12,7 +12,7 @@ const databaseValue = /^[\s"']*[\w+:-]+:\/\/|^[\w.-]+:\S*@|^(\w+=\S*\s+)*passwor
 const connecting = [
   "(?:app|data|hook|incident|job|queue|schedule|service|task|token) [a-z]+",
   "worker (?:list|get|drain|cordon|uncordon|remove)",
-  "master (?:list|step-down)",
+  "master (?:list|step-down)|journal acknowledge",
   "autoscale|backup|call|doctor|drill|enqueue|events|invite|logs|map|results|run|serve",
   "status|ui|version|watch|what-if|why",
 ].join("|");

@@ -19,7 +19,11 @@ export function noteElection(elections: Election[], election: Election): void {
 /** The position of the last applied batch, or null if no election is known (as in an older snapshot). */
 export function positionOf({ elections, index }: State): JournalPosition | null {
   const last = elections.at(-1);
-  return last ? { term: last.term, incarnation: last.incarnation, index } : null;
+  if (!last) return null;
+  const { term, incarnation, wall } = last;
+  return wall === undefined
+    ? { term, incarnation, index }
+    : { term, incarnation, index, electedWall: wall };
 }
 
 /**

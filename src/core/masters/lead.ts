@@ -69,7 +69,7 @@ function applyElected(state: State, entry: Elected, effects: Effect[]): void {
     process: entry.process ?? null,
   };
   const { term, incarnation } = entry;
-  noteElection(state.elections, { term, index: state.index, incarnation });
+  noteElection(state.elections, { term, index: state.index, incarnation, wall: state.wall });
   armRates(state);
   effects.push({ kind: "elected" });
   const note = { about: "master.elected", master: entry.id, term: entry.term } as const;

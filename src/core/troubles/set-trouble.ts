@@ -7,7 +7,8 @@ import type { Effect } from "../effect.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { troubleKey, type Trouble, type TroubleSet } from "./trouble.ts";
+import { applyLoss, forkAt } from "./losses.ts";
+import { lossTrouble, troubleKey, type Trouble, type TroubleSet } from "./trouble.ts";
 import { noteTroubleForHooks } from "../hooks/occurrences.ts";
 
 export interface SetTroubleRequest {
@@ -24,7 +25,9 @@ export function setTrouble(turn: Turn, { trouble, until }: SetTroubleRequest): A
   if (refusal) return refusal;
   const open = state.troubles.get(troubleKey(trouble));
   if ((open === undefined) !== (until === null)) return { ok: true };
-  if (!open && state.troubles.size >= limits.troublesMax) {
+  if (trouble.name === lossTrouble) {
+    if (forkAt(state, trouble.about)?.loss?.isAcknowledged) return { ok: true };
+  } else if (!open && state.troubles.size >= limits.troublesMax) {
     return refuse("overloaded", `${limits.troublesMax} troubles are already open.`);
   }
   const { name, about, level, text, hint, facts } = trouble;
@@ -41,6 +44,7 @@ export function applyTroubleSet(state: State, entry: TroubleSet, effects: Effect
   const trouble = { name, about, level, text, hint, ...(facts && { facts }), since };
   if (until === null) state.troubles.set(troubleKey(trouble), trouble);
   else state.troubles.delete(troubleKey(trouble));
+  if (name === lossTrouble) applyLoss(state, trouble);
   if (state.hooks.size > 0) noteTroubleForHooks(state, entry);
   const what = until === null ? "trouble.began" : "trouble.ended";
   effects.push({ kind: "note", note: { about: what, trouble, until } });

@@ -32,6 +32,9 @@ export interface TroubleNote {
   readonly until: number | null;
 }
 
+/** The trouble of lost batches, which only an acknowledgement ends (X30). */
+export const lossTrouble = "BatchesLost";
+
 /** The key of a trouble in `state.troubles`. */
 export function troubleKey({ name, about }: Pick<Trouble, "name" | "about">): string {
   return `${name} ${about}`;

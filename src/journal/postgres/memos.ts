@@ -20,6 +20,10 @@ export async function writeMemo(database: Database, name: string, text: string):
     on conflict (name) do update set text = excluded.text`);
 }
 
+export async function deleteMemo(database: Database, name: string): Promise<void> {
+  await database.write(sql`delete from ${database.schema}.memos where name = ${name}`);
+}
+
 /** Whether `skein journal move --database` has yet to store what masters need. */
 export async function isMoving(database: Database): Promise<boolean> {
   return (await readMemos(database)).has("moving");
@@ -27,7 +31,7 @@ export async function isMoving(database: Database): Promise<boolean> {
 
 export async function setMoving(database: Database, isSet: boolean): Promise<void> {
   if (isSet) await writeMemo(database, "moving", "");
-  else await database.write(sql`delete from ${database.schema}.memos where name = 'moving'`);
+  else await deleteMemo(database, "moving");
 }
 
 /** Where clients find the cluster. */

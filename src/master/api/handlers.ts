@@ -28,7 +28,7 @@ import { unlessJournalFails } from "./http/failing-journal.ts";
 import type { ApiContext, Handlers } from "./http/handler.ts";
 import { handleOpenapi } from "./http/openapi.ts";
 import { handleReference } from "./http/reference.ts";
-import { handleIncidents, handleReport } from "./incidents/incidents.ts";
+import { handleAcknowledgeLoss, handleIncidents, handleReport } from "./incidents/incidents.ts";
 import { handleCancelJobs, handleRetryJobs } from "./jobs/bulk.ts";
 import { handleCancelJob } from "./jobs/cancel.ts";
 import { handleFreeResults } from "./data/free-results.ts";
@@ -174,6 +174,7 @@ const handlers = {
   namedStream: handleNamedStream,
 
   incidents: handleIncidents,
+  acknowledgeLoss: handleAcknowledgeLoss,
   report: handleReport,
 
   stream: handleStream,

@@ -22,6 +22,7 @@ import type { WatchedWaits } from "../deciding/watched-waits.ts";
 import type { Metrics } from "../health/metrics/metrics.ts";
 import type { Series } from "../health/metrics/series.ts";
 import type { WorkerEnds } from "../health/troubles/worker-ends.ts";
+import type { LossWatch } from "../health/troubles/loss-watch.ts";
 import type { Troubles } from "../health/troubles/troubles.ts";
 import type { OwnCode } from "../installation.ts";
 import type { AddressPublisher } from "../masters/address-publisher.ts";
@@ -183,6 +184,7 @@ export interface Master {
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
   readonly troubles: Troubles;
+  readonly losses: LossWatch;
   /** Forwards queries about past states to the process that rebuilds them. */
   readonly past: PastClient;
   readonly refusals: RefusalLog;

@@ -54,6 +54,8 @@ import { watchedProblems } from "../health/troubles/cluster-problems.ts";
 import { ProgressWatch } from "../health/progress/progress-watch.ts";
 import { archivedDuration } from "../health/progress/usual-durations.ts";
 import { blockingStalls } from "../health/troubles/of-progress.ts";
+import { databaseOf } from "../../journal/postgres/database.ts";
+import { LossWatch } from "../health/troubles/loss-watch.ts";
 import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
 import { DigestDisputes } from "../masters/leading/disputes.ts";
 import { holdsLease, journalFailure } from "../masters/leading/known-leader.ts";
@@ -190,6 +192,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     series: new Series({ clock, peek: (see) => loop.peek(see) }),
     workerEnds: new WorkerEnds(clock),
     troubles: wireTroubles(wiring),
+    losses: wireLosses(wiring),
     past: wirePast(wiring),
     refusals: new RefusalLog({ log, metrics }, clock),
   };
@@ -357,6 +360,7 @@ async function rebuild(
 ): Promise<void> {
   const { loop } = master;
   log.warn("rebuilding state", { why });
+  master.losses.rememberPosition();
   try {
     await master.repairFiles.install();
     const loaded = await loadState();
@@ -506,6 +510,7 @@ function peersPorts(wiring: Wiring): PeersPorts {
       doubts: loop.doubts,
       wall: clock.wall(),
       troubles: parts().troubles.watch.offered(),
+      ...(parts().losses.offered && { lost: parts().losses.offered }),
       ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
       ...offeredReach(parts()),
       memoryBytes: parts().memory.own.bytes,
@@ -570,6 +575,7 @@ function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessi
     refusesSessions: () => wiring.settings.publicUrl !== undefined && !holdsLease(parts()),
     onForbidden: (detail, from) =>
       parts().refusals.add({ code: "forbidden", detail }, { what: "hello", ...from }),
+    onAhead: (...testimony) => parts().losses.report(...testimony),
     onLogChunk: (worker, chunk) => logs.chunk(worker, chunk),
     onWorkerGone: (worker) => logs.gone(worker),
   });
@@ -765,6 +771,7 @@ function wireTroubles(wiring: Wiring): Troubles {
     ownDir: dir,
     sample(state) {
       sampleBacklog(state);
+      parts().losses.look(state);
       const canCommit = !journalFailure(parts());
       progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit });
       if (!loop.leads) return;
@@ -774,6 +781,11 @@ function wireTroubles(wiring: Wiring): Troubles {
     live: () => standbysOf(parts()),
     problems: (state) => watchedProblems(parts(), state, loop.time()),
   });
+}
+
+function wireLosses({ identity, loop, dir, stores, log, parts, clock }: Wiring): LossWatch {
+  const [database, live] = [databaseOf(stores.journal), () => parts().peers.live()];
+  return new LossWatch({ clock, log, loop, own: identity.id, dir, database, live });
 }
 
 function wirePast({ identity, loop, dir, stores, log, parts, clock }: Wiring): PastClient {

@@ -1,5 +1,7 @@
 // The ports of the worker sessions, and the state of one session.
 
+import type { Answer } from "../../core/refusal.ts";
+import type { LossEvidence } from "../../core/troubles/losses.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type {
@@ -67,6 +69,12 @@ export interface SessionsPorts extends OrderSecrets {
   refusesSessions?(): boolean;
   /** Called when a worker says hello under an id that is not its token's. */
   onForbidden?(why: string, from: { readonly remote: string; readonly by: string }): void;
+  /** Called when a worker has seen batches that the journal lacks. `done` says whether the loss is recorded. */
+  readonly onAhead?: (
+    witness: string,
+    evidence: LossEvidence,
+    done: (answer: Answer) => void,
+  ) => void;
   onLogChunk(worker: number, chunk: LogChunk): void;
   onWorkerGone(worker: number): void;
 }

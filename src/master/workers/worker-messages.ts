@@ -143,6 +143,7 @@ function checkPosition({ position }: Fields): void {
   checkWhole(said, "term");
   checkWhole(said, "index");
   checkText(said, "incarnation");
+  if (said["electedWall"] !== undefined) checkWhole(said, "electedWall");
 }
 
 function lifeOf(of: Fields): WorkerIncarnation {

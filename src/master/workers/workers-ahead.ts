@@ -3,12 +3,14 @@
 //
 // - The journal must first confirm that this master is still the leader, because workers are also ahead of a leader
 //   that was deposed without noticing.
+// - The loss is recorded before the worker is rejected, because the worker then forgets its position (X30).
 // - A rejected worker starts a new incarnation automatically. A worker of an older version cannot, so it gets a
 //   refusal that makes it exit with a message for its operator.
 
 import { containsPosition } from "../../core/masters/elections.ts";
 import { isUnknownToJournal } from "../../core/workers/unheard-of.ts";
 import type { WorkerRegister } from "../../protocol/messages.ts";
+import type { JournalPosition } from "../../protocol/model/cluster.ts";
 import { ReadGate } from "../deciding/loop/read-gate.ts";
 import type { WorkerSession, SessionsPorts } from "./session-ports.ts";
 
@@ -26,7 +28,8 @@ export class WorkersAhead {
     const { position, term: taken = 0 } = session.hello ?? {};
     const { loop } = this.#ports;
     const isKnown = !position || loop.peek((state) => containsPosition(state, position));
-    if (!isKnown || taken > term) return this.#turnAway(session);
+    if (!isKnown) return this.#turnAway(session, position);
+    if (taken > term) return this.#turnAway(session);
     session.connection.send([{ kind: "lead", term }]);
   }
 
@@ -36,25 +39,37 @@ export class WorkersAhead {
     const isAheadOfJournal = this.#ports.loop.peek((state) =>
       position ? !containsPosition(state, position) : isUnknownToJournal(state, said),
     );
-    if (isAheadOfJournal) this.#turnAway(session);
+    if (isAheadOfJournal) this.#turnAway(session, position);
     return isAheadOfJournal;
   }
 
-  #turnAway(session: WorkerSession): void {
+  /** Without the position that the journal lacks, the loss is taken to precede this leader's election. */
+  #turnAway(session: WorkerSession, lacking?: JournalPosition | null): void {
     const { connection, hello } = session;
+    const { loop, journalId, onAhead } = this.#ports;
     this.#gate.ready({ strong: true }, (not) => {
       if (session.phase === "closed") return;
       // The worker reconnects, and the actual leader decides.
       if (not) return connection.close("this master cannot confirm that it is the leader");
-      const worker = hello?.id ?? "";
-      const what = "This cluster was restored from an older copy of its data";
-      this.#ports.log.warn(`${what}; resetting a worker that has seen newer data`, { worker });
-      const isOld = hello?.position === undefined;
-      const code = isOld ? "worker_id_in_use" : "older_copy";
-      const rest = isOld ? "restart this worker" : "its work since then is unknown to the cluster";
-      const message = `${what}, and worker ${worker} has seen newer data: ${rest}.`;
-      connection.send([{ kind: "refuse", code, message }]);
-      connection.close(message);
+      if (!onAhead || hello?.journalId !== journalId) return this.#refuse(session);
+      const elected = loop.peek(({ elections }) => elections.at(-1)?.index ?? 0);
+      onAhead(`worker ${hello.id}`, lacking ?? { first: elected, index: elected }, (answer) => {
+        if (session.phase === "closed") return;
+        if (answer.ok) this.#refuse(session);
+        else connection.close("this master cannot record that batches were lost");
+      });
     });
+  }
+
+  #refuse({ connection, hello }: WorkerSession): void {
+    const worker = hello?.id ?? "";
+    const what = "This cluster was restored from an older copy of its data";
+    this.#ports.log.warn(`${what}; resetting a worker that has seen newer data`, { worker });
+    const isOld = hello?.position === undefined;
+    const code = isOld ? "worker_id_in_use" : "older_copy";
+    const rest = isOld ? "restart this worker" : "its work since then is unknown to the cluster";
+    const message = `${what}, and worker ${worker} has seen newer data: ${rest}.`;
+    connection.send([{ kind: "refuse", code, message }]);
+    connection.close(message);
   }
 }

@@ -7,6 +7,10 @@ import type { JournalPosition } from "../model/cluster.ts";
 export const positionHeader = "skein-position";
 /** The newest position that the client has received. */
 export const seenHeader = "skein-seen";
+/** The journal's id and the time of the election, which complete the position: "ID.WALL". Since 0.10.0. */
+export const electionHeader = "skein-election";
+/** "POSITION.ELECTION" of an earlier response. It lets the leader report a loss, and never fails a request (X30). */
+export const witnessHeader = "skein-witness";
 /** The step of a value that a task has saved. */
 export const stepHeader = "skein-step";
 /** This master gives all tries of a request the outcome of the first (K16). Those before 0.9.0 do not. */
@@ -27,6 +31,12 @@ export function parsePositionText(text: unknown): JournalPosition | undefined {
   const [, term, incarnation = "", index] = positionPattern.exec(String(text)) ?? [];
   if (term === undefined) return undefined;
   return { term: Number(term), incarnation, index: Number(index) };
+}
+
+/** Returns the value of `witnessHeader` for a response, or undefined if it has no position. */
+export function witnessText(header: (name: string) => string | null | undefined) {
+  const position = header(positionHeader);
+  return position ? `${position}.${header(electionHeader) ?? ""}` : undefined;
 }
 
 const positionPattern = /^(\d{1,15})\.([0-9a-zA-Z]{1,64})\.(\d{1,15})$/;

@@ -11,6 +11,8 @@ export interface JournalPosition {
   readonly term: number;
   readonly incarnation: string;
   readonly index: number;
+  /** When that leader was elected. It dates a loss that includes the election. Since 0.10.0. */
+  readonly electedWall?: number;
 }
 
 export interface QueueSettings {

@@ -74,4 +74,13 @@ export const incidentRoutes = {
     query: z.strictObject({ ...span, incident: z.string().max(32).optional() }),
     answer: reportSchema,
   },
+  acknowledgeLoss: {
+    method: "POST",
+    path: "/v1/losses/:batch/acknowledge",
+    may: may.operate,
+    summary: "Acknowledge a loss of batches, which ends its trouble",
+    params: z.object({ batch: z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER) }),
+    body: z.strictObject({}).default({}),
+    answer: z.object({ batch: z.int(), done: z.literal(true) }),
+  },
 } as const satisfies Record<string, Route>;

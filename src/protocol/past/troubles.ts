@@ -43,6 +43,8 @@ export const troubleSubjects = {
   TasksHeld: "cluster",
   ClusterCheckpointFailing: "cluster",
   RetentionCut: "cluster",
+  /** The first batch that was lost. */
+  BatchesLost: "batch",
 } as const;
 export type TroubleName = keyof typeof troubleSubjects;
 
@@ -84,6 +86,14 @@ export interface FactsOf {
     readonly attempt: number;
     /** The app of the work that waits, or "". */
     readonly waitingApp?: string;
+  };
+  /** The span to reconcile, who reported the loss first, and the incarnation that it had followed, or "". */
+  readonly BatchesLost: {
+    readonly fromWall?: number;
+    readonly untilWall: number;
+    readonly witness: string;
+    readonly leader: string;
+    readonly isAcknowledged?: boolean;
   };
   readonly ArchiveTrouble: { readonly refusesSubmits: boolean };
   /** `isJournal` says that the engine's quota runs out, and not a disk. */

@@ -30,7 +30,6 @@ export class SeenPosition {
 
   #reach(index: number): void {
     if (!this.position || index <= this.position.index) return;
-    const { term, incarnation } = this.position;
-    this.position = { term, incarnation, index };
+    this.position = { ...this.position, index };
   }
 }

@@ -478,6 +478,24 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await cluster.work(alone);
     expect(await outcomesOf(alone.client, kept)).toHaveLength(1);
     await expect(old.client.job(lost)).rejects.toMatchObject({ code: "older_copy" });
+    expect((await alone.client.status()).verdict).toContain("skein journal acknowledge");
+  });
+
+  test("a master that halts at a rewound database reports the loss through a successor on an empty disk", async () => {
+    const cluster = new CheckpointCluster(postgres);
+    const old = await cluster.start();
+    const { index } = (await old.client.status({ strong: true })).journal;
+    await cluster.work(old);
+    await postgres.query(`delete from ${cluster.schema}.batches where index > ${index}`);
+    expect(await old.closed).toContain("the journal ends at");
+    await old.stop();
+    const { client } = await cluster.start();
+    await expect
+      .poll(async () => (await client.status()).verdict)
+      .toMatch(/were lost.*master m1 has seen/);
+    await expect
+      .poll(() => cluster.query("select name from memos where name like 'lost-%'"))
+      .toEqual([]);
   });
 
   test.each(["stays", "is replaced by an empty one each day"])(

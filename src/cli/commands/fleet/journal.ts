@@ -1,4 +1,4 @@
-// skein journal move: moves the journal from SQLite to PostgreSQL or etcd, or back from etcd.
+// skein journal, and its command move, which moves the journal from SQLite to PostgreSQL or etcd, or back from etcd.
 
 import { resolve } from "node:path";
 import type { Command } from "commander";
@@ -20,6 +20,7 @@ import { described, jsonOption, showOptions } from "../../invocation/options.ts"
 import { plural } from "../../../protocol/text.ts";
 import { usageError } from "../../text/errors.ts";
 import { stopUnusedMaster } from "../master-local.ts";
+import { defineAcknowledge } from "./acknowledge.ts";
 import { homePath } from "../../text/render.ts";
 
 interface MoveFlags {
@@ -55,6 +56,7 @@ docs/reference/etcd-administration.md.`;
 
 export function defineJournal(journal: Command, cli: Cli): void {
   showOptions(described(journal, "Manage the journal, which records every decision.", [example]));
+  defineAcknowledge(journal.command("acknowledge"), cli);
   const move = journal
     .command("move")
     .summary("move the journal to PostgreSQL or etcd, or back from etcd");

@@ -258,6 +258,7 @@ export function runHandler(
 ): Promise<unknown> {
   const { scope } = call.bearer;
   const run = () => {
+    context.reads.hearWitness(call.request);
     const guarding = scope && handlers.guardScope(context, scope, name, call);
     return guarding ? guarding.then(serve) : serve();
   };

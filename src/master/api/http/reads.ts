@@ -3,6 +3,7 @@
 //     Skein-Term, Skein-Index   the last term and batch that this master has applied
 //     Skein-Age-Ms              how stale its state may be; on a leader, the time since its last append
 //     Skein-Position            the full position of that batch
+//     Skein-Election            the journal's id, and the time of that batch's election
 //     ?atLeast=INDEX            wait until that batch is applied here, so a client reads its own writes
 //     ?strong=true              only the leader responds, after the journal confirms that it still leads
 //     ?at=MOMENT                the state of a past moment; a route that has none refuses, and never ignores it (X9)
@@ -12,15 +13,19 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
 import { containsPosition, positionOf } from "../../../core/masters/elections.ts";
 import { present } from "../../../core/invariants.ts";
+import type { Answer } from "../../../core/refusal.ts";
+import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { awaitsRepair } from "../../../protocol/masters/archive-gaps.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
+  electionHeader,
   parsePositionText,
   positionHeader,
   positionText,
   seenHeader,
+  witnessHeader,
 } from "../../../protocol/headers/own-headers.ts";
 import { atHeader, isMomentRoute, parseWhen } from "../../../protocol/past/as-of.ts";
 import type { MomentRoute, When } from "../../../protocol/past/as-of.ts";
@@ -32,6 +37,7 @@ import { preferredWaitMs } from "./get-response.ts";
 import { notLeading } from "./not-leading.ts";
 import { schemaError } from "./validation.ts";
 import { headTerm } from "../../deciding/loop/journal-ports.ts";
+import { toError } from "../../deciding/loop/propose.ts";
 import { ReadGate, type NotReady } from "../../deciding/loop/read-gate.ts";
 
 const archivePaths = /^\/v1\/(jobs|tasks|events)\b|\/attempts$|:activity$/;
@@ -51,14 +57,15 @@ export class Reads {
   }
 
   headers(): Record<string, string> {
-    const { loop, leadership } = this.#master;
+    const { loop, leadership, journal } = this.#master;
     const age = leadership.newsAgeMs();
     const index = loop.durableIndex;
     const headers: Record<string, string> = {};
     const position = loop.peek(positionOf);
     if (position) {
-      const { term, incarnation } = position;
+      const { term, incarnation, electedWall = "" } = position;
       headers[positionHeader] = positionText({ term, incarnation, index });
+      headers[electionHeader] = `${journal.journalId}.${electedWall}`;
     }
     headers["skein-term"] = String(loop.peek((state) => state.term));
     headers["skein-index"] = String(index);
@@ -93,7 +100,7 @@ export class Reads {
     const { loop, leadership } = this.#master;
     const isHere = () => loop.peek((state) => containsPosition(state, seen));
     if (isHere()) return undefined;
-    const check = () => this.#check(seen.index, isHere);
+    const check = () => this.#check(seen.index, isHere, () => this.#recordLoss(headers));
     const isElecting =
       leadership.leaderElsewhere() === undefined && leadership.newsAgeMs() <= limits.leaseMs;
     if (method === "GET" || method === "HEAD" || !isElecting) return check();
@@ -102,13 +109,31 @@ export class Reads {
     return requireLead({ master: this.#master }, bytes).then(check);
   }
 
+  /** Reports the loss that a producer has seen, if any. The request itself neither waits nor fails. */
+  hearWitness({ headers }: Pick<FastifyRequest, "headers">): void {
+    // `checkSeen` has dealt with the clients that send both.
+    if (headers[witnessHeader] === undefined || headers[seenHeader] !== undefined) return;
+    const { loop, losses } = this.#master;
+    const evidence = loop.leads && loop.peek((state) => clientEvidence(state, headers));
+    if (evidence) losses.report("a producer", evidence);
+  }
+
+  /** A client forgets its position when it gets `older_copy`, so the loss must be durable by then. */
+  async #recordLoss(headers: FastifyRequest["headers"]): Promise<void> {
+    const { loop, losses } = this.#master;
+    const evidence = loop.peek((state) => clientEvidence(state, headers));
+    if (!evidence) return;
+    const answer = await new Promise<Answer>((done) => losses.report("a client", evidence, done));
+    if (!answer.ok) throw toError(answer);
+  }
+
   /** Refuses to resume a stream after a nonexistent batch, where it would hang. Throws like `checkSeen`. */
   async checkReached(index: number): Promise<void> {
     await this.#check(index, () => index <= this.#master.loop.durableIndex);
   }
 
   /** Only a confirmed leader can conclude that a batch does not exist. Any other master may just be behind. */
-  async #check(index: number, isHere: () => boolean): Promise<void> {
+  async #check(index: number, isHere: () => boolean, onLost?: () => Promise<void>): Promise<void> {
     if (isHere()) return;
     const { loop, leadership } = this.#master;
     if (!loop.leads && leadership.leaderElsewhere() !== undefined) {
@@ -116,7 +141,9 @@ export class Reads {
       if (isHere()) return;
     }
     await this.ready({ strong: true });
-    if (!isHere()) throw olderCopy(index, loop.durableIndex);
+    if (isHere()) return;
+    await onLost?.();
+    throw olderCopy(index, loop.durableIndex);
   }
 
   #errorOf(not: NotReady): SkeinError {
@@ -125,6 +152,20 @@ export class Reads {
     const { cause } = not;
     return new SkeinError("stalled", "The journal could not confirm the leader.", { cause });
   }
+}
+
+/** Returns the client's position if the state lacks it, unless the client got it from another cluster. */
+function clientEvidence(state: State, headers: FastifyRequest["headers"]) {
+  const parts = String(headers[witnessHeader] ?? headers[seenHeader]).split(".");
+  const seen = parsePositionText(parts.slice(0, 3).join("."));
+  if (!seen || containsPosition(state, seen)) return undefined;
+  const [journalId, wall = ""] = parts.slice(3);
+  // Releases up to 0.9.0 do not name the journal, so only an election can show that it is this one.
+  const isOwn = journalId
+    ? journalId === state.journalId
+    : state.elections.some((one) => one.incarnation === seen.incarnation && !one.isInherited);
+  if (!isOwn) return undefined;
+  return /^\d{1,15}$/.test(wall) ? { ...seen, electedWall: Number(wall) } : seen;
 }
 
 function olderCopy(seen: number, index: number): SkeinError {

@@ -2,6 +2,7 @@
 // process of the past. Neither waits for the journal, because people ask most urgently when it does not answer.
 
 import { pastLevel } from "../../../core/masters/feature-level.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseWhen } from "../../../protocol/past/as-of.ts";
 import type { ReportView } from "../../../protocol/past/incident-routes.ts";
@@ -66,6 +67,14 @@ export async function handleReport(
   const { since, until, findings } = findIncident(incidents, query.incident);
   const end = Math.min(until ?? Infinity, span.until);
   return report(context, { since: Math.min(since, end), until: end }, findings, left);
+}
+
+export async function handleAcknowledgeLoss(
+  { master }: ApiContext,
+  { bearer, params: { batch } }: Call<"acknowledgeLoss">,
+): Promise<RouteResponse<"acknowledgeLoss">> {
+  await propose(master, { kind: "acknowledgeLoss", batch, actor: bearer });
+  return { batch, done: true };
 }
 
 async function report(

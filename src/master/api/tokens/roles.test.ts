@@ -137,6 +137,7 @@ const table: Readonly<Record<string, string>> = {
   "PUT /v1/drills/:drill": "OAC",
   "DELETE /v1/drills/:drill": "OAC",
   "POST /v1/masters/step-down": "OAC",
+  "POST /v1/losses/:batch/acknowledge": "OAC",
   "GET /v1/peer/snapshot": "AC",
   "GET /v1/peer/blobs": "AC",
   "GET /v1/peer/archive": "AC",
@@ -238,8 +239,8 @@ test.each(Object.entries(table))(
     const conflicts = /step-down|task\/(retry|mark)|DELETE \/v1\/workers|leave/.test(route)
       ? [409]
       : [];
-    // There is no such app.
-    if (route === "DELETE /v1/apps/:app") conflicts.push(404);
+    // There is no such app, and no loss.
+    if (route === "DELETE /v1/apps/:app" || route.includes("/losses/")) conflicts.push(404);
     // The job in the path is not a named one.
     if (route === "PATCH /v1/jobs/:job") conflicts.push(409);
     // It is a command, which gets no events.

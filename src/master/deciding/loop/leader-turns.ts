@@ -89,6 +89,8 @@ export class LeaderTurns {
   #resigning: PendingResignation | null = null;
   /** The journal's head is beyond this leader's last batch. The next append will show why. */
   #headIsAhead = false;
+  /** The batch whose turn threw. The state may have reached it, but the journal never will. */
+  #failedIndex: number | undefined;
   /** A turn was due while the batch was in flight. */
   #hasMissedTurn = false;
   /** When the last append began, and when the last successful one began. */
@@ -119,7 +121,7 @@ export class LeaderTurns {
   }
 
   get durableIndex(): number {
-    return this.#flight === null ? this.#state.index : this.#flight.batch.index - 1;
+    return (this.#flight?.batch.index ?? this.#failedIndex ?? this.#state.index + 1) - 1;
   }
 
   get goodAt(): number {
@@ -205,6 +207,7 @@ export class LeaderTurns {
       const due = this.#headIsAhead || this.#renewsIn() <= 0;
       if (turn.entries.length === 0 && due) emit(turn, { kind: "renewed", v: 1 });
     } catch (error) {
+      this.#failedIndex = turn.index;
       this.#decisionFailed(error, at, taken);
       return;
     }
@@ -417,6 +420,7 @@ export class LeaderTurns {
   abandonBatch(): readonly HeldRead[] {
     const reads = this.#flight?.reads ?? [];
     this.#flight = null;
+    this.#failedIndex = undefined;
     this.#appender.letGo();
     return reads;
   }

@@ -2,6 +2,7 @@
 
 import { copyFile, mkdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
+import type { LossEvidence } from "../../../core/troubles/losses.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
 import { syncFolder, writeWhole } from "../../../lib/files/whole-file.ts";
@@ -42,6 +43,22 @@ export class OwnHistory {
     }
     const record = this.#read.records.find((one) => one.index === index);
     return record && decodeBatch(record.bytes, index);
+  }
+
+  /** The position of the last batch, with the time of its election if that is still in the history. */
+  async lastPosition(journalId: string): Promise<LossEvidence | undefined> {
+    const last = await this.batch(this.last);
+    if (last?.journalId !== journalId) return undefined;
+    const { term, index } = last;
+    let [low, first] = [this.first - 1, last];
+    while (first.index - low > 1) {
+      const middle = Math.floor((low + first.index) / 2);
+      const batch = await this.batch(middle);
+      if (batch?.term === term) first = batch;
+      else low = middle;
+    }
+    const isElection = (await this.batch(low)) !== undefined;
+    return { term, index, ...(isElection && { electedWall: first.wall }) };
   }
 
   /** Moves the batches after `index` aside, splitting a segment if needed. */

@@ -6,6 +6,7 @@
 //   hash chain ensures that none lands in the wrong place.
 // - If the journal has diverged, or the history has a gap, the folder is rolled back to the last common
 //   batch. Otherwise new jobs would reuse job numbers and get other jobs' outcomes.
+// - The evidence is stored before the rollback, so that a leader can report the loss (X30).
 // - Files are moved aside, not deleted. The history reveals the difference, so it is cut last: after a crash,
 //   the whole rollback runs again.
 
@@ -21,6 +22,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { Agreed } from "../../storage/archive/archive.ts";
 import { openArchive, type ArchiveFile } from "../../storage/archive/sqlite/sqlite-archive.ts";
+import { addLossEvidence } from "../../storage/disk/loss-evidence.ts";
 import { isKeptName, listKept } from "../../storage/history/kept-snapshots.ts";
 import { recoverInstall } from "../../storage/install.ts";
 import { loadLatest } from "../../storage/snapshots/snapshot-state.ts";
@@ -51,6 +53,12 @@ export async function reconcileFolder(options: ReconcileOptions): Promise<Archiv
   const [newest] = await listSnapshots(join(dir, "snapshots"));
   const kept = (await listKept(join(dir, "history"))).at(-1);
   const had = Math.max(archive?.added ?? 0, history.last, newest?.index ?? 0, kept?.index ?? 0);
+  if (had > common && common > 0) await addLossEvidence(dir, { first: common + 1, index: had });
+  else if (had > common || history.last <= (await journal.trimmed())) {
+    // The journal no longer has the batches to compare, so only its elections can reveal a loss.
+    const last = await history.lastPosition(journalId);
+    if (last) await addLossEvidence(dir, last);
+  }
   if (had <= common) return archive;
   await archive?.[Symbol.asyncDispose]();
   return goBack(options, { history, common, had, archived: archive?.added ?? 0 });

@@ -51,6 +51,14 @@ const masters = (about: readonly string[]) => named("Master", about);
 
 /** The order matters: a kind can cause those after it, but seldom those before it. */
 const table: Readonly<Record<KindName, Kind>> = {
+  BatchesLost: {
+    remedy: ({ hint }) => [
+      say(
+        "Compare the jobs of that time span with your own records and external services, then acknowledge the loss.",
+        hint,
+      ),
+    ],
+  },
   FolderDeleted: {
     sentence: (about, was) => `${masters(about)} ${was} running with a deleted directory`,
     unexplained: (who) => `${who}'s directory was deleted`,

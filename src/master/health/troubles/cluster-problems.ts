@@ -15,6 +15,7 @@ import { ofCheckpoints } from "./of-checkpoints.ts";
 import { ofDatabase } from "./of-database.ts";
 import { ofFailures } from "./of-failures.ts";
 import { ofLeader } from "./of-leader.ts";
+import { ofLosses } from "./of-losses.ts";
 import { ofMemory } from "./of-memory.ts";
 import { ofTokens } from "./of-owners.ts";
 import { ofProgress, worstStalls } from "./of-progress.ts";
@@ -35,7 +36,10 @@ import { ofHooks } from "./of-hooks.ts";
 import { ofOutbox } from "./of-outbox.ts";
 import { ofGaps, ofIds } from "./of-gaps.ts";
 
-export type ClusterProblem = Pick<Problem, "level" | "text" | "hint" | "link" | "failures">;
+export type ClusterProblem = Pick<
+  Problem,
+  "level" | "text" | "hint" | "link" | "failures" | "loss"
+>;
 
 /** The most problems that are reported of each kind. */
 const eachMax = 3;
@@ -43,8 +47,12 @@ const eachMax = 3;
 /** Lists the cluster's problems, roughly worst first. */
 export function problemsOf(master: Master, state: State, time: number): ClusterProblem[] {
   const shown = shownProblems(master, state, time);
-  return shown.map(({ level, text, hint, link, failures }) => {
-    return { level, text, hint, link, ...(failures !== undefined && { failures }) };
+  return shown.map(({ level, text, hint, link, failures, loss }) => {
+    const more = {
+      ...(failures !== undefined && { failures }),
+      ...(loss !== undefined && { loss }),
+    };
+    return { level, text, hint, link, ...more };
   });
 }
 
@@ -57,6 +65,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
   // The compiler demands a row for each finder of `findWatched`. The rows are shown in this order.
   const all: Record<keyof typeof found, Problem[]> & Record<string, Problem[]> = {
     leader: master.loop.leads ? ofJournal(master) : [warn(standsBy(master), null, "/masters")],
+    losses: ofLosses(state),
     self: found.self,
     ofLeader: freshLeader(master)
       ? ofLeader(state, master.identity.id, Object.values(found).flat())
@@ -97,6 +106,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
 /** The problems that the state alone shows, in the same order. */
 export function recordedProblems(state: State, time: number): ClusterProblem[] {
   return [
+    ...ofLosses(state),
     ...ofWorkers(state, time),
     ...recordedServiceProblems(state, time),
     ...ofSchedules(state, state.wall).slice(0, eachMax),

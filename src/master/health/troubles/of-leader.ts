@@ -20,6 +20,7 @@ export const shownByState: ReadonlySet<string> = new Set<TroubleName>([
   "ScheduleStopped",
   "UndoFailing",
   "UndoFailed",
+  "BatchesLost",
 ]);
 
 /** `found` is what the standby `own` has found itself. It also knows best how it is doing. */

@@ -17,7 +17,9 @@ export interface Problem extends ProblemText {
   readonly link: string | null;
   /** The filter for the jobs whose errors explain it. The text has no error, because the journal outlives a deleted job. */
   readonly failures?: string;
-  /** Absent for a problem that is never journaled. */
+  /** The first batch of a loss that waits for its acknowledgement. */
+  readonly loss?: number;
+  /** The troubles that the watch journals for it, if any. */
   readonly troubles?: readonly Observation[];
   /** It is normal for a moment, so `skein status` shows it only once its trouble has lasted. */
   readonly isPatient?: true;

@@ -11,7 +11,7 @@
 
 import { pastLevel } from "../../../core/masters/feature-level.ts";
 import type { State } from "../../../core/state.ts";
-import { troubleKey, type Trouble } from "../../../core/troubles/trouble.ts";
+import { lossTrouble, troubleKey, type Trouble } from "../../../core/troubles/trouble.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { onEveryTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
@@ -150,6 +150,7 @@ export class TroubleWatch {
 
   #inherit({ troubles, leader }: State, now: number): void {
     for (const [key, trouble] of troubles) {
+      if (trouble.name === lossTrouble) continue; // Only an acknowledgement ends it.
       const seen = this.#seen.get(key);
       if (seen) seen.hasLasted = true;
       else {

@@ -32,7 +32,7 @@ const fromStandby: Checks<FromStandby> = {
   },
   standing(message) {
     for (const name of ["applied", "watermark", "snapshot", "doubts"]) checkWhole(message, name);
-    for (const name of ["wall", "memoryBytes", "heapBytes"])
+    for (const name of ["wall", "memoryBytes", "heapBytes", "lost"])
       if (message[name] !== undefined) checkWhole(message, name);
     if (message["troubles"] !== undefined) checkTroubles(list(message, "troubles"));
     if (message["gaps"] !== undefined) checkGaps(asFields(message["gaps"], "gaps"));

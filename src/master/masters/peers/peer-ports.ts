@@ -31,6 +31,7 @@ export interface StandbyProgress {
   readonly troubles?: readonly PeerTrouble[];
   readonly gaps?: ArchiveGaps | undefined;
   readonly reach?: WorkerReach | undefined;
+  readonly lost?: number | undefined;
 }
 
 export interface Standby extends StandbyProgress {
@@ -139,10 +140,10 @@ export function progressOf(
   master: string,
   said: PeerStanding,
 ): StandbyProgress & Pick<Standby, "memory"> {
-  const { applied, watermark, snapshot, doubts, troubles, gaps, reach } = said;
+  const { applied, watermark, snapshot, doubts, troubles, gaps, reach, lost } = said;
   const { memoryBytes: bytes, heapBytes } = said;
   const memory = bytes && heapBytes ? { memory: { master, bytes, heapBytes } } : {};
-  const progress = { applied, watermark, snapshot, doubts, gaps, reach };
+  const progress = { applied, watermark, snapshot, doubts, gaps, reach, lost };
   return { ...progress, ...(troubles && { troubles }), ...memory };
 }
 

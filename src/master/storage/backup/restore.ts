@@ -191,7 +191,8 @@ function renamed(state: State, journalId: string): State {
   const { index } = state;
   const begun = { snapshotIndex: index, trimIndex: index };
   const dropped = { leader: null, masters: [], tokens: [], pin: null, moved: null };
-  return decodeState({ ...encoded, journalId, ...dropped, ...begun });
+  const elections = state.elections.map((election) => ({ ...election, isInherited: true }));
+  return decodeState({ ...encoded, journalId, elections, ...dropped, ...begun });
 }
 
 async function keepSnapshot(state: State, dir: string): Promise<void> {

@@ -60,6 +60,8 @@ interface Leader {
   readonly store: Pick<Store, "upload" | "release" | "discard">;
   readonly resizeArchive: (bytes: number) => void;
   readonly pruneArchive: () => Promise<unknown>;
+  /** Is called after each election, and once a minute. */
+  readonly onMemos: (memos: ReadonlyMap<string, string>) => void;
 }
 
 const lookMs = 250;
@@ -172,12 +174,13 @@ export class Checkpoints {
   }
 
   /** Any master's files may become the next checkpoint, so all go by the sizes that one was given last (O13). */
-  async #shareMemos({ loop, resizeArchive }: Leader): Promise<void> {
+  async #shareMemos({ loop, resizeArchive, onMemos }: Leader): Promise<void> {
     const { database, retain, retentionClock } = this.#options;
     const isElected = loop.leads && loop.peek(({ term }) => term !== this.#term);
     if (!isElected && systemClock.now() - this.#memosAt < memosMs) return;
     const memos = await readMemos(database);
     this.#memosAt = systemClock.now();
+    onMemos(memos);
     const [archive, history] = [memos.get("archive-size"), memos.get("history-size")];
     if (archive) resizeArchive(Number(archive));
     // The live history has the same object.

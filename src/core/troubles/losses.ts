@@ -1,0 +1,93 @@
+// Identifies losses of batches, and remembers which ones an operator has acknowledged (X30).
+//
+// A journal that was replaced with an older copy continues with an election (masters/elections.ts), which is called
+// its fork here. Every witness of one loss leads to the same fork, however far the journal has grown since. So the
+// fork's index identifies the loss, and the fork's record in `state.elections` remembers it.
+
+import type { JournalPosition } from "../../protocol/model/cluster.ts";
+import { noteAsked, type Actor } from "../audit.ts";
+import { containsPosition } from "../masters/elections.ts";
+import { tenthLevel } from "../masters/feature-level.ts";
+import { refuse, type Answer } from "../refusal.ts";
+import type { Election, State } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { lossTrouble, troubleKey, type Trouble } from "./trouble.ts";
+
+/** A batch that a witness has seen. A master's files do not name the leader's incarnation. */
+interface SeenBatch extends Omit<JournalPosition, "incarnation"> {
+  readonly incarnation?: string;
+}
+
+/** The journal was found to lack the batches from `first` to `index`. */
+interface MissingBatches {
+  readonly first: number;
+  readonly index: number;
+}
+
+export type LossEvidence = SeenBatch | MissingBatches;
+
+/**
+ * Returns the fork that replaced the witness's batches, or undefined if the state shows no loss. The witness must
+ * belong to this journal's id.
+ */
+export function forkOf(state: State, seen: LossEvidence): Election | undefined {
+  const earlier = state.elections.filter(({ index }) => index <= seen.index);
+  if ("first" in seen) return earlier.find(({ index }) => index >= seen.first);
+  const own = state.elections.find((election) => isTermOf(election, seen));
+  if (own) return earlier.find(({ term }) => term > own.term);
+  const { term, index, incarnation = "", electedWall } = seen;
+  if (containsPosition(state, { term, index, incarnation })) return undefined;
+  // The witness's election is missing too. If no election replaced it later, it comes from a copy that has run
+  // beside this journal.
+  const rivals = earlier.filter((election) => election.term <= term);
+  if (electedWall !== undefined) return rivals.find(({ wall = 0 }) => wall > electedWall);
+  // Releases up to 0.9.0 do not keep the time of an election.
+  return rivals.find(({ loss }) => loss?.leader === incarnation) ?? rivals.at(-1);
+}
+
+function isTermOf({ term, incarnation, wall }: Election, seen: SeenBatch): boolean {
+  if (term !== seen.term) return false;
+  if (seen.incarnation !== undefined) return incarnation === seen.incarnation;
+  return wall === undefined || seen.electedWall === undefined || wall === seen.electedWall;
+}
+
+/** The fork of a loss's trouble, unless more than `electionsMax` elections have followed it. */
+export function forkAt({ elections }: State, about: string): Election | undefined {
+  return elections.find(({ index }) => String(index) === about);
+}
+
+export interface AcknowledgeLossRequest {
+  readonly kind: "acknowledgeLoss";
+  /** The index of the first lost batch. */
+  readonly batch: number;
+}
+
+/** Ends the trouble of a loss. The request may come twice. */
+export function acknowledgeLoss(
+  turn: Turn,
+  { batch, actor }: AcknowledgeLossRequest & { readonly actor?: Actor | undefined },
+): Answer {
+  const { state } = turn;
+  const about = String(batch);
+  const open = state.troubles.get(troubleKey({ name: lossTrouble, about }));
+  if (!open) {
+    if (forkAt(state, about)?.loss?.isAcknowledged) return { ok: true };
+    return refuse("not_found", `No loss has been reported at batch ${batch}.`, {
+      hint: "`skein status` shows the losses that have not been acknowledged.",
+    });
+  }
+  const facts = { ...open.facts, isAcknowledged: true };
+  emit(turn, { kind: "troubleSet", v: 2, ...open, facts, until: Math.max(open.since, turn.wall) });
+  // A master of 0.9.0 has no words for this action.
+  if (actor && state.featureLevel >= tenthLevel)
+    noteAsked(turn, { actor, what: "acknowledgeLoss", on: about });
+  return { ok: true };
+}
+
+/** A leader of 0.9.0 ends any trouble that it does not know, so only the fact counts as an acknowledgement. */
+export function applyLoss(state: State, { about, facts = {} }: Trouble): void {
+  const fork = forkAt(state, about);
+  if (!fork) return;
+  const [witness, leader] = [String(facts["witness"]), String(facts["leader"])];
+  fork.loss = { witness, leader, isAcknowledged: facts["isAcknowledged"] === true };
+}

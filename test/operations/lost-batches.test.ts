@@ -1,0 +1,168 @@
+// Replaces the journal of in-process masters with an older copy, and checks each kind of witness.
+
+import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { createClient, type Client } from "../../src/client/index.ts";
+import { manifestOf } from "../../src/core/apps/apps.fixture.ts";
+import { silentLog } from "../../src/lib/log.ts";
+import { Dialer } from "../../src/lib/tls/dialer.ts";
+import { startMaster } from "../../src/master/master.ts";
+import type { RunningMaster } from "../../src/master/running-master.ts";
+import { backUp } from "../../src/master/storage/backup/backup.ts";
+import { restore } from "../../src/master/storage/backup/restore.ts";
+import { createProducer } from "../../src/producer/node.ts";
+
+const token = "the-token-of-every-cluster-in-this-test";
+const patiently = { timeout: 15_000 };
+let root: string;
+let master: RunningMaster | undefined;
+let port: number;
+
+const url = () => `http://127.0.0.1:${port}`;
+const newClient = () => createClient({ masters: [url()], token });
+const producer = () => createProducer({ url: url(), token, callTimeout: "15s" });
+const options = { token, log: silentLog, snapshotEvery: { batches: 5 } };
+
+beforeEach(async () => {
+  root = mkdtempSync(join(tmpdir(), "skein-lost-"));
+  port = 0;
+  await start("live");
+  await declare();
+});
+afterEach(async () => {
+  await stop();
+  rmSync(root, { recursive: true });
+});
+
+/** Replaces the running master with one of this directory, at the same address. */
+async function start(name: string): Promise<void> {
+  await stop();
+  master = await startMaster({ ...options, dataDir: join(root, name), port });
+  port = Number(new URL(master.url).port);
+  await newClient().status({ strong: true });
+}
+
+async function stop(): Promise<void> {
+  await master?.stop();
+  master = undefined;
+}
+
+async function copy(from: string, to: string): Promise<void> {
+  await stop();
+  cpSync(join(root, from), join(root, to), { recursive: true });
+}
+
+async function declare(): Promise<void> {
+  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+  const body = JSON.stringify({ tasks: manifestOf(["mail"]).tasks });
+  const response = await fetch(`${url()}/v1/apps/shop/tasks`, { method: "POST", headers, body });
+  expect(await response.json()).toEqual({ declared: ["mail"] });
+}
+
+async function grow(batches: number, client: Client = newClient()): Promise<void> {
+  for (let n = 1; n <= batches; n++) await client.setQueue("other", { weight: n });
+}
+
+async function losses() {
+  const { attention } = await newClient().overview({ strong: true });
+  return attention.filter(({ loss }) => loss !== undefined);
+}
+
+async function begun() {
+  const { items } = await newClient().eventList({ filter: "kind:trouble.began" });
+  return items.flatMap(({ trouble }) => (trouble?.name === "BatchesLost" ? trouble : []));
+}
+
+test("a producer reports a loss after the journal has outgrown it, and only a new loss follows its acknowledgement", async () => {
+  await copy("live", "older");
+  await start("live");
+  const before = Date.now();
+  await producer().enqueue("mail", 1);
+  const after = Date.now();
+  const late = newClient();
+  await late.status();
+  await start("older");
+  await grow(20);
+  await start("older");
+  expect(await losses()).toEqual([]);
+
+  await producer().enqueue("mail", 2);
+  await expect.poll(begun).toMatchObject([{ facts: { witness: "a producer" } }]);
+  const [{ about, facts } = { about: "" }] = await begun();
+  expect(facts?.["fromWall"]).toBeLessThanOrEqual(before);
+  expect(facts?.["untilWall"]).toBeGreaterThanOrEqual(after);
+  await start("older");
+  expect((await newClient().status()).verdict).toContain(`skein journal acknowledge ${about}`);
+
+  await newClient().acknowledgeLoss(Number(about));
+  await copy("older", "oldest");
+  await start("older");
+  await late.status();
+  expect(await losses()).toEqual([]);
+
+  await start("oldest");
+  await late.status();
+  expect(await losses()).toMatchObject([{ text: expect.stringContaining("a client has seen") }]);
+});
+
+test.each(["kept", "trimmed"])(
+  "a standby reports the batches in its folder to a leader that has %s those that replaced them",
+  async (fate) => {
+    await copy("live", "older");
+    await start("live");
+    await grow(3);
+    const { index } = (await newClient().status()).journal;
+    await stop();
+    const folder = join(root, "older", "masters", "m2");
+    cpSync(join(root, "live", "masters", "m1"), folder, { recursive: true });
+    await start("older");
+    const trimmed = () => grow(5).then(async () => (await newClient().status()).journal.trimmed);
+    if (fate === "trimmed") await expect.poll(trimmed, patiently).toBeGreaterThan(index + 2);
+    const dataDir = join(root, "older");
+    await using _ = await startMaster({ ...options, dataDir, id: "m2", port: 0 });
+    await expect.poll(begun, patiently).toMatchObject([{ facts: { witness: "master m2" } }]);
+    await expect.poll(() => existsSync(join(folder, "lost-batches")), patiently).toBe(false);
+  },
+);
+
+test("a master that appends the lost batches again reports nothing", async () => {
+  await copy("live", "older");
+  await start("live");
+  await producer().enqueue("mail", 1);
+  await stop();
+  const journalIn = (name: string) =>
+    readdirSync(join(root, name)).filter((file) => file.startsWith("journal.db"));
+  for (const file of journalIn("live")) rmSync(join(root, "live", file));
+  for (const file of journalIn("older"))
+    cpSync(join(root, "older", file), join(root, "live", file));
+  await start("live");
+  await producer().enqueue("mail", 2);
+  expect(await losses()).toEqual([]);
+});
+
+test("restarts, trims and clients of another cluster are no loss", async () => {
+  const client = newClient();
+  const journalId = (await client.status()).journal.id;
+  const file = join(root, "backup");
+  await backUp({ addresses: [url()], token, dialer: new Dialer(), journalId, file });
+  await restore({ file, dataDir: join(root, "restored"), id: "m1" });
+  await grow(20, client);
+  await producer().enqueue("mail", 1);
+  const { headers } = await fetch(`${url()}/v1/version`, {
+    headers: { authorization: `Bearer ${token}` },
+  });
+  const ofRelease = {
+    authorization: `Bearer ${token}`,
+    "skein-seen": headers.get("skein-position") ?? "",
+  };
+  for (const name of ["live", "restored", "other", "live"]) {
+    await start(name);
+    if (name === "other") await declare();
+    await grow(3, client);
+    await producer().enqueue("mail", 1);
+    await fetch(`${url()}/v1/version`, { headers: ofRelease });
+    expect([name, await losses()]).toEqual([name, []]);
+  }
+});
