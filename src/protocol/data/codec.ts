@@ -10,5 +10,5 @@ export const codecMark: unique symbol = Symbol.for("skein.task.codec");
 /** Both methods throw an error named "BadValue", which is of the bundle's own class. */
 export interface ValueCodec {
   decode(json: string, makeFile: MakeFile): unknown;
-  encode(value: unknown, options?: Pick<EncodeOptions, "onFile">): string;
+  encode(value: unknown, options?: Pick<EncodeOptions, "onFile" | "errorMask">): string;
 }

@@ -8,7 +8,7 @@
 
 import { isBuffer, toBase64 } from "./binary.ts";
 import { JsonNumber } from "./exact-json.ts";
-import { redactError, redactResponse } from "./redact.ts";
+import { redactError, redactResponse, type TextMask } from "./redact.ts";
 import {
   BadValue,
   binaryTypes,
@@ -36,6 +36,8 @@ export interface EncodeOptions {
   readonly onFile?: (file: FileRef) => void;
   /** Returns the number of a reference to a job's output. Without it, references are refused. */
   readonly onReference?: (job: string, task: number | undefined, reference: object) => number;
+  /** Returns the mask for an error inside the value. Other data is never masked. */
+  readonly errorMask?: () => TextMask;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -146,7 +148,7 @@ class Writer {
   ): Container | string | undefined {
     if (given instanceof JsonNumber) return given.text;
     const converts = hasToJson(given) && !isBuffer(given) && !isMarked(given);
-    const value = converts ? converted(given, String(key)) : given;
+    const value = converts ? converted(given, String(key), this.#options) : given;
     if (typeof value === "bigint") return tag("BigInt", `"${value}"`);
     if (typeof value === "number" && !Number.isFinite(value)) return tag("Number", `"${value}"`);
     if (typeof value !== "object" || value === null) return stringify(value);
@@ -180,7 +182,10 @@ class Writer {
     if (binaryTypes.has(type)) return tag(type, `"${toBase64(value as ArrayBuffer)}"`);
     if (type === "Map") return tagged(type, this.#pairs(value as Map<unknown, unknown>));
     if (type === "Set") return tagged(type, this.#list([...(value as Set<unknown>)]));
-    if (isError(value)) return tagged("Error", this.#fields(Object(redactError(value))));
+    if (isError(value)) {
+      const fields = redactError(value, "", this.#options.errorMask?.());
+      return tagged("Error", this.#fields(Object(fields)));
+    }
     const unboxed: unknown = boxedTypes.has(type) ? value.valueOf() : value;
     if (typeof unboxed !== "object") return this.write(unboxed);
     ignoreFailure(value);
@@ -265,8 +270,12 @@ class Writer {
 
 const boxedTypes = new Set(["Number", "String", "Boolean", "BigInt"]);
 
-function converted(value: { toJSON(key: string): unknown }, key: string): unknown {
-  if (isError(value)) return redactError(value, key);
+function converted(
+  value: { toJSON(key: string): unknown },
+  key: string,
+  options: EncodeOptions,
+): unknown {
+  if (isError(value)) return redactError(value, key, options.errorMask?.());
   const json = value.toJSON(key);
   if (typeOf(value) === "Object" && typeOf(json) === "Object") warnOfGetters(value, Object(json));
   if (typeof value !== "object" || !isHttpResponse(value)) return json;

@@ -1,9 +1,12 @@
-// Decides which parts of an error may be stored, whether it was thrown, returned, logged or recorded for a replay.
+// Decides which fields of an error may be stored, whether it was thrown, returned, logged or recorded for a replay.
 // Every viewer of the cluster can read them, so an error keeps what went wrong, and loses credentials and the data
-// that the failed call sent (Y3). Whatever copies an error asks `mayKeep` for each field, and passes the message and
-// the stack through `redactText`.
+// that the failed call sent (Y3). `redact` is the walker for nested data. A replay's record must list what it lacks,
+// so it asks `mayKeep` and `redactText` for each field.
+//
+// These rules recognize names and shapes, so they are best effort. Do not add a case for another library: a worker
+// masks known secrets by value (Y7), and a released `catch` may read whatever a new case would remove.
 
-import { binaryTypes, hasToJson, isError, isMarked, typeOf } from "./values.ts";
+import { binaryTypes, hasToJson, ignoreFailure, isError, isMarked, typeOf } from "./values.ts";
 import { tooDeep, valueDepthMax } from "./values.ts";
 
 type Entries = readonly (readonly [name: string, value: unknown])[];
@@ -29,7 +32,7 @@ export function mayKeep(owner: object, name: string, value: unknown): boolean {
   return typeof value !== "object" || typeOf(value) === "Date" || !isInstance(owner);
 }
 
-function isSecretName(name: string): boolean {
+export function isSecretName(name: string): boolean {
   return secretName.test(name) || secretWord.test(name.replace(/(?<=[a-z])(?=[A-Z])/g, "_"));
 }
 
@@ -128,13 +131,26 @@ export function redactResponse(json: unknown): unknown {
   return copy;
 }
 
-/**
- * Returns the error's fields, or the result of its `toJSON`, without secrets. The errors among them are left as they
- * are, so pass each to this function too. What an error hides from JSON stays hidden.
- */
-export function redactError(error: Error, key = ""): unknown {
+export interface RedactOptions {
+  /** Hides known secrets in every string. */
+  readonly mask?: TextMask | undefined;
+  /** Replaces each error in the data. Without it they are left as they are, so pass each to `redactError`. */
+  readonly convertError?: (error: Error) => unknown;
+}
+
+export interface TextMask {
+  hide(text: string): string;
+}
+
+/** Copies the data in an error, or data that stands for one, without secrets. */
+export function redact(data: unknown, options: RedactOptions = {}): unknown {
+  return new Redactor(options).redact(data);
+}
+
+/** Redacts the error's fields, or the result of its `toJSON`. What an error hides from JSON stays hidden. */
+export function redactError(error: Error, key = "", mask?: TextMask): unknown {
   const json = hasToJson(error) ? error.toJSON(key) : error;
-  return new Redactor().redact(json === error ? fieldsOf(error) : json);
+  return redact(json === error ? fieldsOf(error) : json, { mask });
 }
 
 function fieldsOf(error: Error & { readonly errors?: unknown }): object {
@@ -148,7 +164,12 @@ class Redactor {
   /** The copies so far, by their originals. A cycle thus stays a cycle, which the caller reports. */
   readonly #copies = new Map<object, unknown>();
   readonly #unfilled: { readonly depth: number; readonly fill: () => void }[] = [];
+  readonly #o: RedactOptions;
   #depth = 0;
+
+  constructor(options: RedactOptions) {
+    this.#o = options;
+  }
 
   redact(value: unknown): unknown {
     const copy = this.#copy(value);
@@ -160,11 +181,17 @@ class Redactor {
     return copy;
   }
 
+  #text(text: string): string {
+    return this.#o.mask?.hide(text) ?? text;
+  }
+
   #copy(value: unknown): unknown {
+    if (typeof value === "string") return this.#text(value);
     if (typeof value !== "object" || value === null) return value;
     if (this.#copies.has(value)) return this.#copies.get(value);
     const type = typeOf(value);
-    if (isError(value) || isMarked(value) || binaryTypes.has(type)) return value;
+    if (isError(value)) return this.#o.convertError?.(value) ?? value;
+    if (isMarked(value) || binaryTypes.has(type)) return value;
     // It may hold a password, or a key in its query.
     if (type === "URL") return redacted;
     if (Array.isArray(value)) return this.#items(value, value);
@@ -172,7 +199,8 @@ class Redactor {
     if (type === "Set") return this.#members(value as Set<unknown>);
     if (type === "Map") return this.#pairs(value as Map<unknown, unknown>);
     const data = hasToJson(value) ? value.toJSON("") : value;
-    if (typeof data !== "object" || data === null) return data;
+    if (typeof data !== "object" || data === null) return this.#copy(data);
+    if (data instanceof Promise) ignoreFailure(data);
     if (Array.isArray(data)) return this.#items(value, data);
     const entries = Object.entries(data);
     // The encoder reports an object without public data.
@@ -204,7 +232,10 @@ class Redactor {
     return this.#fillLater(map, copy, () => {
       for (const [key, part] of map) {
         const isKept = typeof key !== "string" || mayKeep(map, key, part);
-        copy.set(key, isKept ? this.#copy(part) : redacted);
+        copy.set(
+          typeof key === "string" ? this.#text(key) : key,
+          isKept ? this.#copy(part) : redacted,
+        );
       }
     });
   }
@@ -218,8 +249,9 @@ class Redactor {
         // What only an instance's `toJSON` reveals is internal too, such as the body of a request.
         const isHidden = isInstance(owner) && !Object.hasOwn(owner, name);
         const isKept = !isHidden && mayKeep(owner, name, part);
-        copy[name] = isKept ? this.#copy(redactText(owner, name, part)) : redacted;
+        copy[this.#text(name)] = isKept ? this.#copy(redactText(owner, name, part)) : redacted;
       }
+      Object.setPrototypeOf(copy, Object.prototype);
     });
   }
 }

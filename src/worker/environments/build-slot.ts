@@ -4,11 +4,11 @@
 import type { Layer } from "../../protocol/compute/environment.ts";
 import { endReasons, type Labels, type TaskError } from "../../protocol/model.ts";
 import { trialJob } from "../health.ts";
+import { MaskedOutput, type Secret, SecretMask } from "../slots/common/secret-mask.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
 import type { SlotExecutor } from "../slots/parent/process-executor.ts";
 import { activate, withoutUserSite } from "./layer-files.ts";
 import { downloadsOf, type StoredLayer } from "./layer-store.ts";
-import { SecretMask } from "./secret-mask.ts";
 
 export interface BuildOrder {
   /** The first attempt that has asked for the layer. */
@@ -38,6 +38,9 @@ const passedOn: number[] = [endReasons.noInput, endReasons.payloadGone, endReaso
   ({ code }) => code,
 );
 
+/** A shorter value is a switch such as 1, and masking it would garble the output. */
+const secretCharsMin = 4;
+
 export function buildFailure(message: string): BuildFailure {
   return { code: endReasons.noEnvironment.code, message };
 }
@@ -47,8 +50,11 @@ export function runBuild(order: BuildOrder, means: BuildMeans): Promise<BuildFai
   const { tasks, secrets, print, signal } = means;
   const { sandbox, isLeaving } = tasks.support;
   const given = attemptOf(order, secrets);
-  const values = Object.values(secrets);
-  const masks = { stdout: new SecretMask(values), stderr: new SecretMask(values) };
+  const mask = maskOf(secrets);
+  const output = new MaskedOutput(
+    () => mask,
+    (_, bytes) => print(bytes),
+  );
   return new Promise((resolve) => {
     signal.throwIfAborted();
     let ended: { readonly failure: BuildFailure | undefined } | undefined;
@@ -71,7 +77,7 @@ export function runBuild(order: BuildOrder, means: BuildMeans): Promise<BuildFai
         onActive: means.onActive,
         onExit: (reason) => {
           signal.removeEventListener("abort", stop);
-          for (const mask of Object.values(masks)) print(mask.push(new Uint8Array(), true));
+          output.flush();
           resolve(ended ? ended.failure : buildFailure(`its slot exited: ${reason}`));
         },
       },
@@ -80,11 +86,20 @@ export function runBuild(order: BuildOrder, means: BuildMeans): Promise<BuildFai
         environmentOf: () => activate(order.earlier),
         codeOf: async () => ({ ...given.job.code, isBuild: true }),
         openPasses: async () => undefined,
-        divert: (stream, bytes) => print(masks[stream].push(bytes)),
+        divert: (stream, bytes) => output.push(stream, bytes),
       },
     );
     signal.addEventListener("abort", stop);
   });
+}
+
+/** Every variable of --prepare-env counts as a secret, whatever its name. */
+function maskOf(variables: Labels): SecretMask {
+  const secrets = Object.entries(variables).flatMap(([name, value]) =>
+    // Installers print the password of an address also without the rest.
+    [value, /\/\/[^/:@]*:([^/]+)@/.exec(value)?.[1] ?? ""].map((text): Secret => [name, text]),
+  );
+  return new SecretMask(secrets.filter(([, text]) => text.length >= secretCharsMin));
 }
 
 function attemptOf(

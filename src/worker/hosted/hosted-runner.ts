@@ -18,6 +18,7 @@ import { SharedRunner } from "../slots/child/slot-sharing.ts";
 import { drainWithin } from "../slots/child/slot-steps.ts";
 import { AttemptTransports } from "./attempt-transports.ts";
 import { collectHostGarbage } from "./host-garbage.ts";
+import { processMask, readSecrets } from "../slots/common/process-secrets.ts";
 import { RowBuffer } from "../slots/common/rows.ts";
 import { taskLogAt } from "../slots/common/task-log.ts";
 import type { ToRunner } from "./thread-wire.ts";
@@ -89,7 +90,7 @@ export class HostedRunner {
         error: at("error", "stderr"),
       },
       warn: (line) => {
-        this.#print("stderr", `${line}\n`);
+        this.#print("stderr", `${processMask("output").hide(line)}\n`);
         this.#watcher?.logged(this.runner.running ?? this.runner.halted, "warn", line);
       },
       transport: (pass) => this.#transports.for(pass),
@@ -97,7 +98,7 @@ export class HostedRunner {
       checkChild() {},
       environmentOf: () => undefined,
       hintFor: () => undefined,
-      afterSetup() {},
+      afterSetup: readSecrets,
     };
   }
 

@@ -14,6 +14,9 @@ const runner = new HostedRunner(
   (frame) => parentPort?.postMessage(frame),
 );
 // An application's output stays its own. Here it shows in which attempt's context the code runs.
-captureOutput((stream, bytes) => runner.runner.running && runner.runner.print(stream, bytes));
+captureOutput(
+  runner.runner,
+  (stream, bytes) => runner.runner.running && runner.runner.print(stream, bytes),
+);
 parentPort?.on("message", (message: ToRunner) => runner.take(message));
 parentPort?.postMessage(runner.rows.shared);

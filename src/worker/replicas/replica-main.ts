@@ -6,6 +6,7 @@
 // Do not move this file. A running worker still starts replicas from this path after the package is upgraded
 // under it.
 
+import { readSecrets, reportSecrets } from "../slots/common/process-secrets.ts";
 import { cookieName, markProcess } from "../slots/common/process-tree.ts";
 import { ReplicaHost } from "./child/replica-host.ts";
 import type { ReplicaOrder } from "./wire.ts";
@@ -29,6 +30,8 @@ async function prepare(): Promise<void> {
 
 async function serve(order: ReplicaOrder): Promise<void> {
   const { code } = order;
+  reportSecrets((message) => host.send(message));
+  readSecrets({ ...(code.kind === "command" && code.env), ...order.env });
   if (code.kind === "command") {
     const { serveCommand } = await import("./child/serve-command.ts");
     return serveCommand(host, order, code);

@@ -36,6 +36,7 @@ import { confineChdir } from "./child/working-directory.ts";
 import { trackDescendants } from "./common/descendants.ts";
 import { assignedVariables } from "./common/device-variables.ts";
 import { SlotFrameReader } from "./common/frames.ts";
+import { readSecrets, reportSecrets } from "./common/process-secrets.ts";
 import { cookieName } from "./common/process-tree.ts";
 import { RealPipes } from "./common/real-pipes.ts";
 import { cell, phase, RowBuffer, rowsFile } from "./common/rows.ts";
@@ -80,7 +81,8 @@ const producer = new AppProducer(runner);
 const checkInspector = reportInspector(outbox);
 let isLeaving = false;
 
-captureOutput(print);
+reportSecrets((message) => outbox.send(message));
+captureOutput(runner, print);
 serveProducers(runner);
 confineChdir({
   caller: () => (runner.isInSetup || isLoading() ? undefined : runner.running),
@@ -96,15 +98,20 @@ socket.on("data", (chunk) => {
 socket.on("close", () => killSlot(rows.cells));
 socket.on("error", () => {});
 process.on("uncaughtException", (error, origin) => broken(error, origin));
-process.on("exit", () => outbox.flush());
+process.on("exit", () => {
+  runner.running?.output?.flush();
+  outbox.flush();
+});
 // `systemctl stop` signals every process of a service. The worker drains, so the slot must keep running.
 if (app) withholdSignals(interrupted);
 for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, interrupted);
 if (!app) outbox.send({ kind: "ready" });
 else {
-  void loadApp(app).then((said) =>
-    said.kind === "leaving" ? leave(said.reason) : outbox.send(said),
-  );
+  void loadApp(app).then((said) => {
+    readSecrets();
+    if (said.kind === "leaving") leave(said.reason);
+    else outbox.send(said);
+  });
 }
 
 function take(message: ToSlot): void {

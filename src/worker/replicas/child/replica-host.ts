@@ -4,6 +4,7 @@
 import { Socket } from "node:net";
 import { Worker } from "node:worker_threads";
 import type { EndReason, TaskError } from "../../../protocol/model.ts";
+import type { SlotSecrets } from "../../slots/common/process-secrets.ts";
 import { killSlot } from "../../slots/common/kill-slot.ts";
 import { slotFolder } from "../../slots/child/own-folder.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
@@ -37,7 +38,7 @@ export class ReplicaHost {
     for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, this.#onSignal);
   }
 
-  send(message: FromReplica): void {
+  send(message: FromReplica | SlotSecrets): void {
     if (this.#pipe.writable) this.#pipe.write(encodeSlotFrame([message]));
   }
 

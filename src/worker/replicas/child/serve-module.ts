@@ -8,6 +8,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import { loadModule, offerConnect, tasksAmong } from "../../slots/child/slot-module.ts";
 import { ModuleProblem } from "../../slots/child/slot-scope.ts";
 import { makeBlocking } from "../../slots/child/slot-print.ts";
+import { readSecrets } from "../../slots/common/process-secrets.ts";
 import { cookieName } from "../../slots/common/process-tree.ts";
 import { toTaskError } from "../../slots/common/task-errors.ts";
 import type { ReplicaOrder } from "../wire.ts";
@@ -37,6 +38,7 @@ export async function serveModule(
   host.send({ kind: "step", step: "load" });
   try {
     const exported = await loadModule(file);
+    readSecrets();
     const fetch = fetchOf(exported);
     const tasks = tasksAmong(exported).filter((task) => task.run !== undefined);
     if (!fetch && tasks.length === 0) {

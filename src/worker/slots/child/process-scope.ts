@@ -2,6 +2,7 @@
 
 import { basename } from "node:path";
 import { limits } from "../../../protocol/limits.ts";
+import { readSecrets } from "../common/process-secrets.ts";
 import { taskLogAt } from "../common/task-log.ts";
 import { codeDigest } from "../steps/code-digest.ts";
 import { slotFolder } from "./own-folder.ts";
@@ -38,7 +39,10 @@ export const processScope: SlotScope = {
     slotApp()?.code ??
     (bundleCode ??= codeDigest(basename(code.kind === "function" ? code.file : ""))),
   hintFor: hintForTask,
-  afterSetup: exportTraces,
+  afterSetup() {
+    readSecrets();
+    exportTraces();
+  },
   checkChild: checkInBundle,
   environmentOf: (name) => foundByName(name)[0]?.policy?.environment,
 };

@@ -3,6 +3,7 @@
 
 import type { Member } from "../gang/member.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
+import type { MaskedOutput } from "../common/secret-mask.ts";
 import { errorJson } from "../common/task-errors.ts";
 import type { SlotAbort, SlotGive, SlotJob, SlotRound, SlotValue } from "../common/wire.ts";
 import { jobsOf } from "../common/wire.ts";
@@ -45,6 +46,8 @@ export interface RunnerAttempt {
   onAbort: ((abort: SlotAbort) => void) | undefined;
   /** Set once its code has called `process.chdir`, and called when it ends. */
   leaveDirectory?: () => void;
+  /** Set once its code has printed in a slot's own process. It must be flushed before the outcome. */
+  output?: MaskedOutput;
   /** The attempt's span, if the job is traced. */
   trace: AttemptTrace | undefined;
   /** Both are set for a member of a gang, the second before it is performed. */

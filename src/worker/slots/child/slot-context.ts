@@ -16,6 +16,7 @@ import {
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { makeAssignable } from "../common/assignable.ts";
+import { processMask } from "../common/process-secrets.ts";
 import { SlotGang } from "../gang/gang.ts";
 import {
   abortError,
@@ -335,6 +336,8 @@ export function sendProgress(
 
 function tell(runner: AttemptHost, seq: number, percent: number, message?: string): void {
   const known = Number.isFinite(percent) ? Math.min(100, Math.max(0, percent)) : 0;
-  const text = message === undefined ? {} : { message: message.slice(0, 1_000) };
+  const text = message !== undefined && {
+    message: processMask("output").hide(message).slice(0, 1_000),
+  };
   runner.outbox.send({ kind: "progress", seq, percent: known, ...text });
 }

@@ -8,6 +8,7 @@ import { codecMark } from "../../../protocol/data/codec.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { hookInputStart } from "../../../protocol/model/hooks.ts";
 import { inputRecordIn } from "../../../protocol/model/steps.ts";
+import { secretNameIn, secretWarning } from "../common/process-secrets.ts";
 import { awaitable } from "../common/returned-value.ts";
 import { phase } from "../common/rows.ts";
 import { checkReturn } from "./interruption.ts";
@@ -284,6 +285,8 @@ export class FunctionRunner {
     const runner = this.#runner;
     runner.watcher?.settled(attempt, { value: result });
     const text = encodeResult(this.#ready.task, result, runner.scope);
+    const secret = typeof text === "string" && secretNameIn(text);
+    if (secret) warn(runner, attempt, secretWarning("The result", secret));
     const end = () =>
       typeof text === "string"
         ? endWithText(runner, attempt, text)

@@ -5,11 +5,12 @@
 import type { Writable } from "node:stream";
 import { setImmediate } from "node:timers";
 import { encodeSlotFrame } from "../common/frames.ts";
+import type { SlotSecrets } from "../common/process-secrets.ts";
 import { encodeRow, printCode, type RowBuffer } from "../common/rows.ts";
 import type { FromSlot, SharedNews, SlotDescribed } from "../common/wire.ts";
 import type { UnstoredReason } from "../../../protocol/compute/cache.ts";
 
-type Message = FromSlot | SharedNews | SlotDescribed;
+type Message = FromSlot | SharedNews | SlotDescribed | SlotSecrets;
 
 const rowsMax = 1_024;
 const rowsMs = 2;

@@ -9,12 +9,12 @@ import { emittedJson } from "../../../protocol/data/stream-items.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { emittedHeadBytes, unsplitJsonBytesMax } from "../../../protocol/log-record.ts";
+import { processMask } from "../common/process-secrets.ts";
+import { MaskedOutput, type Print } from "../common/secret-mask.ts";
 import { notYet } from "../steps/step-texts.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import type { SlotScope } from "./slot-scope.ts";
-
-export type Print = (stream: "stdout" | "stderr", bytes: Uint8Array) => void;
 
 type WriteDone = (error?: Error | null) => void;
 
@@ -101,10 +101,20 @@ function checkUnsplit(json: string): void {
   throw Object.assign(new SkeinError("too_large", message, { hint }), { final: true });
 }
 
-/** From now on console.log and process.stdout.write print through `print`. */
-export function captureOutput(print: Print): void {
-  patch(process.stdout, (bytes) => print("stdout", bytes));
-  patch(process.stderr, (bytes) => print("stderr", bytes));
+/** From now on console.log and process.stdout.write print through `print`, without secrets. */
+export function captureOutput(host: Pick<AttemptHost, "running" | "within">, print: Print): void {
+  const mask = () => processMask("output");
+  const printMasked: Print = (stream, bytes) => {
+    const { running } = host;
+    // No end of an attempt would release what is held back.
+    if (!running) return print(stream, mask().split(bytes, true).shown);
+    running.output ??= new MaskedOutput(mask, (...part) =>
+      host.within(running, () => print(...part)),
+    );
+    running.output.push(stream, bytes);
+  };
+  patch(process.stdout, (bytes) => printMasked("stdout", bytes));
+  patch(process.stderr, (bytes) => printMasked("stderr", bytes));
 }
 
 function patch(stream: NodeJS.WriteStream, print: (bytes: Uint8Array) => void): void {

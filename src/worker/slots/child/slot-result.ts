@@ -14,6 +14,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
+import { processMask } from "../common/process-secrets.ts";
 import { whyNotStored } from "../common/returned-value.ts";
 import { mayPass, whenRoom } from "./disk-room.ts";
 import type { SlotScope, TaskDefinition } from "./slot-scope.ts";
@@ -25,6 +26,7 @@ import { pipeBytesMax, type SlotValue } from "../common/wire.ts";
 
 /** No File tag is shorter, so most results need no search. */
 const fileTagChars = 100;
+const encodeOptions = { errorMask: () => processMask("error") };
 
 /** Why a result cannot be stored. `error` is what a task fails with if its result is required. */
 export interface Refusal extends Failure {
@@ -38,7 +40,7 @@ export function encodeResult(
   scope: SlotScope,
 ): string | Refusal {
   try {
-    return task[codecMark]?.encode(result ?? null) ?? serialise(result ?? null);
+    return encodeFor(task, result ?? null);
   } catch (thrown) {
     if (orElse(() => isTooLong(thrown), false)) return tooManyBytes(scope, "more than 512 MiB");
     const why = whyNotStored(result, thrown);
@@ -142,7 +144,7 @@ export function encodeSave(
     });
   }
   try {
-    const json = Buffer.from(task[codecMark]?.encode(value ?? null) ?? serialise(value ?? null));
+    const json = Buffer.from(encodeFor(task, value ?? null));
     if (json.length <= valueBytesMax) return json;
   } catch (cause) {
     if (!isTooLong(cause)) {
@@ -155,6 +157,11 @@ export function encodeSave(
   const hint = `Store its large parts ${folder === undefined ? "elsewhere" : "with ctx.put()"}.`;
   const error = new SkeinError("too_large", message, { hint });
   throw folder === undefined ? Object.assign(error, { final: true }) : error;
+}
+
+/** Writes a result, a step's value or a checkpoint. */
+export function encodeFor(task: TaskDefinition, value: unknown): string {
+  return task[codecMark]?.encode(value, encodeOptions) ?? serialise(value);
 }
 
 /** Writes the result of a task that has no codec, as the version that built it expects. */

@@ -171,6 +171,7 @@ export class Runner implements AttemptHost {
   endsUnstarted(attempt: RunnerAttempt): boolean {
     if (!attempt.abort) return false;
     if (this.#running !== attempt) return true;
+    attempt.output?.flush();
     const now = performance.now();
     this.#sayUnstarted(attempt.abort, now);
     this.#ended(now, attempt.abort.code);
@@ -196,7 +197,7 @@ export class Runner implements AttemptHost {
   end(attempt: RunnerAttempt, code: number, value: string): void {
     if (this.#running !== attempt) return;
     const now = performance.now();
-    this.#sayUse(attempt, now - attempt.startedAt);
+    this.#beforeOutcome(attempt, now - attempt.startedAt);
     this.outbox.row(attempt.seq, code, (now - attempt.startedAt) * 1_000, value, now);
     this.#ended(now, code, value);
   }
@@ -205,19 +206,20 @@ export class Runner implements AttemptHost {
     if (this.#running !== attempt) return;
     const now = performance.now();
     const micros = (now - attempt.startedAt) * 1_000;
-    this.#sayUse(attempt, micros / 1_000);
+    this.#beforeOutcome(attempt, micros / 1_000);
     this.outbox.send({ kind: "value", seq: attempt.seq, micros, ...result });
     this.#ended(now, endReasons.succeeded.code);
   }
 
   endWithOutputs(attempt: RunnerAttempt, outputs: Omit<SlotOutputs, "kind" | "seq">): void {
     if (this.#running !== attempt) return;
-    this.#sayUse(attempt, outputs.micros / 1_000);
+    this.#beforeOutcome(attempt, outputs.micros / 1_000);
     this.outbox.send({ kind: "outputs", seq: attempt.seq, ...outputs });
     this.#ended(performance.now(), endReasons.succeeded.code);
   }
 
-  #sayUse({ seq }: RunnerAttempt, runMs: number): void {
+  #beforeOutcome({ seq, output }: RunnerAttempt, runMs: number): void {
+    output?.flush();
     if (runMs >= measuredFromMs) this.outbox.send(this.#meter.ended(seq, runMs));
   }
 

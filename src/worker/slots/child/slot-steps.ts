@@ -24,7 +24,7 @@ import {
   warn,
 } from "./slot-attempt.ts";
 import type { TaskDefinition } from "./slot-scope.ts";
-import { failureOf, serialise } from "./slot-result.ts";
+import { failureOf, encodeFor } from "./slot-result.ts";
 import { isWrapOf, outsideWrap } from "./slot-wrap.ts";
 
 /** A step is reported once it has run this long. The report is repeated, because a new leader does not have it. */
@@ -45,7 +45,7 @@ export function beginSteps(
     port: skeinOf(host, attempt).stepPort(),
     timeStep: isCurrent ? (name) => timeStep(host, attempt, name) : undefined,
     code: isCurrent ? host.scope.codeOf(job) : undefined,
-    encode: (value) => (codec ? codec.encode(value) : serialise(value)),
+    encode: (value) => encodeFor(task, value),
     decode: (json): unknown => (codec ? codec.decode(json, host.files.makeFile) : JSON.parse(json)),
     errors: task.errors,
     input: attempt.parsedInput,

@@ -19,8 +19,10 @@ import { commandRefusal, signalCommand } from "../common/descendants.ts";
 import { cookieName, killStrays } from "../common/process-tree.ts";
 import { PassMask } from "../common/pass-mask.ts";
 import { passOnPriority } from "../common/priority.ts";
+import { maskWith, secretWarning } from "../common/process-secrets.ts";
 import { onceAllRead, type Piped, type RealPipes } from "../common/real-pipes.ts";
 import { phase } from "../common/rows.ts";
+import { MaskedOutput, type Print, type SecretMask } from "../common/secret-mask.ts";
 import { errorJson } from "../common/task-errors.ts";
 import type { SlotAbort, SlotCode, SlotJob } from "../common/wire.ts";
 import { createFolder, pathIn, removeFolder } from "./command-folder.ts";
@@ -33,7 +35,6 @@ import type { ProcessCensus } from "./process-census.ts";
 import { firstLineOf, isWindowsShebang, windowsLineEndings } from "./shebang.ts";
 import { slotFolder } from "../child/own-folder.ts";
 import { sendProgress } from "../child/slot-context.ts";
-import type { Print } from "../child/slot-print.ts";
 import { endWithText } from "../child/slot-result.ts";
 import type { RunnerAttempt } from "../child/slot-attempt.ts";
 import type { AttemptPerformer, Runner } from "../child/slot-runner.ts";
@@ -65,12 +66,14 @@ export class CommandPerformer implements AttemptPerformer {
   readonly #code: Command;
   readonly #runner: Runner;
   readonly #options: CommandRunOptions;
+  readonly #mask: SecretMask;
 
   constructor(job: SlotJob, code: Command, runner: Runner, options: CommandRunOptions) {
     this.#job = job;
     this.#code = code;
     this.#runner = runner;
     this.#options = options;
+    this.#mask = maskWith({ ...job.variables, ...code.env });
   }
 
   perform(attempt: RunnerAttempt): void {
@@ -115,7 +118,11 @@ export class CommandPerformer implements AttemptPerformer {
     } catch (error) {
       return this.#cannotWrite(error);
     }
-    const run = new CommandRun(this.#runner, attempt, { folder, ...this.#options });
+    const run = new CommandRun(this.#runner, attempt, {
+      folder,
+      mask: this.#mask,
+      ...this.#options,
+    });
     run.start(this.#job, this.#code, input, mirrors);
   }
 
@@ -130,6 +137,7 @@ class CommandRun {
   readonly #attempt: RunnerAttempt;
   readonly #folder: string;
   readonly #options: CommandRunOptions;
+  readonly #mask: SecretMask;
   readonly #tail = new OutputTail(tailBytes);
   readonly #stdout = new OutputTail(tailBytes);
   #killTimer: NodeJS.Timeout | undefined;
@@ -150,11 +158,12 @@ class CommandRun {
   constructor(
     runner: Runner,
     attempt: RunnerAttempt,
-    options: CommandRunOptions & { folder: string },
+    options: CommandRunOptions & { folder: string; mask: SecretMask },
   ) {
     this.#runner = runner;
     this.#attempt = attempt;
     this.#folder = options.folder;
+    this.#mask = options.mask;
     this.#options = options;
   }
 
@@ -223,14 +232,24 @@ class CommandRun {
     const { pass } = this.#attempt;
     // These listeners come first, so the others see the masked bytes.
     if (pass) for (const stream of [stdout, stderr]) hidePass(stream, pass.token);
+    const output = new MaskedOutput(
+      () => this.#mask,
+      (stream, chunk) => {
+        this.#printed(stream === "stdout" ? stdout : stderr, stream, chunk);
+        if (stream === "stdout") scanner.push(chunk);
+      },
+    );
     stdout.on("data", (chunk: Buffer) => {
-      this.#printed(stdout, "stdout", chunk);
+      output.push("stdout", chunk);
+      // The result is a value, which is never changed.
       this.#stdout.push(chunk);
-      scanner.push(chunk);
     });
-    stderr.on("data", (chunk: Buffer) => this.#printed(stderr, "stderr", chunk));
+    stderr.on("data", (chunk: Buffer) => output.push("stderr", chunk));
     child.on("exit", (exitCode, signal) => {
-      const closed = () => this.#closed(exitCode, signal);
+      const closed = () => {
+        output.flush();
+        this.#closed(exitCode, signal);
+      };
       this.#endRest(pid, exitCode, () =>
         onceAllRead([stdout, stderr], () => this.#awaitSlotSignal(exitCode, closed)),
       );
@@ -315,6 +334,11 @@ class CommandRun {
     // A large result would be stored in the cluster, with the secrets that the build has printed.
     if (this.#isBuild) return endWithText(this.#runner, this.#attempt, "null");
     const stdout = this.#stdout.toString();
+    const secret = this.#mask.nameIn(JSON.stringify(stdout));
+    if (secret) {
+      const warning = secretWarning("The field stdout of the result", secret);
+      this.#options.print("stderr", Buffer.from(`[skein] ${warning}\n`));
+    }
     const { job, seq } = this.#attempt;
     if (job.isCached && !this.#stdout.isWhole) this.#runner.outbox.uncacheable(seq, "stdout");
     let left: Outputs;

@@ -5,6 +5,7 @@ import { orElse } from "../../../lib/untrusted.ts";
 import { mayKeep } from "../../../protocol/data/redact.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { TaskError } from "../../../protocol/model.ts";
+import { processMask } from "./process-secrets.ts";
 
 /** These have their own places in a `TaskError`, or in its end reason. */
 const elsewhere: ReadonlySet<string> = new Set([
@@ -30,9 +31,9 @@ function ownFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> {
   let cut = false;
   for (const name of Object.keys(thrown)) {
     // A getter is not called, because it may throw.
-    const value: unknown = Object.getOwnPropertyDescriptor(thrown, name)?.value;
-    if (elsewhere.has(name) || !isPlain(value)) continue;
-    if (!mayKeep(thrown, name, value)) continue;
+    const own: unknown = Object.getOwnPropertyDescriptor(thrown, name)?.value;
+    if (elsewhere.has(name) || !isPlain(own) || !mayKeep(thrown, name, own)) continue;
+    const value = typeof own === "string" ? processMask().hide(own) : own;
     const isShort = String(value).length <= limits.errorFieldCharsMax;
     const size = isShort ? Buffer.byteLength(JSON.stringify([name, value])) : Infinity;
     if (kept.length === limits.errorFieldsMax || bytes + size > bytesMax) cut = true;

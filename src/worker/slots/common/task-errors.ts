@@ -3,20 +3,22 @@
 
 import { inspect } from "node:util";
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import { mayKeep, redacted, redactText } from "../../../protocol/data/redact.ts";
-import { hasToJson, isError } from "../../../protocol/data/values.ts";
+import { redact, redactText } from "../../../protocol/data/redact.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { TaskError } from "../../../protocol/model.ts";
+import { processMask } from "./process-secrets.ts";
 
 const hintCharsMax = 1_000;
-const inspectDepth = 2;
+const inspectOptions = { depth: 2, breakLength: Infinity };
 /** Such a text is truncated later anyway, and a much longer one could not even be converted to JSON. */
 const textCharsMax = 4 * limits.errorBytesMax;
 
 /** Begins the line of each cause in a stack. */
 export const causePrefix = "caused by: ";
 
-export function errorJson(error: TaskError): string {
+export function errorJson(given: TaskError): string {
+  // Skein's own messages may quote user code, such as a schema's issues.
+  const error = { ...given, message: processMask().hide(given.message) };
   const text = JSON.stringify(error);
   if (text.length * 3 <= limits.errorBytesMax) return text;
   if (Buffer.byteLength(text) <= limits.errorBytesMax) return text;
@@ -27,8 +29,10 @@ export function errorBytes(error: TaskError): Uint8Array {
   return Buffer.from(errorJson(error));
 }
 
-/** Converts any thrown value, and appends its causes to the stack. */
+/** Converts any thrown value, masks its secrets, and appends its causes to the stack. */
 export function toTaskError(thrown: unknown): TaskError {
+  // This reads the environment again, for all that is then copied from the error.
+  processMask("error");
   if (!isErrorLike(thrown)) {
     return { name: "Error", message: `a non-Error value was thrown: ${shortInspect(thrown)}` };
   }
@@ -106,42 +110,20 @@ const ownFrame =
 
 function textOf(thrown: unknown, field: string): string | undefined {
   const value = orElse(() => redactText(Object(thrown), field, fieldOf(thrown, field)), undefined);
-  return typeof value === "string" ? value.slice(0, textCharsMax) : undefined;
+  return typeof value === "string" ? processMask().hide(value).slice(0, textCharsMax) : undefined;
 }
 
 function shortInspect(value: unknown): string {
-  const options = { depth: inspectDepth, breakLength: Infinity };
-  const show = () => inspect(withoutSecrets(value, inspectDepth), options).slice(0, 1_000);
+  const mask = processMask();
+  // `inspect` would show all fields of the error in `throw { error }`.
+  const convertError = (error: Error) => `${textOf(error, "name")}: ${textOf(error, "message")}`;
+  const show = () => {
+    const text = inspect(redact(value, { mask, convertError }), inspectOptions);
+    // The copy has no class. What has no public fields, such as `Headers`, is not copied.
+    const kind = text.startsWith("{") ? Object(value).constructor?.name : undefined;
+    return mask.hide(kind && kind !== "Object" ? `${kind} ${text}` : text).slice(0, 1_000);
+  };
   return orElse(show, "[unreadable]");
-}
-
-/** `inspect` would show all fields of the error in `throw { error }`, including the headers of its request. */
-function withoutSecrets(value: unknown, depth: number): unknown {
-  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return value;
-  if (isError(value)) return `${textOf(value, "name")}: ${textOf(value, "message")}`;
-  if (depth >= 0 && value instanceof Set)
-    return new Set(Array.from(value, (item) => withoutSecrets(item, depth - 1)));
-  if (depth >= 0 && value instanceof Map) {
-    const pairs = [...value].filter(
-      ([key, part]) => typeof key !== "string" || mayKeep(value, key, part),
-    );
-    return new Map(pairs.map(([key, part]) => [key, withoutSecrets(part, depth - 1)]));
-  }
-  if (value instanceof URL) return redacted;
-  if (depth < 0 || Object.keys(value).length === 0) return value;
-  if (Array.isArray(value)) return value.map((item) => withoutSecrets(item, depth - 1));
-  const kept = Object.entries(value).filter(([name, part]) => mayKeep(value, name, part));
-  // A class's own formatter would misread a copy that lacks fields, such as the digits of a decimal.
-  if (inspect.custom in value && kept.length < Object.keys(value).length) return summaryOf(value);
-  const fields = kept.map(([name, part]) => [name, withoutSecrets(part, depth - 1)]);
-  return Object.setPrototypeOf(Object.fromEntries(fields), Reflect.getPrototypeOf(value));
-}
-
-function summaryOf(value: object): string {
-  const json = orElse(() => hasToJson(value) && value.toJSON(""), undefined);
-  return typeof json === "string" && mayKeep(value, "", json)
-    ? json
-    : `[${value.constructor.name}]`;
 }
 
 /** Shortens the stack first, then the tail, then the message. */

@@ -1,15 +1,9 @@
 // Writes the lines of `ctx.log`, which accepts any value and never throws (Y1). Whatever JSON cannot express
-// is replaced with a note in brackets, and errors lose their secrets.
+// is replaced with a note in brackets, errors are redacted, and known secrets are masked.
 
 import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import {
-  mayKeep,
-  redacted,
-  redactError,
-  redactResponse,
-  redactText,
-} from "../../../protocol/data/redact.ts";
+import { redact, redactError, redactResponse, redactText } from "../../../protocol/data/redact.ts";
 import {
   hasToJson,
   ignoreFailure,
@@ -17,6 +11,7 @@ import {
   isHttpResponse,
   isNodeStream,
 } from "../../../protocol/data/values.ts";
+import { processMask } from "./process-secrets.ts";
 import { whyNotStored } from "./returned-value.ts";
 import { toTaskError } from "./task-errors.ts";
 
@@ -37,7 +32,10 @@ export function taskLogAt(level: LogLevel, write: (line: string) => void) {
 }
 
 class LogLine {
+  readonly #mask = processMask("output");
   #charsLeft = lineCharsMax;
+  /** Whether the current value is part of a redacted copy. */
+  #isRedacted = false;
   /** The objects that contain the current one. */
   readonly #outer = new Set<object>();
 
@@ -79,7 +77,7 @@ class LogLine {
   }
 
   #object(value: object, depth: number): unknown {
-    if (isError(value)) return this.#plain(errorData(value, depth), Math.max(depth, 1));
+    if (isError(value)) return this.#copy(errorData(value, depth), Math.max(depth, 1));
     if (value instanceof Promise) {
       ignoreFailure(value);
       return "[Promise]";
@@ -90,8 +88,19 @@ class LogLine {
     const json = hasToJson(value) ? value.toJSON("") : value;
     if (json !== value)
       return this.#plain(isHttpResponse(value) ? redactResponse(json) : json, depth);
+    if (!this.#isRedacted && resemblesError(value)) return this.#copy(redact(value), depth);
     const isList = Array.isArray(value) || value instanceof Set || value instanceof Map;
     return isList ? this.#items(value, depth) : this.#entries(value, depth);
+  }
+
+  #copy(redacted: unknown, depth: number): unknown {
+    const wasRedacted = this.#isRedacted;
+    this.#isRedacted = true;
+    try {
+      return this.#plain(redacted, depth);
+    } finally {
+      this.#isRedacted = wasRedacted;
+    }
   }
 
   #items(items: Iterable<unknown>, depth: number): unknown[] {
@@ -104,32 +113,28 @@ class LogLine {
   }
 
   #entries(value: object, depth: number): LogFields {
-    // The response of an HTTP client holds the same credentials as its error.
-    const isResponse = "config" in value && "request" in value && "status" in value;
-    const isInError = [...this.#outer].some(isSerializedError);
     const kept: [string, unknown][] = [];
     for (const name of Object.keys(value)) {
       if (this.#charsLeft <= 0) return { ...Object.fromEntries(kept), [truncated]: true };
-      if (isResponse && !mayKeep(value, name, fieldOf(value, name))) continue;
-      const get = (): unknown => {
-        const part: unknown = Reflect.get(value, name);
-        if (!isInError) return part;
-        return mayKeep(value, name, part) ? redactText(value, name, part) : redacted;
-      };
-      kept.push([this.#text(name), this.#read(get, depth + 1)]);
+      kept.push([this.#text(name), this.#read(() => Reflect.get(value, name), depth + 1)]);
     }
     return Object.fromEntries(kept);
   }
 
-  #text(text: string): string {
+  #text(given: string): string {
+    const text = this.#mask.hide(given);
     const room = Math.max(0, this.#charsLeft);
     this.#charsLeft -= text.length;
     return text.length <= room ? text : text.slice(0, room) + truncated;
   }
 }
 
-/** Matches the result of an error's `toJSON()`. Only logs use this rule, because such a value may be a job's data. */
-function isSerializedError(value: object): boolean {
+/**
+ * Matches the result of an error's `toJSON()`, and the response of an HTTP client, which holds the same credentials as
+ * its error. Only logs use this rule, because such a value may be a job's data.
+ */
+function resemblesError(value: object): boolean {
+  if ("config" in value && "request" in value && "status" in value) return true;
   return ["stack", "name", "message"].every((name) => typeof fieldOf(value, name) === "string");
 }
 

@@ -292,6 +292,7 @@ export class ProcessSlot implements Slot {
   }
 
   #end(seq: number, micros?: number): SentAttempt | undefined {
+    this.#process.child.raw.flush();
     const entry = this.#queue.find(seq);
     if (!entry || !this.#queue.end(entry, micros)) return undefined;
     this.#timers.ended(entry);

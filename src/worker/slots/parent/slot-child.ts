@@ -1,5 +1,5 @@
 // Spawns a slot's process in its own process group and reads its pipes: messages (fd 3), the watchdog (fd 4),
-// and raw output (fd 1 and 2).
+// and raw output (fd 1 and 2), in which it masks the secrets that the process has reported.
 
 import type { ChildProcess } from "node:child_process";
 import type { Duplex, Readable } from "node:stream";
@@ -11,8 +11,10 @@ import { limits } from "../../../protocol/limits.ts";
 import { appEnvName, type AppLaunch, folderEnvName } from "../common/app-launch.ts";
 import { encodeSlotFrame, SlotFrameReader } from "../common/frames.ts";
 import { buildOnlyNames, passEnvName } from "../common/kept-environment.ts";
+import type { SlotSecrets } from "../common/process-secrets.ts";
 import { cookieName, killGroup } from "../common/process-tree.ts";
 import type { Piped, RealPipes } from "../common/real-pipes.ts";
+import { MaskedOutput, SecretMask } from "../common/secret-mask.ts";
 import type { FromSlot, SlotWithdraw, ToSlot } from "../common/wire.ts";
 import { outerPid, signalOfCode } from "./sandbox.ts";
 
@@ -68,6 +70,7 @@ const commandFlags = ["--max-semi-space-size=1", "--v8-pool-size=1"];
 export class SlotChild<From = FromSlot, To = ToSlot> {
   readonly pid: number | undefined;
   readonly cookie: string;
+  readonly raw: MaskedOutput;
   onKill: (() => void) | undefined;
   readonly #child: ChildProcess;
   readonly #handlers: ChildHandlers<From>;
@@ -76,6 +79,7 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
   readonly #watchdog: Duplex | undefined;
   /** Empty if the process never started. */
   readonly #streams: readonly Readable[] = [];
+  #mask = new SecretMask([]);
   #outgoing: To[] = [];
   #incoming: From[] = [];
   /** Messages from the watchdog thread. They are delivered after those from the main thread. */
@@ -89,6 +93,7 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
   constructor(options: SlotChildOptions, handlers: ChildHandlers<From>) {
     this.cookie = options.cookie;
     this.#handlers = handlers;
+    this.raw = new MaskedOutput(() => this.#mask, handlers.onRaw);
     this.#sandboxed = options.sandbox !== undefined;
     const { child, stdout, stderr } = startProcess(options);
     this.#child = child;
@@ -110,8 +115,8 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
     this.#pipe = pipe;
     this.#watchdog = aside;
     this.#streams = [stdout, stderr, pipe, aside];
-    stdout.on("data", (bytes: Buffer) => handlers.onRaw("stdout", bytes));
-    stderr.on("data", (bytes: Buffer) => handlers.onRaw("stderr", bytes));
+    stdout.on("data", (bytes: Buffer) => this.raw.push("stdout", bytes));
+    stderr.on("data", (bytes: Buffer) => this.raw.push("stderr", bytes));
     this.#read(pipe, (message) => this.#incoming.push(message));
     this.#read(aside, (message) => this.#aside.push(message));
     pipe.on("close", () => {
@@ -173,7 +178,12 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
     pipe.on("data", (chunk: Buffer) => {
       if (this.#problem !== undefined) return;
       try {
-        for (const message of reader.push(chunk)) push(checkMessage(message) as From);
+        for (const item of reader.push(chunk)) {
+          const message = checkMessage(item);
+          // The raw output that is read next may already contain them.
+          if (isSecrets(message)) this.#mask = new SecretMask(message.secrets);
+          else push(message as From);
+        }
       } catch (error) {
         // A task wrote to the pipe, so the frame boundaries are lost.
         this.#problem = `${nonsense} (${(error as Error).message})`;
@@ -214,6 +224,7 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
     // Read any raw output left in the pipes before reporting the exit.
     setImmediate(() => {
       if (this.#finished || !this.#exit) return;
+      this.raw.flush();
       this.#deliver();
       this.#finished = true;
       for (const stream of this.#streams) stream.destroy();
@@ -225,6 +236,10 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
 function checkMessage(message: unknown): object {
   if (typeof message !== "object" || message === null) throw new TypeError("it is not a message");
   return message;
+}
+
+function isSecrets(message: object): message is SlotSecrets {
+  return "kind" in message && message.kind === "secrets";
 }
 
 function startProcess(options: SlotChildOptions): Piped {

@@ -8,6 +8,7 @@ import { fieldOf, orElse } from "../../../lib/untrusted.ts";
 import { mayKeep, redactText } from "../../../protocol/data/redact.ts";
 import { ignoreFailure } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { processMask } from "../common/process-secrets.ts";
 
 export type Shape =
   | string
@@ -27,6 +28,8 @@ interface ObjectShape {
   readonly dropped: readonly string[];
   /** The message differs from the thrown one, because it repeated a secret. */
   readonly isRedacted?: true;
+  /** The other fields in which a secret was masked. */
+  readonly masked?: readonly string[];
   /** Its own `Symbol.for` keys with the value true. Some libraries recognize their errors by these. */
   readonly marks?: readonly string[];
 }
@@ -81,9 +84,10 @@ interface ByteBudget {
 function copy(value: unknown, depth: number, room: ByteBudget): Shape | undefined {
   room.bytes -= 16;
   if (typeof value === "string") {
-    if (value.length > textCharsMax) return undefined;
-    room.bytes -= Buffer.byteLength(JSON.stringify(value));
-    return room.bytes < 0 ? undefined : value;
+    const text = processMask().hide(value);
+    if (text.length > textCharsMax) return undefined;
+    room.bytes -= Buffer.byteLength(JSON.stringify(text));
+    return room.bytes < 0 ? undefined : text;
   }
   if (value === null || typeof value === "boolean") return value;
   if (value === undefined) return { is: "undefined" };
@@ -112,37 +116,57 @@ function copyObject(value: object, depth: number, room: ByteBudget): ObjectShape
   if (ArrayBuffer.isView(value) || (names.size > fieldsMax && !isError)) return undefined;
   const own: [string, Shape, boolean][] = [];
   const dropped: string[] = [];
-  let isRedacted = false;
+  const changed: string[] = [];
   const copyField = (name: string) => {
     const field = inherited.includes(name)
       ? { value: Reflect.get(value, name) }
       : Object.getOwnPropertyDescriptor(value, name);
-    if (field && "value" in field) {
-      if (!mayKeep(value, name, field.value)) return undefined;
-      const kept = redactText(value, name, field.value);
-      isRedacted ||= !Object.is(kept, field.value);
-      return copy(kept, depth - 1, room);
-    }
+    const isData = field !== undefined && "value" in field;
+    const getterRoom = isError && !isData ? room.getters : undefined;
     // The getter of any other object than an error may have an effect, such as locking the body of a response.
-    return isError && room.getters ? copyGetter(value, name, depth - 1, room.getters) : undefined;
+    if (!isData && !getterRoom) return undefined;
+    const given: unknown = isData ? field.value : Reflect.get(value, name);
+    if (!isData) ignoreFailure(given);
+    if (!mayKeep(value, name, given)) return undefined;
+    const kept = redactText(value, name, given);
+    const shape = (getterRoom ? copyGetter : copy)(kept, depth - 1, getterRoom ?? room);
+    // A message that is too long for the shape is restored from the record.
+    const isReadable = shape !== undefined || name === "message";
+    if (isReadable && (!Object.is(kept, given) || holdsSecret(kept))) changed.push(name);
+    return shape;
   };
   for (const name of names) {
     room.bytes -= name.length + 8;
     const shape = orElse(() => copyField(name), undefined);
-    if (shape === undefined) dropped.push(name);
-    else own.push([name, shape, Object.prototype.propertyIsEnumerable.call(value, name)]);
+    if (shape === undefined) dropped.push(processMask().hide(name));
+    else
+      own.push([
+        processMask().hide(name),
+        shape,
+        Object.prototype.propertyIsEnumerable.call(value, name),
+      ]);
   }
   const marks = marksOf(value);
   room.bytes -= [...classes, ...marks].join().length + 48;
+  const masked = changed
+    .filter((name) => name !== "message")
+    .map((name) => processMask().hide(name));
   const is = isError ? "error" : "object";
   return {
     is,
     classes,
     own,
     dropped,
-    ...(isRedacted ? { isRedacted } : {}),
+    ...(changed.includes("message") && { isRedacted: true }),
+    ...(masked.length > 0 && { masked }),
     ...(marks.length > 0 && { marks }),
   };
+}
+
+/** An object lists its own masked fields, so only strings and arrays count here. */
+function holdsSecret(value: unknown): boolean {
+  if (Array.isArray(value)) return value.some(holdsSecret);
+  return typeof value === "string" && processMask().hide(value) !== value;
 }
 
 /** The getters that an error inherits. Those of the built-in classes work on a rebuilt error. */
@@ -155,16 +179,9 @@ function gettersOf(value: object): string[] {
 }
 
 /** A partial copy is not kept, because it would hide the getter of a declared class, which may still work. */
-function copyGetter(
-  error: object,
-  name: string,
-  depth: number,
-  room: ByteBudget,
-): Shape | undefined {
-  const value: unknown = Reflect.get(error, name);
-  ignoreFailure(value);
+function copyGetter(value: unknown, depth: number, room: ByteBudget): Shape | undefined {
   const left = { bytes: room.bytes };
-  const shape = mayKeep(error, name, value) ? copy(value, depth, left) : undefined;
+  const shape = copy(value, depth, left);
   if (left.bytes < 0 || hasGaps(shape)) return undefined;
   room.bytes = left.bytes;
   return shape;
@@ -243,8 +260,8 @@ function rebuildObject(shape: ObjectShape, how: RebuildOptions): object {
   }
   for (const mark of shape.marks ?? [])
     Object.defineProperty(made, Symbol.for(mark), { value: true });
-  if (how.onGap && shape.isRedacted && fields.has("message"))
-    watchMessage(made, fields.get("message"), how.onGap);
+  for (const name of [...(shape.isRedacted ? ["message"] : []), ...(shape.masked ?? [])])
+    if (how.onGap && fields.has(name)) watchField(made, name, fields.get(name), how.onGap);
   const lost = lostClass(shape, how.declared);
   if (how.onGap && (lost !== undefined || shape.dropped.length > 0))
     watchGaps(made, { lost, dropped: shape.dropped }, how.onGap);
@@ -260,14 +277,19 @@ function instanceOf(kind: ErrorClass | undefined, fields: ReadonlyMap<string, un
   return Reflect.construct(base, [], kind ?? Object) as object;
 }
 
-function watchMessage(made: object, message: unknown, onGap: (what: string) => void): void {
-  Object.defineProperty(made, "message", {
+function watchField(
+  made: object,
+  name: string,
+  kept: unknown,
+  onGap: (what: string) => void,
+): void {
+  Object.defineProperty(made, name, {
     get() {
-      onGap("the complete message");
-      return message;
+      onGap(name === "message" ? "the complete message" : `the secret in the field ${name}`);
+      return kept;
     },
     set(value: unknown) {
-      Object.defineProperty(made, "message", { value, writable: true });
+      Object.defineProperty(made, name, { value, writable: true });
     },
   });
 }

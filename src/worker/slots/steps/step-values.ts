@@ -5,6 +5,7 @@ import { parseDelay, type Duration } from "../../../protocol/data/duration.ts";
 import { placeholder } from "../../../protocol/data/unusable.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { secretNameIn, secretWarning } from "../common/process-secrets.ts";
 import { whyNotStored } from "../common/returned-value.ts";
 import type { StepHost } from "./step-port.ts";
 import { exactTime } from "../../../protocol/data/time.ts";
@@ -40,6 +41,8 @@ export async function lineOf(
   } catch (error) {
     return { unusable: whyNotStored(value, error) };
   }
+  const secret = secretNameIn(json);
+  if (secret) host.warn(secretWarning(`The value of the step ${JSON.stringify(name)}`, secret));
   if (Buffer.byteLength(json) <= limits.inlineBytesMax) return json;
   return host.port.store(json, name).catch((error: unknown) => {
     if (error instanceof SkeinError && error.code === "too_large")
