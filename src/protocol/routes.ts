@@ -70,7 +70,8 @@ const after = z.int().min(0).optional().meta({
     "Makes limit examine the oldest jobs first. Begin with 0. To continue, pass the response's after, and the same upTo.",
 });
 const unlessSuperseded = z.boolean().optional().meta({
-  description: "Refuses a job that a later one has superseded, as a retry by filter does.",
+  description:
+    "Refuses a job that a later one has superseded, or that would repeat a success under new keys, as a retry by filter does.",
 });
 const ownJobs = "A submitter may change only its own jobs.";
 const keep = z.int().min(limits.keepMsMin).max(limits.archiveMs);

@@ -97,7 +97,7 @@ export const jobSchema = z.object({
   undos: z.object({ total: z.int(), items: z.array(undoSchema) }).optional(),
   /** With `?deletion=true`: what deleting the job by its id would remove. */
   deletion: deletionPreviewSchema.optional(),
-  /** For a failed or cancelled job: why a retry would be refused, or could harm a later job. Absent in lists. */
+  /** For a failed or cancelled job: why a retry would be refused, or what it risks. Absent in lists. */
   retryWarning: z.string().optional(),
   /** Set if `retryWarning` rules out a retry for now, even by id. */
   retryRefused: z.boolean().optional(),

@@ -115,15 +115,15 @@ export const appMutants: readonly Mutant[] = [
     patches: [
       {
         file: "src/master/api/deletion/delete-job.ts",
-        find: "import { specOfRow, viewOfRow }",
+        find: "import { findOwnJob }",
         replace: `import { findAll } from "../named/find.ts";
-          import { jobView, specOfRow, viewOfRow }`,
+          import { findOwnJob }`,
       },
       {
         file: "src/master/api/deletion/delete-job.ts",
         find: "deleteJob(context, await findOwnJob(context, call),",
         replace: `deleteJob(context, await (async () => {
-          call.first ??= await seeJob(context, await findOwnJob(context, call), jobView, viewOfRow);
+          call.first ??= await storedJob(context, await findOwnJob(context, call));
           const [holder] = await findAll(context.master, [{ task: call.first.task, id: call.first.callerId }]);
           return holder?.number ?? findOwnJob(context, call);
         })(),`,

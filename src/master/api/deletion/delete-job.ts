@@ -15,18 +15,18 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
-import type { JobRow } from "../../storage/archive/archive.ts";
-import { kinOf, outranks, type Relative } from "../../storage/archive/job-kin.ts";
+import { ancestorsOf, type Member } from "../../lineage/lineage.ts";
+import { loadForDeletion } from "../../lineage/load.ts";
+import { otherRunsIn, verdict } from "../../lineage/verdict.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { handleJob } from "../jobs/get.ts";
 import { wholeId } from "../jobs/list.ts";
-import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
+import { isNotFound, lackingPart, storedJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
-import { specOfRow, viewOfRow } from "../jobs/view.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
 
-export interface FilteredCleanup extends Cleanup {
+export interface FilteredCleanup extends Omit<Cleanup, "above"> {
   /** All jobs that the filter has matched. */
   readonly matched: ReadonlySet<number>;
 }
@@ -65,13 +65,12 @@ export async function deleteWithKin(
   context: ApiContext,
   asked: number,
   actor: Bearer,
-  {
-    phase,
-    cleanup,
-  }: Pick<DeleteJobsRequest, "phase"> & { readonly cleanup?: FilteredCleanup } = {},
+  { phase, filtered }: Pick<DeleteJobsRequest, "phase"> & { filtered?: FilteredCleanup } = {},
 ): Promise<DeletedView> {
   const { master } = context;
-  const ask = async (step: "cancel" | "remove", kin: readonly Relative[]) => {
+  const { job, cleanup, removed } = await checkWithKin(context, asked, filtered);
+  context.receipts.noteFormerJob(job);
+  const ask = async (step: "cancel" | "remove", kin: readonly Member[]) => {
     const among = new Set(kin.map(({ number }) => number));
     if (kin.length > deletedAtOnce) await checkAll(master, kin, { among, cleanup });
     let changed = 0;
@@ -92,14 +91,14 @@ export async function deleteWithKin(
     }
     return changed;
   };
-  const noteId = (row: JobRow) => context.receipts.noteFormerJob(viewOfRow(row));
-  let kin = await findKin(context, asked, noteId);
-  if (cleanup) await checkCleanup(master, asked, kin, cleanup);
+  let kin = removed;
   // Until a job was cancelled, it may have submitted children that the last search did not see.
   for (let more = kin.some(({ state }) => state === null); more;) {
     const known = kin.length;
     await ask("cancel", kin);
-    kin = await findKin(context, asked, noteId);
+    const again = await checkWithKin(context, asked);
+    context.receipts.noteFormerJob(again.job);
+    kin = again.removed;
     more = kin.length > known;
   }
   const jobs = await ask("remove", kin);
@@ -107,31 +106,32 @@ export async function deleteWithKin(
     master,
     ({ deleting }) => kin.filter(({ number }) => deleting.has(number)).length,
   );
-  return { id: kin[0]?.id ?? "", jobs, pending };
+  return { id: job.id, jobs, pending };
 }
 
-/** For a dry run: makes the checks of `deleteWithKin`, and returns the jobs that it would delete. */
-export async function checkWithKin(
-  context: ApiContext,
-  asked: number,
-  cleanup: FilteredCleanup,
-): Promise<ReadonlySet<number>> {
-  return checkCleanup(context.master, asked, await findKin(context, asked), cleanup);
-}
-
-/** Unsettled work is checked first, because it is reported as a failure, and the other reasons are not. */
-async function checkCleanup(
-  master: Master,
-  asked: number,
-  kin: readonly Relative[],
-  cleanup: FilteredCleanup,
-): Promise<ReadonlySet<number>> {
-  const own = new Set(kin.map(({ number }) => number));
-  const among = { has: (job: number) => own.has(job) || cleanup.gone?.has(job) === true };
-  await checkAll(master, kin, { among, cleanup });
-  await checkNotNeeded(master, asked);
-  checkOtherRuns(master, kin, cleanup);
-  return own;
+/** Returns the jobs that a deletion would remove, and changes nothing. @throws SkeinError if a cleanup must spare them */
+export async function checkWithKin(context: ApiContext, asked: number, filtered?: FilteredCleanup) {
+  const { master } = context;
+  const job = await storedJob(context, asked);
+  if (job.spec.serves) throw toError(refuseVersion(job));
+  const lineage = await loadForDeletion(master.archive, job);
+  if (!filtered) return { job, lineage, removed: verdict(lineage, { kind: "delete" }).removed };
+  lineage.job.isNeeded = (await master.archive.neededChildren([asked])).length > 0;
+  const isGone = (number: number) => filtered.gone?.has(number) === true;
+  const isSelected = (number: number) =>
+    filtered.matched.has(number) ||
+    isGone(number) ||
+    master.loop.peek(({ deleting }) => deleting.has(number));
+  const { refusal, removed } = verdict(lineage, { kind: "cleanup", isSelected });
+  const own = new Set(removed.map(({ number }) => number));
+  const cleanup = { ...filtered, above: ancestorsOf(lineage).map((one) => one.job.id) };
+  // Unsettled work is checked first, because it is reported as a failure, and the other reasons are not.
+  await checkAll(master, removed, {
+    among: { has: (one) => own.has(one) || isGone(one) },
+    cleanup,
+  });
+  if (refusal) throw new KeptWithRelative(refusal.message);
+  return { job, lineage, removed, cleanup };
 }
 
 /** GET /v1/jobs/:job. The preview is part of a read, because an older master would ignore a dry-run flag on a DELETE. */
@@ -145,66 +145,22 @@ export async function handleJobWithPreview(
 }
 
 async function previewDeletion(context: ApiContext, asked: number): Promise<DeletionPreview> {
-  const kin = await findKin(context, asked);
-  const runs = kin.flatMap(({ id, relation, state }) =>
-    relation === "original" || relation === "retry" ? [{ id, relation, state }] : [],
-  );
+  const { lineage, removed: kin } = await checkWithKin(context, asked);
+  const runs = otherRunsIn(lineage, kin).map(({ run: { id, state }, relation }) => ({
+    id,
+    relation,
+    state,
+  }));
   const heldId = kin.find((one) => one.heldId)?.heldId;
   // A job that was enqueued without an id holds its own, or that of its first run.
   const callerId = kin.some(({ id }) => id === heldId) ? undefined : heldId;
   return { jobs: kin.length, runs, callerId };
 }
 
-/** A cleanup removes a retry, or an original that outranks the job, only if the filter matches that run too. */
-function checkOtherRuns(
-  { loop }: Master,
-  [job, ...others]: readonly Relative[],
-  { matched, gone }: FilteredCleanup,
-): void {
-  for (const other of others) {
-    const { number, id, relation, state } = other;
-    const mustMatch =
-      relation === "retry" || (relation === "original" && job && outranks(other, job));
-    if (!mustMatch || matched.has(number) || gone?.has(number)) continue;
-    if (loop.peek(({ deleting }) => deleting.has(number))) continue;
-    const run = `the ${relation} ${id} (${state ?? "unfinished"})`;
-    const message = `The job was not deleted, because that would also delete ${run}, which the filter does not match. To delete both, delete the job by its id.`;
-    throw new KeptWithRelative(message);
-  }
-}
-
-/** Without such a child, its parent could be retried only from the start, with new keys (Q14). */
-async function checkNotNeeded({ archive }: Master, job: number): Promise<void> {
-  if ((await archive.neededChildren([job])).length === 0) return;
-  const message =
-    "The job was not deleted, because its parent or a retry of the parent may need it. Delete the parent instead.";
-  throw new KeptWithRelative(message);
-}
-
-async function findKin(
-  context: ApiContext,
-  number: number,
-  onRow?: (row: JobRow) => void,
-): Promise<Relative[]> {
-  const { archive } = context.master;
-  const [row] = await archive.job(number);
-  if (row) {
-    const spec = specOfRow(row);
-    if (spec.serves) throw toError(refuseVersion({ id: row.id, spec }));
-    onRow?.(row);
-    return kinOf(archive, row);
-  }
-  // An archive that has skipped batches may lack a job of the state.
-  const see = ({ id }: { readonly id: string }): Relative[] => [
-    { number, id, state: null, relation: "self" },
-  ];
-  return seeJob(context, number, see, see);
-}
-
 /** Each request checks its own slice. That alone could refuse a large family when half of it is gone. */
 async function checkAll(
   master: Master,
-  kin: readonly Relative[],
+  kin: readonly Member[],
   rest: Pick<DeleteJobsRequest, "among" | "cleanup">,
 ) {
   for (const jobs of slicesOf(kin)) {
@@ -213,7 +169,7 @@ async function checkAll(
   }
 }
 
-function* slicesOf(kin: readonly Relative[]): Iterable<readonly Relative[]> {
+function* slicesOf(kin: readonly Member[]): Iterable<readonly Member[]> {
   for (let from = 0; from < kin.length; from += deletedAtOnce) {
     yield kin.slice(from, from + deletedAtOnce);
   }

@@ -4,7 +4,7 @@
 // It also spares a job whose retry the filter does not match (A9). Every later cleanup meets that job again,
 // so it is reported in the note and not as a failure.
 
-import { checkDeletion, type Cleanup } from "../../../core/deletion/delete.ts";
+import { checkDeletion } from "../../../core/deletion/delete.ts";
 import { endStates, jobPhases, jobStates } from "../../../protocol/model.ts";
 import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
 import { plural } from "../../../protocol/text.ts";
@@ -14,11 +14,9 @@ import { changeAll, fittingJobs, joined, planned } from "../jobs/bulk.ts";
 import type { Match } from "../jobs/list.ts";
 import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
-import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
+import { jobView, viewOfRow } from "../jobs/view.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { checkWithKin, deleteWithKin, KeptWithRelative } from "./delete-job.ts";
-import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
-import { wholeSpec } from "../../../core/jobs/kinds.ts";
 
 const atOnce = 256;
 
@@ -48,9 +46,9 @@ export async function handleDeleteJobs(
     await holdingIdOf(context, job.number, async () => {
       // A job may start after this check. The core then refuses, and the next round spares it.
       const phase = body.onlyUnchanged ? jobPhases.find((one) => one === job.stage) : undefined;
-      const cleanup = { ...(await cleanupOf(context, job)), matched };
+      const filtered = { cancels: !hadEnded(job), matched };
       if (body.onlyUnchanged && (await hasChanged(context, job))) spared.add(job.id);
-      else await deleteWithKin(context, job.number, bearer, { phase, cleanup });
+      else await deleteWithKin(context, job.number, bearer, { phase, filtered });
     }).catch((error: unknown) => {
       // A client that deletes in parts ignores their notes.
       if (error instanceof KeptWithRelative && hadEnded(job) && body.limit === undefined)
@@ -87,8 +85,9 @@ async function predicted(
   const gone = new Set<number>();
   const items = await inRounds(fitting, async (job) => {
     if (gone.has(job.number)) return {};
-    const cleanup = { ...(await cleanupOf(context, job)), matched, gone };
-    for (const number of await checkWithKin(context, job.number, cleanup)) gone.add(number);
+    const filtered = { cancels: !hadEnded(job), matched, gone };
+    const { removed } = await checkWithKin(context, job.number, filtered);
+    for (const { number } of removed) gone.add(number);
     return {};
   });
   return [...items.values()];
@@ -104,12 +103,6 @@ async function inRounds(fitting: readonly Match[], deleteOne: (job: Match) => Pr
     for (const one of await changeAll(refused, 1, deleteOne)) items.set(one.id, one);
   }
   return items;
-}
-
-async function cleanupOf(context: ApiContext, match: Match): Promise<Cleanup> {
-  const spec = await seeJob(context, match.number, wholeSpec, specOfRow);
-  const ancestors = await ancestorsOf(context.master.archive, spec);
-  return { above: ancestors.map(({ job }) => job.id), cancels: !hadEnded(match) };
 }
 
 async function hasChanged(context: ApiContext, { number, stage }: Match): Promise<boolean> {

@@ -1,9 +1,11 @@
 // Finds a job by its id or a unique prefix, first in the state and then in the archive.
 
+import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { archiveLimits, type Archive, type JobRow } from "../../storage/archive/archive.ts";
+import { decodeJob, jobRecord, type JobJson } from "../../storage/archive/job-json.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { ApiContext } from "../http/handler.ts";
@@ -73,6 +75,12 @@ export async function seeJob<T>(
   const [row] = await master.archive.job(number);
   if (!row) throw jobIsGone();
   return seeRow(row);
+}
+
+/** The job in the form in which the archive stores it, even if it is read from the state. */
+export function storedJob(context: ApiContext, number: number): Promise<JobJson> {
+  const fromState = (job: Job) => ({ ...jobRecord(job), spec: wholeSpec(job) });
+  return seeJob<JobJson>(context, number, fromState, ({ json }) => decodeJob(json));
 }
 
 export function isNotFound(error: unknown): boolean {

@@ -3,15 +3,18 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
+import { ancestorsOf } from "../../lineage/lineage.ts";
+import { loadAbove } from "../../lineage/load.ts";
+import type { JobJson } from "../../storage/archive/job-json.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
-import { findJob, isNotFound, seeJob } from "./lookup.ts";
+import { findJob, isNotFound, seeJob, storedJob } from "./lookup.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 /** Returns the retry that the job has already, if it may have only one. */
 export async function onlyRetryOf(
   context: ApiContext,
-  { id, retriedBy }: JobView,
+  { id, retriedBy }: JobJson,
 ): Promise<JobView | undefined> {
   if (retriedBy === undefined) return undefined;
   return seeJob(context, await findRetry(context, id, retriedBy), jobView, viewOfRow);
@@ -23,35 +26,20 @@ export async function holdingIdOf<T>(
   number: number,
   work: () => Promise<T>,
 ): Promise<T> {
-  const job = await seeJob(context, number, jobView, viewOfRow);
-  return context.idLocks.holding([lockOf(job)], work);
+  return context.idLocks.holding([lockOf(await storedJob(context, number))], work);
 }
 
 /** The locks of a retry. They include each job whose deletion takes this one along: its parent or original, and theirs. */
 export async function locksOfLine(context: ApiContext, number: number): Promise<string[]> {
-  const names: string[] = [];
-  let job: JobView | undefined = await seeJob(context, number, jobView, viewOfRow);
-  while (job) {
-    names.push(lockOf(job));
-    // A job with a caller's id has no parent, and shares that id with its originals.
-    const above: string | null =
-      job.callerId === undefined ? (job.childOf?.job ?? job.retryOf) : null;
-    job = above === null ? undefined : await viewIfKept(context, above);
-  }
-  return names;
+  const lineage = await loadAbove(context.master.archive, await storedJob(context, number));
+  // The core orders an undo against the deletion of its job, and the undos of one job are retried together.
+  for (const { job, isAboveUndo } of ancestorsOf(lineage))
+    if (isAboveUndo) lineage.rows.delete(job.id);
+  return [...lineage.rows.values()].map(lockOf);
 }
 
-function lockOf({ id, task, callerId = id }: JobView): string {
+function lockOf({ id, task, callerId = id }: JobJson): string {
   return IdLocks.nameOf({ task, id: callerId });
-}
-
-async function viewIfKept(context: ApiContext, id: string): Promise<JobView | undefined> {
-  try {
-    return await seeJob(context, await findJob(context, id), jobView, viewOfRow);
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
 }
 
 function findRetry(context: ApiContext, id: string, retriedBy: string): Promise<number> {

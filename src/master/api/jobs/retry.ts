@@ -3,13 +3,11 @@
 // place instead (F9).
 
 import { findKey } from "../../../core/jobs/keys.ts";
-import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import { stepsLevel } from "../../../core/masters/feature-level.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { RequestKey } from "../../../core/entry.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import type { RetryMode } from "../../../core/steps/retry-plan.ts";
-import { checkRetry } from "../../../core/undos/retries.ts";
 import { incompleteJob, SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
@@ -17,32 +15,26 @@ import { count, listed } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
+import { ancestorsOf } from "../../lineage/lineage.ts";
+import { verdict } from "../../lineage/verdict.ts";
+import type { JobJson } from "../../storage/archive/job-json.ts";
 import { withScheduled } from "../../workers/orders.ts";
 import { retryAsking } from "./retry-asking.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { fromCommand, replayedBy } from "../records/replay-advice.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
-import { checkArchived, jobIsGone, seeJob } from "./lookup.ts";
+import { checkArchived, jobIsGone, seeJob, storedJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { checkCapacity, newJobId } from "./submit.ts";
-import { jobView, specOfRow, viewOfRow } from "./view.ts";
+import { jobView, viewOfRow } from "./view.ts";
 import { locksOfLine, onlyRetryOf } from "./retry-named.ts";
-import { refusalIfUndoOwed } from "./retrying/owed-undos.ts";
+import { loadForRetry } from "./retrying/findings.ts";
 import { failedTasks, planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
-import { checkChildren, checkParents, isIncomplete, isInvoked } from "./retrying/runs.ts";
+import { checkChildren, isIncomplete, isInvoked } from "./retrying/runs.ts";
 import { producerWaitMs, StillStopping, whenStopped } from "./retrying/stopping.ts";
 import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
-import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
-import { pagesOf } from "../../storage/archive/job-kin.ts";
-import { checkNotReversed, refusalIfSuperseded } from "./retrying/superseded.ts";
-
-interface RetrySource extends Source {
-  readonly ended: boolean;
-  readonly tasks: number;
-  readonly hasChildren?: boolean;
-}
 
 export async function handleRetryJob(
   context: ApiContext,
@@ -94,7 +86,7 @@ export async function retry(
   if (!source.ended) {
     throw new SkeinError("conflict", `Job ${source.id} has not finished.`, {
       // A cancel of the flow would lose the steps that have succeeded.
-      hint: source.hasChildren
+      hint: source.children
         ? "To retry a held child, retry the child's own job. Find it with `skein job list --children --filter asks:true`."
         : "Wait for it to finish, or cancel it first.",
     });
@@ -103,57 +95,34 @@ export async function retry(
     const message = `Job ${source.id} is not a named job, so only its failed tasks can be retried.`;
     throw new SkeinError("invalid", message, { hint: "Submit a new job." });
   }
-  const create = () => retryEnded(context, source, { ...request, mode, key });
+  const create = () => retryEnded(context, number, { ...request, mode, key });
   const locked = async () => context.idLocks.holding(await locksOfLine(context, number), create);
   return whenStopped(context.clock, request.place ? create : locked);
 }
 
-/** For a dry run: throws what a bulk retry of the job would throw now, and changes nothing. */
+/** For a dry run: throws or warns as a bulk retry of the job would now, and changes nothing. */
 export async function checkBulkRetry(
   context: ApiContext,
   number: number,
   fromStart: boolean | undefined,
-): Promise<void> {
+): Promise<string[]> {
   const source = await sourceOf(context, number);
   // Its held tasks are retried in place.
-  if (!source.ended) return;
-  const old = await seeJob(context, number, jobView, viewOfRow);
-  const checks = {
-    mode: modeOf({ fromStart }),
-    unlessSuperseded: true,
-    isRepeat: false,
-    isBulk: true,
-  };
-  await checkedPlan(context, source, old, checks).catch((error: unknown) => {
+  if (!source.ended) return [];
+  const mode = modeOf({ fromStart });
+  const checks = { mode, unlessSuperseded: true, isRepeat: false, isBulk: true };
+  try {
+    return await warningsOf(context, source, await checkedPlan(context, source, checks));
+  } catch (error) {
     // The retry would wait for that.
-    if (!(error instanceof StillStopping)) throw error;
-  });
-  const spec = { ...source.spec, retryOf: source.id };
-  const refusal = await readState(context.master, (state) => checkRetry(state, spec, true));
-  if (refusal && refusal.code !== "stalled") throw toError(refusal);
+    if (error instanceof StillStopping) return [];
+    throw error;
+  }
 }
 
-async function sourceOf(context: ApiContext, number: number): Promise<RetrySource> {
+async function sourceOf(context: ApiContext, number: number): Promise<JobJson> {
   await checkArchived(context, number);
-  return seeJob<RetrySource>(
-    context,
-    number,
-    (job) => ({
-      number,
-      id: job.id,
-      spec: wholeSpec(job),
-      ended: job.ended !== "",
-      tasks: job.tasks.count,
-      hasChildren: Boolean(job.flow?.children),
-    }),
-    (row) => ({
-      number,
-      id: row.id,
-      spec: specOfRow(row),
-      ended: true,
-      tasks: viewOfRow(row).tasks,
-    }),
-  );
+  return storedJob(context, number);
 }
 
 function modeOf({ fromStart, again, from, later }: Partial<RetryRequest>): RetryMode {
@@ -176,13 +145,13 @@ function modeOfUndo({ mode, isBulk }: RetryChecks): RetryMode {
 }
 
 /** The only task of a named job may run again however it ended. */
-function isNamed({ spec, tasks }: RetrySource): boolean {
+function isNamed({ spec, tasks }: JobJson): boolean {
   return spec.code.kind === "app" && tasks === 1;
 }
 
 async function retryEnded(
   context: ApiContext,
-  source: RetrySource,
+  number: number,
   request: RetryRequest & { readonly mode: RetryMode; readonly key: RequestKey | null },
 ): Promise<JobView> {
   const { master } = context;
@@ -192,14 +161,16 @@ async function retryEnded(
     term: state.term,
     isRepeat: Boolean(key && findKey(state, key)),
   }));
-  const old = await see(source.number);
-  const earlier = await onlyRetryOf(context, old);
-  if (earlier && !isIncomplete(old, earlier) && !(isRepeat && earlier.open)) {
+  // Another request may have retried the job before this one got its locks.
+  const source = await storedJob(context, number);
+  const earlier = await onlyRetryOf(context, source);
+  if (earlier && !isIncomplete(source, earlier) && !(isRepeat && earlier.open)) {
     if (!isRepeat) request.onAlreadyRetried?.();
     return earlier;
   }
   const checks = { ...request, isRepeat, isBulk: place !== undefined };
-  const { plan, mode, restarting, superseded } = await checkedPlan(context, source, old, checks);
+  const checked = await checkedPlan(context, source, checks);
+  const { plan } = checked;
   const hasKeys = master.loop.peek(({ featureLevel }) => featureLevel >= stepsLevel);
   // A second retry with the same keys would reuse them after the undo of the first.
   const mayBeUndone = source.spec.undo === true && plan.origin !== undefined;
@@ -211,7 +182,7 @@ async function retryEnded(
     (hasKeys && (isInvoked(source) || plan.invokes.length > 0));
   const atWall = isNamed(source) ? 0 : undefined;
   // A job whose id was reused has none to pass on (I10).
-  const callerId = old.idReusedBy === undefined ? (old.callerId ?? "") : "";
+  const callerId = source.idReusedBy === undefined ? (source.callerId ?? "") : "";
   const id = newJobId();
   const { spec, span } = traceSubmit(request.trace, specOfRetry(source.spec), id);
   span?.end();
@@ -221,20 +192,15 @@ async function retryEnded(
     spec: { ...spec, by: actor.name },
     key,
     strictQueues: master.settings.strictQueues,
-    enqueued: isOnly ? { callerId, term, atWall, retries: old.number } : undefined,
+    enqueued: isOnly ? { callerId, term, atWall, retries: number } : undefined,
     actor,
     unlessSuperseded,
   } as const;
-  context.receipts.noteFormerJob(old);
+  context.receipts.noteFormerJob(source);
   const { job, skipped } = await submitRetry(context, plan, submit, place);
   const view = await see(job);
   if (skipped) throw nameIsTaken(view);
-  const warnings = await warningsOf(context, view, { plan, mode, restarting });
-  // The job exists now, so a failed read must not fail the request.
-  warnings.push(...(await upstreamWarnings(context, source.spec).catch(() => [])));
-  if (old.children && mode.kind !== "fromStart")
-    warnings.push(...(await childWarnings(context, plan).catch(() => [])));
-  if (superseded) warnings.unshift(superseded.message);
+  const warnings = await warningsOf(context, view, checked);
   return warnings.length > 0 ? { ...view, warnings } : view;
 }
 
@@ -247,27 +213,29 @@ interface RetryChecks extends Pick<RetryRequest, "again" | "unlessSuperseded" | 
 
 async function checkedPlan(
   context: ApiContext,
-  source: RetrySource,
-  old: JobView,
+  source: JobJson,
   request: RetryChecks,
-) {
+): Promise<Retried> {
   const { master } = context;
-  const { isRepeat, unlessSuperseded } = request;
-  if (old.incomplete) throw incompleteJob("conflict", old);
-  const tasks = await tasksToRetry(context, source, old, request);
-  const ancestors = await ancestorsOf(master.archive, source.spec);
-  if (!isRepeat) await checkNotReversed(master, source, ancestors);
-  const superseded = isRepeat ? undefined : await refusalIfSuperseded(master, source, ancestors);
-  if (superseded && unlessSuperseded) throw toError(superseded);
-  const isOfUndo = ancestors.some(({ isAboveUndo }) => isAboveUndo);
+  if (source.incomplete) throw incompleteJob("conflict", source);
+  const tasks = await tasksToRetry(context, source, request);
+  const lineage = await loadForRetry(master, source);
+  const isOfUndo = ancestorsOf(lineage).some(({ isAboveUndo }) => isAboveUndo);
   const mode = isOfUndo ? modeOfUndo(request) : request.mode;
+  // The job that a repeat resumes has passed these checks, and may have begun to retry the children.
+  if (request.isRepeat)
+    return { plan: await planRetry(master, source, tasks, mode), mode, restarting: [], risks: [] };
+  const { refusal, isOwed, warnings } = verdict(lineage, {
+    kind: "retry",
+    startsOver: mode.kind === "fromStart",
+    isBulk: request.unlessSuperseded === true,
+    askedBy: request.actor?.pass?.job,
+  });
+  if (refusal && !isOwed) throw toError(refusal);
+  // The plan waits for a cancelled attempt, whose report may show that it has not started and needs no undo.
   const plan = await planRetry(master, source, tasks, mode);
-  // The job that a repeat resumes may have begun to retry the children.
-  if (!isRepeat) await checkParents(master, source);
-  const restarting = isRepeat ? [] : await checkChildren(master, plan);
-  const owed = isRepeat ? undefined : await refusalIfUndoOwed(master, source);
-  if (owed) throw errorOfOwedUndo(source, owed, request);
-  return { plan, mode, restarting, superseded };
+  if (refusal) throw errorOfOwedUndo(source, refusal, request);
+  return { plan, mode, restarting: await checkChildren(master, plan), risks: warnings };
 }
 
 /** A task would repeat a `stalled` request forever (T6), although it may be the undo itself, or occupy its slot. */
@@ -279,10 +247,10 @@ function errorOfOwedUndo({ id }: Source, owed: Refusal, { actor, caller }: Retry
 
 async function tasksToRetry(
   { master: { archive } }: ApiContext,
-  source: RetrySource,
-  { id, state }: JobView,
+  source: JobJson,
   { again }: RetryChecks,
 ): Promise<Uint32Array> {
+  const { id, state } = source;
   if (isNamed(source)) {
     if (state !== "succeeded" || again) return Uint32Array.of(0);
     const hint = `To rerun it from the beginning, use \`skein job retry ${id} --again\` or the \`again\` option.`;
@@ -315,54 +283,36 @@ interface Retried {
   readonly mode: RetryMode;
   /** The names of the tasks whose children will start over. */
   readonly restarting: readonly string[];
+  /** The verdict's warnings. */
+  readonly risks: readonly string[];
 }
 
 async function warningsOf(
-  { master }: ApiContext,
-  { id }: JobView,
-  { plan: { source, tasks, origin, lostEvents }, mode, restarting }: Retried,
+  context: ApiContext,
+  { id }: Pick<JobView, "id">,
+  { plan: { source, tasks, origin, lostEvents }, mode, restarting, risks }: Retried,
 ): Promise<string[]> {
+  const { master } = context;
   const replays = mode.kind === "resume" && tasks.length === 1 && origin && !source.spec.gang;
-  // The job exists now, so a failed read must not fail the request.
+  // The job may exist by now, so a failed read must not fail the request.
   const replayed =
     replays &&
     (await replayedBy(master.archive, source.number, tasks[0] ?? 0).catch(() => undefined));
+  const when = id === source.id ? "To avoid that" : "If it fails again";
   return [
+    ...risks,
     mode.kind === "fromStart" &&
       origin &&
       "It is part of an undo, so it repeats its steps with the same keys.",
     lostEvents.length > 0 &&
       `It does not inherit the events that an undo may have reversed, and needs new ones: ${listed(lostEvents)}.`,
-    replayed &&
-      `It ${replayed.what}. If it fails again, use \`${fromCommand(id, replayed.name)}\`.`,
+    replayed && `It ${replayed.what}. ${when}, use \`${fromCommand(id, replayed.name)}\`.`,
     restarting.length > 0 &&
       `Only workers older than 0.8.0 serve ${listed(restarting)}, so its unfinished invocations start over and repeat their steps.`,
     origin?.seed === "" &&
       `Its tasks have more than ${count(limits.retryGapsMax)} gaps between them, so ctx.stepKey throws in them.`,
+    ...(await upstreamWarnings(context, source.spec).catch(() => [])),
   ].filter((text) => typeof text === "string");
-}
-
-/** A retry cannot claim a child from before level 10, or one that an older worker may have submitted in a step (F2). */
-async function childWarnings(
-  { master }: ApiContext,
-  { source, tasks, knownSubmits: known }: RetryPlan,
-): Promise<string[]> {
-  const retried = new Set(tasks);
-  const term = { kind: "is", field: "parent", not: false, values: [source.id] } as const;
-  for await (const rows of pagesOf(master.archive, { terms: [term] })) {
-    const child = rows.find((row) => {
-      const spec = specOfRow(row);
-      const mayRepeat = spec.childOf && retried.has(spec.childOf.task) && !isInvoked({ spec });
-      return (
-        mayRepeat && !known.has(spec.firstRun ?? row.id) && viewOfRow(row).counts.succeeded > 0
-      );
-    });
-    if (!child) continue;
-    return [
-      `It cannot reuse children that a release before 0.10.0 has submitted, such as job ${child.id}. Unless a recorded step contains the submit, they run again with new step keys.`,
-    ];
-  }
-  return [];
 }
 
 /** A retry has the old inputs, and a reference in them does not follow the retry of its job. */

@@ -74,7 +74,12 @@ export class Receipts {
   }
 
   /** Call this before a job loses its caller's id, after which a resend of its enqueue could not find it. */
-  noteFormerJob({ task, callerId, id, state }: JobView): void {
+  noteFormerJob({
+    task,
+    callerId,
+    id,
+    state,
+  }: Pick<JobView, "task" | "callerId" | "id" | "state">): void {
     if (!callerId) return;
     const earlier = this.formerJobs({ task, id: callerId }).filter((job) => job.id !== id);
     this.#formerJobs.set(

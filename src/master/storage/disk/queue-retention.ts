@@ -6,8 +6,10 @@ import type { Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
-import type { Archive, JobsQuery } from "../archive/archive.ts";
-import { originalsOf, outranks, pagesOf } from "../archive/job-kin.ts";
+import { loadAbove, pagesOf } from "../../lineage/load.ts";
+import { verdict } from "../../lineage/verdict.ts";
+import type { Archive, JobRow, JobsQuery } from "../archive/archive.ts";
+import { decodeJob } from "../archive/job-json.ts";
 
 interface Parts {
   readonly loop: Loop;
@@ -46,14 +48,7 @@ async function expireSome(parts: Parts, queue: string, isFailed: boolean, wall: 
   const states: JobsQuery["states"] = isFailed ? ["failed"] : ["succeeded", "cancelled"];
   let deleted = 0;
   for await (const rows of pagesOf(archive, { terms, states })) {
-    const due: JobName[] = [];
-    const needed = new Set(await archive.neededChildren(rows.map(({ number }) => number)));
-    for (const row of rows.filter(({ number }) => !needed.has(number))) {
-      const originals = await originalsOf(archive, row);
-      if (isFailed && originals.some((one) => outranks(one, row))) continue;
-      // An original that outlived its retry would get the caller's id back, and could be retried a second time.
-      due.push(...originals.toReversed(), row);
-    }
+    const due = await dueAmong(archive, rows);
     while (due.length > 0) {
       // Somebody who has set too short a time can still save the rest.
       if (keptMs() !== ms) return deleted;
@@ -62,4 +57,19 @@ async function expireSome(parts: Parts, queue: string, isFailed: boolean, wall: 
     }
   }
   return deleted;
+}
+
+/** Returns the jobs that may expire, each after the originals that go with it. */
+async function dueAmong(archive: Archive, rows: readonly JobRow[]): Promise<JobName[]> {
+  const selected = new Set(rows.map(({ number }) => number));
+  const needed = new Set(await archive.neededChildren([...selected]));
+  const action = { kind: "expire", isSelected: (job: number) => selected.has(job) } as const;
+  const due = new Map<number, JobName>();
+  for (const { json } of rows) {
+    const lineage = await loadAbove(archive, decodeJob(json), { withAncestors: false });
+    lineage.job.isNeeded = needed.has(lineage.job.number);
+    const { refusal, removed } = verdict(lineage, action);
+    if (!refusal) for (const job of removed.toReversed()) due.set(job.number, job);
+  }
+  return [...due.values()];
 }

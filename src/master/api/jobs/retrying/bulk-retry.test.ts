@@ -361,3 +361,61 @@ test("a job with several retries is not retried while the undo of one of them ha
   await succeed(world, await retried(undo));
   expect((await retry(first, { fromStart: true })).status).toBe(201);
 });
+
+test("a bulk retry does not repeat a command that its retry has completed, unless it starts over", async () => {
+  const id = await world.submit([1], {}, { retry: { attempts: 1, backoffMs: 1, backoffMaxMs: 1 } });
+  await fail(world, id);
+  const done = await retried(id);
+  await succeed(world, done);
+  const said = expect.stringContaining(`already run again as job ${done}`);
+  expect((await bulk("retry")).items).toMatchObject([{ id, code: "conflict", message: said }]);
+  expect((await viewOf(world, id)).retryWarning).toEqual(said);
+  expect((await retry(id)).json["warnings"]).toEqual([said]);
+  expect(await bulk("retry", { fromStart: true })).toMatchObject({ done: 1 });
+});
+
+test("a bulk retry skips the failed child of a parent that has started over and succeeded", async () => {
+  const id = await enqueue("mail");
+  const child = await invoked(id, "mail");
+  for (const one of [child, id]) await fail(world, one);
+  await succeed(world, await retried(id, { fromStart: true }));
+  expect((await bulk("retry")).items).toMatchObject([{ id: child, code: "conflict" }]);
+});
+
+async function submitted(parent: string, task: string): Promise<string> {
+  const body = { spec: { task, code: { kind: "app" } }, inputs: [1] };
+  return String((await world.post("/v1/jobs", body, await running(world, parent))).json["id"]);
+}
+
+test("a bulk retry refuses a parent that may submit a successful child again", async () => {
+  const id = await enqueue("mail");
+  const child = await submitted(id, "mail");
+  await succeed(world, child);
+  // Like a worker before 0.10.0, this one has not said whether the submit was in the step.
+  const add = [{ type: "value", name: "log", value: "1" }];
+  const body = { after: 0, request: 1, add, version: 2 };
+  await world.post("/v1/attempt/steps", body, await running(world, id));
+  await fail(world, id);
+  const said = expect.stringContaining(`cannot reuse its child ${child}`);
+  expect((await bulk("retry")).items).toMatchObject([{ id, code: "conflict", message: said }]);
+  expect((await retry(id)).json["warnings"]).toEqual([said]);
+});
+
+test("the manual retry of a submitted child still belongs to its parent", async () => {
+  const id = await enqueue("mail");
+  const child = await submitted(id, "order");
+  for (const one of [child, id]) await fail(world, one);
+  await succeed(world, await undoOf(child));
+  const again = await retried(child, { fromStart: true });
+  await fail(world, again);
+  const undo = await undoOf(again);
+  await fail(world, undo);
+  expect(await retry(id, { fromStart: true })).toMatchObject(refusalNaming(undo));
+});
+
+test("the retry of a named job without relatives searches no list of jobs", async () => {
+  const id = await failed("mail");
+  const search = vi.spyOn(world.archive, "jobs");
+  await retried(id);
+  expect(search).not.toHaveBeenCalled();
+});

@@ -16,7 +16,7 @@ import { IdLocks } from "../../http/id-locks.ts";
 import { wholeRecords } from "../../records/whole-records.ts";
 import { retriesChildren } from "./plan.ts";
 import { planChild, runsOf, type Run } from "./runs.ts";
-import { StillStopping, whenStopped } from "./stopping.ts";
+import { whenStopped } from "./stopping.ts";
 import { resumeRetry, submitRetry, type RetrySubmit } from "./submit-retry.ts";
 
 export interface Invoke {
@@ -63,7 +63,7 @@ export async function retryInvoked(
 
 async function retryChild(
   context: ApiContext,
-  { step, parentId }: Invoke,
+  { parentId }: Invoke,
   record: StepRecord,
   request: RetrySubmit,
 ): Promise<number | undefined> {
@@ -78,8 +78,7 @@ async function retryChild(
     return own.number;
   const last = runs.at(own ? at - 1 : -1) ?? runs[0];
   // The parent's retry was checked for this. If a run has begun anyway, a refusal would count as the step's failure.
-  if (last.ended === null) throw new StillStopping(last.id);
-  const plan = await planChild(master, last, step);
+  const plan = await planChild(master, last);
   if (own) {
     await resumeRetry(context, plan, own);
     return own.number;

@@ -6,7 +6,6 @@ import { isHeld, workerOf } from "../../../../core/columns.ts";
 import { offers } from "../../../../core/apps/versions.ts";
 import { checkLevel, stepsLevel, tenthLevel } from "../../../../core/masters/feature-level.ts";
 import type { State, Worker } from "../../../../core/state.ts";
-import { knownSubmitsIn } from "../../../../core/steps/copy.ts";
 import { originOfRetry } from "../../../../core/steps/origin.ts";
 import { allSteps } from "../../../../core/steps/steps.ts";
 import { afterUndo, planTask, unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
@@ -40,8 +39,6 @@ export interface RetryPlan {
   readonly invokes: readonly StepRecord[];
   /** The same for the submitted children that it can claim, including those that have succeeded (F2). */
   readonly submits: readonly StepRecord[];
-  /** The first runs of the submitted children that it repeats only on request. Any other may run again with new keys. */
-  readonly knownSubmits: ReadonlySet<string>;
   /** Set if the job is itself a run of a submitted child. */
   readonly firstRun: string | undefined;
   /** It has invoked children, but only workers of 0.7.0 serve it. Those invoke them from their start. */
@@ -75,13 +72,12 @@ export async function planRetry(
   const hasSteps = !gang && code.kind !== "command";
   const stepped = new Set(await master.archive.steppedTasks(source.number));
   const isInDoubt = !keeps && stepped.size > 0 && (await mayLackUndo(master, source.number));
-  const [lostEvents, knownSubmits] = [new Set<string>(), new Set<string>()];
+  const lostEvents = new Set<string>();
   const planOf = async (task: number): Promise<TaskRetry> => {
     const found = await recordsIn(master, source, task, mode);
     const all = hasSteps ? found : found.filter(isOfSubmit);
     const plan = isInDoubt || undoing.has(task) ? afterUndo : planTask(all, mode);
     if (!plan.ok) throw toError(plan);
-    for (const id of knownSubmitsIn(all)) knownSubmits.add(id);
     for (const { type, name } of plan.isUndone ? all : [])
       if (type === "event") lostEvents.add(name);
     if (hasLevel) return plan;
@@ -109,7 +105,6 @@ export async function planRetry(
     origin: keepsKeys && hasLevel ? originOfRetry(source, tasks, renew, undone, places) : undefined,
     invokes: isServed ? invokes : [],
     submits: children.filter(isOfSubmit),
-    knownSubmits,
     firstRun: level >= tenthLevel ? firstRunOf(source) : undefined,
     restartsChildren: !isServed && invokes.length > 0,
     lostEvents: [...lostEvents],

@@ -3,8 +3,8 @@
 
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
-import { readState } from "../../../deciding/loop/propose.ts";
-import { decodeJob, type JobJson } from "../../../storage/archive/job-json.ts";
+import { jobWithId } from "../../../lineage/load.ts";
+import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { fromStartHint } from "../../records/retry-copy.ts";
 import { failedTasks, planRetry, type RetryPlan, type Source } from "./plan.ts";
@@ -19,7 +19,7 @@ export async function runsOf(
   { name, value: id }: Pick<StepRecord, "name" | "value">,
 ): Promise<[Run, ...Run[]]> {
   const find = async (job: string) => {
-    const run = await runWithId(master, job);
+    const run = await jobWithId(master.archive, job);
     if (run) return run;
     const message = `Job ${job}, which ran step ${JSON.stringify(name)}, is no longer retained, so the step's progress is unknown.`;
     throw new SkeinError("archive_gone", message, { hint: fromStartHint });
@@ -43,22 +43,11 @@ export function isIncomplete(job: Counted, retry: Counted): boolean {
   return retry.ended !== null && retry.tasks < job.tasks - job.counts.succeeded;
 }
 
-/** Plans the retry of a child's last run. @throws SkeinError `conflict` if that is a manual retry under way */
-export async function planChild(master: Master, last: Run, step: string): Promise<RetryPlan> {
-  if (last.ended !== null)
-    return planRetry(master, last, await failedTasks(master.archive, last.number), {
-      kind: "invoked",
-    });
-  const isRunning = await readState(master, ({ jobs }) => {
-    const job = jobs.get(last.number);
-    return job?.ended === "" && job.stopping === null;
-  });
-  // A child is cancelled soon after its parent's task has ended (F3).
-  if (!isRunning || last.spec.childOf) throw new StillStopping(last.id);
-  const message = `Job ${last.id} is retrying the child of step ${JSON.stringify(step)} and has not finished.`;
-  throw new SkeinError("conflict", message, {
-    hint: "Wait for it to finish, or cancel it. The parent's retry then reuses its completed work.",
-  });
+/** Plans the retry of a child's last run. A child is cancelled soon after its parent's task has ended (F3). */
+export async function planChild(master: Master, last: Run): Promise<RetryPlan> {
+  if (last.ended === null) throw new StillStopping(last.id);
+  const tasks = await failedTasks(master.archive, last.number);
+  return planRetry(master, last, tasks, { kind: "invoked" });
 }
 
 /**
@@ -69,7 +58,7 @@ export async function checkChildren(master: Master, plan: RetryPlan): Promise<st
   const restarting = new Set(plan.restartsChildren ? [plan.source.spec.task] : []);
   for (const invoke of plan.invokes) {
     const [first, ...retries] = await runsOf(master, invoke);
-    const inner = await planChild(master, retries.at(-1) ?? first, invoke.name);
+    const inner = await planChild(master, retries.at(-1) ?? first);
     for (const task of await checkChildren(master, inner)) restarting.add(task);
   }
   for (const submit of plan.submits) {
@@ -84,38 +73,7 @@ export async function checkChildren(master: Master, plan: RetryPlan): Promise<st
   return [...restarting];
 }
 
-/** Refuses the manual retry of a child that the retry of a job above it may still invoke. */
-export async function checkParents(master: Master, source: Source): Promise<void> {
-  let job: Source | undefined = source;
-  while (job && isInvoked(job)) {
-    const { childOf, retryOf }: Source["spec"] = job.spec;
-    const above: Run | undefined = await runWithId(master, childOf?.job ?? retryOf ?? undefined);
-    const rival = childOf && above && (await unfinishedRetryOf(master, above));
-    if (rival) {
-      const message = `Job ${source.id} was invoked under job ${above.id}, whose retry ${rival.id} has not finished.`;
-      throw new SkeinError("conflict", message, {
-        hint: "That job retries the child when it reaches its step. Wait for it to finish, or cancel it first.",
-      });
-    }
-    job = above;
-  }
-}
-
 /** This also holds for the manual retry of such a child. */
 export function isInvoked({ spec }: Pick<Source, "spec">): boolean {
   return stepLabel in spec.labels;
-}
-
-async function unfinishedRetryOf(master: Master, job: Run): Promise<Run | undefined> {
-  let retry = await runWithId(master, job.retriedBy);
-  while (retry && retry.ended !== null) retry = await runWithId(master, retry.retriedBy);
-  return retry;
-}
-
-export async function runWithId(
-  { archive }: Master,
-  id: string | undefined,
-): Promise<Run | undefined> {
-  const [row] = id === undefined ? [] : await archive.job(id);
-  return row && decodeJob(row.json);
 }

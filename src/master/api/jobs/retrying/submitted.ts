@@ -17,6 +17,7 @@ import { childName } from "../../../../protocol/model/steps.ts";
 import { decodeOutcomes, outcomeItem } from "../../../../protocol/outcome-block.ts";
 import type { Position } from "../../../../protocol/outcome-stream.ts";
 import { propose, readState } from "../../../deciding/loop/propose.ts";
+import { jobWithId } from "../../../lineage/load.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { fromStartHint, packedCopy } from "../../records/retry-copy.ts";
@@ -27,7 +28,7 @@ import { securePayloads } from "../named-payloads.ts";
 import { outcomeReason, storedOf } from "../outcome-json.ts";
 import { locksOfLine } from "../retry-named.ts";
 import { failedTasks, plannedSpec, planRetry, type RetryPlan } from "./plan.ts";
-import { runsOf, runWithId, type Run } from "./runs.ts";
+import { runsOf, type Run } from "./runs.ts";
 import { StillStopping, whenStopped } from "./stopping.ts";
 
 type Decision = Parameters<typeof requestSubmit>[1];
@@ -116,7 +117,7 @@ async function planRun(master: Master, last: string) {
 }
 
 async function findRun(master: Master, id: string): Promise<Run> {
-  const run = await runWithId(master, id);
+  const run = await jobWithId(master.archive, id);
   if (run) return run;
   const message = `Job ${id}, a child of this task, is no longer retained, so its progress is unknown.`;
   throw new SkeinError("archive_gone", message, { hint: fromStartHint });

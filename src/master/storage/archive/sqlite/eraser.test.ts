@@ -11,7 +11,8 @@ import { endReasons } from "../../../../protocol/model.ts";
 import type { ArchiveEvent } from "../archive.ts";
 import { outcome, outcomesEvent } from "../conformance.fixture.ts";
 import { endEvent, jobEvent } from "../job-events.fixture.ts";
-import { kinOf } from "../job-kin.ts";
+import { decodeJob } from "../job-json.ts";
+import { loadForDeletion } from "../../../lineage/load.ts";
 import { closeArchiveConnection, openArchiveConnection, single } from "./connection.ts";
 import { inspectArchive, openArchive, type ArchiveFile } from "./sqlite-archive.ts";
 import { ArchiveStore } from "./store.ts";
@@ -178,8 +179,11 @@ test("the index finds the retries of a job, and their children", async () => {
   const retry = { own: { retryOf: idOf(21), unique: "a" } };
   const child = { own: { childOf: { job: idOf(50), task: 0, depth: 1, keeps: false } } };
   archive.add(4, 2, [jobEvent(50, retry), jobEvent(51, child), jobEvent(52)]);
-  const kin = await Promise.all((await archive.job(21)).map((row) => kinOf(archive, row)));
-  expect(kin.flat().map(({ number }) => number)).toEqual([21, 50, 51]);
+  const rows = await archive.job(21);
+  const found = await Promise.all(
+    rows.map(({ json }) => loadForDeletion(archive, decodeJob(json))),
+  );
+  expect(found.flatMap(({ members }) => [...members.keys()])).toEqual([21, 50, 51].map(idOf));
 });
 
 test("a checked copy is whole although writes go on, has no deleted job, and leaves the archive locked", async () => {

@@ -1,0 +1,120 @@
+// Loads the lineage of a job that may be retried, with what the verdict needs to know besides the jobs' rows.
+
+import { overtakerOf } from "../../../../core/settling/retried-undos.ts";
+import { knownSubmitsIn } from "../../../../core/steps/copy.ts";
+import { checkRetry, checkUndone } from "../../../../core/undos/retries.ts";
+import type { StepRecord } from "../../../../protocol/model/steps.ts";
+import { readState } from "../../../deciding/loop/propose.ts";
+import {
+  ancestorsOf,
+  originalsOf,
+  resumedChildrenOf,
+  sameWorkOf,
+  type Lineage,
+  type Member,
+} from "../../../lineage/lineage.ts";
+import {
+  jobWithId,
+  loadAbove,
+  loadBelow,
+  memberOf,
+  possibleLinks,
+  type Links,
+  type LoadedLineage,
+} from "../../../lineage/load.ts";
+import type { JobJson } from "../../../storage/archive/job-json.ts";
+import type { Master } from "../../../wiring/parts.ts";
+import { undoOfTask } from "../../records/undo-views.ts";
+import { failedTasks } from "./plan.ts";
+import { startedSuccessorOf, successorOf } from "./successors.ts";
+
+/** The search below the job stops after about `jobsMax` jobs. */
+export async function loadForRetry(
+  master: Master,
+  job: JobJson,
+  jobsMax = Infinity,
+): Promise<Lineage> {
+  const lineage = await loadAbove(master.archive, job);
+  await findAbove(master, lineage);
+  // An ended job with a pending undo is always among the predecessors.
+  const mayOwe = master.loop.peek((state) => state.failedUndos.size + state.predecessors.size > 0);
+  const linksOf = (one: Member): Links =>
+    mayOwe
+      ? { ...possibleLinks(one), ...retriesOf(one) }
+      : { parent: one.state !== "succeeded" && possibleLinks(one).parent, ...retriesOf(one) };
+  const runs = [lineage.job, ...originalsOf(lineage, lineage.job)];
+  const inherited = runs.at(-1)?.retryOf === null ? [] : await inheritedChildren(master, job);
+  await loadBelow(master.archive, lineage, [...runs, ...inherited], linksOf, jobsMax);
+  if (lineage.members.size < jobsMax) await findBelow(master, lineage);
+  await readState(master, (state) => {
+    for (const one of sameWorkOf(lineage)) one.owed = checkUndone(state, job.id, one.id);
+    lineage.job.owed = checkRetry(state, { ...job.spec, retryOf: job.id });
+    if (job.spec.undoOf) lineage.job.overtakenBy = overtakerOf(state, job.spec);
+  });
+  return lineage;
+}
+
+/** A named job is marked by its retry, so most failed jobs need no search. */
+function retriesOf(one: Member): Links {
+  return { retryOf: one.isNamed ? one.isRetried : possibleLinks(one).retryOf };
+}
+
+async function findAbove(master: Master, lineage: LoadedLineage): Promise<void> {
+  const ancestors = ancestorsOf(lineage);
+  await loadBelow(
+    master.archive,
+    lineage,
+    ancestors.map(({ job }) => job),
+    retriesOf,
+  );
+  for (const { job, via, isAboveUndo } of ancestors) {
+    if (isAboveUndo || !via.above) continue;
+    via.isReversed = Boolean(await undoOfTask(master, { job: job.number, task: via.above.task }));
+  }
+  for (const { job, isAboveUndo } of [{ job: lineage.job, isAboveUndo: false }, ...ancestors]) {
+    const row = lineage.rows.get(job.id);
+    if (row && isAboveUndo) job.overtakenBy = await startedSuccessorOf(master, row);
+    else if (row) job.successor = await successorOf(master, row);
+  }
+}
+
+/** Once an original has expired, only the job's records lead to the children of that run. */
+async function inheritedChildren({ archive }: Master, { number }: JobJson): Promise<Member[]> {
+  const children: Member[] = [];
+  for (const task of await archive.steppedTasks(number)) {
+    for (const { type, value } of await archive.steps(number, task, 0)) {
+      const child = type === "invoked" && (await jobWithId(archive, value));
+      if (child) children.push({ ...memberOf(child), isInherited: true });
+    }
+  }
+  return children;
+}
+
+async function findBelow({ archive }: Master, lineage: Lineage): Promise<void> {
+  const submitted = new Map<string, Map<number, Member[]>>();
+  for (const child of resumedChildrenOf(lineage)) {
+    const { above, state, number } = child;
+    if (!above && state === null)
+      child.isNeeded = (await archive.neededChildren([number])).length > 0;
+    if (!above || child.isInvoked || child.retryOf !== null) continue;
+    const byTask = submitted.get(above.job) ?? new Map<number, Member[]>();
+    const siblings = byTask.get(above.task) ?? [];
+    siblings.push(child);
+    submitted.set(above.job, byTask.set(above.task, siblings));
+  }
+  for (const [id, byTask] of submitted) {
+    const parent = lineage.members.get(id);
+    for (const task of parent ? await failedTasks(archive, parent.number) : []) {
+      const children = byTask.get(task);
+      if (parent && children) markForgotten(children, await archive.steps(parent.number, task, 0));
+    }
+  }
+}
+
+/** A retry cannot claim a child from before level 10, or one that an older worker may have submitted in a step (F2). */
+function markForgotten(children: readonly Member[], records: readonly StepRecord[]): void {
+  // An undone task has no success left to repeat.
+  if (records.some(({ type }) => type === "undo")) return;
+  const known = new Set(knownSubmitsIn(records));
+  for (const child of children) child.isForgotten = !known.has(child.id);
+}
