@@ -4,7 +4,7 @@ import { labelOf, type FieldValue } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { ArchiveEvent, JobRow, RecordedBlock } from "./archive.ts";
-import { decodeJob, type JobFacts } from "./job-json.ts";
+import { decodeJob, type JobFacts, type JobJson } from "./job-json.ts";
 import { isTrait, traitsOf } from "./job-traits.ts";
 import { appOfJob } from "../../../core/apps/scope.ts";
 import { supersededBy, type Superseded } from "./namesakes.ts";
@@ -31,13 +31,22 @@ export function itemsOf(block: Uint8Array): OutcomeItem[] {
 
 export function valueOf(row: JobRow, field: string): FieldValue {
   if (field.startsWith(labelPrefix)) return labelOf(row.labels, field);
-  if (field === "callerId") return decodeJob(row.json).callerId;
-  if (field === "app") return appOfJob(decodeJob(row.json).spec);
-  if (field === "retried") return String(decodeJob(row.json).retriedBy !== undefined);
-  if (field === "retryOf") return decodeJob(row.json).retryOf;
-  if (isTrait(field)) return traitsOf(decodeJob(row.json).spec)[field];
+  if (field === "callerId") return jobOf(row).callerId;
+  if (field === "app") return appOfJob(jobOf(row).spec);
+  if (field === "retried") return String(jobOf(row).retriedBy !== undefined);
+  if (field === "retryOf") return jobOf(row).retryOf;
+  if (isTrait(field)) return traitsOf(jobOf(row).spec)[field];
   const { queue, task, by, created, ended } = row;
   return { queue, task, by, created, ended }[field];
+}
+
+const decoded = new WeakMap<JobRow, JobJson>();
+
+/** This archive has no index, so every search visits all rows. */
+function jobOf(row: JobRow): JobJson {
+  const job = decoded.get(row) ?? decodeJob(row.json);
+  decoded.set(row, job);
+  return job;
 }
 
 /** Copies an event's bytes, because the caller may reuse its buffers. */
