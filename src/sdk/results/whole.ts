@@ -2,8 +2,9 @@
 // job before it. Outcomes never change and only an ended job can be retried, so the original task numbers can
 // always be recovered from the outcomes alone.
 
-import type { CallOptions, Client } from "../../client/index.ts";
+import type { CallOptions, Client, JobView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { stepLabel } from "../../protocol/model/steps.ts";
 import { isBystander, taskFailed, type Outcome } from "./outcomes.ts";
 
 /**
@@ -71,17 +72,22 @@ export async function lineageOf(
 ): Promise<readonly [string, ...string[]]> {
   let newer = await client.job(job, options);
   let lineage: readonly [string, ...string[]] = [newer.id];
-  while (newer.retryOf !== null) {
+  while (newer.retryOf !== null && !hasAllTasks(newer)) {
     const { retryOf } = newer;
     const older = await client.job(retryOf, options).catch((error: unknown) => {
       throw forgotten(retryOf, lineage[0], error);
     });
-    // `again` replaces a success, and the new run of a submitted child has the earlier results itself (F2).
-    if (newer.tasks > older.tasks - older.counts.succeeded) break;
+    // `again` has repeated a success, and replaces its result.
+    if (older.state === "succeeded" && newer.tasks > 0) break;
     lineage = [older.id, ...lineage];
     newer = older;
   }
   return lineage;
+}
+
+/** The new run of a submitted child has the earlier results itself (F2). */
+function hasAllTasks({ childOf, labels }: JobView): boolean {
+  return childOf !== undefined && !(stepLabel in labels);
 }
 
 function forgotten(older: string, job: string, cause: unknown): unknown {
