@@ -3,6 +3,7 @@
 #
 #     (umask 077; docker run --rm skein:local skein secrets > .env)
 #     echo "POSTGRES_PASSWORD=$(openssl rand -hex 16)" >> .env
+#     echo SKEIN_CLUSTER=production >> .env
 #     docker compose up --detach --wait
 #     docker compose exec master skein run -- echo hello
 #
@@ -34,6 +35,8 @@ services:
     depends_on: [postgres]
     environment:
       SKEIN_JOURNAL: postgres://skein:${POSTGRES_PASSWORD}@postgres:5432/skein
+      # Give each environment its own name, so that a copy of the database does not run these jobs again.
+      SKEIN_CLUSTER: ${SKEIN_CLUSTER:-}
       SKEIN_TOKEN: ${SKEIN_TOKEN:?put the output of skein secrets into .env}
       SKEIN_KEY: ${SKEIN_KEY:?put the output of skein secrets into .env}
       SKEIN_WORKER_TOKEN: ${SKEIN_WORKER_TOKEN:?put the output of skein secrets into .env}

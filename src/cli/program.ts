@@ -218,6 +218,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       summary: "create a data directory from a backup",
       load: async () => (await import("./commands/backup.ts")).defineRestore,
     },
+    {
+      name: "cluster",
+      summary: "discard or take over the jobs in a copy of a database",
+      load: async () => (await import("./commands/cluster.ts")).defineCluster,
+    },
   ],
   "About skein:": [
     {

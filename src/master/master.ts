@@ -12,6 +12,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import type { ScalingTimes } from "../autoscaler/times.ts";
+import { databaseOf } from "../journal/postgres/database.ts";
 import { delay } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
 import { bytesUnpacked } from "../core/footprint.ts";
@@ -48,6 +49,12 @@ import {
 } from "./masters/keying.ts";
 import { handOver } from "./masters/leading/hand-over.ts";
 import type { RunningMaster, Unfinished } from "./running-master.ts";
+import {
+  checkName,
+  claimName,
+  nameNeedsPostgres,
+  type GivenName,
+} from "./storage/disk/cluster-name.ts";
 import { placeSecrets, type GivenSecrets } from "./storage/disk/cluster-secrets.ts";
 import type { DataDir } from "./storage/disk/data-dir.ts";
 import { journalUrlOf } from "./storage/disk/journal-url.ts";
@@ -70,7 +77,7 @@ import {
 } from "./wiring/stores.ts";
 import { startParts, superviseParts, wire } from "./wiring/wiring.ts";
 
-export interface MasterOptions extends ListenOptions, StoreOptions, GivenSecrets {
+export interface MasterOptions extends ListenOptions, StoreOptions, GivenSecrets, GivenName {
   /** A second port, with plain HTTP for a proxy that terminates TLS. */
   readonly proxyPort?: number | undefined;
   /** The https:// origin of a router that forwards to `proxyPort`, which makes that the public port. */
@@ -94,14 +101,15 @@ export interface MasterOptions extends ListenOptions, StoreOptions, GivenSecrets
 export async function startMaster(options: MasterOptions): Promise<RunningMaster> {
   const plan = await planListening(options, options.log).catch(withSkeinCode);
   const { hasTls } = plan;
+  const isOnPostgres = isPostgresUrl(options.journalUrl ?? readJournalUrl(options.dataDir) ?? "");
+  if (options.clusterName !== undefined && !isOnPostgres) throw nameNeedsPostgres();
   const isNew = options.newKey ?? false;
   if (isNew && options.key === undefined) await renewSecrets(options);
   await using opening = new Closer();
   const extra = opening.use(
     new ExtraPorts(plan, options.proxyPort, options.log, options.publicUrl),
   );
-  const journalUrl = options.journalUrl ?? readJournalUrl(options.dataDir) ?? "";
-  if (isPostgresUrl(journalUrl)) await extra.openEarly();
+  if (isOnPostgres) await extra.openEarly();
   const probes =
     options.probePort === undefined
       ? undefined
@@ -212,7 +220,14 @@ async function loadFolder(options: MasterOptions, opening: Closer) {
   const master = await createMaster(options, dir, stores, halt, opening);
   const tooLate = master.loop.peek((state) => checkHold(state, master.identity.levels));
   if (tooLate) throw toError(tooLate);
-  const check = () => checkNobodyElse(elsewhere(options, dir, master));
+  const database = databaseOf(master.journal);
+  const check = async () => {
+    const name = database && (await checkName(database, options));
+    const others = await checkNobodyElse(elsewhere(options, dir, master), name);
+    // This comes last, so that a master that must not run here does not name the cluster.
+    if (database) await claimName(database, options);
+    return others;
+  };
   const running = await onceEngineAnswers(check, options);
   if (master.ownDatabase) {
     const listed = master.loop.peek(({ masters }) => [...masters.values()]);
@@ -256,6 +271,7 @@ async function createMaster(
     settings: {
       strictQueues: options.strictQueues ?? false,
       publicUrl: options.publicUrl,
+      clusterName: options.clusterName,
       allowedHosts: [...loopbackNames, ...(options.allowHosts ?? [])],
     },
     log,

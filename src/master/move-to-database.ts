@@ -23,6 +23,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { plural, sizeText } from "../protocol/text.ts";
 import { leadUnserved, type MasterOptions } from "./master.ts";
+import { checkName } from "./storage/disk/cluster-name.ts";
 import { mastersWithData } from "./storage/disk/journal-url.ts";
 import { writePieces } from "./storage/logs/database-logs.ts";
 import { LogSegments } from "./storage/logs/log-segments.ts";
@@ -30,7 +31,7 @@ import { moveJournal, type MoveOptions } from "./storage/moving/move-journal.ts"
 import type { Master } from "./wiring/parts.ts";
 
 export interface CompleteMoveOptions
-  extends MoveOptions, Pick<MasterOptions, "objects" | "databaseBytes"> {
+  extends MoveOptions, Pick<MasterOptions, "objects" | "databaseBytes" | "clusterName"> {
   /** Finishes even if some values cannot be stored. */
   readonly force?: boolean | undefined;
 }
@@ -55,7 +56,7 @@ export async function moveToDatabase(options: CompleteMoveOptions) {
 
 /** Returns the number of values that were left behind. */
 async function moveEverything(options: CompleteMoveOptions): Promise<number> {
-  const { dataDir, url, log, objects, databaseBytes, onStep } = options;
+  const { dataDir, url, log, objects, databaseBytes, clusterName, onStep } = options;
   const [id] = mastersWithData(dataDir).toSorted();
   if (id === undefined) {
     const hint = "Check --data. A new cluster needs only `skein master --database`.";
@@ -63,8 +64,8 @@ async function moveEverything(options: CompleteMoveOptions): Promise<number> {
   }
   const check = (state: State) => checkValues(state, id, options);
   await moveJournal({ ...options, check, isComplete: true });
-  await holdMasters(url);
-  const own = { dataDir, id, journalUrl: url, log, objects, databaseBytes };
+  await holdMasters(options);
+  const own = { dataDir, id, journalUrl: url, log, objects, databaseBytes, clusterName };
   const valuesLeft = await leadUnserved(own, async (master) => {
     // A resumed move has not loaded the state before.
     options.onLevel?.(master.loop.peek((state) => state.featureLevel));
@@ -107,8 +108,9 @@ function placeFor({ copies }: PayloadUse, size: number, objects: MasterOptions["
 }
 
 /** A move that began without --database has no memo. It can be completed until a master has stored a checkpoint. */
-function holdMasters(url: string): Promise<void> {
-  return withPostgres(url, async (database) => {
+function holdMasters(options: CompleteMoveOptions): Promise<void> {
+  return withPostgres(options.url, async (database) => {
+    await checkName(database, options);
     if (await isMoving(database)) return;
     if ((await checkpointRows(database)).length === 0) return setMoving(database, true);
     throw new SkeinError("conflict", `This cluster has already run on ${database.address}.`, {

@@ -3,7 +3,7 @@
 import type { Environment } from "./locate.ts";
 
 const ofDaemons =
-  /^SKEIN_(JOURNAL|STORE|KEY|(WORKER_|GATEWAY_)?TOKEN|APP_TOKENS?|LISTEN|ADVERTISE|PROXY_PORT|DATABASE_MAX)(_|$)/;
+  /^SKEIN_(JOURNAL|CLUSTER|STORE|KEY|(WORKER_|GATEWAY_)?TOKEN|APP_TOKENS?|LISTEN|ADVERTISE|PROXY_PORT|DATABASE_MAX)(_|$)/;
 
 /** Leaves out the secrets and the addresses, which a child process must not inherit. */
 export function withoutSecrets(env: Environment): Environment {

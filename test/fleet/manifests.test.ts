@@ -119,6 +119,11 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
     expect(set.map((one) => one.value)).toEqual(sizes);
   });
 
+  test("names the cluster as the production page says", async () => {
+    const { env } = (await renderChart(withDatabase)).container("master");
+    expect(env).toContainEqual({ name: "SKEIN_CLUSTER", value: "production" });
+  });
+
   test("holds the feature level with a variable, which an older image ignores", async () => {
     const { env } = (await renderChart(["masters.featureLevel=9"])).container("master");
     expect(env).toContainEqual({ name: "SKEIN_FEATURE_LEVEL", value: "9" });

@@ -156,7 +156,7 @@ test.skipIf(!isInstalled || !hasPostgres() || !hasNginx()).for(["directly", "thr
       .replace("listen(3000)", `listen(${port}, "127.0.0.1")`);
     await write({ "server.js": server });
     // The commands are directly under the title.
-    const [, master = "", start = "", status = "", ui = ""] = commandsIn(
+    const [, , master = "", start = "", status = "", ui = ""] = commandsIn(
       `\n#${page}`,
       "Running in production",
     );
@@ -174,7 +174,11 @@ test.skipIf(!isInstalled || !hasPostgres() || !hasNginx()).for(["directly", "thr
       return { ...typed, [Symbol.asyncDispose]: () => endProcess(typed.child, "SIGTERM") };
     };
 
-    await using _master = run(master, { ...service, SKEIN_LISTEN: "127.0.0.1" });
+    await using _master = run(master, {
+      ...service,
+      SKEIN_CLUSTER: "production",
+      SKEIN_LISTEN: "127.0.0.1",
+    });
     await using web = run(start);
     await web.prints(/Listening/);
     await terminal.ok(`curl -X POST 127.0.0.1:${port}/signup/Ada`);

@@ -110,6 +110,12 @@ export class Postgres implements AsyncDisposable {
     return stdout.split("\n").filter(Boolean);
   }
 
+  async dump(): Promise<string> {
+    const { stdout } = await this.#run("pg_dump", [this.url]);
+    // These two commands have a random key.
+    return stdout.replaceAll(/^\\(un)?restrict .*$/gm, "");
+  }
+
   /** Loads the text that pg_dump has written. */
   async restore(dump: string): Promise<void> {
     const file = join(this.folder, "dump.sql");

@@ -59,6 +59,7 @@ function environmentPage(style: Style): string {
       "data directory (default: the project's, $XDG_STATE_HOME/skein or ~/.local/state/skein)",
     ],
     ["SKEIN_JOURNAL", "the URL for --journal, hidden from other users"],
+    ["SKEIN_CLUSTER", "the name of a cluster on PostgreSQL, which all its masters must have"],
     ["SKEIN_PUBLIC_URL", "the address for --public-url"],
     ["PORT", "only for `skein master --database`: the port for the platform's router and probes"],
     ["SKEIN_KEY", "the cluster's key, from `skein secrets`"],

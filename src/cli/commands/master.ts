@@ -35,6 +35,7 @@ import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-f
 import { defaultMasterId, isOnPostgres } from "../daemon/master-id.ts";
 import { storeOptions, storeSettings, type StoreFlags } from "../daemon/store-flags.ts";
 import {
+  givenClusterName,
   givenDatabaseFile,
   givenJournal,
   givenJournalFile,
@@ -207,6 +208,7 @@ async function runMaster(
     ...(await storeSettings({ ...readJoinedMaster(dataDir)?.flags, ...options }, cli.io.env)),
     ...spaceBytes(options, cli.io.env),
     featureLevel: featureLevelOf(options, cli.io.env),
+    clusterName: givenClusterName(cli.io.env),
     ...testSettings(cli.io.env),
   };
   using _limit = collectNear(processMemory(settings.memoryBytes).bytes);

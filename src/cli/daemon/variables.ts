@@ -17,6 +17,16 @@ export function withListenVariables<Flags extends ListenFlags>(
   return { ...(listen && { listen }), ...(advertise && { advertise }), ...flags };
 }
 
+/** It has no flag, because environments usually share their command lines. An empty value counts as unset. */
+export function givenClusterName(env: Environment): string | undefined {
+  const name = env["SKEIN_CLUSTER"]?.trim() || undefined;
+  if (name === undefined || /^[\w.-]{1,64}$/.test(name)) return name;
+  throw usageError(
+    "SKEIN_CLUSTER is not a valid name.",
+    'Use up to 64 letters, digits, "_", "." and "-", without quotes, as in SKEIN_CLUSTER=production.',
+  );
+}
+
 /** Also takes the password of a typed URL out of the process list, which every user can read. */
 export function givenJournal(typed: string | undefined, env: Environment): string | undefined {
   if (typed === undefined) return secretVariable(env, "SKEIN_JOURNAL");

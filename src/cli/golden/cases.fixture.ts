@@ -328,6 +328,17 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   backup: [line("backup new.backup", { real: true })],
   restore: [line("restore night.backup --data new"), line("restore night.backup")],
   master: [line("master --data own --port 0", { env: { SKEIN_TOKEN: "" }, endsAt: /ready/ })],
+  cluster: [line("cluster")],
+  "cluster discard": [
+    line("cluster discard", { json: false }),
+    line("cluster discard --database postgres://127.0.0.1/shop", { env: { SKEIN_CLUSTER: " " } }),
+  ],
+  "cluster take-over": [
+    line("cluster take-over --database postgres://127.0.0.1/shop", {
+      env: { SKEIN_CLUSTER: '"staging"' },
+      json: false,
+    }),
+  ],
   journal: [line("journal")],
   "journal acknowledge": [line("journal acknowledge 4711"), line("journal acknowledge all")],
   "journal move": [

@@ -45,7 +45,7 @@ export async function attachFolder(
 
 /** All masters prune by these sizes, so a master calls this only when its start has passed its checks. */
 export async function shareSizes(
-  { journal }: Master,
+  { journal, objects: { bucket } }: Master,
   dir: string,
   given: GivenSizes,
 ): Promise<void> {
@@ -58,6 +58,9 @@ export async function shareSizes(
     if (size && size !== memos.get(`${store}-size`))
       await writeMemo(database, `${store}-size`, size);
   }
+  // `skein cluster take-over` loads no state, and a cluster may have no checkpoint during its first day.
+  if (bucket && bucket.address !== memos.get("bucket"))
+    await writeMemo(database, "bucket", bucket.address);
 }
 
 function sizesFor(dir: string, memos: ReadonlyMap<string, string>, given: GivenSizes): Sizes {

@@ -209,6 +209,7 @@ export type Stores = Pick<
 
 export interface MasterSettings {
   readonly strictQueues: boolean;
+  readonly clusterName?: string | undefined;
   /** The origin of the router in front of the public port. */
   readonly publicUrl?: string | undefined;
   /** The accepted values of the Host header, without ports: "127.0.0.1", "localhost", "[::1]" … */

@@ -42,6 +42,12 @@ test.each(["tmpfs", "overlayfs"])("%s is reported, except in development and tes
   expect(told({ env: { NODE_ENV: "development" } })).toBe("");
 });
 
+test("a cluster's name is reported as unused", () => {
+  const told = (name: string) => warnings(dir, { isTest: true, env: { SKEIN_CLUSTER: name } });
+  expect(told("production")).toContain("SKEIN_CLUSTER is set");
+  expect(told(" ")).toBe("");
+});
+
 test("a journal in the environment is reported as unused, without its password", () => {
   const text = warnings(dir, { isTest: true, env: { SKEIN_JOURNAL: "postgres://a:secret@db" } });
   expect(text).toContain("SKEIN_JOURNAL is set");

@@ -23,6 +23,11 @@ export function dataWarnings(dataDir: string, app = ownApplication()): string[] 
     (name) =>
       `${name} is set, but the option data ignores it and keeps the jobs in ${dataDir}. To use that journal, as jobs.sql requires, run \`skein master --database\` with its URL, and pass that as database instead of data.`,
   );
+  if (app.env["SKEIN_CLUSTER"]?.trim()) {
+    ignored.push(
+      `SKEIN_CLUSTER is set, but only a cluster on PostgreSQL can be named, so a copy of ${dataDir} would run its jobs again. Use the option database instead of data, or unset the variable.`,
+    );
+  }
   try {
     const loss = whenLost(dataDir, app);
     return loss ? [`The jobs in ${dataDir} will be lost ${loss}`, ...ignored] : ignored;

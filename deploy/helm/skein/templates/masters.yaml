@@ -14,6 +14,9 @@
 {{- if and (not (dig "limits" "memory" "" $resources)) (regexMatch `^([1-9][0-9.]*G|([5-9][0-9]{2}|[0-9]{4,})M)i?$` $request) }}
 {{- $_ = set $part.defaultEnv "SKEIN_MASTER_MEMORY" (printf "%sB" $request) }}
 {{- end }}
+{{- with .Values.masters.cluster }}
+{{- $_ = set $part.defaultEnv "SKEIN_CLUSTER" (toString .) }}
+{{- end }}
 {{- with .Values.masters.featureLevel }}
 {{- $_ = set $part.defaultEnv "SKEIN_FEATURE_LEVEL" (toString .) }}
 {{- end }}

@@ -15,6 +15,7 @@ import { makeLog } from "../../daemon/daemon.ts";
 import { explained, keepFolder, moveOutOfSqlite, prepareMove } from "../../daemon/moving.ts";
 import { spaceBytes } from "../../daemon/space-flags.ts";
 import { storeSettings } from "../../daemon/store-flags.ts";
+import { givenClusterName } from "../../daemon/variables.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
 import { plural } from "../../../protocol/text.ts";
@@ -110,6 +111,7 @@ async function runCompleteMove(url: string, flags: MoveFlags, cli: Cli): Promise
   const settings = {
     ...(await storeSettings({}, env)),
     databaseBytes,
+    clusterName: givenClusterName(env),
     force: flags.force,
     onLevel,
   };

@@ -5,7 +5,7 @@
 //   GET /v1/peer/archive        a copy of the archive, made for this request after earlier ones are served
 //   GET /v1/peer/history        {"files": [{name, first, last, bytes}], "snapshots": [name]}
 //   GET /v1/peer/history/:file  one of those files
-//   GET /v1/peer/position       {"position": {term, incarnation, index}, "fileId"}: the newest durable batch, and its file
+//   GET /v1/peer/position       {"position": {term, incarnation, index}, "fileId", "clusterName"}: the newest durable batch
 //   GET /v1/peer/blobs          a line of hash and size for each blob in use that this master stores
 
 import type { FastifyReply, FastifyRequest } from "fastify";
@@ -47,6 +47,7 @@ export function bindPeerRoutes(router: Router, context: ApiContext): void {
   router.get(peerPositionPath, position, async () => ({
     position: await readState(context.master, positionOf),
     fileId: context.master.journal.fileId?.(),
+    clusterName: context.master.settings.clusterName,
   }));
   router.get(peerBlobsPath, backup, async (_request, reply) => sendBlobList(context, reply));
   router.get(`${peerFilePaths.history}/:file`, backup, async (request, reply) => {

@@ -6,7 +6,8 @@
 // - A responding master shares this journal if its newest batch is in it. The journal is read again first,
 //   because it may have grown. On SQLite it must also use the same file, because a copy of an idle cluster has every batch.
 // - A master of another PostgreSQL database counts only if this journal lists its incarnation. A copy lists the
-//   original's, but never the reverse, so a copy cannot keep the original from starting.
+//   original's, but never the reverse, so a copy cannot keep the original from starting. It must also have the
+//   name that this database has, because a copy that was taken over is a separate cluster (M13).
 // - If another process shares the journal and has this master's id, this one refuses to start.
 // - Masters that were given up for lost may only have been cut off. Their addresses are asked again and again.
 
@@ -41,6 +42,7 @@ const formerMs = 5_000;
 /** Returns the other masters that answered. @throws SkeinError `conflict`, which names the other master */
 export async function checkNobodyElse(
   options: DuplicateCheckOptions,
+  storedName: string | undefined,
 ): Promise<readonly Answering[]> {
   const { loop, others } = options;
   const listed = loop.peek(({ leader, masters }) => [
@@ -51,7 +53,7 @@ export async function checkNobodyElse(
   const incarnations = new Set(listed.map(({ incarnation }) => incarnation));
   const [running] = await Promise.all([
     checkAt(addresses, options),
-    options.dialer.database && checkNotBehindOriginal(addresses, incarnations, options),
+    options.dialer.database && checkNotBehindOriginal(addresses, incarnations, storedName, options),
   ]);
   return running;
 }
@@ -60,12 +62,14 @@ export async function checkNobodyElse(
 async function checkNotBehindOriginal(
   addresses: readonly string[],
   incarnations: ReadonlySet<string>,
+  storedName: string | undefined,
   options: DuplicateCheckOptions,
 ): Promise<void> {
   const unbound = { ...options, dialer: new Dialer(options.dialer.trusted) };
   for (const found of await whoAnswers(addresses, unbound)) {
     if (!incarnations.has(found.master.incarnation)) continue;
-    const { position } = await positionAt(found.address, unbound);
+    const { position, clusterName } = await positionAt(found.address, unbound);
+    if (storedName !== undefined && storedName !== clusterName) continue;
     if (position && !(await isOurs(position, options))) throw olderDatabase(found, position);
   }
 }
@@ -138,7 +142,7 @@ function olderDatabase({ master, address }: Answering, { index }: JournalPositio
   const what = `Master ${master.id} at ${address} (process ${master.pid}) is already serving this cluster`;
   const message = `${what}, and its newest batch, ${index}, is missing here: this database is an older copy of that master's.`;
   const hint =
-    "To continue from this copy, stop the original's masters first. For a staging environment, drop Skein's schema in the copy.";
+    "To continue from this copy, stop the original's masters first. For a staging environment, set another SKEIN_CLUSTER, and run `skein cluster discard --database` on the copy.";
   return new SkeinError("conflict", message, { hint });
 }
 

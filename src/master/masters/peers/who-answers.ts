@@ -64,11 +64,15 @@ export async function refusesStrangers(address: string, pin: string): Promise<bo
   return answer?.status === 401;
 }
 
-/** Returns the newest batch of the master at this address, and its journal's file. Older versions omit them. */
+/** Returns the newest batch of the master at this address, its journal's file and its cluster's name. Older versions omit them. */
 export async function positionAt(
   address: string,
   { token, dialer }: PeerAccess,
-): Promise<{ readonly position?: JournalPosition | null; readonly fileId?: string }> {
+): Promise<{
+  readonly position?: JournalPosition | null;
+  readonly fileId?: string;
+  readonly clusterName?: string;
+}> {
   try {
     const signal = AbortSignal.timeout(answerMs);
     return await readJson(address, peerPositionPath, { token, dialer, signal });

@@ -30,6 +30,7 @@ import { newKey, pinOf } from "../../../lib/tls/certificate.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
 import { parseToken } from "../../../protocol/access/token.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { checkName, type GivenName } from "./cluster-name.ts";
 import { checkNoJournalIn, mastersWithData } from "./journal-url.ts";
 import { keyFile, makeKeyFiles, readKeyFiles, setSharedFile, textOf } from "./key-files.ts";
 import { checkToken, newOwnToken } from "./token.ts";
@@ -50,7 +51,7 @@ export interface SharedToken {
   readonly scope?: AppScope | undefined;
 }
 
-interface Options extends GivenSecrets {
+interface Options extends GivenSecrets, GivenName {
   readonly dataDir: string;
   readonly token?: string | undefined;
   readonly journalUrl?: string | undefined;
@@ -93,7 +94,10 @@ export async function placeSecrets(options: Options): Promise<void> {
 async function placeFrom(database: Database, url: string, options: Options): Promise<void> {
   const { dataDir: root, log } = options;
   const hasData = mastersWithData(root).length > 0;
-  if ((await findOwner(database)) !== undefined && (await isMoving(database))) {
+  const hasCluster = (await findOwner(database)) !== undefined;
+  // This precedes any read of the journal, for which a master in a restart loop would count as running (M13).
+  if (hasCluster) await checkName(database, options);
+  if (hasCluster && (await isMoving(database))) {
     throw new EngineUnavailable(
       "`skein journal move --database` has not finished; run it again if it was interrupted",
     );

@@ -1,5 +1,5 @@
 // Polls once a second how full the journal and its disk are. Submits and dispatch are throttled by the result
-// (J7).
+// (J7). On PostgreSQL, this poll also reveals an idle master to the commands that rename a cluster (M13).
 
 import type { Journal, JournalUsage } from "../../../journal/journal.ts";
 import { EngineUnavailable } from "../../../journal/unavailable.ts";
