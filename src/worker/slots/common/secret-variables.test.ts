@@ -26,7 +26,7 @@ test.each([
   ["TOKENIZER_MODEL", "bert-base-uncased"],
   ["COOKIE_DOMAIN", "shop.test"],
   ["STRIPE_PUBLISHABLE_KEY", "invented-1"],
-  ["GOOGLE_APPLICATION_CREDENTIALS", "/Users/ada/key.json"],
+  ["GOOGLE_APPLICATION_CREDENTIALS", "/etc/Shop/key.json"],
   ["TLS_KEY", "C:\\keys\\shop"],
   ["DB_PASSWORD", "/run/secrets/db"],
   ["POSTGRES_PASSWORD", "postgres"],
