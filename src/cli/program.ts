@@ -128,7 +128,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
   "Inspect and manage:": [
     {
       name: "job",
-      summary: "list, get, cancel, retry, report jobs; group errors",
+      summary: "list, get, cancel, retry, recover jobs; group errors",
       load: async () => (await import("./commands/job.ts")).defineJob,
     },
     {

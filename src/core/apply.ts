@@ -19,6 +19,7 @@ import { applyWorkerRegistered } from "./workers/register.ts";
 import { applyAttemptFailed, applyOutcomes, applyReleased, applyReported } from "./jobs/report.ts";
 import { applyReplicaChanged, applyServiceSet } from "./services/service-record.ts";
 import { applyDelayEnded, applyJobStopping, applySwept, applyWoken } from "./jobs/stop.ts";
+import { applyCancelledLate } from "./jobs/stop.ts";
 import { applyJobClosed, applyPartAdded } from "./jobs/create.ts";
 import { applyKindAdded } from "./jobs/kind-table.ts";
 import { applyJobAdded, applyJobCreated } from "./jobs/new-job.ts";
@@ -67,6 +68,10 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
     case "jobRetried":
     case "idReused":
       return applyTakeover(state, entry, effects);
+    case "jobReplaced":
+      return void effects.push({ kind: "replaced", job: entry.job, by: entry.by });
+    case "cancelledLate":
+      return applyCancelledLate(state, entry, effects);
     case "jobCreated":
       return applyJobCreated(state, entry, effects);
     case "partAdded":

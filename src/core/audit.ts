@@ -76,6 +76,8 @@ function actionOf(
     const stays = !request.exit && request.deadlineMs === 0;
     return { what: request.undo ? "uncordon" : stays ? "cordon" : "drain", on };
   }
+  if (request.kind === "cancelJob" && request.failedId)
+    return { what: "cancelJob", on: request.failedId };
   const job = state.jobs.get(request.job);
   if (!job) return undefined;
   if (request.kind === "cancelTask" || request.kind === "markTask")

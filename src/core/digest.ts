@@ -157,6 +157,7 @@ function hashJob(job: Job): readonly [number, number] {
     job.cached ??
     job.overtakenBy ??
     job.failingSince ??
+    job.lateCancel ??
     job.raisedMemory;
   const lists = job.waitsFor.size + job.pairedWith.length + job.deaths.size;
   if (!isLean(job) || isRare || lists > 0) return hashOf(describeJob(job));
@@ -235,6 +236,7 @@ function describeJob(job: Job): string {
     ...(job.holdsKey ? ["holds its key"] : []),
     ...(job.overtakenBy === undefined ? [] : [job.overtakenBy]),
     ...(job.failingSince === undefined ? [] : ["failing", job.failingSince]),
+    ...(job.lateCancel ? ["cancelled", job.lateCancel.wall] : []),
     ...(job.gang ? [describeGang(job.gang)] : []),
     ...(job.callerId === "" ? [] : [describeEnqueued(job)]),
     ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),

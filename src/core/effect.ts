@@ -1,6 +1,7 @@
 // Effects are what must happen once a batch is durable, in the order that `apply` produced them (L1). The
 // leader performs them, and every master feeds its archive from them. They are facts, never decisions.
 
+import type { CancelledLate } from "./ids/entries.ts";
 import type { JobNumber, WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec } from "../protocol/model.ts";
 import type { StepRecord } from "../protocol/model/steps.ts";
@@ -101,8 +102,13 @@ export type Effect =
   | { readonly kind: "jobEnded"; readonly job: JobNumber }
   /** The job ended as incomplete, but its client has since confirmed that it has all its inputs. */
   | { readonly kind: "closedLate"; readonly job: JobNumber }
-  /** The job with the id `by` retries this one, or reuses its caller's id. This one may have left the state. */
-  | { readonly kind: "retried" | "idReused"; readonly job: JobNumber; readonly by: string }
+  /** The job with the id `by` retries or replaces this one, or reuses its caller's id. This one may have left the state. */
+  | {
+      readonly kind: "retried" | "replaced" | "idReused";
+      readonly job: JobNumber;
+      readonly by: string;
+    }
+  | Omit<CancelledLate, "v">
   | { readonly kind: "retired"; readonly job: JobNumber }
   /** The job is not in the state, and the archive must remove all that it has of it. */
   | { readonly kind: "deleted"; readonly job: JobNumber }

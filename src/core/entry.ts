@@ -15,7 +15,13 @@ import type { RequestKey } from "./jobs/request-key.ts";
 import type { StepSaved } from "./saves/entry.ts";
 import type { TroubleSet } from "./troubles/trouble.ts";
 import type { AppSet } from "./apps/app.ts";
-import type { IdReused, JobChanged, JobRetried } from "./ids/entries.ts";
+import type {
+  CancelledLate,
+  IdReused,
+  JobChanged,
+  JobReplaced,
+  JobRetried,
+} from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
 import type { StepsAdded, SuspensionsSet, UndosWaived } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
@@ -559,7 +565,9 @@ export type Entry =
   | JobChanged
   | MemoryRaised
   | JobRetried
+  | JobReplaced
   | IdReused
+  | CancelledLate
   | JobCreated
   | PartAdded
   | JobClosed

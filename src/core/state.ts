@@ -1,6 +1,7 @@
 // The state of the cluster, which is the result of folding the journal. It is plain data that only `apply`
 // changes. Tasks are not objects: a job holds them in columns of typed arrays (see columns.ts).
 
+import type { LateCancel } from "./ids/entries.ts";
 import type { SharedSlots } from "../protocol/compute/mixing.ts";
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { EndState, JobSpec } from "../protocol/model.ts";
@@ -291,6 +292,8 @@ export interface Job {
   retriedBy?: string;
   /** The id of the job that was enqueued with `reuseId`, and has taken over this one's caller's id. */
   idReusedBy?: string;
+  /** It was cancelled after it had failed (I19). */
+  lateCancel?: LateCancel;
   /** The id of the first successor that started while this job was outstanding (F12). */
   overtakenBy?: string;
   /** For an unfinished undo: the cluster time of its first failure since it last made progress (Q20). */

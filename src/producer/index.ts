@@ -32,8 +32,12 @@ export type {
   QueueFilter,
   QueueListOptions,
   QueuePage,
+  QueueRecovery,
+  QueueRecoveryResult,
+  QueueRetry,
   QueueSettingsView,
 } from "../client/named/queue-types.ts";
+export type { RecoveredUndo } from "../client/recovery.ts";
 export type { NamedScheduleOptions, ScheduleTiming } from "../client/named/schedules.ts";
 export type { ScheduleChangedView, ScheduleView } from "../protocol/schedules/schedule-routes.ts";
 export type { StreamEnd, StreamItem } from "../protocol/data/stream-items.ts";

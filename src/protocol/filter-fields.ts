@@ -51,6 +51,8 @@ export const filterFields = {
     phase: words(...jobPhases),
     /** Whether the job has `retriedBy`. */
     retried: flag,
+    /** Whether a retry has taken over its work. Unlike `retried`, it covers every kind of job. */
+    replaced: flag,
     unique: text,
     callerId: text,
     tenant: text,
@@ -77,6 +79,11 @@ export function isTerm(field: string, ...values: readonly string[]): string {
 export function stateTerm(state: string): string {
   const isWider = [jobStates, jobPhases].every((all) => all.some((one) => one === state));
   return isTerm(isWider ? "phase" : "state", state);
+}
+
+/** Leaves out the jobs that a retry has replaced, unless the filter says which of them it wants. */
+export function unreplaced(filter = ""): string {
+  return /(^|\s)!?(replaced|retried):/.test(filter) ? filter : `${filter} replaced:false`.trim();
 }
 
 function valueText(value: string): string {

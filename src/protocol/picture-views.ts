@@ -75,6 +75,8 @@ export const overviewSchema = z.object({
       callerId: z.string().optional(),
       failed: z.int(),
       tasks: z.int(),
+      /** A retry has taken over its work. */
+      replaced: z.literal(true).optional(),
     }),
   ),
   attention: z.array(

@@ -73,6 +73,22 @@ const unlessSuperseded = z.boolean().optional().meta({
   description:
     "Refuses a job that a later one has superseded, or that would repeat a success under new keys, as a retry by filter does.",
 });
+const recoveryFields = {
+  ids: z.array(jobRef).min(1).max(1_000).optional().meta({
+    description: "Selects these jobs, instead of a filter.",
+  }),
+  recover: z.boolean().optional().meta({
+    description:
+      "Makes one round of a recovery. It skips jobs that have a retry, and reports the undos that a job still needs instead of waiting for them. Unless the filter asks for them, it skips cancelled jobs and children.",
+  }),
+  restartUndone: z.boolean().optional().meta({
+    description: "Starts the tasks that were undone over, with new keys. The others resume.",
+  }),
+  overtakenUndos: z.boolean().optional().meta({
+    description:
+      "Also retries an undo after a later job with the same id, unique name or held key has started.",
+  }),
+};
 const ownJobs = "A submitter may change only its own jobs.";
 const keep = z.int().min(limits.keepMsMin).max(limits.archiveMs);
 const workerPath = z.object({ worker: workerId });
@@ -222,7 +238,9 @@ export const routes = {
       "Retry all jobs that match a filter and either failed, were cancelled or have held tasks",
     body: z.strictObject({
       ...bulkBody,
+      filter: bulkBody.filter.optional(),
       fromStart: namedRetryFields.fromStart,
+      ...recoveryFields,
       ...bulkRange,
       after,
     }),

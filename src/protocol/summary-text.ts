@@ -87,3 +87,8 @@ export function paceText(perSecond: number): string {
   const jobs = perSecond * seconds;
   return `${count(Number(jobs.toFixed(jobs < 10 ? 1 : 0)))}/${unit}`;
 }
+
+/** A queue's counts of jobs, without the failures that a retry has replaced. */
+export function shownTotals({ totals, stillFailed }: QueueActivity): QueueActivity["totals"] {
+  return { ...totals, failed: stillFailed ?? totals.failed };
+}

@@ -18,6 +18,9 @@ export type JobFailure = z.infer<typeof jobFailureSchema>;
 
 const ended = { succeeded: z.int(), failed: z.int(), cancelled: z.int() };
 
+/** The failed jobs that no retry has replaced. Masters before 0.10.0 omit it. */
+const stillFailed = z.int().optional();
+
 const phaseCounts = z.record(z.enum(jobPhases), z.int());
 
 /** The unfinished jobs and tasks by their phase. Masters up to 0.7.0 omit it. */
@@ -26,6 +29,7 @@ export const workSchema = z.object({ jobs: phaseCounts, tasks: phaseCounts }).op
 export const jobCountsSchema = z.object({
   total: z.int(),
   states: z.object({ open: z.int(), waiting: z.int(), running: z.int(), ...ended }),
+  stillFailed,
   /** With `phases=true`: the unfinished jobs by their phase. */
   phases: phaseCounts.optional(),
 });
@@ -58,6 +62,7 @@ export const queueActivitySchema = z.object({
       queue: z.string(),
       /** The queue's jobs in the archive. */
       totals: z.object({ unfinished: z.int(), ...ended }),
+      stillFailed,
       /** The wall-clock time at which the first step begins, in ms. The last step is not over yet. */
       from: z.number(),
       stepMs: z.int(),

@@ -63,7 +63,9 @@ export const jobSchema = z.object({
   retriedBy: z.string().optional(),
   /** The job that was enqueued with `reuseId` after this one had finished, and took over the caller-assigned id. */
   idReusedBy: z.string().optional(),
-  /** In the response to a retry: ways in which the new job may behave unexpectedly. */
+  /** Set if the job was cancelled after it had failed. It stays failed, and bulk retries skip it. */
+  cancelledAfterFailure: z.object({ at: z.string(), reason: z.string().optional() }).optional(),
+  /** In the response to a retry or a cancel: ways in which its effect may be unexpected. */
   warnings: z.array(z.string()).optional(),
   after: z.array(
     z.object({ job: z.string(), mode: z.enum(["all", "each"]), on: z.literal("ended").optional() }),

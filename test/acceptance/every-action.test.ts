@@ -259,6 +259,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   `skein job get ${job}`,
   `skein job retry ${job}`,
   `skein job retry --filter state:failed --dry-run`,
+  "skein job recover --filter state:failed --dry-run",
   `skein job report ${job} /dev/null`,
   `skein task list ${job}`,
   `skein task get ${job}/0`,

@@ -436,7 +436,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await expect.poll(() => rows.count()).toBe(2);
     await errorsOn(page).getByRole("button", { name: "Retry" }).click();
     await page.getByRole("button", { name: "Retry 2 jobs" }).click();
-    await page.getByText("2 done, 0 failed.").waitFor();
+    await page.getByText("2 jobs resumed.").waitFor();
 
     await page.goto(at("/jobs"));
     await page.getByRole("textbox", { name: "Add to the filter" }).fill("A-2");
@@ -456,7 +456,8 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     let answer = () => {};
     const answered = new Promise<void>((resolve) => (answer = resolve));
     let asked = 0;
-    await page.route("**/v1/jobs/*/retry", async (route) => {
+    await page.route(/\/v1\/jobs(:|\/\w+\/)retry$/, async (route) => {
+      if (route.request().postData()?.includes('"dryRun":true')) return route.continue();
       asked++;
       await answered;
       await route.continue();

@@ -88,7 +88,10 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "jobChanged", v: 1, ...moved, key: null });
   const takeover = { v: 1, job: [...state.finished].at(-1) ?? 0, by: delayed?.id ?? "" } as const;
   add(term, { kind: "jobRetried", ...takeover });
+  add(term, { kind: "jobReplaced", ...takeover });
   add(term, { kind: "idReused", ...takeover });
+  const cancel = { wall: 1_700_000_000_000, said: "refunded" };
+  add(term, { kind: "cancelledLate", v: 1, job: takeover.job, cancel });
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   const marked = { job: delayed?.number ?? 0, first: 0, count: 1, reason: 0 };

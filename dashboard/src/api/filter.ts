@@ -7,6 +7,8 @@ import {
   filterFields,
   isTerm,
   labelPrefix,
+  stateTerm,
+  unreplaced,
 } from "../../../src/protocol/filter-fields.ts";
 
 export interface Term {
@@ -64,6 +66,11 @@ export function withValues(filter: string, name: string, values: readonly string
   const others = termsOf(filter).filter((term) => term.name !== name || term.not);
   const added = values.length === 0 ? [] : [`${name}:${values.join(",")}`];
   return [...others.map(({ text }) => text), ...added].join(" ");
+}
+
+/** The terms for the jobs that the count of a state stands for. */
+export function shownStateTerms(state: string): string {
+  return state === "failed" ? unreplaced(stateTerm(state)) : stateTerm(state);
 }
 
 /** A filter on jobs without its choice of a state. */

@@ -42,6 +42,7 @@ export function Overview() {
   if (!overview.data) return <Loading what="the overview" />;
   const { data } = overview;
   const jobs = status.data?.jobs;
+  const failing = data.failing.filter(({ replaced }) => !replaced);
   const headline = <h1 className={`sentence level-${data.level}`}>{headlineOf(data)}</h1>;
   if (jobs !== undefined && jobs.unfinished + jobs.finished === 0 && !data.services) {
     return (
@@ -82,9 +83,9 @@ export function Overview() {
       </Card>
       {data.services ? <ServicesCard /> : null}
       <Workers view={data} />
-      {data.failing.length > 0 ? (
+      {failing.length > 0 ? (
         <Card title="Jobs with failures" wide>
-          <Failing jobs={data.failing} />
+          <Failing jobs={failing} />
         </Card>
       ) : null}
     </div>

@@ -38,7 +38,7 @@ function sayNoApps(cli: Cli): void {
 function defineGet(get: Command, cli: Cli): void {
   const about =
     "Show the rate, failures, backlog, wait and run times of each task, worst first.\n" +
-    "ERRORS counts the failed attempts among all, and FAILED the jobs that have no attempt left.";
+    "ERRORS counts the failed attempts among all, and FAILED the jobs that have no attempt left and no retry.";
   described(get, about, ["skein app get", "skein app get shop --span 24h"]);
   jsonOption(get)
     .argument("[app]", "a name from `skein app list` (default: all apps)")

@@ -5,7 +5,7 @@ import type { AskRoute } from "../../client/ask.ts";
 import type { JobView, Page } from "../../client/index.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { anyLabel, isTerm, jobStateWords } from "../../protocol/filter-fields.ts";
+import { anyLabel, isTerm, jobStateWords, unreplaced } from "../../protocol/filter-fields.ts";
 import { refusesParameter } from "../../protocol/old-messages.ts";
 import { plural } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -126,7 +126,8 @@ async function withoutChildren(
 export function defineErrors(errors: Command, cli: Cli): void {
   const about =
     "Group failed jobs by error.\n" +
-    "Errors that differ only in numbers, ids and quoted names are grouped together.";
+    "Errors that differ only in numbers, ids and quoted names are grouped together.\n" +
+    "Jobs that a retry has replaced are left out, except with --json. The filter replaced:true shows them.";
   described(errors, about, [
     "skein job errors",
     "skein job errors --queue mail --filter 'ended>2h'",
@@ -134,11 +135,21 @@ export function defineErrors(errors: Command, cli: Cli): void {
   clusterOptions(narrowing(jsonOption(errors))).action(
     async (options: ClusterOptions & FilterOptions) => {
       const client = await cli.client(options);
-      const query = filterQuery(options);
-      const view = await client.jobErrors(query, { signal: cli.io.signal });
+      const asked = filterQuery(options);
+      const read = async (query: typeof asked) => ({
+        query,
+        view: await client.jobErrors(query, { signal: cli.io.signal }),
+      });
+      const { query, view } = await (options.json
+        ? read(asked)
+        : read({ filter: unreplaced(asked.filter) }).catch((error: unknown) => {
+            // A master before 0.10.0 does not know the term. Any other mistake in the filter is reported again.
+            if (error instanceof SkeinError && error.code === "bad_request") return read(asked);
+            throw error;
+          }));
       const [largest] = view.groups;
       if (options.json) cli.json(view);
-      else if (!largest) cli.say(query.filter ? "No failed job matches." : "No job has failed.");
+      else if (!largest) cli.say(asked.filter ? "No failed job matches." : "No job needs a retry.");
       else {
         const { errorTable } = await import("../text/job-table.ts");
         cli.print(errorTable(view, cli.out, cli.now()));

@@ -119,11 +119,13 @@ function jobPage(
     .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, on any outcome` : mode})`)
     .join(", ");
   const { asks, childOf, undoOf, children, memoryRaisedMiB: raised } = job;
+  const late = job.cancelledAfterFailure;
   return fieldList(
     [
       ["job", job.id],
       ["caller's id", callerIdOf(job)],
       ["state", `${state(shownState(job), style)}${job.reason === null ? "" : `: ${job.reason}`}`],
+      ["cancelled", late && `after it had failed${late.reason ? `: ${late.reason}` : ""}`],
       ...news,
       ["undo", undosText(job, cli), "verbatim"],
       [

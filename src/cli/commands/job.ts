@@ -23,6 +23,7 @@ import { homePath } from "../text/render.ts";
 import { doneTasks, hasEnded, lostTasks } from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { defineErrors, defineList } from "./job-list.ts";
+import { defineRecover } from "./job-recover.ts";
 import { defineStream } from "./job-stream.ts";
 import { usageError } from "../text/errors.ts";
 import { defineChange, defineDelete, defineSend } from "./job-named.ts";
@@ -41,6 +42,7 @@ export function defineJob(job: Command, cli: Cli): void {
   defineGet(job.command("get"), cli);
   defineCancel(job.command("cancel"), cli);
   defineRetry(job.command("retry"), cli);
+  defineRecover(job.command("recover"), cli);
   defineChange(job.command("change"), cli);
   defineSend(job.command("send"), cli);
   defineStream(job.command("stream"), cli);
@@ -109,7 +111,10 @@ interface CancelOptions extends ClusterOptions, BulkOptions {
 }
 
 function defineCancel(cancel: Command, cli: Cli): void {
-  described(cancel, "Cancel a job's unfinished tasks.", [
+  const about =
+    "Cancel a job's unfinished tasks.\n" +
+    "A job that has already failed stays failed, but bulk retries then skip it. A filter takes such jobs only with state:failed.";
+  described(cancel, about, [
     "skein job cancel 4f2a",
     "skein job cancel - < ids.txt",
     "skein job cancel --filter 'label.team=film state:ready' --dry-run",
@@ -141,13 +146,27 @@ function defineCancel(cancel: Command, cli: Cli): void {
     const body = options.reason === undefined ? {} : { reason: options.reason };
     const jobs = await forEach(ids, cli, async (id) => {
       const before = await client.job(id, { signal });
-      const idle = options.dryRun || hasEnded(before);
+      const idle = options.dryRun || (hasEnded(before) && before.state !== "failed");
       const job = idle ? before : await client.cancelJob(before.id, body, { signal });
-      if (!options.json) sayCancelled(before, options.dryRun ?? false, cli);
+      if (options.json) return job;
+      if (before.state === "failed") sayCancelledLate(job, options.dryRun ?? false, cli);
+      else sayCancelled(before, options.dryRun ?? false, cli);
       return job;
     });
     if (options.json) cli.json({ dryRun: options.dryRun ?? false, items: jobs });
   });
+}
+
+function sayCancelledLate(job: JobView, dryRun: boolean, cli: Cli): void {
+  const { ok, warn } = cli.err.symbols;
+  const failed = `Job ${shortId(job.id)} has already failed`;
+  if (job.retriedBy !== undefined) {
+    const retry = shortId(job.retriedBy);
+    const text = `${failed}, and was retried as job ${retry}.`;
+    cli.sayNext(text, ["cancel that", `skein job cancel ${retry}`]);
+  } else if (dryRun) cli.say(`${failed}. Would make bulk retries skip it.`);
+  else if (job.cancelledAfterFailure) cli.say(`${ok} ${failed}. Bulk retries now skip it.`);
+  else cli.say(`${warn} ${job.warnings?.[0] ?? `${failed}, and this master records no cancel.`}`);
 }
 
 function sayCancelled(before: JobView, dryRun: boolean, cli: Cli): void {
@@ -176,6 +195,7 @@ function defineRetry(retry: Command, cli: Cli): void {
     "If the job is unfinished, its held tasks get another attempt in the same job.\n" +
     "The retry reuses completed steps, including those of children, and replays errors that were caught.\n" +
     "A filter retries the oldest job first, and skips jobs that a later one with the same id or unique name has superseded.\n" +
+    "For jobs with undos, `skein job recover` retries the undos and the jobs in the right order.\n" +
     "A named job can be retried only once. The retry inherits its caller's id.";
   described(retry, about, [
     "skein job retry 4f2a",

@@ -131,7 +131,9 @@ function defineGet(get: Command, cli: Cli): void {
     if (options.json) return cli.json({ ...queue, activity });
     const jobs: Suggestion = ["jobs", `skein job list --queue ${name}`];
     const errors: Suggestion = ["errors", `skein job errors --queue ${name}`];
-    const steps = cli.steps(activity?.totals.failed ? [jobs, errors] : [jobs]);
+    const steps = cli.steps(
+      (activity?.stillFailed ?? activity?.totals.failed) ? [jobs, errors] : [jobs],
+    );
     cli.print(`${queuePage(queue, activity, cli.out, cli.now())}\n${steps}`);
   });
 }

@@ -44,7 +44,7 @@ describe("what is offered", () => {
     expect(await offered(fake, "jo")).toEqual([
       "join\tjoin a cluster with an invitation",
       "journal\tmove the journal to PostgreSQL or etcd",
-      "job\tlist, get, cancel, retry, report jobs; group errors",
+      "job\tlist, get, cancel, retry, recover jobs; group errors",
     ]);
     expect(valuesOf(await offered(fake, "job ''"))).toEqual(
       expect.arrayContaining(["list", "get", "cancel", "retry", "report"]),

@@ -191,6 +191,14 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job cancel - ", { stdin: "beef\n77aa\n" }),
     line("job cancel"),
   ],
+  "job recover": [
+    line("job recover --filter queue:orders --dry-run"),
+    line("job recover --filter queue:orders --restart-undone --dry-run"),
+    line("job recover --filter queue:orders --restart-undone"),
+    line("job recover --filter queue:orders --expect 9"),
+    line("job recover --filter queue:none", { real: true }),
+    line("job recover"),
+  ],
   "job stream": [line("job stream 9b03"), line("job stream 77aa")],
   "job delete": [
     line("job delete 77aa"),

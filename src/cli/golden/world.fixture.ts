@@ -25,6 +25,7 @@ import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "../doctor/clus
 import { counts, fakeJob, fakeTask, fakeWorker, noon, page, problem } from "../fakes.fixture.ts";
 import { work, type FakeRoutes } from "../fakes.fixture.ts";
 import type { MachineProbe } from "../doctor/machine.ts";
+import { recoveryRound, type RecoveryRequest } from "./recovery.fixture.ts";
 import { streamOf } from "./stream.fixture.ts";
 import { smallFacts } from "../report/facts.fixture.ts";
 
@@ -360,7 +361,9 @@ function jobRoutes(job: JobView): FakeRoutes {
 }
 
 const bulk = (body: string) => {
-  const { dryRun = false } = JSON.parse(body) as { readonly dryRun?: boolean };
+  const request = JSON.parse(body) as RecoveryRequest & { readonly recover?: true };
+  if (request.recover) return recoveryRound(request);
+  const { dryRun = false } = request;
   const items = [encode, render].map(({ id }) => ({ id, ok: true }));
   return { matched: 2, done: dryRun ? 0 : 2, dryRun, items };
 };

@@ -2,6 +2,8 @@
 // flood is never the same twice.
 
 import type { BulkView } from "../../client/index.ts";
+import { shellWord } from "../../protocol/command-line.ts";
+import type { BulkItem } from "../../protocol/routes/bulk-view.ts";
 import type { Cli } from "./cli.ts";
 import { usageError } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -55,9 +57,10 @@ export async function changeMatching(
     if (plan.matched === 0) return cli.say(`No matching job can be ${done}.`);
     const refused = plan.items.filter(({ ok }) => !ok);
     for (const { id, ok } of plan.items) if (ok) cli.print(`${id}\n`);
-    for (const item of refused) sayRefused(item, cli);
+    for (const item of plan.items) sayAbout(item, cli);
     const some = refused.length > 0 ? `${count(plan.matched - refused.length)} of ` : "";
-    return cli.say(`Would ${verb} ${some}${jobs}.`);
+    cli.say(`Would ${verb} ${some}${jobs}.`);
+    return suggestRecovery(plan, filter, cli);
   }
   const { upTo } = plan;
   const view = await ask({
@@ -67,16 +70,31 @@ export async function changeMatching(
     dryRun: false,
   });
   const { ok } = cli.err.symbols;
-  if (view.done < view.matched) cli.exitCode = view.done > 0 ? exitCodes.partly : exitCodes.failed;
+  // Skipping a job that was cancelled is what its owner has asked for.
+  const wanted = view.matched - view.items.filter(({ cancelled }) => cancelled).length;
+  if (view.done < wanted) cli.exitCode = view.done > 0 ? exitCodes.partly : exitCodes.failed;
   if (json) return cli.json(view);
   for (const item of view.items) {
     if (item.job !== undefined) cli.print(`${item.job}\n`);
-    if (!item.ok) sayRefused(item, cli);
+    sayAbout(item, cli);
   }
   if (view.done > 0) cli.say(`${ok} ${plural(view.done, "job")} ${done}.`);
   if (view.note !== undefined && view.note !== plan.note) cli.say(view.note);
+  suggestRecovery(view, filter, cli);
 }
 
-function sayRefused({ id, message, code }: BulkView["items"][number], cli: Cli): void {
-  cli.say(`${cli.err.symbols.fail} ${shortId(id)}: ${message ?? code ?? ""}`);
+/** Says why a job is refused, or what it is warned of. */
+export function sayAbout(item: BulkItem, cli: Cli): void {
+  const { id, ok, message, code, cancelled, warnings = [] } = item;
+  const { fail, warn } = cli.err.symbols;
+  if (!ok) cli.say(`${cancelled ? warn : fail} ${shortId(id)}: ${message ?? code ?? ""}`);
+  for (const warning of warnings) cli.say(`${warn} ${shortId(id)}: ${warning}`);
+}
+
+function suggestRecovery({ items }: BulkView, filter: string, cli: Cli): void {
+  if (!items.some(({ ok, undone, cancelled }) => undone && !ok && !cancelled)) return;
+  cli.sayNext("A job with an undo can only start over, once that undo has succeeded.", [
+    "preview",
+    `skein job recover --filter ${shellWord(filter)} --restart-undone --dry-run`,
+  ]);
 }

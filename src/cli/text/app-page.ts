@@ -3,6 +3,7 @@
 import type { AppActivityView } from "../../client/index.ts";
 import {
   enqueueRate,
+  failedJobs,
   failedShare,
   failingText,
   failuresFilter,
@@ -50,7 +51,7 @@ export function appPage(view: AppActivityView, style: Style, now: number): strin
 export function stepsAfter({ items: [worst] }: AppActivityView): Suggestion[] {
   if (!worst) return [];
   const { retrying } = worst.unfinished;
-  const has = worst.failing ?? { failed: totalOf(worst.failed), retrying };
+  const has = worst.failing ?? { failed: failedJobs(worst), retrying };
   const filter = `--filter ${shellWord(failuresFilter(worst.task, has))}`;
   if (has.failed > 0) return [["errors", `skein job errors ${filter}`]];
   return has.retrying > 0 ? [["errors", `skein job list ${filter}`]] : [];
@@ -69,7 +70,7 @@ function taskTable(view: AppActivityView, style: Style): string {
         cell: (task) => alarming(totalOf(task.failedAttempts), errorsText(task)),
         align: "right",
       },
-      { title: "FAILED", cell: ({ failed }) => alarming(totalOf(failed)), align: "right" },
+      { title: "FAILED", cell: (task) => alarming(failedJobs(task)), align: "right" },
       { title: "READY", cell: ({ unfinished }) => count(unfinished.ready), align: "right" },
       { title: "WAIT P50/95", cell: ({ wait }) => times(wait), align: "right" },
       { title: "RUN P50/95", cell: ({ run }) => times(run), align: "right" },

@@ -2,7 +2,7 @@
 
 import type { QueueView } from "../../client/index.ts";
 import { rateText } from "../../protocol/data/rate.ts";
-import { paceOf, paceText, type QueueActivity } from "../../protocol/summary-text.ts";
+import { paceOf, paceText, shownTotals, type QueueActivity } from "../../protocol/summary-text.ts";
 import { age, count, thousandths } from "../../protocol/text.ts";
 import { fieldList, sparkline, state, table } from "./render.ts";
 import type { Style } from "./style.ts";
@@ -18,8 +18,9 @@ export function queuePage(
   now: number,
 ): string {
   const { pausedReason, runningMax, queuedMax, rate } = queue;
+  const totals = activity && shownTotals(activity);
   const ended = (["succeeded", "failed", "cancelled"] as const).flatMap((word) =>
-    activity ? [`${count(activity.totals[word])} ${state(word, style)}`] : [],
+    totals ? [`${count(totals[word])} ${state(word, style)}`] : [],
   );
   const limits = [
     runningMax > 0 && `${count(runningMax)} running`,

@@ -1,18 +1,32 @@
 // The options and results of the calls about a queue, in `skein/producer` and in the SDK alike.
 
+import type { Added } from "../../protocol/added.ts";
 import type { EndState, JobPhase, TaskError } from "../../protocol/model.ts";
 import type { Duration } from "../../protocol/policy/units.ts";
 import type { JobView, QueueView } from "../../protocol/views.ts";
+import type { RecoveredUndo } from "../recovery.ts";
 import type { NamedCallOptions } from "./types.ts";
 
 /** The state of a job as people see it. Only `ready` jobs are a backlog. */
 export type QueuedState = JobPhase | EndState;
 
+/** A mock that was written for 0.9.0 lacks these. */
+interface LaterQueueCalls {
+  /**
+   * Recovers from an outage. It retries the failed undos of the matching jobs, waits for them, and then retries the
+   * jobs as `retry` does. It is safe to call it again, also after an interruption.
+   *
+   * @example
+   * const { done, refused, undos } = await jobs.queue("orders").recover({ restartUndone: true });
+   */
+  recover(request?: QueueRecovery, options?: NamedCallOptions): Promise<QueueRecoveryResult>;
+}
+
 /**
  * A queue of jobs. Creating this handle sends nothing, and the queue need not exist yet. In all its calls, a retry
  * replaces the job that it retries.
  */
-export interface NamedQueue {
+export interface NamedQueue extends Added<LaterQueueCalls> {
   readonly name: string;
   /** Counts the jobs by state. Ended jobs count while they are retained. */
   counts(options?: NamedCallOptions): Promise<Record<QueuedState, number>>;
@@ -24,13 +38,11 @@ export interface NamedQueue {
   set(settings: QueueChange, options?: NamedCallOptions): Promise<void>;
   /**
    * Retries the failed or cancelled jobs that exist now and have no retry yet, oldest first. It refuses a job that a
-   * later one with the same id or unique name has superseded. A child is left to the retry of its parent.
+   * later one with the same id or unique name has superseded, or that was cancelled after it had failed.
+   * A child is left to the retry of its parent. If the jobs have undos, use `recover`.
    * `callTimeout` applies to each request of up to 200 jobs.
    */
-  retry(
-    filter?: Partial<QueueFilter<"failed" | "cancelled">>,
-    options?: NamedCallOptions,
-  ): Promise<QueueBulkResult>;
+  retry(filter?: QueueRetry, options?: NamedCallOptions): Promise<QueueBulkResult>;
   /**
    * Cancels and deletes the jobs that exist now and match. Deleting a retry also deletes its original. It refuses
    * an ended job whose children have not finished, or whose undo has not succeeded. It also refuses an unsuccessful
@@ -47,6 +59,24 @@ export interface QueueFilter<State = QueuedState> {
   readonly task?: string | undefined;
   /** Only jobs that ended longer ago than this. For an unfinished state, the time since the enqueue counts. */
   readonly olderThan?: Duration | undefined;
+}
+
+/** What a queue's `retry` applies to, and how. */
+export interface QueueRetry extends Partial<QueueFilter<"failed" | "cancelled">> {
+  /** Starts every job over with new keys, even if it was not undone. Its finished steps take effect again. */
+  readonly fromStart?: boolean | undefined;
+  /** Changes nothing, and returns what would happen. */
+  readonly dryRun?: boolean | undefined;
+}
+
+/** What a queue's `recover` applies to, and how. */
+export interface QueueRecovery extends Omit<QueueRetry, "fromStart"> {
+  /** Starts the jobs that were undone over, with new keys. Otherwise they are refused. Other jobs always resume. */
+  readonly restartUndone?: boolean | undefined;
+  /** Also retries an undo after a later job with the same id, unique name or held key has started, whose work it could reverse. */
+  readonly overtakenUndos?: boolean | undefined;
+  /** How long to wait for the undos. A job whose undo has not finished by then is refused. The default is 5 minutes. */
+  readonly timeout?: Duration | undefined;
 }
 
 /** The options of a queue's `list`. */
@@ -111,10 +141,20 @@ export type QueueSettingsView = Pick<
 
 /** The result of a queue's `retry` or `delete`. */
 export interface QueueBulkResult {
-  /** The number of jobs that were changed. If the leader fails during a deletion, it may omit up to 200. */
+  /** The number of jobs that were changed, or in a dry run would be. If the leader fails during a deletion, it may omit up to 200. */
   readonly done: number;
   /** The jobs that could not be changed, such as one that another job still depends on. */
   readonly refused: { readonly jobId: string; readonly code: string; readonly message: string }[];
+  /** Ways in which the retries of these jobs may behave unexpectedly. Absent if there are none. */
+  readonly warnings?: { readonly jobId: string; readonly message: string }[] | undefined;
   /** Set if matching jobs were left out, for example because they belong to another submitter. */
   readonly note?: string | undefined;
+}
+
+/** The result of a queue's `recover`. `done` and `refused` do not include undos. */
+export interface QueueRecoveryResult extends QueueBulkResult {
+  /** The ids of the jobs that start over, because they were undone. */
+  readonly restarted: string[];
+  /** The undos that were owed. Each is still owed unless its outcome is "succeeded". */
+  readonly undos: RecoveredUndo[];
 }

@@ -5,17 +5,19 @@ import { invalid } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { JobCountsView } from "../../protocol/summary-views.ts";
 import type { JobView, QueueView } from "../../protocol/views.ts";
+import { inParts, type AskBulk } from "../bulk-parts.ts";
 import { producerPaths } from "../paths.ts";
+import { planRecovery, runRecovery } from "../recovery.ts";
 import { unlessMissing } from "./named-job.ts";
 import type { NamedQueue, QueueBulkResult, QueuedJob, QueueListOptions } from "./queue-types.ts";
 import { callsOf, type Page } from "./requests.ts";
 import type { SendNamed } from "./tries.ts";
 import type { NamedCallOptions } from "./types.ts";
 import type { jobPhases } from "../../protocol/model.ts";
-import type { BulkView } from "../../protocol/routes/bulk-view.ts";
+import type { BulkItem, BulkView } from "../../protocol/routes/bulk-view.ts";
 
-/** A request for this many takes a fraction of a second, so it fits well within `callTimeout`. */
-const jobsAtOnce = 200;
+const undoneAdvice =
+  "To retry the jobs that have an undo, call recover({ restartUndone: true }), which starts them over after their undos have succeeded.";
 const retriable = ["failed", "cancelled"];
 const ends = [...retriable, "succeeded"];
 // Importing this list would add the entire model to the producer's bundle.
@@ -31,22 +33,12 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
     throw invalid(`Invalid queue name ${name}.`, "Use letters, digits and _ . : @ # -.");
   const { read, change } = callsOf(send, `queue ${name}`);
   const path = producerPaths.queue.replace(":queue", encodeURIComponent(name));
-  const changeAll = async (to: string, json: object, { ...options }: NamedCallOptions = {}) => {
-    const ask = (more: object) => change<BulkView>("POST", to, { ...json, ...more }, options);
-    // The dry run finds the newest job, so that no later request takes a job that was created after it.
-    const plan = await ask({ dryRun: true, limit: 1 });
-    let done = 0;
-    const refused: QueueBulkResult["refused"] = [];
-    for (let { upTo, after } = plan; upTo;) {
-      const part = await ask({ upTo, after, limit: jobsAtOnce });
-      done += part.done;
-      for (const { id: jobId, code, message = "" } of part.items)
-        if (code) refused.push({ jobId, code, message });
-      upTo = part.next;
-      after = part.after;
-    }
-    return { done, refused, ...(plan.note && { note: plan.note }) };
-  };
+  const asking =
+    (to: string, json: object, { callTimeout, signal }: NamedCallOptions = {}): AskBulk =>
+    (more) =>
+      change<BulkView>("POST", to, { ...json, ...more }, { callTimeout, signal });
+  const toRetry = ({ state = "failed", ...rest }: Partial<Filter>) =>
+    `${filterOf(name, { ...rest, state }, retriable)} child:false`;
   return {
     name,
     async counts(options) {
@@ -72,16 +64,42 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
       const kept = { keepMs: msOf(keep, "keep"), keepFailedMs: msOf(keepFailed, "keepFailed") };
       await change("PATCH", path, { ...kept, ...rest }, options);
     },
-    async retry({ state = "failed", ...rest } = {}, options) {
-      const filter = `${filterOf(name, { ...rest, state }, retriable)} child:false`;
-      return changeAll(producerPaths.retryJobs, { filter }, options);
+    async retry({ fromStart, dryRun, ...given } = {}, options) {
+      const json = { filter: toRetry(given), fromStart, dryRun };
+      const { items, note } = await inParts(asking(producerPaths.retryJobs, json, options));
+      const isUndone = items.some(({ ok, undone }) => undone && !ok);
+      return resultOf(items, note, isUndone && !fromStart ? undoneAdvice : undefined);
+    },
+    async recover({ restartUndone, overtakenUndos, dryRun, timeout, ...given } = {}, options) {
+      const ask = asking(producerPaths.retryJobs, {}, options);
+      const timeoutMs = timeout === undefined ? undefined : parseDuration(timeout, "timeout");
+      const choices = { restartUndone, overtakenUndos };
+      const plan = await planRecovery(ask, { filter: toRetry(given) }, choices);
+      const wait = { timeoutMs, signal: options?.signal };
+      const { jobs, undos, note } = dryRun ? plan : await runRecovery(ask, plan, wait);
+      const restarted = jobs.filter(({ ok, undone }) => ok && undone).map(({ id }) => id);
+      return { ...resultOf(jobs, note), restarted, undos };
     },
     async delete(given, options) {
       if (!given?.state) throw invalid("delete needs a state.", oneOf(states));
       const json = { filter: filterOf(name, given), onlyUnchanged: true };
-      return changeAll(producerPaths.deleteJobs, json, options);
+      const { items, done, note } = await inParts(asking(producerPaths.deleteJobs, json, options));
+      // After a failover, the items may lack jobs that an earlier try has deleted.
+      return { ...resultOf(items, note), done };
     },
   };
+}
+
+function resultOf(items: readonly BulkItem[], ...notes: (string | undefined)[]): QueueBulkResult {
+  const refused = items.flatMap(({ id: jobId, code, message = "" }) =>
+    code ? [{ jobId, code, message }] : [],
+  );
+  const warnings = items.flatMap(({ id: jobId, warnings: all = [] }) =>
+    all.map((message) => ({ jobId, message })),
+  );
+  const note = notes.filter(Boolean).join(" ");
+  const done = items.length - refused.length;
+  return { done, refused, ...(warnings.length > 0 && { warnings }), ...(note && { note }) };
 }
 
 /** A misspelled field would otherwise widen a deletion. */

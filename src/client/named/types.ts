@@ -138,7 +138,7 @@ export interface NamedJob<Output = unknown> extends Added<LaterJobCalls> {
   view(options?: NamedCallOptions): Promise<JobView>;
   /** Waits until the job ends, and returns its result as plain JSON. @throws SkeinError `task_failed`, whose cause is the task's error; `wait_expired` */
   result(options?: NamedResultOptions): Promise<Output>;
-  /** Cancels the job, unless it has ended. */
+  /** Cancels the job, unless it has ended. A job that has failed stays failed, but bulk retries then skip it. */
   cancel(options?: NamedCallOptions): Promise<JobView>;
   /** Runs a job that did not succeed again, as a new job that takes over the id and the finished steps. */
   retry(options?: NamedRetryOptions): Promise<JobView>;

@@ -39,6 +39,25 @@ export interface JobRetried {
   readonly by: string;
 }
 
+/** The retry `by`, which is in the same batch, does this job's work again. Only the archive records that (I20). */
+export interface JobReplaced extends Omit<JobRetried, "kind"> {
+  readonly kind: "jobReplaced";
+}
+
+/** A job that had already failed is cancelled (I19). It may have left the state. */
+export interface CancelledLate {
+  readonly kind: "cancelledLate";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly cancel: LateCancel;
+}
+
+export interface LateCancel {
+  readonly wall: number;
+  /** The reason that the user gave. */
+  readonly said?: string;
+}
+
 /** The job with the id `by`, which is in the same batch, takes over the caller's id of this ended one (I10). */
 export interface IdReused extends Omit<JobRetried, "kind"> {
   readonly kind: "idReused";

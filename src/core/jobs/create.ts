@@ -65,6 +65,8 @@ export interface SubmitRequest extends NamesBlobs {
   readonly enqueued?: Enqueued | undefined;
   /** Refuses the retry of an undo whose successor has started (F12). */
   readonly unlessSuperseded?: boolean | undefined;
+  /** For a retry: the ended jobs whose work it does again (I20). */
+  readonly replaces?: readonly number[] | undefined;
 }
 
 /** The runs of a submitted child. `run` is the one to return, or with `spec` the one that a new job continues. */
@@ -134,8 +136,16 @@ export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): nu
   if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job });
   if (spec.undoOf) recordUndo(turn, spec.undoOf, id);
   if (spec.undoOf && spec.retryOf !== null) blockSuccessors(turn, spec);
+  if (request.replaces) recordReplaced(turn, request, request.replaces);
   if (failed) stopJob(turn, job, "upstream");
   return job;
+}
+
+/** The job that gets `retriedBy` needs no second entry. */
+function recordReplaced(turn: Turn, { id, enqueued }: SubmitRequest, jobs: readonly number[]) {
+  if (!mayWrite(turn.state, "jobReplaced")) return;
+  for (const job of jobs)
+    if (job !== enqueued?.retries) emit(turn, { kind: "jobReplaced", v: 1, job, by: id });
 }
 
 /** The state forgets an undo that has succeeded, but a retry must still know of it (Q19). */

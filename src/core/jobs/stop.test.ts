@@ -2,8 +2,10 @@ import { describe, expect, it } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { limits } from "../../protocol/limits.ts";
 import { decodeOutcomes, encodeOutcomes, outcomeItem } from "../../protocol/outcome-block.ts";
-import { Cluster } from "../cluster.fixture.ts";
+import { Cluster, plainSpec } from "../cluster.fixture.ts";
+import { digestOf } from "../digest.ts";
 import { decide, openTurn } from "../machine.ts";
+import { decodeState, encodeState } from "../snapshot.ts";
 
 describe("a cancelled job", () => {
   it("starts nothing more; what runs holds its amounts until its worker says that it is over", () => {
@@ -109,5 +111,35 @@ describe("a task that waits for another job", () => {
     expect(cluster.letters(job)).toBe("w");
     cluster.wait(1);
     expect(cluster.letters(job)).toBe("r");
+  });
+});
+
+describe("the cancel of a failed job", () => {
+  function cancelled(featureLevel: number) {
+    const cluster = new Cluster();
+    cluster.state.featureLevel = featureLevel;
+    const worker = cluster.worker("w");
+    const job = cluster.submit({ spec: { retry: { ...plainSpec.retry, attempts: 1 } } });
+    cluster.report(worker, job, [{ task: 0, code: endReasons.error.code }]);
+    const before = digestOf(cluster.state);
+    for (const said of ["refunded", "twice"])
+      cluster.ask({ kind: "cancelJob", job: job.number, reason: "cancelled", said });
+    return { state: cluster.state, job, before };
+  }
+
+  it("is recorded once, and survives a snapshot", () => {
+    const { state, job, before } = cancelled(10);
+    const loaded = decodeState(encodeState(state));
+    expect(loaded.jobs.get(job.number)).toMatchObject({
+      ended: "failed",
+      lateCancel: { said: "refunded" },
+    });
+    expect(digestOf(loaded)).toEqual(digestOf(state));
+    expect(digestOf(state)).not.toEqual(before);
+  });
+
+  it("changes nothing below feature level 10", () => {
+    const { job } = cancelled(9);
+    expect([job.ended, job.lateCancel]).toEqual(["failed", undefined]);
   });
 });

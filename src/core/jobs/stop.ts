@@ -11,6 +11,7 @@ import { attemptOf, isEnded, stateOf, workerOf } from "../columns.ts";
 import { inheritData } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import type { DelayEnded, JobStopping, Swept, Woken } from "../entry.ts";
+import type { CancelledLate } from "../ids/entries.ts";
 import { present, jobNumbered } from "../invariants.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
@@ -33,14 +34,36 @@ export interface CancelJobRequest {
   readonly reason: "cancelled" | "clientGone";
   /** The reason that the user gave. */
   readonly said?: string | undefined;
+  /** The job's id, if the leader has seen that it failed and has no cancel or retry. It may have left the state. */
+  readonly failedId?: string | undefined;
 }
 
 export function cancelJob(turn: Turn, request: CancelJobRequest): Answer {
-  const job = turn.state.jobs.get(request.job);
-  if (!job) return refuse("not_found", `There is no job ${request.job}.`);
-  if (job.spec.serves && job.ended === "") return refuseVersion(job);
-  if (job.ended === "") stopJob(turn, job.number, request.reason, request.said);
+  const { job: number, reason, said } = request;
+  const job = turn.state.jobs.get(number);
+  if (job?.ended === "") {
+    if (job.spec.serves) return refuseVersion(job);
+    stopJob(turn, number, reason, said);
+    return { ok: true };
+  }
+  if (!job && request.failedId === undefined)
+    return refuse("not_found", `There is no job ${number}.`);
+  // Otherwise a bulk retry would revive work that nobody wants anymore (I19).
+  const mayBeRetried = !job || (job.ended === "failed" && !(job.lateCancel ?? job.retriedBy));
+  if (mayBeRetried && reason === "cancelled" && mayWrite(turn.state, "cancelledLate")) {
+    const cancel = { wall: turn.wall, ...saying(said) };
+    emit(turn, { kind: "cancelledLate", v: 1, job: number, cancel });
+  }
   return { ok: true };
+}
+
+export function applyCancelledLate(state: State, entry: CancelledLate, effects: Effect[]): void {
+  const job = state.jobs.get(entry.job);
+  if (job) {
+    job.lateCancel = entry.cancel;
+    state.touched.jobs.add(job.number);
+  }
+  effects.push(entry);
 }
 
 export interface CancelTaskRequest {

@@ -99,7 +99,9 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
     case "deleted":
       return { kind: effect.kind, job: effect.job };
     case "retried":
+    case "replaced":
     case "idReused":
+    case "cancelledLate":
       return effect;
     case "note":
       return toNoted(state, effect.note);

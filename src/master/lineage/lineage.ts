@@ -32,6 +32,8 @@ export interface Member extends Findings {
   readonly seed: string;
   /** Whether any of its tasks has succeeded. */
   readonly hasSuccess: boolean;
+  /** It was cancelled after it had failed. */
+  readonly isCancelledLate?: boolean;
   /** The caller's id, if this job still holds it. */
   readonly heldId?: string | undefined;
 }

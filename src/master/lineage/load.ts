@@ -100,6 +100,7 @@ export function memberOf(job: JobJson): Member {
     isInvoked: stepLabel in spec.labels,
     isNamed: spec.code.kind === "app" && job.tasks === 1,
     isRetried: retriedBy !== undefined,
+    ...(job.cancelledAfterFailure && { isCancelledLate: true }),
     hasChildren: job.children !== undefined,
     hasSuccess: job.counts.succeeded > 0,
     // A command has no step keys, so it shares none.

@@ -77,14 +77,17 @@ function checkReversed(lineage: Lineage): Refusal | undefined {
   });
 }
 
-/** Old work must not run after newer work (I14). An undo is still owed, so only a successor that has started counts. */
+/** Old work must not run after newer work (I14) or a cancel (I19). An undo is still owed, so only a successor that has started counts. */
 function checkSuccessors(lineage: Lineage): Refusal | undefined {
   const { id } = lineage.job;
   const line = [{ job: lineage.job, isAboveUndo: false }, ...ancestorsOf(lineage)];
   for (const { job, isAboveUndo } of line) {
     if (job.overtakenBy !== undefined) return refuseOvertaken(id, job.overtakenBy);
-    if (isAboveUndo || job.successor === undefined) continue;
+    if (isAboveUndo) continue;
     const what = job.id === id ? "" : ` belongs to job ${job.id}, which`;
+    if (job.isCancelledLate)
+      return refuseInBulk(id, `Job ${id}${what} was cancelled after it had failed.`);
+    if (job.successor === undefined) continue;
     const message = `Job ${id}${what} was superseded by job ${job.successor}, a later job with the same id or unique name.`;
     return refuseInBulk(id, message);
   }

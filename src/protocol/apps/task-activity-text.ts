@@ -10,6 +10,11 @@ export function totalOf(column: readonly number[]): number {
   return column.reduce((sum, value) => sum + value, 0);
 }
 
+/** The jobs that failed in the span, without those that a retry is known to have replaced. */
+export function failedJobs({ failed, stillFailed }: TaskActivity): number {
+  return stillFailed ?? totalOf(failed);
+}
+
 /** The fraction of attempts that failed, or null without attempts. */
 export function failedShare(of: Pick<TaskActivity, "attempts" | "failedAttempts">): number | null {
   const attempts = totalOf(of.attempts);

@@ -43,6 +43,8 @@ const taskSchema = z.object({
   enqueued: column,
   succeeded: column,
   failed: column,
+  /** The jobs in `failed` that no retry has replaced. Only the ten worst tasks have it. */
+  stillFailed: z.int().optional(),
   /** The attempts that succeeded, were suspended or failed, and the failed ones among them. */
   attempts: column,
   failedAttempts: column,

@@ -1,6 +1,11 @@
 // The response to a change of all jobs that match a filter.
 
 import { z } from "zod";
+import { undoSchema } from "../apps/step-views.ts";
+
+/** The undo of a task of the job `of`. */
+const owedUndoSchema = undoSchema.extend({ of: z.string() });
+export type OwedUndoView = z.infer<typeof owedUndoSchema>;
 
 export const bulkSchema = z.object({
   /** Jobs that match the filter and can be changed. */
@@ -23,7 +28,20 @@ export const bulkSchema = z.object({
       job: z.string().optional(),
       code: z.string().optional(),
       message: z.string().optional(),
+      /** For a retry and its dry run: ways in which the new job may behave unexpectedly. */
+      warnings: z.array(z.string()).optional(),
+      /** For a retry: a task of the job has an undo, so that task can only start over. */
+      undone: z.literal(true).optional(),
+      /** For a retry: it is skipped because the job was cancelled after it had failed. */
+      cancelled: z.literal(true).optional(),
+      /** With `recover`: the undos that must succeed before the job is retried. For an undo, they include its own latest run. */
+      undos: z.array(owedUndoSchema).optional(),
+      /** With `recover`: the job is an undo. */
+      isUndo: z.literal(true).optional(),
+      /** With `recover`: this undo is retried only with `overtakenUndos`. */
+      overtaken: z.literal(true).optional(),
     }),
   ),
 });
 export type BulkView = z.infer<typeof bulkSchema>;
+export type BulkItem = BulkView["items"][number];

@@ -5,6 +5,7 @@ import type { ReactNode } from "react";
 import type { AppActivityView } from "../../../../src/client/index.ts";
 import {
   enqueueRate,
+  failedJobs,
   failedShare,
   failingText,
   failuresFilter,
@@ -13,10 +14,11 @@ import {
   totalOf,
 } from "../../../../src/protocol/apps/task-activity-text.ts";
 import type { TaskActivity } from "../../../../src/protocol/apps/task-activity.ts";
-import { isTerm, stateTerm } from "../../../../src/protocol/filter-fields.ts";
+import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { countsIn, notReadyPhases } from "../../../../src/protocol/states/shown-states.ts";
 import { paceText } from "../../../../src/protocol/summary-text.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
+import { shownStateTerms } from "../../api/filter.ts";
 import { percent } from "../../ui/format.ts";
 import { Ago, Name } from "../../ui/parts.tsx";
 import { Bars, type BarsProps } from "../../ui/spark.tsx";
@@ -104,7 +106,7 @@ function Rate(props: CellProps) {
 function Failures(props: CellProps) {
   const { task } = props;
   const share = failedShare(task);
-  const [attempts, failed] = [totalOf(task.failedAttempts), totalOf(task.failed)];
+  const [attempts, failed] = [totalOf(task.failedAttempts), failedJobs(task)];
   const { retrying } = task.unfinished;
   const points = task.attempts.map((all, at) =>
     all === 0 ? null : (task.failedAttempts[at] ?? 0) / all,
@@ -195,7 +197,7 @@ function JobsLink(props: {
   readonly text: string;
   readonly tone?: string;
 }) {
-  const filter = `${isTerm("task", props.task.task)} ${stateTerm(props.state)}`;
+  const filter = `${isTerm("task", props.task.task)} ${shownStateTerms(props.state)}`;
   return (
     <Link to="/jobs" search={{ filter }} className={props.tone ? `tone-${props.tone}` : ""}>
       {props.text}

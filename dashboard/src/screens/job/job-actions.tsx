@@ -69,6 +69,11 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
           {cancelText(job)}
         </Confirmed>
       ) : null}
+      {job.state === "failed" && !(job.retriedBy ?? job.cancelledAfterFailure) ? (
+        <Confirmed verb="Cancel" what="the job" act={cancel}>
+          The job stays failed, but bulk retries then skip it. You can still retry it on this page.
+        </Confirmed>
+      ) : null}
       <Confirmed verb="Delete" what="permanently" act={remove}>
         {job.ended === null ? "The job is cancelled first. " : ""}Its inputs, results, steps and
         errors are deleted, and so are its children and retries. This cannot be undone.

@@ -14,7 +14,7 @@ const waitWords = {
 };
 
 export function NamedFacts({ job }: { readonly job: JobView }) {
-  const { app, callerId, tenant, retriedBy, suspended } = job;
+  const { app, callerId, tenant, retriedBy, suspended, cancelledAfterFailure: late } = job;
   return (
     <>
       {app === undefined ? null : (
@@ -37,6 +37,16 @@ export function NamedFacts({ job }: { readonly job: JobView }) {
           <Link to="/jobs" search={{ filter: isTerm("tenant", tenant) }}>
             <Name text={tenant} />
           </Link>
+        </Fact>
+      )}
+      {late === undefined ? null : (
+        <Fact name="Cancelled">
+          <time dateTime={late.at}>{exactTime(late.at)}</time>, after it had failed
+          {late.reason === undefined ? null : (
+            <>
+              : <Name text={late.reason} />
+            </>
+          )}
         </Fact>
       )}
       {retriedBy === undefined ? null : (

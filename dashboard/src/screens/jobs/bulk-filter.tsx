@@ -1,70 +1,43 @@
-// Confirms a bulk action on all jobs that match a filter. A dry run counts the jobs. If they are few, the master
+// Confirms the cancel of all jobs that match a filter. A dry run counts the jobs. If they are few, the master
 // acts only if the count is still the same. The count of a flood is never the same twice.
 
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { SkeinError, type BulkView } from "../../../../src/client/index.ts";
-import { count, plural, shortId } from "../../../../src/protocol/text.ts";
+import { count, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
-import { client, untilDone } from "../../api/client.ts";
-import { useStatus } from "../../api/queries.ts";
+import { client } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
+import { Remarks } from "./remarks.tsx";
 
-interface Bulk {
-  readonly filter: string;
-  readonly expectedCount?: number;
-  readonly upTo?: number;
-  readonly dryRun?: boolean;
-}
 /** Up to this many jobs, a person may have looked at each one. */
 const fewMax = 100;
-const does: Readonly<Record<Verb, (bulk: Bulk) => Promise<BulkView>>> = {
-  retry: (bulk) => client.retryJobs(bulk, untilDone),
-  cancel: (bulk) => client.cancelJobs({ ...bulk, reason: "cancelled in the dashboard" }),
-};
+export const reason = "cancelled in the dashboard";
 /** Filters that mean "all jobs". The master refuses an empty filter, because it may be an oversight. */
-export const everything: Readonly<Record<Verb, string>> = {
-  retry: "state:failed,cancelled",
-  cancel: "state:unfinished",
-};
+export const everything = { retry: "state:failed", cancel: "state:unfinished" };
 
-export function ConfirmFilter(props: {
-  readonly verb: Verb;
+export function CancelMatching(props: {
   readonly filter: string;
   readonly onClose: (begun: boolean) => void;
 }) {
-  const { verb, onClose } = props;
-  const filter = props.filter.trim() === "" ? everything[verb] : props.filter;
+  const { filter, onClose } = props;
   const { mayOperate } = useAccess();
-  const bulk = useBulk(verb, filter);
-  const { matched, skipped, outcome, trouble, differed } = bulk;
+  const bulk = useCancel(filter);
+  const { matched, outcome, trouble, differed } = bulk;
   const close = () => onClose(bulk.isBusy || outcome !== undefined);
-  const someAsk = useStatus().data?.asks !== undefined && filter !== everything.retry;
-  const accepted = (matched ?? 0) - skipped.length;
-  const jobs = plural(accepted, "job");
   return (
-    <Dialog title={verbNames[verb]} open onClose={close}>
+    <Dialog title="Cancel" open onClose={close}>
       {outcome ? (
         <Outcome outcome={outcome} />
       ) : (
         <>
           {differed === undefined ? null : <p role="alert">{differed}</p>}
-          <p role="status">
-            {matched === undefined
-              ? "Counting …"
-              : verb === "retry"
-                ? retryQuestion(accepted, someAsk)
-                : `Cancel ${jobs}? Running tasks are stopped, and waiting tasks never start. If a started task has an undo, the undo then runs.`}
-          </p>
+          <p role="status">{matched === undefined ? "Counting …" : cancelQuestion(matched)}</p>
           <p className="dim">
             All {mayOperate ? "" : "your "}jobs that match <code>{filter}</code>
             {bulk.isExact ? "" : ", even if the count changes in the meantime"}
-            {verb === "retry"
-              ? ". Jobs that were already retried are included, and will run again."
-              : ""}
           </p>
-          {skipped.length > 0 ? <Refusals failed={skipped} /> : null}
         </>
       )}
       {trouble === undefined ? null : (
@@ -79,11 +52,11 @@ export function ConfirmFilter(props: {
         {outcome ? null : (
           <button
             type="button"
-            className={verb === "cancel" ? "danger" : "primary"}
-            disabled={bulk.isBusy || accepted === 0}
+            className="danger"
+            disabled={bulk.isBusy || !matched}
             onClick={() => void bulk.run()}
           >
-            {bulk.isBusy ? "Working …" : `${verbNames[verb]} ${jobs}`}
+            {bulk.isBusy ? "Working …" : `Cancel ${plural(matched ?? 0, "job")}`}
           </button>
         )}
       </footer>
@@ -91,9 +64,8 @@ export function ConfirmFilter(props: {
   );
 }
 
-export function retryQuestion(jobs: number, someAsk: boolean): string {
-  if (!someAsk) return `Submit ${plural(jobs, "new job")} for the tasks that did not succeed?`;
-  return `Retry ${plural(jobs, "job")}? Held tasks run again in their own job. A finished job is retried as a new job.`;
+export function cancelQuestion(jobs: number): string {
+  return `Cancel ${plural(jobs, "job")}? Running tasks are stopped, and waiting tasks never start. If a started task has an undo, the undo then runs. A failed job is left out of bulk retries.`;
 }
 
 function Outcome({ outcome }: { readonly outcome: BulkView }) {
@@ -103,33 +75,20 @@ function Outcome({ outcome }: { readonly outcome: BulkView }) {
       <p role="status">
         {count(outcome.done)} done, {count(failed.length)} failed. {outcome.note}
       </p>
-      <Refusals failed={failed} />
+      <Remarks remarks={failed} />
     </>
   );
 }
 
-function Refusals({ failed }: { readonly failed: BulkView["items"] }) {
-  return (
-    <ul className="outcomes">
-      {failed.slice(0, fewMax).map(({ id, message }) => (
-        <li key={id}>
-          <code>{shortId(id)}</code> {message}
-        </li>
-      ))}
-      {failed.length > fewMax ? <li>and {count(failed.length - fewMax)} more</li> : null}
-    </ul>
-  );
-}
-
-function useBulk(verb: Verb, filter: string) {
+function useCancel(filter: string) {
   const [outcome, setOutcome] = useState<BulkView>();
   const [refused, setRefused] = useState<string>();
   const [differed, setDiffered] = useState<string>();
   const [isBusy, setBusy] = useState(false);
   const queries = useQueryClient();
   const asked = useQuery({
-    queryKey: ["bulk", verb, filter],
-    queryFn: () => does[verb]({ filter, dryRun: true }),
+    queryKey: ["bulk", filter],
+    queryFn: () => client.cancelJobs({ filter, dryRun: true }),
     staleTime: Infinity,
     gcTime: 0,
     refetchOnWindowFocus: false,
@@ -142,9 +101,8 @@ function useBulk(verb: Verb, filter: string) {
     setRefused(undefined);
     try {
       // The cancel of a flood also takes the jobs that arrive while the dialog is open.
-      const upTo = verb === "retry" ? asked.data?.upTo : undefined;
-      const bound = isExact ? { expectedCount: matched } : upTo !== undefined && { upTo };
-      setOutcome(await does[verb]({ filter, ...bound }));
+      const bound = isExact && { expectedCount: matched };
+      setOutcome(await client.cancelJobs({ filter, reason, ...bound }));
       await queries.invalidateQueries({ queryKey: ["jobs"] });
     } catch (error) {
       const differs = error instanceof SkeinError && error.code === "count_differs";
@@ -157,13 +115,5 @@ function useBulk(verb: Verb, filter: string) {
     }
   };
   const trouble = refused ?? (asked.error ? messageOf(asked.error) : undefined);
-  const skipped = asked.data?.items.filter(({ ok }) => !ok) ?? [];
-  return { matched, skipped, outcome, trouble, differed, isExact, isBusy, run };
+  return { matched, outcome, trouble, differed, isExact, isBusy, run };
 }
-
-export type Verb = "retry" | "cancel";
-
-export const verbNames: Readonly<Record<Verb, string>> = {
-  retry: "Retry",
-  cancel: "Cancel",
-};

@@ -1,31 +1,28 @@
-// Bulk actions on the selected jobs, with a count before and the failures after. bulk-filter.tsx handles "all
-// jobs that match the filter".
+// Bulk actions on the selected jobs, with a count before and the failures after. retry-dialog.tsx handles retries, and
+// bulk-filter.tsx the cancel of "all jobs that match the filter".
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
-import { count, plural, shortId } from "../../../../src/protocol/text.ts";
-import { client, untilDone } from "../../api/client.ts";
+import { count, plural } from "../../../../src/protocol/text.ts";
+import { client } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 import { StateLegend } from "../../ui/states.tsx";
-import { ConfirmFilter, retryQuestion, verbNames, type Verb } from "./bulk-filter.tsx";
+import { CancelMatching, cancelQuestion, everything, reason } from "./bulk-filter.tsx";
+import { Remarks, type Remark } from "./remarks.tsx";
+import { RetryDialog } from "./retry-dialog.tsx";
 import { shownCounts, type ShownCounts } from "../../../../src/protocol/states/shown-states.ts";
 
+type Verb = "retry" | "cancel";
+
+const verbNames: Readonly<Record<Verb, string>> = { retry: "Retry", cancel: "Cancel" };
 const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
   retry: ({ ended, counts, asks }) =>
     ended === null ? asks !== undefined : counts.failed + counts.cancelled > 0,
-  cancel: (job) => job.ended === null,
+  cancel: ({ ended, state, retriedBy, cancelledAfterFailure }) =>
+    ended === null || (state === "failed" && !(retriedBy ?? cancelledAfterFailure)),
 };
-const does: Readonly<Record<Verb, (id: string) => Promise<JobView>>> = {
-  retry: (id) => client.retryJob(id, { ...untilDone, unlessSuperseded: true }),
-  cancel: (id) => client.cancelJob(id, { reason: "cancelled in the dashboard" }),
-};
-
-interface Outcome {
-  readonly id: string;
-  readonly trouble: string | undefined;
-}
 
 /** A snapshot of the selection, which later changes to the list do not affect. */
 interface Request {
@@ -52,6 +49,7 @@ export function BulkBar(props: {
     const jobs = chosen.filter(fits[verb]);
     setRequest({ verb, jobs, left: chosen.length - jobs.length });
   };
+  const filterFor = (one: Verb) => filter.trim() || everything[one];
   /** An action that has started keeps running, so the selection is cleared to prevent a repeat. */
   const close = (begun: boolean) => {
     setRequest(undefined);
@@ -90,10 +88,20 @@ export function BulkBar(props: {
           </button>
         </div>
       )}
-      {request === undefined ? null : <Confirm {...request} onClose={close} />}
-      {verb === undefined ? null : <ConfirmFilter verb={verb} filter={filter} onClose={close} />}
+      {request?.verb === "cancel" ? <CancelChosen {...request} onClose={close} /> : null}
+      {request?.verb === "retry" ? (
+        <RetryDialog selection={idsOf(request)} onClose={close} />
+      ) : null}
+      {verb === "cancel" ? <CancelMatching filter={filterFor(verb)} onClose={close} /> : null}
+      {verb === "retry" ? (
+        <RetryDialog selection={{ filter: filterFor(verb) }} onClose={close} />
+      ) : null}
     </>
   );
+}
+
+function idsOf({ jobs }: Request) {
+  return { ids: jobs.map(({ id }) => id) };
 }
 
 function VerbButton(props: {
@@ -110,33 +118,28 @@ function VerbButton(props: {
   );
 }
 
-function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }) {
-  const { verb, jobs, left, onClose } = props;
-  const [outcomes, setOutcomes] = useState<readonly Outcome[]>();
+function CancelChosen(props: Request & { readonly onClose: (begun: boolean) => void }) {
+  const { jobs, left, onClose } = props;
+  const [outcomes, setOutcomes] = useState<readonly Remark[]>();
   const [isBusy, setBusy] = useState(false);
   const queries = useQueryClient();
   const run = async () => {
     setBusy(true);
-    setOutcomes(await doAll(verb, jobs));
+    setOutcomes(await cancelAll(jobs));
     setBusy(false);
     await queries.invalidateQueries({ queryKey: ["jobs"] });
   };
   const close = () => onClose(isBusy || outcomes !== undefined);
-  const failed = outcomes?.filter(({ trouble }) => trouble !== undefined) ?? [];
-  const asking = jobs.reduce((sum, { asks }) => sum + (asks?.tasks ?? 0), 0);
-  const question =
-    verb === "retry"
-      ? retryQuestion(jobs.length, asking > 0)
-      : `Cancel ${plural(jobs.length, "job")}? Running tasks are stopped, and waiting tasks never start. If a started task has an undo, the undo then runs.`;
+  const failed = outcomes?.filter(({ message }) => message !== undefined) ?? [];
   return (
-    <Dialog title={verbNames[verb]} open onClose={close}>
+    <Dialog title="Cancel" open onClose={close}>
       {outcomes ? (
         <p role="status">
           {count(outcomes.length - failed.length)} done, {count(failed.length)} failed.
         </p>
       ) : (
         <>
-          <p>{question}</p>
+          <p>{cancelQuestion(jobs.length)}</p>
           <StateLegend counts={summed(jobs)} />
           {left > 0 ? (
             <p className="dim">
@@ -145,25 +148,14 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
           ) : null}
         </>
       )}
-      <ul className="outcomes">
-        {failed.map(({ id, trouble }) => (
-          <li key={id}>
-            <code>{shortId(id)}</code> {trouble}
-          </li>
-        ))}
-      </ul>
+      <Remarks remarks={outcomes ?? []} />
       <footer>
         <button type="button" onClick={close}>
           {outcomes ? "Close" : "Go back"}
         </button>
         {outcomes ? null : (
-          <button
-            type="button"
-            className={verb === "cancel" ? "danger" : "primary"}
-            disabled={isBusy}
-            onClick={() => void run()}
-          >
-            {isBusy ? "Working …" : `${verbNames[verb]} ${plural(jobs.length, "job")}`}
+          <button type="button" className="danger" disabled={isBusy} onClick={() => void run()}>
+            {isBusy ? "Working …" : `Cancel ${plural(jobs.length, "job")}`}
           </button>
         )}
       </footer>
@@ -171,17 +163,20 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
   );
 }
 
-/** Runs the action on the oldest job first, and collects each outcome. Retries go one at a time, to keep that order. */
-async function doAll(verb: Verb, jobs: readonly JobView[]): Promise<Outcome[]> {
-  const outcomes: Outcome[] = [];
+/** Cancels the oldest job first, and collects each outcome. */
+async function cancelAll(jobs: readonly JobView[]): Promise<Remark[]> {
+  const outcomes: Remark[] = [];
   const waiting = jobs.toSorted((a, b) => a.number - b.number).map(({ id }) => id);
   const work = async () => {
     for (let id = waiting.shift(); id !== undefined; id = waiting.shift()) {
-      const trouble = await does[verb](id).then(() => undefined, messageOf);
-      outcomes.push({ id, trouble });
+      const outcome = await client.cancelJob(id, { reason }).then(
+        ({ warnings }) => ({ warnings }),
+        (error: unknown) => ({ message: messageOf(error) }),
+      );
+      outcomes.push({ id, ...outcome });
     }
   };
-  await Promise.all(Array.from({ length: verb === "retry" ? 1 : 4 }, work));
+  await Promise.all(Array.from({ length: 4 }, work));
   return outcomes;
 }
 

@@ -166,9 +166,10 @@ function Progress({ job }: { readonly job: JobView }) {
 /** A job that has not ended may still get over its error. */
 function Failure({ job }: { readonly job: JobView }) {
   const text = errorOf(job);
+  const tone = job.retriedBy ? "dim" : job.ended === null ? "tone-retry" : "tone-bad";
   return text === undefined ? null : (
-    <code className={job.ended === null ? "tone-retry" : "tone-bad"} title={text}>
-      {text}
+    <code className={tone} title={text}>
+      {job.retriedBy ? `retried: ${text}` : text}
     </code>
   );
 }

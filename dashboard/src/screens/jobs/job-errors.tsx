@@ -2,13 +2,13 @@
 
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
+import { unreplaced } from "../../../../src/protocol/filter-fields.ts";
 import { failureText } from "../../../../src/protocol/summary-text.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { withValues } from "../../api/filter.ts";
 import { useJobErrors } from "../../api/summaries.ts";
 import { Ago, Trouble } from "../../ui/parts.tsx";
-import { ConfirmFilter } from "./bulk-filter.tsx";
 
 /** More groups would push the list out of sight. */
 const fewMax = 3;
@@ -18,12 +18,13 @@ export function JobErrors(props: {
   readonly filter: string;
   readonly scope: string;
   readonly failed: number;
+  /** The dialog belongs to the page, because a retry makes this section disappear. */
+  readonly onRetry: (filter: string) => void;
 }) {
-  const { filter, scope, failed } = props;
-  const { data, error } = useJobErrors(scope, failed);
+  const { filter, scope, failed, onRetry } = props;
+  const { data, error } = useJobErrors(unreplaced(scope), failed);
   const { maySubmit } = useAccess();
   const [showsAll, setShowsAll] = useState(false);
-  const [retried, setRetried] = useState<string>();
   if (error && !data) return <Trouble error={error} what="The errors" />;
   if (!data || data.groups.length === 0) return null;
   const { groups, total, partial } = data;
@@ -46,7 +47,11 @@ export function JobErrors(props: {
           return (
             <li key={one.group}>
               <b className="num">{count(one.count)} ×</b>
-              <Link to="/jobs" search={{ filter: ofGroup(filter, one.group) }} title={text}>
+              <Link
+                to="/jobs"
+                search={{ filter: unreplaced(ofGroup(filter, one.group)) }}
+                title={text}
+              >
                 <code>{text}</code>
               </Link>
               <span className="note">
@@ -56,7 +61,7 @@ export function JobErrors(props: {
                 <button
                   type="button"
                   aria-label={`Retry the jobs with ${text}`}
-                  onClick={() => setRetried(ofGroup(scope, one.group))}
+                  onClick={() => onRetry(ofGroup(scope, one.group))}
                 >
                   Retry
                 </button>
@@ -65,9 +70,6 @@ export function JobErrors(props: {
           );
         })}
       </ul>
-      {retried === undefined ? null : (
-        <ConfirmFilter verb="retry" filter={retried} onClose={() => setRetried(undefined)} />
-      )}
     </section>
   );
 }

@@ -2,7 +2,11 @@
 
 import { useState } from "react";
 import type { JobCountsView } from "../../../../src/client/index.ts";
-import { stateTerm, type filterFields } from "../../../../src/protocol/filter-fields.ts";
+import {
+  stateTerm,
+  unreplaced,
+  type filterFields,
+} from "../../../../src/protocol/filter-fields.ts";
 import { endStates, jobPhases } from "../../../../src/protocol/model.ts";
 import { count } from "../../../../src/protocol/text.ts";
 import { termsOf, typedFilter, valuesOf, without, withoutState } from "../../api/filter.ts";
@@ -22,7 +26,11 @@ export function JobFilter(props: {
 }) {
   const { filter, setFilter, counts } = props;
   const isPast = useIsPast();
-  const numbers: Readonly<Record<string, number>> = { ...counts?.states, ...counts?.phases };
+  const numbers: Readonly<Record<string, number>> = {
+    ...counts?.states,
+    ...counts?.phases,
+    failed: failedAmong(filter, counts),
+  };
   const chosen = ["state", "phase"].flatMap((name) =>
     valuesOf(filter, name).map((value) => `${name}:${value}`),
   );
@@ -31,8 +39,13 @@ export function JobFilter(props: {
     ({ name, not, values }) =>
       not || !values.every((value) => buttonTerms.includes(`${name}:${value}`)),
   );
-  const choose = (state: string) =>
-    setFilter(`${withoutState(filter)} ${isChosen(state) ? "" : stateTerm(state)}`.trim());
+  const choose = (state: string) => {
+    const rest = withoutState(isChosen("failed") ? without(filter, "replaced:false") : filter);
+    const next = isChosen(state) ? rest : `${rest} ${stateTerm(state)}`.trim();
+    // The list then has as many jobs as the button says.
+    const hasReplaced = state === "failed" && numbers[state] !== (counts?.states.failed ?? 0);
+    setFilter(hasReplaced && !isChosen(state) ? unreplaced(next) : next);
+  };
   // The past has no counts, so it has all buttons.
   const hasButton = (state: string) =>
     !rareStates.includes(state) || isPast || isChosen(state) || (numbers[state] ?? 0) > 0;
@@ -72,6 +85,12 @@ export function JobFilter(props: {
   );
 }
 
+/** A failure that a retry has replaced counts only if the filter asks for it. */
+export function failedAmong(filter: string, counts: JobCountsView | undefined): number {
+  const all = counts?.states.failed ?? 0;
+  return unreplaced(filter) === filter ? all : (counts?.stillFailed ?? all);
+}
+
 function TermInput({ onAdd }: { readonly onAdd: (terms: string) => void }) {
   const [draft, setDraft] = useState("");
   return (
@@ -102,7 +121,8 @@ const examples: Readonly<Record<keyof typeof filterFields.jobs, readonly Example
   ],
   state: [["state:ready,retrying", "in one of these states, or state:unfinished"]],
   phase: [["phase:running", "running now; state:running also finds jobs between their attempts"]],
-  retried: [["retried:false", "not replaced by a retry"]],
+  replaced: [["replaced:false", "no retry has taken over its work"]],
+  retried: [["retried:true", "it has its only retry, as a named job does"]],
   error: [["error:3fa9c2d17b04", "failed with this kind of error; click an error to add it"]],
   queue: [["queue:mail", "in this queue"]],
   task: [["task:email", "of this task"]],

@@ -22,7 +22,8 @@ import { everything } from "./bulk-filter.tsx";
 import { BulkBar } from "./bulk.tsx";
 import { jobColumns } from "./job-columns.tsx";
 import { JobErrors } from "./job-errors.tsx";
-import { JobFilter } from "./job-filter.tsx";
+import { failedAmong, JobFilter } from "./job-filter.tsx";
+import { RetryDialog } from "./retry-dialog.tsx";
 
 export function Jobs() {
   const { filter = "" } = useSearch({ from: "/jobs" });
@@ -43,7 +44,7 @@ export function Jobs() {
   const counts = isPast || isRefused(jobs.error) ? undefined : counted.data;
   const states = [...valuesOf(filter, "state"), ...valuesOf(filter, "phase")];
   const listsFailed = states.length === 0 || states.includes("failed");
-  const failed = listsFailed && !counted.isPlaceholderData ? (counts?.states.failed ?? 0) : 0;
+  const failed = listsFailed && !counted.isPlaceholderData ? failedAmong(filter, counts) : 0;
   useCli(cliOf(filter, scope));
   return (
     <div className="page full">
@@ -64,7 +65,7 @@ export function Jobs() {
       </div>
       {leftOut === undefined ? null : <p className="note">{leftOut}</p>}
       <JobFilter filter={filter} setFilter={setFilter} counts={counts} />
-      {failed > 0 ? <JobErrors key={scope} filter={filter} scope={scope} failed={failed} /> : null}
+      <Errors filter={filter} scope={scope} failed={failed} />
       {isRefused(jobs.error) ? <Refused error={jobs.error} /> : null}
       {jobs.error && !jobs.data && !isRefused(jobs.error) ? (
         <Trouble error={jobs.error} what="The jobs" />
@@ -76,6 +77,22 @@ export function Jobs() {
       {jobs.data ? null : jobs.error ? null : <Loading what="jobs" />}
       <JobRows key={filter} filter={shown ?? filter} {...pages} />
     </div>
+  );
+}
+
+function Errors(props: {
+  readonly filter: string;
+  readonly scope: string;
+  readonly failed: number;
+}) {
+  const [retried, setRetried] = useState<string>();
+  return (
+    <>
+      {props.failed > 0 ? <JobErrors key={props.scope} {...props} onRetry={setRetried} /> : null}
+      {retried === undefined ? null : (
+        <RetryDialog selection={{ filter: retried }} onClose={() => setRetried(undefined)} />
+      )}
+    </>
   );
 }
 
@@ -133,6 +150,10 @@ function cliOf(filter: string, scope: string) {
     {
       does: "Retry their failed tasks",
       command: `skein job retry${filterOption(filter || everything.retry)}`,
+    },
+    {
+      does: "Recover them, undos first",
+      command: `skein job recover${filterOption(filter || everything.retry)} --dry-run`,
     },
     {
       does: "Cancel them",

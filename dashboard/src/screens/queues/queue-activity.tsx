@@ -2,10 +2,16 @@
 
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
-import { paceOf, paceText, type QueueActivity } from "../../../../src/protocol/summary-text.ts";
+import {
+  paceOf,
+  paceText,
+  shownTotals,
+  type QueueActivity,
+} from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { age, count } from "../../../../src/protocol/text.ts";
 import { masterNow } from "../../api/clock.ts";
+import { shownStateTerms } from "../../api/filter.ts";
 import { useQueueActivity, type Span } from "../../api/summaries.ts";
 import { Fact, Loading, Trouble } from "../../ui/parts.tsx";
 import { Spark } from "../../ui/spark.tsx";
@@ -19,7 +25,7 @@ function JobCount(props: {
 }) {
   const { name, queue, state, jobs } = props;
   // The count includes children, which the list would fold.
-  const filter = `${isTerm("queue", queue)} state:${state} child:true,false`;
+  const filter = `${isTerm("queue", queue)} ${shownStateTerms(state)} child:true,false`;
   return (
     <Fact name={name}>
       <Link
@@ -33,7 +39,8 @@ function JobCount(props: {
   );
 }
 
-export function EndedJobs({ activity: { queue, totals } }: { readonly activity: QueueActivity }) {
+export function EndedJobs({ activity }: { readonly activity: QueueActivity }) {
+  const [{ queue }, totals] = [activity, shownTotals(activity)];
   return (
     <>
       <JobCount name="Succeeded" queue={queue} state="succeeded" jobs={totals.succeeded} />

@@ -17,12 +17,14 @@ import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import type { TaskActivityQuery, TaskSeries } from "../../storage/archive/named/task-activity.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { countStillFailed } from "../jobs/summaries.ts";
 import { overdueUndos } from "../../../core/undos/failing.ts";
 
 export async function handleAppActivity(
-  { master, clock, searches }: ApiContext,
+  context: ApiContext,
   { query: { app, span, limit } }: Call<"appActivity">,
 ): Promise<AppActivityView> {
+  const { master, clock, searches } = context;
   const now = clock.wall();
   const { tasks, deploys, firstDeploy, isKnown } = await readState(master, (state) => ({
     tasks: tasksOf(state, app, stillFailing(state, master.archive.failingTasks, now)),
@@ -42,13 +44,29 @@ export async function handleAppActivity(
     from,
     stepMs,
     coveredMs: coveredMs(series, firstDeploy, now),
-    items,
+    items: await withStillFailed(context, items, from),
     total: { tasks: tasks.length, failing, attempts, failedAttempts },
     deploys: deploys
       .filter(({ at }) => at >= from)
       .map((one) => ({ ...one, at: new Date(one.at).toISOString() })),
     partial: isCut ? cut : null,
   };
+}
+
+/** Each count scans the recent jobs. */
+const stillFailedMax = 10;
+
+async function withStillFailed(context: ApiContext, items: AppActivityView["items"], from: number) {
+  const counted = [...items];
+  for (const [i, item] of items.slice(0, stillFailedMax).entries()) {
+    const terms = [
+      { kind: "is", field: "task", not: false, values: [item.task] },
+      { kind: "after", field: "ended", not: false, at: from - 1 },
+    ] as const;
+    const stillFailed = await countStillFailed(context, terms, totalOf(item.failed));
+    counted[i] = { ...item, stillFailed };
+  }
+  return counted;
 }
 
 /** A shorter time would turn the first few jobs into a high rate. */

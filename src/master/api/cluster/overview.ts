@@ -4,6 +4,7 @@ import { unended } from "../../../core/columns.ts";
 import { shownState } from "../../../core/workers/worker.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
+import { isPacked } from "../../../core/packing/scanned.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { iso } from "../../../lib/clock.ts";
@@ -146,7 +147,7 @@ function jobsOf(state: State, wall: number): Pick<OverviewView, "running" | "fai
       started: iso(job.startedWall),
       etaMs: etaOf(job, wall),
     })),
-    failing: failingJobs(state).map((job) => {
+    failing: failingJobs(state).map(({ job, isReplaced }) => {
       const { id, spec, tasks } = job;
       return {
         id,
@@ -154,6 +155,7 @@ function jobsOf(state: State, wall: number): Pick<OverviewView, "running" | "fai
         ...callerIdOf(job),
         failed: failedIn(tasks),
         tasks: tasks.count,
+        ...(isReplaced && { replaced: true as const }),
       };
     }),
   };
@@ -163,12 +165,16 @@ function callerIdOf({ callerId }: ScannedJob): { callerId?: string } {
   return callerId === "" ? {} : { callerId };
 }
 
-function failingJobs({ jobs, nextJob }: State): ScannedJob[] {
-  const found: ScannedJob[] = [];
+function failingJobs({ jobs, nextJob }: State) {
+  const found: { job: ScannedJob; isReplaced: boolean }[] = [];
+  const retried = new Set<string | null>();
   const last = Math.max(0, nextJob - 1 - jobsLooked);
   for (let number = nextJob - 1; number > last && found.length < failingMax; number--) {
     const job = jobs.peek(number);
-    if (job && failedIn(job.tasks) > 0) found.push(job);
+    if (!job) continue;
+    if (!isPacked(job)) retried.add(job.spec.retryOf);
+    if (failedIn(job.tasks) > 0)
+      found.push({ job, isReplaced: job.retriedBy !== undefined || retried.has(job.id) });
   }
   return found;
 }

@@ -32,7 +32,7 @@ export async function handleDeleteJobs(
   );
   if (tooEarly) throw toError(tooEarly);
   const everyState = [{ states: jobStates, terms: [] }];
-  const selected = await fittingJobs(context, bearer, body, everyState, thisTry);
+  const selected = await fittingJobs(context, bearer, body, { eligible: everyState }, thisTry);
   const { upTo, next } = selected;
   const fitting = selected.fitting.filter(({ retriedBy }) => !(body.onlyUnchanged && retriedBy));
   const note = joined(selected.note, lackingPart(master.archive));

@@ -1,4 +1,4 @@
-// POST /v1/jobs:cancel and /v1/jobs:retry change all jobs that match a filter, however many. The jobs are listed once,
+// POST /v1/jobs:cancel, and what it shares with the other changes of all jobs that match a filter. The jobs are listed once,
 // checked against the expected count, and then changed one by one. There is no rollback: the response names
 // each failure, and the request can be repeated. For a submitter, the filter matches only its own jobs.
 // That holds for named jobs too, so that a person's "cancel everything" spares the app. The note counts the others.
@@ -7,11 +7,11 @@
 import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { parseFilter, type Term } from "../../../protocol/filter.ts";
+import { parseFilter, type IsTerm, type Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
+import { plural } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
-import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
@@ -23,21 +23,25 @@ import {
   type Match,
   type MatchRange,
 } from "./list.ts";
+import { cancel } from "./cancel.ts";
+import { isNotFound } from "./lookup.ts";
 import { requireOwner } from "./owner.ts";
-import { checkBulkRetry, retry } from "./retry.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
-import { bulkKeyOf, earlierRetries } from "./retrying/bulk-keys.ts";
-import { retryInOrder } from "./retrying/in-order.ts";
-import type { PlaceInOrder } from "./retrying/submit-retry.ts";
-import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
+import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
 
 /** The number of concurrent requests to the loop. Concurrent requests share batches. */
 const atOnce = 256;
 
 /** A kind of job that a change applies to. */
-interface Eligible {
+export interface Eligible {
   readonly states: readonly JobView["state"][];
   readonly terms: readonly Term[];
+}
+
+interface Candidates {
+  readonly eligible: readonly Eligible[];
+  /** Drops the jobs that no term can rule out. */
+  readonly narrow?: (jobs: readonly Match[]) => readonly Match[] | Promise<readonly Match[]>;
 }
 
 interface Selection extends MatchRange {
@@ -54,38 +58,43 @@ interface Selected {
   readonly after?: number | undefined;
 }
 
-const retriable: readonly Eligible[] = [
-  { states: liveStates, terms: [{ kind: "is", field: "asks", not: false, values: ["true"] }] },
-  { states: ["failed", "cancelled"], terms: [] },
-];
-
 export async function handleCancelJobs(
   context: ApiContext,
   call: Call<"cancelJobs">,
 ): Promise<BulkView> {
-  const { master } = context;
   const { bearer: actor, body } = call;
   const thisTry = new BulkTry(context, call);
-  const cancellable = [{ states: liveStates, terms: [] }];
-  const { fitting, note, upTo } = await fittingJobs(context, actor, body, cancellable, thisTry);
+  const unfinished = [{ states: liveStates, terms: [] }];
+  const failed = { states: ["failed"], terms: [flagTerm("replaced", false)] } as const;
+  // Released scripts expect any other filter to match only unfinished jobs.
+  const takesFailed = namesValue(context, body.filter, "state", "failed");
+  const eligible = takesFailed ? [...unfinished, failed] : unfinished;
+  const selected = await fittingJobs(context, actor, body, { eligible }, thisTry);
+  const { fitting, upTo } = selected;
+  const left = takesFailed ? 0 : await countOwn(context, actor, body.filter, failed);
+  const note = joined(selected.note, leftFailed(left));
   if (body.dryRun) return { ...planned(fitting.map(({ id }) => ({ id, ok: true }))), note, upTo };
   const cancelOne = async ({ number: job }: Match) => {
-    const request = { kind: "cancelJob", job, reason: "cancelled", said: body.reason } as const;
-    await propose(master, { ...request, actor }).catch((error: unknown) => {
-      // The job has ended by itself, and has left the state.
-      if (!(error instanceof SkeinError && error.code === "not_found")) throw error;
+    const warnings = await cancel(context, job, actor, body.reason).catch((error: unknown) => {
+      // The job has ended, and has left the state or was deleted.
+      if (!isNotFound(error)) throw error;
     });
-    return {};
+    return warnings ? { warnings } : {};
   };
   const view = await thisTry.changeOnce(fitting, undefined, (jobs) =>
     changeAll(jobs, atOnce, cancelOne),
   );
-  const now = await fittingJobs(context, actor, { filter: body.filter }, cancellable);
+  const now = await fittingJobs(context, actor, { filter: body.filter }, { eligible: unfinished });
   const [newest] = fitting;
   // The cancel itself has started the undos, and they must not be cancelled in turn.
   const submitted = now.fitting.filter(({ task }) => undoneName(task) === undefined);
   const later = newest ? submitted.filter(({ number }) => number > newest.number) : [];
   return { ...view, note: joined(note, stillComing(later)) };
+}
+
+function leftFailed(jobs: number): string | undefined {
+  if (jobs === 0) return undefined;
+  return `The filter also matches ${plural(jobs, "failed job")}. To keep bulk retries from running failed jobs, cancel them with state:failed.`;
 }
 
 function stillComing([newest, ...others]: readonly Match[]): string | undefined {
@@ -94,56 +103,11 @@ function stillComing([newest, ...others]: readonly Match[]): string | undefined 
   return `${more} submitted in the meantime, most recently by ${whom(newest.by)}. Stop that client, then cancel again.`;
 }
 
-export async function handleRetryJobs(
-  context: ApiContext,
-  call: Call<"retryJobs">,
-): Promise<BulkView> {
-  const { bearer: actor, body, request } = call;
-  const thisTry = new BulkTry(context, call);
-  const selected = await fittingJobs(context, actor, body, retriable, thisTry);
-  const { fitting, note, upTo, next, after } = selected;
-  const oldestFirst = fitting.toSorted((a, b) => a.number - b.number);
-  if (body.dryRun) {
-    // A client learns from this that it may send `after`, which masters before 0.9.0 reject.
-    const start = body.limit !== undefined && body.after === undefined ? 0 : after;
-    const items = await changeAll(oldestFirst, atOnce, async ({ number }) => {
-      await checkBulkRetry(context, number, body.fromStart);
-      return {};
-    });
-    return { ...planned(items), note, upTo, next, after: start };
-  }
-  const { traceparent: trace } = request.headers;
-  // These jobs have stopped matching since they were listed, and count for the request that retried them.
-  const retriedByOthers = new Set<string>();
-  const retryOne = async ({ id, number }: Match, place: PlaceInOrder) => {
-    const { id: job } = await retry(context, number, {
-      actor,
-      keyOf: bulkKeyOf(request, id),
-      trace,
-      fromStart: body.fromStart,
-      unlessSuperseded: true,
-      place,
-      onAlreadyRetried: () => retriedByOthers.add(id),
-    }).catch((error: unknown) => {
-      // The resend will retry this job, and newer ones must not get ahead of it.
-      if (thisTry.causesResend(error)) place.leave(error);
-      throw error;
-    });
-    return { job };
-  };
-  const all = await retryInOrder(context, oldestFirst, (job, place) =>
-    tried(job, () => retryOne(job, place)),
-  );
-  const items = all.filter(({ id }) => !retriedByOthers.has(id));
-  const earlier = thisTry.hasBegun ? await earlierRetries(context, request, items) : [];
-  return { ...thisTry.conclude([...earlier, ...items]), note, next, after };
-}
-
 export async function fittingJobs(
   context: ApiContext,
   bearer: Bearer,
   { filter, dryRun, upTo: given, after, limit }: Selection,
-  eligible: readonly Eligible[],
+  { eligible, narrow = (jobs) => jobs }: Candidates,
   thisTry?: BulkTry,
 ): Promise<Selected> {
   if (filter.trim() === "") {
@@ -158,10 +122,7 @@ export async function fittingJobs(
     if (term.kind !== "is" || term.field !== "by" || term.not) continue;
     for (const owner of term.values) requireOwner(bearer, owner);
   }
-  const byName = { kind: "is", field: "by", not: false, values: [bearer.name] } as const;
-  const ofApp = scope && ({ kind: "is", field: "app", not: false, values: [scope.app] } as const);
-  const own = isAmong(bearer, may.operate) ? [] : [ofApp ?? byName];
-  const inServices = { kind: "is", field: "queue", not: false, values: [servicesQueue] } as const;
+  const own = ownTerms(bearer);
   const ordinary = [...own, { ...inServices, not: true }];
   const upTo = await thisTry?.upTo();
   // A job that ends between two lists is in both.
@@ -174,8 +135,7 @@ export async function fittingJobs(
   // Without a limit, the response lists the jobs of each eligible kind together.
   const all = [...found.values()];
   if (limit !== undefined) all.sort(orderOf({ after })).splice(limit);
-  const fitting =
-    eligible === retriable ? withoutInvoked(all.filter((job) => !job.retriedBy)) : all;
+  const fitting = await narrow(all);
   await thisTry?.begin(fitting.length);
   const last = limit === undefined ? undefined : all[limit - 1];
   const examined = limit === undefined ? fitting : all;
@@ -189,7 +149,7 @@ export async function fittingJobs(
     { filter, limit: 1 },
     { states, terms: [...own, inServices] },
   );
-  const ofOthers = [byName, inServices].map((term) => ({ ...term, not: true }));
+  const ofOthers = [...own, inServices].map((term) => ({ ...term, not: true }));
   const others =
     own.length === 0 || scope
       ? 0
@@ -197,15 +157,43 @@ export async function fittingJobs(
   return { ...range, note: joined(leftAlone(versions), leftToOwners(others)) };
 }
 
+const inServices = { kind: "is", field: "queue", not: false, values: [servicesQueue] } as const;
+
+function ownTerms(bearer: Bearer): IsTerm[] {
+  if (isAmong(bearer, may.operate)) return [];
+  const [field, value] = bearer.scope ? ["app", bearer.scope.app] : ["by", bearer.name];
+  return [{ kind: "is", field, not: false, values: [value] }];
+}
+
+/** Counts the jobs of a kind that the bearer's filter would match. */
+export async function countOwn(
+  context: ApiContext,
+  bearer: Bearer,
+  filter: string,
+  { states, terms }: Eligible,
+): Promise<number> {
+  const all = [...terms, ...ownTerms(bearer), { ...inServices, not: true }];
+  return (await listJobs(context, { filter, limit: 1 }, { states, terms: all })).total;
+}
+
+export function flagTerm(field: string, value: boolean): IsTerm {
+  return { kind: "is", field, not: false, values: [String(value)] };
+}
+
+/** Whether the filter asks for this value by name, or without `value` for any value of the field. */
+export function namesValue({ clock }: ApiContext, filter: string, field: string, value?: string) {
+  return parseFilter("jobs", filter, clock.wall()).some(
+    (term) =>
+      term.kind === "is" &&
+      term.field === field &&
+      !term.not &&
+      (value === undefined || term.values.includes(value)),
+  );
+}
+
 function restAfter(last: Match | undefined, { upTo, after }: MatchRange) {
   if (!last) return { next: undefined };
   return after === undefined ? { next: last.number - 1 } : { next: upTo, after: last.number };
-}
-
-/** The retry of a parent retries its invoked children, and would be refused while their own retries run (Q14). */
-function withoutInvoked(jobs: readonly Match[]): Match[] {
-  const ids = new Set(jobs.map(({ id }) => id));
-  return jobs.filter(({ invokedBy = "" }) => !ids.has(invokedBy));
 }
 
 export function joined(...notes: (string | undefined)[]): string | undefined {
@@ -227,18 +215,16 @@ function leftAlone({ items: [first], total }: ListPage<JobView>): string | undef
   return `${which} skipped, because only \`skein service\` can change service versions.`;
 }
 
-export function planned(items: Item[]): BulkView {
+export function planned(items: BulkItem[]): BulkView {
   return { matched: items.length, done: 0, dryRun: true, items };
 }
-
-type Item = BulkView["items"][number];
 
 export async function changeAll(
   jobs: readonly Match[],
   lanes: number,
-  change: (job: Match) => Promise<{ readonly job?: string }>,
-): Promise<Item[]> {
-  const items: Item[] = [];
+  change: (job: Match) => Promise<Partial<BulkItem>>,
+): Promise<BulkItem[]> {
+  const items: BulkItem[] = [];
   const rest = jobs.entries();
   const lane = async () => {
     for (const [place, job] of rest) items[place] = await tried(job, change);
@@ -247,10 +233,10 @@ export async function changeAll(
   return items;
 }
 
-async function tried(
+export async function tried(
   job: Match,
-  change: (job: Match) => Promise<{ readonly job?: string }>,
-): Promise<Item> {
+  change: (job: Match) => Promise<Partial<BulkItem>>,
+): Promise<BulkItem> {
   const { id } = job;
   try {
     return { id, ok: true, ...(await change(job)) };

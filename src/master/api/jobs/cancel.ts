@@ -1,21 +1,44 @@
-// POST /v1/jobs/:job/cancel: cancels a job's unfinished tasks.
+// POST /v1/jobs/:job/cancel: cancels a job's unfinished tasks. The cancel of a failed job is recorded instead (I19).
 
+import { mayWrite } from "../../../core/masters/level-table.ts";
 import type { JobView } from "../../../protocol/views.ts";
+import type { Bearer } from "../../access/bearer.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { retiredView, seeJob } from "./lookup.ts";
+import { seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
+import { holdingIdOf } from "./retry-named.ts";
 import { jobView, viewOfRow } from "./view.ts";
+
+const notRecorded =
+  "The job has already failed, and its cancel cannot be recorded below feature level 10. A bulk retry would still run it, unless you delete it.";
 
 export async function handleCancelJob(
   context: ApiContext,
   call: Call<"cancelJob">,
 ): Promise<JobView> {
+  const number = await findOwnJob(context, call);
+  const warnings = await cancel(context, number, call.bearer, call.body.reason);
+  const job = await seeJob(context, number, jobView, viewOfRow);
+  return warnings ? { ...job, warnings } : job;
+}
+
+/** Returns warnings, if there are any. */
+export async function cancel(
+  context: ApiContext,
+  job: number,
+  actor: Bearer,
+  said: string | undefined,
+): Promise<string[] | undefined> {
   const { master } = context;
-  const job = await findOwnJob(context, call);
-  const retired = await retiredView(context, job);
-  if (retired) return retired;
-  const { bearer: actor, body } = call;
-  await propose(master, { kind: "cancelJob", job, reason: "cancelled", said: body.reason, actor });
-  return seeJob(context, job, jobView, viewOfRow);
+  const request = { kind: "cancelJob", job, reason: "cancelled", said, actor } as const;
+  if (master.loop.peek(({ jobs }) => jobs.peek(job)?.ended === ""))
+    return void (await propose(master, request));
+  // With the lock, a concurrent retry either sees this cancel or has been created before it.
+  return holdingIdOf(context, job, async () => {
+    const { id, state, ...marks } = await seeJob(context, job, jobView, viewOfRow);
+    if (state !== "failed" || marks.retriedBy || marks.cancelledAfterFailure) return undefined;
+    if (!master.loop.peek((now) => mayWrite(now, "cancelledLate"))) return [notRecorded];
+    return void (await propose(master, { ...request, failedId: id }));
+  });
 }

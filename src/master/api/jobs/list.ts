@@ -137,15 +137,19 @@ export async function matchingJobs(
   for (let { beyond } = asked; ended.states.length > 0;) {
     const { items } = await master.archive.jobs({ ...ended, beyond });
     for (const view of items.map(viewOfRow)) {
-      const { id, number, task, tasks, by, retriedBy, labels, childOf } = view;
-      const invokedBy = stepLabel in labels ? childOf?.job : undefined;
-      found.set(number, { id, number, task, tasks, by, retriedBy, invokedBy, stage: view.state });
-      beyond = number;
+      found.set(view.number, matchOf(view));
+      beyond = view.number;
     }
     if (items.length < matchesAtOnce || found.size >= live.length + limit) break;
   }
   const inRange = [...found.values()].filter(({ number }) => number <= upTo);
   return inRange.sort(orderOf({ after })).slice(0, limit);
+}
+
+export function matchOf(view: JobView): Match {
+  const { id, number, task, tasks, by, retriedBy, labels, childOf, phase, state } = view;
+  const invokedBy = !phase && stepLabel in labels ? childOf?.job : undefined;
+  return { id, number, task, tasks, by, retriedBy, invokedBy, stage: phase ?? state };
 }
 
 export function readJobsListing(query: ListQuery, wall: number): Listing {
@@ -155,7 +159,7 @@ export function readJobsListing(query: ListQuery, wall: number): Listing {
 export const wholeId = /^[0-9a-f]{16}$/;
 
 /**
- * Brings `parent`, `undoOf`, `child` and `retried` into the form that the archive indexes.
+ * Brings `parent`, `undoOf`, `child`, `retried` and `replaced` into the form that the archive indexes.
  * @throws SkeinError `not_found` or `ambiguous` for a prefix that does not name one job
  */
 export async function resolveTerms(context: ApiContext, terms: readonly Term[]): Promise<Term[]> {
@@ -164,7 +168,7 @@ export async function resolveTerms(context: ApiContext, terms: readonly Term[]):
     if (term.kind === "is" && (term.field === "parent" || term.field === "undoOf")) {
       const values = await Promise.all(term.values.map((ref) => idOf(context, ref)));
       resolved.push({ ...term, values });
-    } else if (term.field === "child" || term.field === "retried") {
+    } else if (["child", "retried", "replaced"].includes(term.field)) {
       const isTrue: IsTerm = { kind: "is", field: term.field, not: false, values: ["true"] };
       if (!holds([term], () => "false")) resolved.push(isTrue);
       if (!holds([term], () => "true")) resolved.push({ ...isTrue, not: true });
@@ -389,11 +393,11 @@ function countKinds({ kinds }: State, terms: readonly Term[]): PhaseCounts {
 /** Whether the term matches either all jobs of a phase or none. */
 function isOnPhase(term: Term): boolean {
   if (term.field === "state") return !names(term, liveStates);
-  return term.field === "phase" || term.field === "retried";
+  return ["phase", "retried", "replaced"].includes(term.field);
 }
 
 function inPhase(phase: JobPhase): Record<string, FieldValue> {
-  return { phase, state: phaseStateWords(phase), retried: "false" };
+  return { phase, state: phaseStateWords(phase), retried: "false", replaced: "false" };
 }
 
 /** The fields that have the same value in all jobs of a kind. */
@@ -441,7 +445,7 @@ function valueOf(job: ScannedJob, field: string): FieldValue {
   if (field === "callerId") return job.callerId || undefined;
   if (isTrait(field)) return traitsOf(job.spec)[field];
   if (field === "phase") return phaseOf(job);
-  if (field === "retried") return String(job.retriedBy !== undefined);
+  if (field === "retried" || field === "replaced") return String(job.retriedBy !== undefined);
   if (field === "asks") return String(asksOf(job) !== undefined);
   if (field.startsWith(labelPrefix)) return labelOf(labelsOf(job), field);
   return { created: job.createdWall, ended: job.ended === "" ? null : job.endedWall }[field];

@@ -15,7 +15,7 @@ import { count, listed } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
-import { ancestorsOf } from "../../lineage/lineage.ts";
+import { ancestorsOf, resumedChildrenOf, type Lineage } from "../../lineage/lineage.ts";
 import { verdict } from "../../lineage/verdict.ts";
 import type { JobJson } from "../../storage/archive/job-json.ts";
 import { withScheduled } from "../../workers/orders.ts";
@@ -57,11 +57,15 @@ export interface RetryRequest extends NonNullable<Call<"retryJob">["body"]> {
   readonly trace: TraceHeader;
   /** Set for a retry by the caller's id. A task may use a producer instead of its pass. */
   readonly caller?: "producer" | "task";
+  /** Starts only the undone tasks over, as the retry of a parent does with its children. */
+  readonly restartUndone?: boolean | undefined;
   /** Set in a bulk retry, which already holds the locks of the job. */
   readonly place?: PlaceInOrder;
   /** Called if the returned job is the retry that another request has created. */
   readonly onAlreadyRetried?: () => void;
 }
+
+export type BulkChoices = Pick<RetryRequest, "fromStart" | "restartUndone" | "unlessSuperseded">;
 
 export async function retry(
   context: ApiContext,
@@ -104,13 +108,12 @@ export async function retry(
 export async function checkBulkRetry(
   context: ApiContext,
   number: number,
-  fromStart: boolean | undefined,
+  choices: BulkChoices,
 ): Promise<string[]> {
   const source = await sourceOf(context, number);
   // Its held tasks are retried in place.
   if (!source.ended) return [];
-  const mode = modeOf({ fromStart });
-  const checks = { mode, unlessSuperseded: true, isRepeat: false, isBulk: true };
+  const checks = { ...choices, mode: modeOf(choices), isRepeat: false, isBulk: true };
   try {
     return await warningsOf(context, source, await checkedPlan(context, source, checks));
   } catch (error) {
@@ -125,7 +128,14 @@ async function sourceOf(context: ApiContext, number: number): Promise<JobJson> {
   return storedJob(context, number);
 }
 
-function modeOf({ fromStart, again, from, later }: Partial<RetryRequest>): RetryMode {
+function modeOf({
+  fromStart,
+  again,
+  from,
+  later,
+  restartUndone,
+}: Partial<RetryRequest>): RetryMode {
+  if (restartUndone) return { kind: "invoked" };
   const startsOver = fromStart === true || again === true;
   if (from === undefined && later !== undefined) {
     const hint = "Specify the step with --from, or omit --later.";
@@ -195,6 +205,7 @@ async function retryEnded(
     enqueued: isOnly ? { callerId, term, atWall, retries: number } : undefined,
     actor,
     unlessSuperseded,
+    replaces: checked.replaces,
   } as const;
   context.receipts.noteFormerJob(source);
   const { job, skipped } = await submitRetry(context, plan, submit, place);
@@ -235,7 +246,17 @@ async function checkedPlan(
   // The plan waits for a cancelled attempt, whose report may show that it has not started and needs no undo.
   const plan = await planRetry(master, source, tasks, mode);
   if (refusal) throw errorOfOwedUndo(source, refusal, request);
-  return { plan, mode, restarting: await checkChildren(master, plan), risks: warnings };
+  const keepsChildren = mode.kind === "resume" || mode.kind === "from";
+  const replaces = keepsChildren ? [] : unsuccessfulChildrenOf(lineage);
+  return { plan, mode, restarting: await checkChildren(master, plan), risks: warnings, replaces };
+}
+
+/** A job that starts over creates new children, so nobody needs to retry these (I20). They all go into one batch. */
+function unsuccessfulChildrenOf(lineage: Lineage): number[] {
+  return resumedChildrenOf(lineage)
+    .filter(({ state, isRetried }) => (state === "failed" || state === "cancelled") && !isRetried)
+    .slice(0, limits.sliceTasksMax)
+    .map(({ number }) => number);
 }
 
 /** A task would repeat a `stalled` request forever (T6), although it may be the undo itself, or occupy its slot. */
@@ -285,6 +306,7 @@ interface Retried {
   readonly restarting: readonly string[];
   /** The verdict's warnings. */
   readonly risks: readonly string[];
+  readonly replaces?: readonly number[];
 }
 
 async function warningsOf(

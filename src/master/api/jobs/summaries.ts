@@ -43,7 +43,20 @@ export async function handleJobCounts(
   for (const state of endStates) counts[state] = ended.states.includes(state) ? stored[state] : 0;
   for (const state of jobStates) if (!states.includes(state)) counts[state] = 0;
   const total = jobStates.reduce((sum, state) => sum + counts[state], 0);
-  return { total, states: counts, ...(phases && { phases }) };
+  const stillFailed = await countStillFailed(context, ended.terms, counts.failed);
+  return { total, states: counts, stillFailed, ...(phases && { phases }) };
+}
+
+/** Of the `failed` jobs that match the terms, counts those that no retry has replaced (I20). */
+export async function countStillFailed(
+  { master, searches }: ApiContext,
+  terms: readonly Term[],
+  failed: number,
+): Promise<number> {
+  if (failed === 0) return 0;
+  const replaced = { kind: "is", field: "replaced", not: true, values: ["true"] } as const;
+  const counts = await searches.run(() => master.archive.jobCounts([...terms, replaced]));
+  return Math.min(failed, counts.failed);
 }
 
 function liveCounts(state: State, terms: readonly Term[], states: readonly JobState[]) {
@@ -133,9 +146,10 @@ async function readFilter(context: ApiContext, filter: string | undefined) {
 }
 
 export async function handleQueueActivity(
-  { master, clock, searches }: ApiContext,
+  context: ApiContext,
   { query }: Call<"queueActivity">,
 ): Promise<QueueActivityView> {
+  const { master, clock, searches } = context;
   const namesOf = (state: State) => jobQueues(state).map(({ name }) => name);
   const named = query.queues?.split(",") ?? (await readState(master, namesOf)).sort();
   const all = [...new Set(named)];
@@ -143,10 +157,16 @@ export async function handleQueueActivity(
   const found = await searches.run(() =>
     master.archive.queueActivity({ queues, span: query.span, now: clock.wall() }),
   );
+  const stillFailed: number[] = [];
+  for (const { queue, totals } of found) {
+    const term = { kind: "is", field: "queue", not: false, values: [queue] } as const;
+    stillFailed.push(await countStillFailed(context, [term], totals.failed));
+  }
   // The current step may have no sample yet.
   const items = await readState(master, (state) =>
-    found.map((one) => ({
+    found.map((one, i) => ({
       ...one,
+      stillFailed: stillFailed[i],
       ready: one.ready?.with(-1, workInQueue(state, one.queue).tasks.ready),
     })),
   );

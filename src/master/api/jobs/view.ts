@@ -41,7 +41,7 @@ export function wholeJobView(job: Job): JobView {
 
 /** Like `jobView`, for a job in the archive. */
 export function viewOfRow(row: JobRow): JobView {
-  const { spec, supersededBy: _internal, ...record } = decodeJob(row.json);
+  const { spec, supersededBy: _superseded, replacedBy: _replaced, ...record } = decodeJob(row.json);
   return {
     ...record,
     ...commandOf(spec.code),

@@ -31,7 +31,10 @@ export async function handleCancelNamedJob(
   const pinned = await pinnedJob(context, call, found.number);
   const { id: job } =
     pinned === found.number ? found : await seeJob(context, pinned, jobView, viewOfRow);
-  return handleCancelJob(context, { ...call, params: { job } });
+  const view = await handleCancelJob(context, { ...call, params: { job } });
+  if (view.state !== "failed" || view.cancelledAfterFailure || !view.retriedBy) return view;
+  // A retry has taken over the id since the lookup, and the caller means that work too.
+  return handleCancelJob(context, { ...call, params: { job: view.retriedBy } });
 }
 
 /** A repeat of this request finds the retry under the id, and must not take it for the job to retry (I3). */

@@ -18,7 +18,7 @@ const shownMax = 10;
 export async function undosOfJob(master: Master, view: JobView): Promise<Pick<JobView, "undos">> {
   const { id, number, counts } = view;
   if (counts.failed + counts.cancelled === 0) return {};
-  const open = await readState(master, (state) => openUndos(state, number));
+  const open = await readState(master, (state) => openUndos(state, number, shownMax));
   if (open.total === 0 && !(await mayHaveUndos(master, number))) return {};
   const terms = [{ kind: "is", field: "undoOf", not: false, values: [id] }] as const;
   const query = { terms, states: ["succeeded"], order: "oldest", limit: shownMax } as const;
@@ -39,12 +39,12 @@ export async function undosOfJob(master: Master, view: JobView): Promise<Pick<Jo
 }
 
 /** Failed ones come first, because they need a person. */
-function openUndos(state: State, number: number): NonNullable<JobView["undos"]> {
+export function openUndos(state: State, number: number, limit = Infinity) {
   const job = state.jobs.get(number);
   if (!job || !owesUndo(job)) return { total: 0, items: [] };
   const all = [...allSteps(job)].flatMap(({ task, undo }) => (undo ? { task, undo } : []));
   const first = all.toSorted((a, b) => +(b.undo.kind === "failed") - +(a.undo.kind === "failed"));
-  const items = first.slice(0, shownMax).map(({ task, undo }) => viewOf(state, job, task, undo));
+  const items = first.slice(0, limit).map(({ task, undo }) => viewOf(state, job, task, undo));
   return { total: all.length, items };
 }
 

@@ -16,6 +16,7 @@
 //
 // sqlite-archive.ts is the implementation. Tests compare it with a reference implementation in memory.
 
+import type { CancelledLate } from "../../../core/ids/entries.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import type { JobId, JobNumber, TaskNumber } from "../../../protocol/ids.ts";
 import type { EndState, Labels } from "../../../protocol/model.ts";
@@ -144,6 +145,7 @@ export type ArchiveEvent =
   | JobClosedLate
   | JobRetired
   | JobTakenOver
+  | JobCancelledLate
   | Noted;
 
 export interface JobAdded {
@@ -201,12 +203,14 @@ export interface JobEnded {
   readonly facts: JobFacts;
 }
 
-/** The job with the id `by` retries this one, or reuses its caller's id. */
+/** The job with the id `by` retries or replaces this one, or reuses its caller's id. */
 export interface JobTakenOver {
-  readonly kind: "retried" | "idReused";
+  readonly kind: "retried" | "replaced" | "idReused";
   readonly job: JobNumber;
   readonly by: JobId;
 }
+
+export type JobCancelledLate = Omit<CancelledLate, "v">;
 
 /** An ended job is no longer incomplete (K1). */
 export interface JobClosedLate extends Pick<JobFacts, "progress"> {

@@ -45,6 +45,32 @@ export const namedCases: readonly ArchiveCase[] = [
     },
   },
   {
+    name: "a retired job keeps a late cancel, and every kind of retry replaces it",
+    async run({ open }) {
+      await using archive = await open();
+      const failed = [1, 2, 3].flatMap((job) => [jobEvent(job), endEvent(job, "failed")]);
+      archive.add(1, noon, [...failed, { kind: "retired", job: 3 }]);
+      const numbers = async (field: string, not = false) => {
+        const created = { kind: "after", field: "created", not: false, at: 0 } as const;
+        const terms = [{ kind: "is", field, not, values: ["true"] } as const, created];
+        const { items, total } = await archive.jobs({ terms, order: "oldest", limit: 9 });
+        equal(total, items.length);
+        return items.map(({ number }) => number);
+      };
+      deepEqual(await numbers("replaced", true), [1, 2, 3]);
+      archive.add(2, noon, [
+        { kind: "retried", job: 1, by: "a" },
+        { kind: "replaced", job: 2, by: "b" },
+        { kind: "cancelledLate", job: 3, cancel: { wall: 0, said: "refunded" } },
+      ]);
+      deepEqual(await numbers("retried"), [1]);
+      deepEqual(await numbers("replaced"), [1, 2]);
+      deepEqual(await numbers("replaced", true), [3]);
+      const [job] = (await archive.job(3)).map(({ json }) => decodeJob(json));
+      deepEqual(job?.cancelledAfterFailure, { at: "1970-01-01T00:00:00.000Z", reason: "refunded" });
+    },
+  },
+  {
     name: "a deleted job supersedes the nearest remaining job with its unique name, however far back",
     async run({ open }) {
       await using archive = await open();

@@ -6,6 +6,7 @@
 
 import { countsOf, jobStateOf } from "../../../core/explain/job-status.ts";
 import { stoppedText } from "../../../core/explain/stopped.ts";
+import type { LateCancel } from "../../../core/ids/entries.ts";
 import { labelsOf, rareOf, specFrom, type OwnFields } from "../../../core/jobs/kinds.ts";
 import type { Job, JobSettings } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
@@ -75,12 +76,15 @@ export interface JobRecord {
   readonly callerId?: string;
   readonly retriedBy?: string;
   readonly idReusedBy?: string;
+  readonly cancelledAfterFailure?: { readonly at: string; readonly reason?: string } | undefined;
 }
 
 export interface JobJson extends JobRecord {
   readonly spec: JobSpec;
   /** A later job with its unique name that has been deleted, so that no search finds it anymore (I14). */
   readonly supersededBy?: string | undefined;
+  /** The latest retry that does its work again, unless that is `retriedBy` (I20). */
+  readonly replacedBy?: string | undefined;
 }
 
 /** This runs in the master's loop, twice for each job. */
@@ -98,6 +102,7 @@ export function factsOf(job: Job): JobFacts {
 /** The fields that name the job which has taken over from this one, by how it has. */
 export const takeoverFields = {
   retried: "retriedBy",
+  replaced: "replacedBy",
   idReused: "idReusedBy",
   superseded: "supersededBy",
 } as const;
@@ -107,9 +112,20 @@ export function withTakeover(json: string, kind: keyof typeof takeoverFields, by
   return JSON.stringify({ ...(JSON.parse(json) as object), [takeoverFields[kind]]: by });
 }
 
-/** The last four are no part of the spec. */
-type StoredOwn = OwnFields &
-  Pick<JobJson, "callerId" | "retriedBy" | "idReusedBy" | "supersededBy">;
+/** Adds the cancel of a failed job to its `own`, or to its JSON. */
+export function withLateCancel(json: string, cancel: LateCancel): string {
+  return JSON.stringify({ ...(JSON.parse(json) as object), ...lateCancelOf(cancel) });
+}
+
+function lateCancelOf({ wall, said }: LateCancel): Pick<JobRecord, "cancelledAfterFailure"> {
+  const at = new Date(wall).toISOString();
+  return { cancelledAfterFailure: { at, ...(said !== undefined && { reason: said }) } };
+}
+
+type TakeoverField = (typeof takeoverFields)[keyof typeof takeoverFields];
+
+/** Only `OwnFields` are part of the spec. */
+type StoredOwn = OwnFields & Pick<JobJson, "callerId" | "cancelledAfterFailure" | TakeoverField>;
 
 /** What a job adds to the archive's size, without its kind, inputs and outcomes. The constant is measured. */
 export function bytesOfJob({ own, labels }: Pick<JobFacts, "own" | "labels">): number {
@@ -128,6 +144,8 @@ export function encodeJob(number: number, facts: JobFacts): string {
     retriedBy,
     idReusedBy,
     supersededBy,
+    replacedBy,
+    cancelledAfterFailure,
     ...fields
   } = JSON.parse(facts.own) as StoredOwn;
   const own = { ...fields, labels: labelsOf(facts) };
@@ -136,7 +154,8 @@ export function encodeJob(number: number, facts: JobFacts): string {
   const job = { id, number, spec, createdWall, callerId, retriedBy, idReusedBy };
   const record = recordOf(job, spec.labels, JSON.parse(facts.progress) as Progress);
   // Spreading the record would take longer than building it.
-  return JSON.stringify(Object.assign(record, { spec, supersededBy }) satisfies JobJson);
+  const more = { spec, supersededBy, replacedBy, cancelledAfterFailure };
+  return JSON.stringify(Object.assign(record, more) satisfies JobJson);
 }
 
 export function decodeJob(json: string): JobJson {
@@ -146,7 +165,8 @@ export function decodeJob(json: string): JobJson {
 }
 
 export function jobRecord(job: Job): JobRecord {
-  return recordOf(job, labelsOf(job), progressOf(job));
+  const record = recordOf(job, labelsOf(job), progressOf(job));
+  return job.lateCancel ? { ...record, ...lateCancelOf(job.lateCancel) } : record;
 }
 
 function progressOf(job: Job): Progress {

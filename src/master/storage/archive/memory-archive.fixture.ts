@@ -198,7 +198,9 @@ export class MemoryArchive extends MemoryTasks implements Archive {
         return;
       }
       case "retried":
+      case "replaced":
       case "idReused":
+      case "cancelledLate":
       case "closedLate":
       case "retired":
         return amendRow(this.#jobs, event);

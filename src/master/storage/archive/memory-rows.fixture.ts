@@ -8,7 +8,8 @@ import { decodeJob, type JobFacts, type JobJson } from "./job-json.ts";
 import { isTrait, traitsOf } from "./job-traits.ts";
 import { appOfJob } from "../../../core/apps/scope.ts";
 import { supersededBy, type Superseded } from "./namesakes.ts";
-import { withTakeover } from "./job-json.ts";
+import type { JobCancelledLate } from "./archive.ts";
+import { withLateCancel, withTakeover } from "./job-json.ts";
 import type { JobClosedLate, JobRetired, JobTakenOver } from "./archive.ts";
 
 export interface Job {
@@ -34,6 +35,10 @@ export function valueOf(row: JobRow, field: string): FieldValue {
   if (field === "callerId") return jobOf(row).callerId;
   if (field === "app") return appOfJob(jobOf(row).spec);
   if (field === "retried") return String(jobOf(row).retriedBy !== undefined);
+  if (field === "replaced") {
+    const { retriedBy, replacedBy } = jobOf(row);
+    return String((retriedBy ?? replacedBy) !== undefined);
+  }
   if (field === "retryOf") return jobOf(row).retryOf;
   if (isTrait(field)) return traitsOf(jobOf(row).spec)[field];
   const { queue, task, by, created, ended } = row;
@@ -69,12 +74,14 @@ export function markSuperseded(jobs: ReadonlyMap<number, Job>, deleted: number):
 
 export function amendRow(
   jobs: ReadonlyMap<number, Job>,
-  event: JobTakenOver | JobClosedLate | JobRetired,
+  event: JobTakenOver | JobCancelledLate | JobClosedLate | JobRetired,
 ): void {
   if ("by" in event) return takeOver(jobs, event);
   const job = jobs.get(event.job);
   if (!job) return;
-  if (event.kind === "closedLate") {
+  if (event.kind === "cancelledLate") {
+    job.row = { ...job.row, json: withLateCancel(job.row.json, event.cancel) };
+  } else if (event.kind === "closedLate") {
     const json = JSON.stringify({ ...decodeJob(job.row.json), incomplete: undefined });
     job.row = { ...job.row, json };
   } else job.row = { ...job.row, retired: true };

@@ -57,7 +57,8 @@ export async function submitRetry(
   // If this master fails between two parts, the retry must not succeed without the rest.
   const ifClientGone = first.done ? request.spec.ifClientGone : "cancel";
   const spec = { ...plannedSpec(request.spec, plan), after, ifClientGone };
-  const decision = { ...request, spec, open: !first.done, parts: first.items, archived };
+  const replaces = [source.number, ...(request.replaces ?? [])];
+  const decision = { ...request, replaces, spec, open: !first.done, parts: first.items, archived };
   const bytes = first.items.reduce((sum, { size }) => sum + size, JSON.stringify(spec).length);
   const blocker = place && (await place.reached);
   if (blocker) throw blocker;

@@ -25,6 +25,8 @@ export interface Measure {
   readonly version: string;
   /** For a failure: the job's id. */
   readonly id: string;
+  /** For a manual retry: the id of its original. */
+  readonly retryOf?: string | undefined;
   /**
    * How far the job has got, as a number of step records. A suspension counts all of them. A failed attempt counts
    * them up to the end of its last wait, because later ones may only handle the failure.
@@ -68,7 +70,8 @@ function measure(state: State, job: Job, effect: Measured, measures: Measure[]):
     const id = kind === "failed" || kind === "attemptFailed" ? job.id : "";
     const position = positionOf(job, effect, kind);
     const { task } = job.spec;
-    measures.push({ kind, task, job: job.number, count, micros, version, id, position });
+    const retryOf = job.spec.retryOf ?? undefined;
+    measures.push({ kind, task, job: job.number, count, micros, version, id, retryOf, position });
   };
   if (effect.kind === "jobCreated") add("enqueued");
   else if (effect.kind === "jobEnded") {

@@ -54,10 +54,12 @@ export function noRecentJobs(): RecentJobs {
 
 /** Returns whether `recent` has changed. */
 export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number): boolean {
-  const { kind, job, version, id, position } = measure;
+  const { kind, job, version, id, retryOf, position } = measure;
   if (kind === "enqueued" || kind === "started" || kind === "succeeded") return false;
   if (isNoNews(recent, measure, wall)) return false;
   if (version !== "" && version !== recent.version) noteVersion(recent, version);
+  // A manual retry stands for its original, as another attempt would (I20).
+  if (retryOf) recent.jobs = recent.jobs.filter((one) => one.id !== retryOf);
   const at = recent.jobs.findIndex((one) => one.job === job);
   const [before] = at < 0 ? [] : recent.jobs.splice(at, 1);
   if (kind === "failed") recent.jobs.push({ ...before, job, wall, state: "failed", id });

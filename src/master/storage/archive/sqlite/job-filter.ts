@@ -6,8 +6,8 @@ import { namePattern } from "../../../../protocol/ids.ts";
 import { hashOfCallerId, hashOfValue, inHashes, numberOfKey, spanJobs } from "./job-hashes.ts";
 import { storedStates } from "./job-row.ts";
 
-/** The places of fields in the text of a group. */
-const groupFields = ["queue", "task", "by", "child", "app", "retried"];
+/** The places of fields in the text of a group. `replaced` shares that of `retried`. */
+const groupFields = ["queue", "task", "by", "child", "app", "retried", "replaced"];
 
 /** The paths of traits in a job's own fields. */
 const traitPaths: Readonly<Record<string, string>> = {
@@ -70,6 +70,7 @@ export class JobFilter {
     }
     const among = () => `IN (${term.values.map((value) => this.#bind(value)).join(", ")})`;
     if (field === "app") return ofApp(among());
+    if (field === "replaced") return `text ->> ${groupFields.indexOf("retried")} IS NOT NULL`;
     if (groupFields.includes(field)) return `text ->> ${groupFields.indexOf(field)} ${among()}`;
     if (field in traitPaths) return `own ->> '${traitPaths[field]}' ${among()}`;
     if (field === "error") return `error ${among()}`;

@@ -8,9 +8,10 @@
 
 import type { JobSpec, Labels } from "../../../../protocol/model.ts";
 import type { Agreed, InputsAdded, JobAdded, JobEnded, JobRow } from "../archive.ts";
-import type { JobTakenOver, OutcomesRecorded, PruneQuery } from "../archive.ts";
+import type { JobCancelledLate, JobTakenOver, OutcomesRecorded, PruneQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
-import { bytesOfOldJob, encodeJob, withTakeover, type JobFacts } from "../job-json.ts";
+import { bytesOfOldJob, encodeJob, withLateCancel, withTakeover } from "../job-json.ts";
+import type { JobFacts, JobJson } from "../job-json.ts";
 import { ownOfStored, ownTraits } from "../job-traits.ts";
 import type { JobsKnown, KnownJob } from "../timeline/timeline-builder.ts";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
@@ -37,8 +38,11 @@ type Group = readonly [
   by: string,
   child: "true" | null,
   app?: string | null,
-  retried?: "true",
+  retried?: Retried,
 ];
+
+/** "true" if the job has `retriedBy`, and "replaced" if it has only `replacedBy`. */
+type Retried = "true" | "replaced";
 
 /** The texts of the groups that the new jobs of a kind are in, and their app. */
 type GroupsOfKind = Readonly<Record<"child" | "other", string> & { app: string | null }>;
@@ -161,21 +165,30 @@ export class JobTable implements JobsKnown {
   takenOver({ kind, job, by }: JobTakenOver | Superseded): void {
     const row = this.#change(job);
     if (row) row.own = withTakeover(row.own, kind, by);
-    if (kind === "retried") this.setRetried(job, true);
+    if (kind === "retried" || kind === "replaced") this.regroup(job);
   }
 
-  /** Moves a job into or out of the group of those that have been retried. */
-  setRetried(job: number, isRetried: boolean): void {
+  cancelledLate({ job, cancel }: JobCancelledLate): void {
+    const row = this.#change(job);
+    if (row) row.own = withLateCancel(row.own, cancel);
+  }
+
+  /** Moves a job to the group that says whether it has been retried. */
+  regroup(job: number): void {
     const row = this.#change(job);
     if (!row) return;
+    // `withTakeover` wrote these fields.
+    const { retriedBy, replacedBy } = JSON.parse(row.own) as Partial<JobJson>;
+    const retried: Retried[] = retriedBy ? ["true"] : replacedBy ? ["replaced"] : [];
     const before = this.#groups.get(row.job_group);
     const [queue, task, by, child] = before.value;
     const app = row.kind === null ? null : this.#kinds.get(row.kind).value.app;
-    const text = JSON.stringify([queue, task, by, child, app, ...(isRetried ? ["true"] : [])]);
+    const text = JSON.stringify([queue, task, by, child, app, ...retried]);
     const group = this.#groups.use(text);
     this.#groups.count(before, row.state, -1);
     this.#groups.count(group, row.state, 1);
     row.job_group = group.id;
+    this.hashes.changed(row);
   }
 
   retire(job: number): void {
@@ -381,7 +394,7 @@ export class JobTable implements JobsKnown {
     const [queue, task, by] = this.#groups.get(row.job_group).value;
     const json =
       row.kind === null
-        ? (this.#old.get(row.number)?.json ?? "")
+        ? withCancelOf(row.own, this.#old.get(row.number)?.json ?? "")
         : encodeJob(row.number, { ...row, spec: this.#kinds.get(row.kind).text });
     return toJobRow(row, { queue, task, by, json });
   }
@@ -468,6 +481,13 @@ export class JobTable implements JobsKnown {
     if (spilled) this.#statements.leave.run(number);
     return number;
   }
+}
+
+/** The JSON that an old version has stored is never rewritten, so it lacks a later cancel. */
+function withCancelOf(own: string, json: string): string {
+  const { cancelledAfterFailure } = JSON.parse(own) as Partial<JobJson>;
+  if (!cancelledAfterFailure) return json;
+  return JSON.stringify({ ...(JSON.parse(json) as object), cancelledAfterFailure });
 }
 
 function groupsOfKind(spec: string): GroupsOfKind {

@@ -216,8 +216,11 @@ export class ArchiveStore {
       case "jobEnded":
         return this.jobs.end(event, index, wall);
       case "retried":
+      case "replaced":
       case "idReused":
         return this.jobs.takenOver(event);
+      case "cancelledLate":
+        return this.jobs.cancelledLate(event);
       case "closedLate":
         return this.jobs.setProgress(event.job, event.progress);
       case "retired":

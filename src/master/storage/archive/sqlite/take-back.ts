@@ -31,8 +31,8 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
     return db.prepare(sql).all(to.nextJob) as { number: number }[];
   };
   undoTakeovers(takeoverFields.idReused);
-  for (const { number } of undoTakeovers(takeoverFields.retried))
-    store.jobs.setRetried(number, false);
+  const retried = [takeoverFields.retried, takeoverFields.replaced].flatMap(undoTakeovers);
+  for (const { number } of retried) store.jobs.regroup(number);
   // The numbers of later jobs will be reused, so nothing of these jobs may be left.
   store.jobs.removeFrom(to.nextJob);
   while (store.clearSlice(sliceRows));

@@ -6,6 +6,7 @@
 //   event   a kind byte, then its fields: varints, length-prefixed bytes, and the lengths of texts
 //   spec    its place in the list of specs that both sides keep, and its text, which is empty if it is known
 
+import type { LateCancel } from "../../../../core/ids/entries.ts";
 import type { EndState } from "../../../../protocol/model.ts";
 import type { StepRecord } from "../../../../protocol/model/steps.ts";
 import { endStates } from "../../../../protocol/model.ts";
@@ -69,6 +70,8 @@ const kinds = [
   "note",
   "measures",
   "closedLate",
+  "replaced",
+  "cancelledLate",
 ] as const;
 
 /** Encoded batches. `text` is all their texts, one after the other. */
@@ -148,8 +151,11 @@ export class PackWriter {
         out.byte(endStates.indexOf(event.state));
         return this.#facts(event.facts);
       case "retried":
+      case "replaced":
       case "idReused":
         return this.#string(event.by);
+      case "cancelledLate":
+        return this.#string(JSON.stringify(event.cancel));
       case "closedLate":
         return this.#string(event.progress);
       case "retired":
@@ -170,7 +176,7 @@ export class PackWriter {
 
   #measures(measures: readonly Measure[]): void {
     this.#out.varint(measures.length);
-    for (const { kind, task, job, count, micros, version, id, position } of measures) {
+    for (const { kind, task, job, count, micros, version, id, retryOf, position } of measures) {
       this.#out.byte(measureKinds.indexOf(kind));
       this.#string(task);
       this.#out.varint(job);
@@ -178,6 +184,7 @@ export class PackWriter {
       this.#whole(micros);
       this.#string(version);
       this.#string(id);
+      this.#string(retryOf ?? "");
       this.#out.varint(position);
     }
   }
@@ -290,8 +297,11 @@ export class PackReader {
       case "jobEnded":
         return { kind, job, state: endStateAt(from.byte()), facts: this.#facts() };
       case "retried":
+      case "replaced":
       case "idReused":
         return { kind, job, by: this.#string() };
+      case "cancelledLate":
+        return { kind, job, cancel: JSON.parse(this.#string()) as LateCancel };
       case "closedLate":
         return { kind, job, progress: this.#string() };
       case "retired":
@@ -329,6 +339,7 @@ export class PackReader {
         micros: this.#in.varint(),
         version: this.#name(),
         id: this.#name(),
+        retryOf: this.#name() || undefined,
         position: this.#in.varint(),
       });
     }

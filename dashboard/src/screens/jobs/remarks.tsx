@@ -1,0 +1,35 @@
+// Lists what a bulk action says about single jobs: why it skips them, and what it warns of.
+
+import { Link } from "@tanstack/react-router";
+import { count, shortId } from "../../../../src/protocol/text.ts";
+
+export interface Remark {
+  readonly id: string;
+  readonly kind?: string;
+  readonly message?: string | undefined;
+  readonly warnings?: readonly string[] | undefined;
+}
+
+const shownMax = 100;
+
+export function Remarks({ remarks }: { readonly remarks: readonly Remark[] }) {
+  const lines = remarks.flatMap(({ id, kind, message, warnings = [] }) =>
+    [...(message === undefined ? [] : [message]), ...warnings.map((one) => `Warning: ${one}`)].map(
+      (text) => ({ id, kind, text }),
+    ),
+  );
+  if (lines.length === 0) return null;
+  return (
+    <ul className="outcomes" aria-label="Remarks on single jobs">
+      {lines.slice(0, shownMax).map(({ id, kind, text }) => (
+        <li key={id + text}>
+          <Link to="/jobs/$job" params={{ job: id }} target="_blank">
+            <code>{shortId(id)}</code>
+          </Link>
+          {kind === undefined ? "" : ` (${kind})`} {text}
+        </li>
+      ))}
+      {lines.length > shownMax ? <li>and {count(lines.length - shownMax)} more</li> : null}
+    </ul>
+  );
+}

@@ -1,0 +1,32 @@
+// How the command line and the dashboard sum up a recovery.
+
+import { plural } from "../protocol/text.ts";
+import type { RecoveredUndo, Recovery } from "./recovery.ts";
+
+export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
+  if (undos.length + jobs.length === 0) return "No matching job needs a retry.";
+  const undosThat = (...outcomes: RecoveredUndo["outcome"][]) =>
+    undos.filter(({ outcome }) => outcomes.includes(outcome)).length;
+  const retried = jobs.filter(({ ok }) => ok);
+  const restarted = retried.filter(({ undone }) => undone).length;
+  const resumed = retried.length - restarted;
+  const skipped = jobs.length - retried.length;
+  const parts: readonly (readonly [number, (n: number) => string])[] = dryRun
+    ? [
+        [undosThat("planned"), (n) => `retry ${plural(n, "undo")}`],
+        [undosThat("unfinished"), (n) => `wait for ${plural(n, "unfinished undo")}`],
+        [restarted, (n) => `start ${plural(n, "undone job")} over`],
+        [resumed, (n) => `resume ${plural(n, "job")}`],
+        [undosThat("refused"), (n) => `skip ${plural(n, "undo")}`],
+        [skipped, (n) => `skip ${plural(n, "job")}`],
+      ]
+    : [
+        [undosThat("succeeded"), (n) => `${plural(n, "undo")} succeeded`],
+        [restarted, (n) => `${plural(n, "undone job")} started over`],
+        [resumed, (n) => `${plural(n, "job")} resumed`],
+        [undosThat("failed", "unfinished", "refused"), (n) => `${plural(n, "undo")} still owed`],
+        [skipped, (n) => `${plural(n, "job")} skipped`],
+      ];
+  const text = parts.flatMap(([n, say]) => (n > 0 ? say(n) : [])).join(", ");
+  return `${dryRun ? "Would " : ""}${text}.`;
+}

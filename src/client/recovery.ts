@@ -1,0 +1,212 @@
+// Recovers from an outage (I21). The producer, the CLI and the dashboard all get the order from this file:
+//
+// 1. A dry run turns the selection into a plan. Only the jobs in that plan are changed.
+// 2. Each failed undo that these jobs need is retried once, and all their undos are awaited.
+// 3. The jobs are retried, oldest first. None starts earlier, because it could take a held key ahead of an undo.
+//
+// The master checks each retry when it is made, and skips a job that has one. So nothing here needs to be remembered,
+// and a recovery that was interrupted is simply run again.
+
+import { SkeinError } from "../protocol/errors.ts";
+import { unknownField } from "../protocol/old-messages.ts";
+import type { BulkItem, BulkView, OwedUndoView } from "../protocol/routes/bulk-view.ts";
+import { inParts, jobsAtOnce, type AskBulk } from "./bulk-parts.ts";
+import { pause } from "./wait.ts";
+
+export type Selection = { readonly filter: string } | { readonly ids: readonly string[] };
+
+export interface RecoveryChoices {
+  readonly restartUndone?: boolean | undefined;
+  readonly overtakenUndos?: boolean | undefined;
+}
+
+/** What has become of one undo, or in a plan what will. */
+export interface RecoveredUndo {
+  /** The job that it undoes. */
+  readonly undoOf: string;
+  readonly task: number;
+  /** The undo's job, or its latest retry. It is null if the undo has not started. */
+  readonly jobId: string | null;
+  /** `planned` occurs only in a dry run. `refused` means that it was not retried. */
+  readonly outcome: "planned" | "succeeded" | "failed" | "unfinished" | "refused";
+  /** Why it is still owed. */
+  readonly message?: string | undefined;
+  readonly warnings?: string[] | undefined;
+  /** It is retried only with `overtakenUndos`. */
+  readonly overtaken?: true | undefined;
+}
+
+export interface Recovery {
+  readonly dryRun: boolean;
+  readonly undos: RecoveredUndo[];
+  /** Oldest first, without the undos. */
+  readonly jobs: BulkItem[];
+  readonly note?: string | undefined;
+}
+
+export interface RecoveryPlan extends Recovery {
+  readonly choices: RecoveryChoices;
+  /** The selected jobs and undos that need an undo to succeed. */
+  readonly owing: readonly string[];
+}
+
+export interface RecoveryWait {
+  /** After this time, the jobs whose undos have not finished are left for the next recovery. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Called before each pause, with the number of undos that have not finished. */
+  readonly onWait?: (undos: number) => void;
+}
+
+const notFinished = "It has not finished.";
+const usualTimeoutMs = 300_000;
+const firstPauseMs = 50;
+const pauseMsMax = 2_000;
+
+/** Changes nothing. */
+export async function planRecovery(
+  send: AskBulk,
+  selection: Selection,
+  { restartUndone, overtakenUndos }: RecoveryChoices,
+): Promise<RecoveryPlan> {
+  const choices = { restartUndone, overtakenUndos };
+  const ask = asking(send, { ...choices, dryRun: true });
+  const { items, note } = await ("ids" in selection
+    ? askAbout(ask, selection.ids)
+    : inParts((part) => ask({ ...selection, ...part })));
+  const owed = undosOf(items);
+  const retries = await retryFailed(ask, owed.values());
+  const undos = [...owed.values()].map((undo) => reportOf(undo, retries, "planned"));
+  const stuck = new Set(undos.filter(({ outcome }) => outcome === "refused").map(keyOfReport));
+  const jobs = items.filter(({ isUndo }) => !isUndo).map((job) => unlessStuck(job, stuck));
+  return { dryRun: true, undos, jobs, note, choices, owing: owingAmong(items) };
+}
+
+export async function runRecovery(
+  send: AskBulk,
+  plan: RecoveryPlan,
+  wait: RecoveryWait,
+): Promise<Recovery> {
+  const ask = asking(send, plan.choices);
+  const undos = await finishUndos(ask, plan, wait);
+  const { items } = await askAbout(
+    ask,
+    plan.jobs.map(({ id }) => id),
+  );
+  return { dryRun: false, undos, jobs: items, note: plan.note };
+}
+
+/** An undo may itself need the undo of its child, so each round retries those that have become possible. */
+async function finishUndos(
+  ask: AskBulk,
+  plan: RecoveryPlan,
+  { timeoutMs = usualTimeoutMs, signal, onWait }: RecoveryWait,
+): Promise<RecoveredUndo[]> {
+  const end = performance.now() + timeoutMs;
+  const reports = new Map(plan.undos.map((report) => [keyOfReport(report), report]));
+  /** By `keyOf`. An undo that fails again is not retried a second time. */
+  const retries = new Map<string, BulkItem>();
+  let { owing } = plan;
+  for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
+    const { items } = await askAbout((body) => ask({ ...body, dryRun: true }), owing);
+    owing = owingAmong(items);
+    const owed = undosOf(items);
+    const untried = [...owed].flatMap(([key, undo]) => (retries.get(key)?.ok ? [] : [undo]));
+    for (const [key, item] of await retryFailed(ask, untried)) retries.set(key, item);
+    for (const [key, report] of reports)
+      if (!owed.has(key)) reports.set(key, succeeded(report, retries.get(key)));
+    for (const [key, undo] of owed) reports.set(key, reportOf(undo, retries, "unfinished"));
+    const all = [...reports.values()];
+    const unfinished = all.filter(({ outcome }) => outcome === "unfinished").length;
+    const leftMs = end - performance.now();
+    if (unfinished === 0 || leftMs <= 0) return all;
+    onWait?.(unfinished);
+    await pause(Math.min(pauseMs, leftMs), signal);
+  }
+}
+
+/** Returns the responses by `keyOf`. There is none for an undo that somebody else has just retried. */
+async function retryFailed(ask: AskBulk, undos: Iterable<OwedUndoView>) {
+  const keys = new Map<string, string>();
+  for (const undo of undos)
+    if (undo.state === "failed" && undo.job) keys.set(undo.job, keyOf(undo));
+  const { items } = await askAbout(ask, [...keys.keys()]);
+  return new Map(items.map((item) => [keys.get(item.id) ?? "", item]));
+}
+
+function reportOf(
+  undo: OwedUndoView,
+  retries: ReadonlyMap<string, BulkItem>,
+  underway: "planned" | "unfinished",
+): RecoveredUndo {
+  const { of: undoOf, task, job, state, waitsFor } = undo;
+  const retry = retries.get(keyOf(undo));
+  const report = { undoOf, task, jobId: job, warnings: retry?.warnings };
+  if (state === "cancelled") {
+    const message = "It was cancelled, so it is retried only by its id.";
+    return { ...report, outcome: "refused", message };
+  }
+  if (state !== "failed") {
+    const message = waitsFor ? `It is waiting for ${waitsFor}.` : notFinished;
+    return { ...report, outcome: "unfinished", message };
+  }
+  if (retry?.ok && retry.id !== job)
+    return { ...report, outcome: "failed", message: "Its retry has failed too." };
+  if (retry?.ok === false && retry.id === job)
+    return { ...report, outcome: "refused", message: retry.message, overtaken: retry.overtaken };
+  if (underway === "planned") return { ...report, outcome: underway };
+  return { ...report, jobId: retry?.job ?? job, outcome: underway, message: notFinished };
+}
+
+function succeeded(
+  { undoOf, task, jobId }: RecoveredUndo,
+  retry: BulkItem | undefined,
+): RecoveredUndo {
+  const { job = jobId, warnings } = retry ?? {};
+  return { undoOf, task, jobId: job, outcome: "succeeded", warnings };
+}
+
+/** The master's dry run assumes that a job's undos will succeed. */
+function unlessStuck(job: BulkItem, stuck: ReadonlySet<string>): BulkItem {
+  const undo = job.undos?.find((one) => stuck.has(keyOf(one)));
+  if (!job.ok || !undo) return job;
+  const message = `It needs the undo of job ${undo.of}, which will not be retried.`;
+  return { ...job, ok: false, code: "conflict", message };
+}
+
+function asking(send: AskBulk, common: object): AskBulk {
+  return (body) =>
+    send({ recover: true, ...common, ...body }).catch((cause: unknown) => {
+      if (unknownField(cause) === undefined) throw cause;
+      const hint = "Upgrade all masters. Until then, retry the failed undos and then the jobs.";
+      throw new SkeinError("not_yet", "A recovery needs masters of 0.10.0 or later.", {
+        hint,
+        cause,
+      });
+    });
+}
+
+async function askAbout(ask: AskBulk, ids: readonly string[]) {
+  const parts: BulkView[] = [];
+  for (let from = 0; from < ids.length; from += jobsAtOnce)
+    parts.push(await ask({ ids: ids.slice(from, from + jobsAtOnce) }));
+  const note = parts.flatMap((part) => part.note ?? []).join(" ") || undefined;
+  return { items: parts.flatMap(({ items }) => items), note };
+}
+
+function undosOf(items: readonly BulkItem[]): Map<string, OwedUndoView> {
+  return new Map(items.flatMap(({ undos = [] }) => undos).map((undo) => [keyOf(undo), undo]));
+}
+
+function owingAmong(items: readonly BulkItem[]): string[] {
+  return items.filter(({ undos }) => undos).map(({ id }) => id);
+}
+
+/** It is the same for all retries of an undo. */
+function keyOf({ of, task }: Pick<OwedUndoView, "of" | "task">): string {
+  return `${of}/${task}`;
+}
+
+function keyOfReport({ undoOf, task }: RecoveredUndo): string {
+  return keyOf({ of: undoOf, task });
+}

@@ -1,0 +1,116 @@
+// Decides how a bulk request retries one job, and reports what a recovery needs to know about it (I21).
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { BulkItem, OwedUndoView } from "../../../protocol/routes/bulk-view.ts";
+import type { JobView } from "../../../protocol/views.ts";
+import { readState, toError } from "../../deciding/loop/propose.ts";
+import { ancestorsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts";
+import { verdict } from "../../lineage/verdict.ts";
+import { decodeJob } from "../../storage/archive/job-json.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { openUndos, undosOfJob } from "../records/undo-views.ts";
+import { tried } from "./bulk.ts";
+import type { Match } from "./list.ts";
+import { seeJob, storedJob } from "./lookup.ts";
+import type { BulkChoices } from "./retry.ts";
+import { jobView, viewOfRow } from "./view.ts";
+import { loadForRetry } from "./retrying/findings.ts";
+
+type Body = Call<"retryJobs">["body"];
+type Act = (how: BulkChoices) => Promise<Partial<BulkItem>>;
+
+/** Calls `act`, which retries the job or checks that it could, unless an undo rules that out for now. */
+export async function withFindings(
+  context: ApiContext,
+  match: Match,
+  body: Body,
+  act: Act,
+): Promise<BulkItem> {
+  const { fromStart, recover, restartUndone, overtakenUndos } = body;
+  const see = () => seeJob(context, match.number, jobView, viewOfRow);
+  if (!recover && !restartUndone && !overtakenUndos) {
+    // A plain retry reads nothing more, unless it is refused.
+    const item = await tried(match, () => act({ fromStart, unlessSuperseded: true }));
+    return item.code === "conflict" ? { ...item, ...(await marksOf(context, await see())) } : item;
+  }
+  const job = await see();
+  const marks = await marksOf(context, job);
+  const how = {
+    fromStart,
+    restartUndone: restartUndone && marks.undone,
+    unlessSuperseded: !(job.undoOf && overtakenUndos && !marks.cancelled),
+  };
+  // The held tasks of an unfinished job are retried in place, whatever becomes of its undos.
+  if (!recover || job.ended === null) return { ...(await tried(match, () => act(how))), ...marks };
+  const lineage = await loadForRetry(context.master, await storedJob(context, job.number));
+  const { own, needed } = await owedUndos(context, job, lineage);
+  const item = await tried(match, async () => {
+    const mayResume = !marks.undone || restartUndone;
+    if (needed.length === 0 && mayResume) return act(how);
+    const warnings = checkAfterUndos(lineage, how);
+    if (!mayResume) throw mustStartOver(job);
+    if (!body.dryRun) throw stillOwed(job, needed);
+    return warnings.length > 0 ? { warnings } : {};
+  });
+  const undos = [...needed, ...own];
+  const isOvertaken = !item.ok && !overtakenUndos && !marks.cancelled && hasOvertaker(lineage);
+  return {
+    ...item,
+    ...marks,
+    ...(undos.length > 0 && { undos }),
+    ...(job.undoOf && { isUndo: true, ...(isOvertaken && { overtaken: true }) }),
+  };
+}
+
+async function marksOf({ master }: ApiContext, job: JobView): Promise<Partial<BulkItem>> {
+  const { undos } = job.ended === null ? {} : await undosOfJob(master, job);
+  return { ...(undos && { undone: true }), ...(job.cancelledAfterFailure && { cancelled: true }) };
+}
+
+/** `needed` must succeed before the job is retried. If the job is an undo, `own` has its latest run. */
+function owedUndos({ master }: ApiContext, { undoOf }: JobView, lineage: Lineage) {
+  return readState(master, (state) => {
+    const undosOf = (of: string): OwedUndoView[] =>
+      openUndos(state, state.jobNumbers.get(of) ?? 0).items.map((undo) => ({ ...undo, of }));
+    return {
+      needed: sameWorkOf(lineage).flatMap(({ id }) => undosOf(id)),
+      own: undoOf ? undosOf(undoOf.job).filter(({ task }) => task === undoOf.task) : [],
+    };
+  });
+}
+
+/** Throws or warns as the retry would once all its undos had succeeded. */
+function checkAfterUndos(
+  lineage: Lineage,
+  { unlessSuperseded: isBulk = true }: BulkChoices,
+): string[] {
+  const action = { kind: "retry", startsOver: false, isBulk } as const;
+  const { refusal, isOwed, warnings } = verdict(lineage, action);
+  if (refusal && !isOwed) throw toError(refusal);
+  return [...warnings];
+}
+
+function hasOvertaker(lineage: Lineage): boolean {
+  const line = [lineage.job, ...ancestorsOf(lineage).map(({ job }) => job)];
+  return line.some(({ overtakenBy }) => overtakenBy !== undefined);
+}
+
+function mustStartOver({ id }: JobView): SkeinError {
+  return new SkeinError("conflict", `Job ${id} has an undo, so it can only start over.`);
+}
+
+function stillOwed({ id }: JobView, [first]: readonly OwedUndoView[]): SkeinError {
+  const undo = first?.of === id ? "its undo" : `the undo of the related job ${first?.of}`;
+  return new SkeinError(
+    "conflict",
+    `Job ${id} was not retried, because ${undo} has not succeeded.`,
+  );
+}
+
+/** A job that was submitted with its code may have any number of retries, but a recovery must be safe to repeat. */
+export async function hasRetry({ master }: ApiContext, { id }: Match): Promise<boolean> {
+  const terms = [{ kind: "is", field: "retryOf", not: false, values: [id] }] as const;
+  const [newest] = (await master.archive.jobs({ terms, order: "newest", limit: 1 })).items;
+  // A retry that was interrupted before it had all its tasks does not stand for the others.
+  return newest !== undefined && !decodeJob(newest.json).incomplete;
+}

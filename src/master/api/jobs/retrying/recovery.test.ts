@@ -1,0 +1,289 @@
+// Recoveries, cancels of failed jobs, and the counts of failures, through the API. The tests play the attempts of w1.
+
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { planRecovery, runRecovery } from "../../../../client/recovery.ts";
+import type { RecoveryChoices, RecoveryWait, Selection } from "../../../../client/recovery.ts";
+import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
+import { taskOrigin } from "../../../../core/steps/origin.ts";
+import { stepLabel } from "../../../../protocol/model/steps.ts";
+import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
+import { ApiWorld } from "../../api-world.fixture.ts";
+import { fail, jobsThat, running, succeed, viewOf } from "../flow-world.fixture.ts";
+import { specOfRow } from "../view.ts";
+
+let world: ApiWorld;
+beforeEach(async () => {
+  world = await ApiWorld.open();
+  const manifest = manifestOf(["mail", { name: "order", undo: true }]);
+  await world.register("w1", { cpu: 64_000, memory: 1e9 }, manifest);
+});
+afterEach(() => world[Symbol.asyncDispose]());
+
+async function enqueue(task: string, options = {}): Promise<string> {
+  const { json } = await world.post("/v1/enqueue", { jobs: [{ task, ...options }] });
+  return (json["items"] as [{ jobId: string }])[0].jobId;
+}
+
+async function failed(task: string, options = {}): Promise<string> {
+  const id = await enqueue(task, options);
+  await fail(world, id);
+  return id;
+}
+
+/** An order that has failed, and whose undo has failed too. */
+async function owing(options = {}): Promise<string> {
+  const id = await failed("order", options);
+  await fail(world, await undoOf(id));
+  return id;
+}
+
+async function invoked(parent: string, task: string): Promise<string> {
+  const spec = { task, code: { kind: "app" }, labels: { [stepLabel]: "ship" } };
+  const pass = await running(world, parent);
+  return String((await world.post("/v1/jobs", { spec, inputs: [1] }, pass)).json["id"]);
+}
+
+async function submitted(task: string, inputs: unknown[]): Promise<string> {
+  const spec = { task, code: { kind: "app" } };
+  return String((await world.post("/v1/jobs", { spec, inputs })).json["id"]);
+}
+
+const undoOf = async (id: string) => String((await jobsThat(world, `undoOf:${id}`))[0]);
+const unfinished = async () => (await jobsThat(world, "state:unfinished")).map(String).toReversed();
+const ask = async (body: object) =>
+  bulkSchema.parse((await world.post("/v1/jobs:retry", body)).json);
+const all = { filter: "queue:default" };
+const restart = { restartUndone: true };
+
+async function recover(selection: Selection, choices: RecoveryChoices, wait: RecoveryWait = {}) {
+  return runRecovery(ask, await planRecovery(ask, selection, choices), wait);
+}
+
+/** Ends the next undo that runs, once it is the only unfinished job. */
+async function endUndo(end: typeof succeed): Promise<string> {
+  await expect.poll(unfinished).toHaveLength(1);
+  const [undo = ""] = await unfinished();
+  expect((await viewOf(world, undo)).undoOf).toBeDefined();
+  await end(world, undo);
+  return undo;
+}
+
+/** What the step keys of a job's task are derived from. */
+async function keysOf(id = "", task = 0) {
+  const [row] = await world.archive.job(id);
+  return row && taskOrigin({ id, spec: specOfRow(row) }, task);
+}
+
+describe("a recovery", () => {
+  test("retries the failed undos before any job, and starts only the undone jobs over", async () => {
+    const [mail, order] = [await failed("mail"), await owing()];
+    const undo = await undoOf(order);
+    const plan = await planRecovery(ask, { filter: "task:mail,order" }, restart);
+    expect(plan).toMatchObject({
+      undos: [{ undoOf: order, jobId: undo, outcome: "planned" }],
+      jobs: [
+        { id: mail, ok: true },
+        { id: order, ok: true, undone: true },
+      ],
+    });
+    expect(await unfinished()).toEqual([]);
+    const recovery = runRecovery(ask, plan, {});
+    const again = await endUndo(succeed);
+    const { undos, jobs } = await recovery;
+    expect(undos).toMatchObject([{ jobId: again, outcome: "succeeded" }]);
+    expect(jobs.map(({ job }) => job)).toEqual(await unfinished());
+    expect(await keysOf(again)).toEqual(await keysOf(undo));
+    expect(await keysOf(jobs[0]?.job)).toEqual(await keysOf(mail));
+    expect(await keysOf(jobs[1]?.job)).not.toEqual(await keysOf(order));
+  });
+
+  test("starts nothing over unless that was chosen, but still finishes the undos", async () => {
+    const order = await owing();
+    const recovery = recover(all, {});
+    await endUndo(succeed);
+    expect(await recovery).toMatchObject({
+      undos: [{ outcome: "succeeded" }],
+      jobs: [{ id: order, ok: false, undone: true }],
+    });
+    expect(await unfinished()).toEqual([]);
+  });
+
+  test("keeps the keys of the tasks that were not undone", async () => {
+    const spec = { task: "order", code: { kind: "app" }, concurrency: { key: "k", limit: 1 } };
+    const id = String((await world.post("/v1/jobs", { spec, inputs: [1, 2] })).json["id"]);
+    await running(world, id, 0);
+    await world.post(`/v1/jobs/${id}/tasks/1/cancel`, {});
+    await fail(world, id, 0);
+    await endUndo(succeed);
+    const [{ job } = {}] = (await recover({ ids: [id] }, restart)).jobs;
+    expect(await keysOf(job, 0)).not.toEqual(await keysOf(id, 0));
+    expect(await keysOf(job, 1)).toEqual(await keysOf(id, 1));
+  });
+
+  test("reports an undo that fails again, retries it only once, and continues with the other jobs", async () => {
+    const [order, mail] = [await owing(), await failed("mail")];
+    const recovery = recover(all, restart);
+    const again = await endUndo(fail);
+    expect(await recovery).toMatchObject({
+      undos: [{ jobId: again, outcome: "failed" }],
+      jobs: [
+        { id: order, ok: false, message: expect.stringContaining("its undo has not succeeded") },
+        { id: mail, ok: true },
+      ],
+    });
+    expect(await jobsThat(world, `undoOf:${order}`)).toHaveLength(2);
+  });
+
+  test("reports an undo that does not end, and the next one continues without a second retry", async () => {
+    const order = await owing();
+    expect(await recover(all, restart, { timeoutMs: 0 })).toMatchObject({
+      undos: [{ outcome: "unfinished" }],
+      jobs: [{ id: order, ok: false }],
+    });
+    const plan = await planRecovery(ask, all, restart);
+    const recovery = runRecovery(ask, plan, {});
+    await endUndo(succeed);
+    expect((await recovery).jobs).toMatchObject([{ id: order, ok: true }]);
+    expect(await jobsThat(world, `undoOf:${order}`)).toHaveLength(2);
+  });
+
+  test("retries each job once, even if it is repeated or runs twice at a time", async () => {
+    const many = await submitted("mail", [1, 2]);
+    for (const task of [0, 1]) await fail(world, many, task);
+    await failed("mail");
+    const both = await Promise.all([recover(all, restart), recover(all, restart)]);
+    expect(both.flatMap(({ jobs }) => jobs)).toHaveLength(2);
+    expect((await recover(all, restart)).jobs).toEqual([]);
+    expect((await recover({ ids: [many] }, restart)).jobs).toEqual([]);
+    expect(await unfinished()).toHaveLength(2);
+  });
+
+  test("leaves a job that fails after the preview to the next recovery", async () => {
+    const [late, early] = [await enqueue("mail"), await failed("mail")];
+    const plan = await planRecovery(ask, all, {});
+    await fail(world, late);
+    expect((await runRecovery(ask, plan, {})).jobs).toMatchObject([{ id: early }]);
+  });
+
+  test("retries the undo of an undo's child first", async () => {
+    const order = await failed("order");
+    const undo = await undoOf(order);
+    const child = await invoked(undo, "order");
+    for (const one of [child, undo]) await fail(world, one);
+    await fail(world, await undoOf(child));
+    const recovery = recover({ ids: [order] }, restart);
+    for (const of of [child, order])
+      expect((await viewOf(world, await endUndo(succeed))).undoOf?.job).toBe(of);
+    expect((await recovery).jobs).toMatchObject([{ id: order, ok: true }]);
+  });
+
+  test("retries an undo whose held key has passed on only if that was chosen", async () => {
+    const concurrency = { key: "account", hold: true };
+    const order = await owing({ concurrency });
+    await succeed(world, await enqueue("order", { concurrency }));
+    const refused = { undos: [{ outcome: "refused", overtaken: true }], jobs: [{ ok: false }] };
+    expect(await planRecovery(ask, all, restart)).toMatchObject(refused);
+    expect(await recover(all, restart)).toMatchObject(refused);
+    const recovery = recover(all, { ...restart, overtakenUndos: true });
+    await endUndo(succeed);
+    expect(await recovery).toMatchObject({
+      undos: [{ outcome: "succeeded", warnings: [expect.stringContaining("could now reverse")] }],
+      jobs: [{ id: order, ok: true }],
+    });
+  });
+
+  test("finishes the undo of a cancelled job, and does not revive the job", async () => {
+    const order = await owing();
+    await world.post(`/v1/jobs/${order}/cancel`, {});
+    await world.post(`/v1/jobs/${await enqueue("mail", { delay: "1h" })}/cancel`, {});
+    const recovery = recover(all, restart);
+    await endUndo(succeed);
+    expect((await recovery).jobs).toMatchObject([{ id: order, ok: false, cancelled: true }]);
+    expect(await unfinished()).toEqual([]);
+  });
+
+  test("does not retry an undo that somebody has cancelled", async () => {
+    const order = await failed("order");
+    await world.post(`/v1/jobs/${await undoOf(order)}/cancel`, {});
+    expect(await recover(all, restart)).toMatchObject({
+      undos: [{ outcome: "refused" }],
+      jobs: [{ id: order, ok: false }],
+    });
+  });
+});
+
+test("a bulk retry and its dry run return each job's warnings", async () => {
+  const id = await enqueue("order");
+  await world.post(`/v1/jobs/${id}/events/paid`, {});
+  await fail(world, id);
+  await succeed(world, await undoOf(id));
+  expect((await ask(all)).items).toMatchObject([{ id, ok: false, undone: true }]);
+  const items = [{ id, ok: true, warnings: [expect.stringContaining("needs new ones: paid")] }];
+  expect(await ask({ ...all, ...restart, dryRun: true })).toMatchObject({ items });
+  expect(await ask({ ...all, ...restart })).toMatchObject({ items });
+});
+
+describe("the cancel of a failed job", () => {
+  test.each([false, true])("is shown, and bulk retries skip it (retired: %s)", async (retired) => {
+    const id = await failed("mail", { id: "7" });
+    if (retired) world.retire(id);
+    const { json } = await world.post("/v1/tasks/mail/jobs/7/cancel", {
+      reason: "no longer wanted",
+    });
+    const shown = { state: "failed", cancelledAfterFailure: { reason: "no longer wanted" } };
+    expect(json).toMatchObject(shown);
+    await world.post(`/v1/jobs/${id}/cancel`, { reason: "again" });
+    if (!retired) world.retire(id);
+    expect(await viewOf(world, id)).toMatchObject(shown);
+    const message = expect.stringContaining("cancelled after it had failed");
+    for (const more of [{ dryRun: true }, {}, { fromStart: true }])
+      expect((await ask({ ...all, ...more })).items).toMatchObject([{ cancelled: true, message }]);
+    expect((await world.post(`/v1/jobs/${id}/retry`, {})).json).toMatchObject({
+      warnings: [message],
+    });
+  });
+
+  test("also keeps bulk retries from its children", async () => {
+    const id = await enqueue("mail");
+    const child = await invoked(id, "mail");
+    for (const one of [child, id]) await fail(world, one);
+    await world.post(`/v1/jobs/${id}/cancel`, {});
+    expect((await ask({ filter: "child:true" })).items).toMatchObject([{ id: child, ok: false }]);
+  });
+
+  test("by a filter needs state:failed, and another filter says so", async () => {
+    const id = await failed("mail");
+    const cancel = async (filter: string) => (await world.post("/v1/jobs:cancel", { filter })).json;
+    const note = expect.stringContaining("1 failed job");
+    expect(await cancel("task:mail")).toMatchObject({ matched: 0, note });
+    expect(await cancel("task:mail state:failed")).toMatchObject({ done: 1 });
+    expect((await viewOf(world, id)).cancelledAfterFailure).toBeDefined();
+  });
+
+  test("and a concurrent bulk retry leave no job running", async () => {
+    await failed("mail", { id: "7" });
+    await Promise.all([ask(all), world.post("/v1/tasks/mail/jobs/7/cancel", {})]);
+    expect(await unfinished()).toEqual([]);
+  });
+});
+
+test("a failure that a retry has replaced leaves the counts, and the released fields still include it", async () => {
+  const many = await submitted("mail", [1, 2]);
+  for (const task of [0, 1]) await fail(world, many, task);
+  const order = await enqueue("order");
+  const child = await invoked(order, "mail");
+  for (const one of [child, order]) await fail(world, one);
+  await succeed(world, await undoOf(order));
+  const counts = async () => (await world.get("/v1/jobs:counts")).json;
+  expect(await counts()).toMatchObject({ states: { failed: 3 }, stillFailed: 3 });
+  await recover(all, restart);
+  expect(await counts()).toMatchObject({ states: { failed: 3 }, stillFailed: 0 });
+  expect(await jobsThat(world, "replaced:true")).toEqual([child, order, many]);
+  expect(await jobsThat(world, "retried:true")).toEqual([order]);
+  expect((await world.get("/v1/jobs:errors")).json).toMatchObject({ total: 3 });
+  expect((await world.get("/v1/jobs:errors?filter=replaced:false")).json).toMatchObject({
+    total: 0,
+  });
+  const ofQueue = { totals: { failed: 3 }, stillFailed: 0 };
+  expect((await world.get("/v1/queues:activity")).json).toMatchObject({ items: [ofQueue] });
+});

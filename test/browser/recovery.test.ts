@@ -1,0 +1,102 @@
+// One outage of a provider, and its recovery through the dashboard, the command line and the producer.
+
+import { createWorker, defineTask } from "skein/worker";
+import { expect, test } from "vitest";
+import { skein } from "../faults/tools.ts";
+import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+
+/** The provider goes down after each charge, so the capture and the refund both fail. */
+function shop() {
+  const provider = { isDown: true, ledger: new Map<string, string>() };
+  const call = (key: string, what: string, mayFail = true) => {
+    if (provider.isDown && mayFail) throw new Error("The provider returned 503");
+    provider.ledger.set(key, what);
+  };
+  const order = defineTask({
+    name: "order",
+    async run(id: string, ctx) {
+      await ctx.step("charge", () => call(ctx.stepKey("charge"), `charge ${id}`, false));
+      await ctx.step("capture", () => call(ctx.stepKey("capture"), `capture ${id}`));
+    },
+    undo: (id, ctx) => ctx.step("refund", () => call(ctx.stepKey("refund"), `refund ${id}`)),
+  });
+  const mail = defineTask({
+    name: "mail",
+    async run(id: string, ctx) {
+      await ctx.step("draft", () => call(ctx.stepKey("draft"), `draft ${id}`, false));
+      await ctx.step("send", () => call(ctx.stepKey("send"), `send ${id}`));
+    },
+  });
+  const effectsOf = (id: string) =>
+    [...provider.ledger.values()].flatMap((one) =>
+      one.endsWith(` ${id}`) ? one.split(" ")[0] : [],
+    );
+  return { provider, order, mail, effectsOf };
+}
+
+test.skipIf(chromiumFound === undefined)(
+  "every tool recovers from an outage, and repeats no effect (skipped without Chromium)",
+  async () => {
+    await using dashboard = await Dashboard.open({ workers: 0 });
+    const { cluster, client } = dashboard;
+    const { provider, order, mail, effectsOf } = shop();
+    const options = {
+      app: "shop",
+      url: cluster.url,
+      token: cluster.token,
+      callTimeout: "30s",
+    } as const;
+    await using worker = createWorker(options).handle(order).handle(mail);
+    await worker.start();
+    const { jobs } = worker;
+    const stillFailed = async () => (await client.jobCounts({})).stillFailed;
+    for (const queue of ["page", "shell", "code"]) {
+      await jobs.enqueue("order", queue, { id: queue, queue });
+      await jobs.enqueue("mail", `${queue}-mail`, { id: queue, queue });
+    }
+    await jobs.enqueue("order", "gone", { id: "gone", queue: "page" });
+    await expect.poll(stillFailed).toBe(11);
+    await jobs.job("order", "gone").cancel();
+    await cluster.killMaster();
+    await cluster.startMaster();
+
+    const early = await skein(cluster, "job", "recover", "--filter", "queue:shell task:order");
+    expect(early.stderr).toContain("Its retry has failed too.");
+    provider.isDown = false;
+
+    const page = await dashboard.page({ width: 390 });
+    await page.goto(`${cluster.url}/jobs?filter=queue:page`);
+    await page.getByRole("button", { name: /^Retry the jobs with/ }).click();
+    await page.getByText("Would retry 2 undos, resume 1 job, skip 2 jobs.").waitFor();
+    await page.getByLabel("Start the undone jobs over").check();
+    await page.getByText("start 1 undone job over").waitFor();
+    expect([await violations(page), await scrollsSideways(page)]).toEqual([[], false]);
+    await page.getByRole("button", { name: "Retry 2 undos and 2 jobs" }).click();
+    await page.getByText("2 undos succeeded, 1 undone job started over, 1 job resumed").waitFor();
+    await page.getByRole("dialog").getByText("was cancelled after it had failed").waitFor();
+
+    const command = ["job", "recover", "--filter", "queue:shell", "--restart-undone"];
+    expect((await skein(cluster, ...command)).stderr).toContain("1 undone job started over");
+    expect((await skein(cluster, ...command)).stderr).toContain("No matching job needs a retry.");
+
+    const recover = (dryRun: boolean) =>
+      jobs.queue("code").recover({ restartUndone: true, dryRun });
+    expect(await recover(true)).toMatchObject({ done: 2, undos: [{ outcome: "planned" }] });
+    expect(await recover(false)).toMatchObject({ done: 2, undos: [{ outcome: "succeeded" }] });
+    expect(await recover(false)).toEqual({ done: 0, refused: [], restarted: [], undos: [] });
+
+    await expect
+      .poll(async () => (await client.jobs({ filter: "state:unfinished" })).total)
+      .toBe(0);
+    for (const id of ["page", "shell", "code"]) {
+      expect(effectsOf(id)).toEqual(["charge", "refund", "charge", "capture"]);
+      expect(effectsOf(`${id}-mail`)).toEqual(["draft", "send"]);
+    }
+    expect(effectsOf("gone")).toEqual(["charge", "refund"]);
+    expect((await skein(cluster, "job", "errors")).stderr).toContain("1 job failed.");
+    await expect.poll(async () => (await client.appActivity({})).total.failing).toBe(0);
+    await page.goto(`${cluster.url}/jobs`);
+    await page.getByRole("button", { name: "failed 1", exact: true }).waitFor();
+  },
+  120_000,
+);
