@@ -360,7 +360,7 @@ async function attemptOf(job: number, task: number) {
   const pass = passOf({ job, task, attempt: 1 }).headers["authorization"] ?? "";
   const parent = { url: urlOf(world), token: pass.replace("Bearer ", ""), over: over.signal };
   const rest = { returned: over.signal, track: (change: unknown) => change, onGivenUp() {} };
-  return { over, skein: await openForAttempt({ ...parent, ...rest } as never) };
+  return { over, skein: await openForAttempt({ ...parent, ...rest, step: () => "." } as never) };
 }
 
 test("200 parents in one process share a few connections, and each sleeps for its own child", async () => {

@@ -219,7 +219,13 @@ test("the attempts of a slot wait on one stream, which outlives the attempt that
   for (const [task, { signal: over }] of attempts.entries()) {
     const token = passOf({ job, task, attempt: 1 }).headers["authorization"]?.slice(7);
     const rest = { returned: over, track: (change: unknown) => change, onGivenUp() {} };
-    const skein = await openForAttempt({ url: place.url, token, over, ...rest } as never);
+    const skein = await openForAttempt({
+      url: place.url,
+      token,
+      over,
+      ...rest,
+      step: () => ".",
+    } as never);
     results.push(skein.job("echo", `${task}`).result().catch(codeOf));
     await expect.poll(waitedFor).toBe(task + 1);
   }

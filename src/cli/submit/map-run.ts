@@ -11,6 +11,7 @@ import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { checkDelivered } from "../task-output/cut-output.ts";
 import { followAttemptBriefly, writeRecord } from "../task-output/follow-task.ts";
+import { ReusedTasks } from "../task-output/reused-tasks.ts";
 import { noticeAsking } from "../task-output/say-asking.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -62,6 +63,7 @@ export class MapRun {
   #failedTask: number | undefined;
   /** The first files that a cached command wrote outside $SKEIN_OUT. */
   #discarded: readonly string[] | undefined;
+  #reused: ReusedTasks | undefined;
   #hasBuildFailed = false;
   #fed = false;
   #isSkipped = false;
@@ -189,7 +191,8 @@ export class MapRun {
       return () => writeRecord({ stream: "stdout", bytes: Buffer.from(stdout) }, this.#cli);
     return async () => {
       const { client } = this.#skein;
-      const address = { job: this.#job?.id ?? "", task };
+      this.#reused ??= new ReusedTasks(this.#skein);
+      const address = await this.#reused.ranAs({ job: this.#job?.id ?? "", task }, signal);
       const delivered = await followAttemptBriefly(client, address, attempt, this.#cli, signal);
       checkDelivered(outcome, delivered, this.#cli);
     };

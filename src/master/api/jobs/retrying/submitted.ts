@@ -218,7 +218,7 @@ async function* resultsOf(master: Master, runs: readonly PlacedRun[]): Slices {
     for await (const block of blocksOf(master, run)) {
       const results = block
         .filter(({ code }) => outcomeReason(code).state === "succeeded")
-        .map((one) => ({ ...one, task: places[one.task] ?? 0, attempt: 0, logBytes: 0 }));
+        .map((one) => ({ ...one, task: places[one.task] ?? 0 }));
       if (results.length === 0) continue;
       const named = results.flatMap((one) => storedOf(one)?.hash ?? withFiles([], one.value));
       const inner = results.some(storedOf) ? unnamed.splice(0, limits.sliceTasksMax) : [];
