@@ -75,6 +75,9 @@ describe("in every small lineage", { timeout: 20_000 * 50 ** (jobsMax - 4) }, ()
           const lost = runs.filter((run) => hasSucceeded(run) && isRemoved(run));
           if (lost.length > 0 && !lost.some(({ member }) => isSelected(member.number)))
             return `${kind} ${selected} removes a success`;
+          const taken = runs.filter((run) => run.past.includes(job) && isRemoved(run));
+          if (!taken.every(({ member }) => isSelected(member.number)))
+            return `${kind} ${selected} removes a retry`;
           if (!job.past.every(isRemoved)) return `${kind} ${selected} leaves an original`;
         }
       }
