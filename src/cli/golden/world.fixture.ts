@@ -373,7 +373,7 @@ function truthful(fakes: FakeRoutes): FakeRoutes {
   const table: readonly Route[] = Object.values(routes);
   const held = Object.entries(fakes).map(([name, answer]) => {
     const route = table.find(({ method, path }) => {
-      const pattern = path.replace(/:[a-z]+(?=\/|$)/g, "[^/]+");
+      const pattern = path.replace(/(?<=\/):[a-z]+(?=\/|$)/g, "[^/]+");
       return new RegExp(`^${method} ${pattern}$`).test(name);
     });
     if (!route) throw new Error(`${name} is no route`);
