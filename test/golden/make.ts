@@ -86,12 +86,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
   const moved = { job: delayed?.number ?? 0, of: delayed?.kind.number ?? 0, waitMs: 3_600_000 };
   add(term, { kind: "jobChanged", v: 1, ...moved, key: null });
-  const takeover = { v: 1, job: [...state.finished].at(-1) ?? 0, by: delayed?.id ?? "" } as const;
-  add(term, { kind: "jobRetried", ...takeover });
-  add(term, { kind: "jobReplaced", ...takeover });
-  add(term, { kind: "idReused", ...takeover });
-  const cancel = { wall: 1_700_000_000_000, said: "refunded" };
-  add(term, { kind: "cancelledLate", v: 1, job: takeover.job, cancel });
+  for (const entry of marksOfEnded(state, delayed?.id ?? "")) add(term, entry);
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   const marked = { job: delayed?.number ?? 0, first: 0, count: 1, reason: 0 };
@@ -125,6 +120,17 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const elected = { term: term + 1, id: "m2", incarnation: "1", addresses };
   add(term + 1, { kind: "elected", v: 1, ...elected, digest: digestOf(state) });
   return made;
+}
+
+function marksOfEnded(state: State, by: string): Entry[] {
+  const job = [...state.finished].at(-1) ?? 0;
+  const cancel = { wall: 1_700_000_000_000, said: "refunded" };
+  return [
+    { kind: "jobRetried", v: 1, job, by },
+    { kind: "jobReplaced", v: 1, job, by },
+    { kind: "idReused", v: 1, job, by },
+    { kind: "cancelledLate", v: 1, job, cancel },
+  ];
 }
 
 function keptLonger({ kept }: State): Entry {

@@ -189,15 +189,16 @@ interface RetryOptions extends ClusterOptions, BulkOptions {
   readonly later?: "keep" | "repeat";
 }
 
+const aboutRetry =
+  "Retry the tasks that did not succeed, as a new job.\n" +
+  "If the job is unfinished, its held tasks get another attempt in the same job.\n" +
+  "The retry reuses completed steps, including those of children, and replays errors that were caught.\n" +
+  "A filter retries the oldest job first, and skips jobs that a later one with the same id or unique name has superseded.\n" +
+  "For jobs with undos, `skein job recover` retries the undos and the jobs in the right order.\n" +
+  "A named job can be retried only once. The retry inherits its caller's id.";
+
 function defineRetry(retry: Command, cli: Cli): void {
-  const about =
-    "Retry the tasks that did not succeed, as a new job.\n" +
-    "If the job is unfinished, its held tasks get another attempt in the same job.\n" +
-    "The retry reuses completed steps, including those of children, and replays errors that were caught.\n" +
-    "A filter retries the oldest job first, and skips jobs that a later one with the same id or unique name has superseded.\n" +
-    "For jobs with undos, `skein job recover` retries the undos and the jobs in the right order.\n" +
-    "A named job can be retried only once. The retry inherits its caller's id.";
-  described(retry, about, [
+  described(retry, aboutRetry, [
     "skein job retry 4f2a",
     "skein job retry 4f2a --from ship --later keep",
     "skein job retry - < ids.txt",

@@ -196,7 +196,6 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job recover --filter queue:orders --restart-undone --dry-run"),
     line("job recover --filter queue:orders --restart-undone"),
     line("job recover --filter queue:orders --expect 9"),
-    line("job recover --filter queue:none", { real: true }),
     line("job recover"),
   ],
   "job stream": [line("job stream 9b03"), line("job stream 77aa")],

@@ -69,11 +69,7 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
           {cancelText(job)}
         </Confirmed>
       ) : null}
-      {job.state === "failed" && !(job.retriedBy ?? job.cancelledAfterFailure) ? (
-        <Confirmed verb="Cancel" what="the job" act={cancel}>
-          The job stays failed, but bulk retries then skip it. You can still retry it on this page.
-        </Confirmed>
-      ) : null}
+      <CancelFailed job={job} act={cancel} />
       <Confirmed verb="Delete" what="permanently" act={remove}>
         {job.ended === null ? "The job is cancelled first. " : ""}Its inputs, results, steps and
         errors are deleted, and so are its children and retries. This cannot be undone.
@@ -82,6 +78,15 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
         {job.callerId === undefined ? "" : " Its caller’s id can then be reused for a new job."}
       </Confirmed>
     </span>
+  );
+}
+
+function CancelFailed({ job, act }: { readonly job: JobView; readonly act: () => Promise<void> }) {
+  if (job.state !== "failed" || job.retriedBy || job.cancelledAfterFailure) return null;
+  return (
+    <Confirmed verb="Cancel" what="the job" act={act}>
+      The job stays failed, but bulk retries then skip it. You can still retry it on this page.
+    </Confirmed>
   );
 }
 

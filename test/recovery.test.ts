@@ -1,15 +1,15 @@
 // Recoveries, cancels of failed jobs, and the counts of failures, through the API. The tests play the attempts of w1.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { planRecovery, runRecovery } from "../../../../client/recovery.ts";
-import type { RecoveryChoices, RecoveryWait, Selection } from "../../../../client/recovery.ts";
-import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
-import { taskOrigin } from "../../../../core/steps/origin.ts";
-import { stepLabel } from "../../../../protocol/model/steps.ts";
-import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
-import { ApiWorld } from "../../api-world.fixture.ts";
-import { fail, jobsThat, running, succeed, viewOf } from "../flow-world.fixture.ts";
-import { specOfRow } from "../view.ts";
+import { planRecovery, runRecovery } from "../src/client/recovery.ts";
+import type { RecoveryChoices, RecoveryWait, Selection } from "../src/client/recovery.ts";
+import { manifestOf } from "../src/core/apps/apps.fixture.ts";
+import { taskOrigin } from "../src/core/steps/origin.ts";
+import { stepLabel } from "../src/protocol/model/steps.ts";
+import { bulkSchema } from "../src/protocol/routes/bulk-view.ts";
+import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
+import { fail, jobsThat, running, succeed, viewOf } from "../src/master/api/jobs/flow-world.fixture.ts";
+import { specOfRow } from "../src/master/api/jobs/view.ts";
 
 let world: ApiWorld;
 beforeEach(async () => {
