@@ -233,3 +233,15 @@ export const tolerates = defineTask({
     return { inside, first, second: seen };
   },
 });
+
+/** Like a pool, it begins another submit as soon as the first has settled. A step keeps the attempt open meanwhile. */
+export const pools = defineTask({
+  name: "pools",
+  retry: { attempts: 2, backoff: 0 },
+  async run(_: null, ctx) {
+    const startNext = () => ctx.skein.run(square, 2);
+    const first = ctx.skein.run(fails, null);
+    const next = first.then(startNext, startNext);
+    await Promise.all([first, ctx.step("beside", () => next)]);
+  },
+});

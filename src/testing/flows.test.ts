@@ -32,6 +32,13 @@ describe("ctx.skein on one cpu", () => {
     expect(second).not.toContain(inside);
   });
 
+  test("a child that fails its parent runs again, although a pool has begun the next submit", async () => {
+    const parent = await skein.submit(tasks.pools, null);
+    await parent.wait();
+    const { items } = await childrenOf(parent.id);
+    expect(items.map(({ task }) => task).toSorted()).toEqual(["fails", "fails", "square"]);
+  });
+
   test("a race is won by a child that has no seat, and the others go on", async () => {
     const parent = await skein.submit(tasks.races, 40);
     expect(await parent.result()).toBe(49);

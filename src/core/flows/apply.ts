@@ -56,7 +56,7 @@ function applyChildAdded(state: State, job: Job, family: Family, entry: ChildAdd
   const { child, body, inParts, attempt } = entry;
   const { firstRun: first, retryOf } = jobNumbered(state, child).spec;
   const own = state.jobNumbers.get(retryOf ?? "");
-  const earlier = first && updateChild(job, family, { first, own }, { isContinued: true });
+  const earlier = first && updateChild(job, family, { first, own }, { continuedBy: child });
   const { reused: _reused, ...identity } = earlier || { born: attempt, reused: 0 };
   setChild(job, family, child, { ...identity, body, inParts, attempt });
   flowOf(job).children++;

@@ -46,8 +46,8 @@ export function pass(turn: Turn, request: PassRequest): Answer {
   const family = job.flow?.families.get(task);
   const records = [...new Set(request.children)].flatMap((id) => {
     const child = state.jobs.get(state.jobNumbers.get(id) ?? 0);
-    const { first, final, isContinued } = family?.children.get(child?.number ?? 0) ?? {};
-    if (!child || !isUnsuccessful(child) || !first || final || isContinued) return [];
+    const { first, final, continuedBy } = family?.children.get(child?.number ?? 0) ?? {};
+    if (!child || !isUnsuccessful(child) || !first || final || continuedBy) return [];
     return { type: "passed", name: childName(first), value: id } as const;
   });
   if (records.length > 0) addRecords(turn, { job: job.number, task, records });

@@ -4,18 +4,18 @@
 // - A finished step does not repeat its submits, so their children must not be claimed from anywhere else. Workers
 //   before 0.10.0 do not say which step submits, and then only an identical body matches.
 
-import type { JobNumber } from "../../protocol/ids.ts";
+import type { JobId, JobNumber } from "../../protocol/ids.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { jobNumbered } from "../invariants.ts";
 import { tenthLevel } from "../masters/feature-level.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
-import type { Child, Parent } from "./flow.ts";
+import type { Child, Family, Parent } from "./flow.ts";
 
 export interface Match {
   readonly record: Child;
   /** Absent for an inherited child, which only the archive knows. */
-  readonly child?: Job;
+  readonly child: Job | undefined;
 }
 
 /** An identical submit takes precedence over one with other options, and then the oldest child does. */
@@ -29,26 +29,38 @@ export function findChild(state: State, job: Job, parent: Parent): Match | undef
     record.inParts && family.startedOver > 0 ? undefined : fit(record, own);
   let loose: Match | undefined;
   let unrecorded: Match | undefined;
-  for (const record of family.inherited?.values() ?? []) {
-    const how = fitOf(record);
-    if (how === "exact") return { record };
-    if (how) loose ??= { record };
-  }
-  for (const [number, record] of family.children) {
-    const how = fitOf(record);
-    if (!how) continue;
-    const match = { record, child: jobNumbered(state, number) };
-    // An earlier release may have replaced such a child, so only the newest of them can run again.
-    if (record.first === undefined && lacksOutcome(match.child, record)) unrecorded = match;
-    else if (how === "exact") return match;
-    else loose ??= match;
+  for (const records of [family.inherited, family.children]) {
+    for (const entry of records ?? []) {
+      const [key, record] = latestRun(family, entry);
+      const how = fitOf(record);
+      if (!how || (how === "loose" && loose)) continue;
+      const child = typeof key === "number" ? jobNumbered(state, key) : undefined;
+      const match = { record, child };
+      // An earlier release may have replaced such a child, so only the newest of them can run again.
+      if (child && record.first === undefined && lacksOutcome(child, record)) unrecorded = match;
+      else if (how === "exact") return match;
+      else loose = match;
+    }
   }
   const mayContinue = state.featureLevel >= tenthLevel && parent.work !== undefined;
   return (mayContinue ? unrecorded : undefined) ?? loose;
 }
 
+type Keyed = readonly [key: JobId | JobNumber, record: Child];
+
+/** A new run has the position of the child's first run. Otherwise equal submits would swap their results in a replay. */
+function latestRun({ children }: Family, oldest: Keyed): Keyed {
+  let latest = oldest;
+  for (;;) {
+    const number = latest[1].continuedBy;
+    const next = number !== undefined && children.get(number);
+    if (!next) return latest;
+    latest = [number, next];
+  }
+}
+
 function fit(record: Child, { attempt, body, work, step }: Parent): "exact" | "loose" | undefined {
-  if (record.attempt >= attempt || record.isContinued) return undefined;
+  if (record.attempt >= attempt || record.continuedBy) return undefined;
   const knowsSteps = record.step !== undefined && step !== undefined;
   if (knowsSteps && record.step !== step) return undefined;
   if (record.body === body || (record.born === 0 && body.startsWith(record.body))) return "exact";
@@ -58,16 +70,21 @@ function fit(record: Child, { attempt, body, work, step }: Parent): "exact" | "l
 /** Whether a submit gets this child of its own job as it is. Otherwise the child runs again. */
 export function isClaimable(job: Job, task: number, { record, child }: Match): boolean {
   if (!child) return false;
-  return !lacksOutcome(child, record) || record.final !== undefined || onlyResumes(job, task);
+  if (!lacksOutcome(child, record) || record.final !== undefined) return true;
+  return onlyResumes(job, task) && !lacksInputs(child);
 }
 
-/** The failure of an invoked child is its step's, unless the child never got its inputs from its parent. */
+/** The failure of an invoked child is its step's outcome. */
 function lacksOutcome(child: Job, record: Child): boolean {
   if (!isUnsuccessful(child)) return false;
-  return !isInvoke(record) || lacksInputs.includes(child.stopping?.reason ?? 0);
+  return !isInvoke(record) || lacksInputs(child);
 }
 
-const lacksInputs: readonly number[] = [endReasons.clientGone.code, endReasons.replaced.code];
+/** Whether the child was stopped because its parent never sent all its inputs. That is no outcome for the parent. */
+function lacksInputs({ stopping }: Job): boolean {
+  const { clientGone, replaced } = endReasons;
+  return stopping?.reason === clientGone.code || stopping?.reason === replaced.code;
+}
 
 /** A task that has not failed since its last wait must see what it would have seen without the suspension. */
 function onlyResumes(job: Job, task: number): boolean {
@@ -96,7 +113,7 @@ export function recordOf(job: Job | undefined, task: number, child: JobNumber): 
   const family = job?.flow?.families.get(task);
   if (!family) return undefined;
   const own = family.children.get(child);
-  if (own && !own.isContinued) return own;
+  if (own && !own.continuedBy) return own;
   for (const records of [family.inherited, family.children]) {
     for (const record of records?.values() ?? []) if (record.reused === child) return record;
   }

@@ -50,8 +50,8 @@ export interface Child {
   readonly final?: JobId;
   /** A run outside the family that the latest claim has returned. */
   readonly reused?: JobNumber;
-  /** A later run has taken its place. */
-  readonly isContinued?: true;
+  /** The later run that has taken its place. */
+  readonly continuedBy?: JobNumber;
 }
 
 /** One attempt of one task. */

@@ -33,12 +33,12 @@ export function updateChild(
   change: Partial<Child>,
 ): Child | undefined {
   const inherited = family.inherited?.get(first);
-  if (inherited && !inherited.isContinued) {
+  if (inherited && !inherited.continuedBy) {
     family.inherited?.set(first, { ...inherited, ...change });
     return inherited;
   }
   const isLatest = (record: Child | undefined) =>
-    record && !record.isContinued && (record.first ?? first) === first;
+    record && !record.continuedBy && (record.first ?? first) === first;
   const number =
     own !== undefined && isLatest(family.children.get(own))
       ? own

@@ -183,7 +183,7 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent, { firstRun }:
   const children: number[] = [];
   for (const [number, record] of all) {
     // A child that runs again is exempt from the limit, so it displaces none that may still be claimed.
-    if (isInvoke(record) || record.final || (firstRun && !record.isContinued)) continue;
+    if (isInvoke(record) || record.final || (firstRun && !record.continuedBy)) continue;
     const child = present(turn.state.jobs.get(number), `child ${number}`);
     if (isAwaited(turn.state, child) || blocksReplacement(turn.state, child)) continue;
     if (record.attempt < attempt && isUnsuccessful(child)) children.push(number);

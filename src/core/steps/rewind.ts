@@ -33,9 +33,9 @@ export function rewind(
   const copy = recordsForRetry(all);
   const own = withNested(all, from);
   // Only a call that ended after this one's outcome can depend on it.
-  const cut = endOf(copy, from) ?? copy.length;
-  const names = new Set(copy.map(({ name }) => name));
-  const following = new Set([...names].filter((name) => (endOf(copy, name) ?? 0) > cut));
+  const ends = endsIn(copy);
+  const cut = ends.get(from) ?? copy.length;
+  const following = new Set([...ends].filter(([, end]) => end > cut).map(([name]) => name));
   const values = copy.filter(({ type }) => type === "value");
   const successes = values.filter(({ name }) => following.has(name) && !own.has(name));
   const refusal = checkLater(all, successes, { from, later });
@@ -87,12 +87,14 @@ function withNested(all: readonly StepRecord[], name: string): Set<string> {
   return names;
 }
 
-/** The index of the call's outcome, if it has one. */
-function endOf(records: readonly StepRecord[], name: string): number | undefined {
-  const own = records.filter((one) => one.name === name);
-  const end =
-    own.find(({ type }) => endingTypes.includes(type)) ?? own.find(({ type }) => type === "event");
-  return end && records.indexOf(end);
+/** The index of each call's outcome, by name. An event counts only if no other record ends its wait. */
+function endsIn(records: readonly StepRecord[]): Map<string, number> {
+  const ends = new Map<string, number>();
+  for (const types of [endingTypes, ["event"]]) {
+    for (const [index, { type, name }] of records.entries())
+      if (types.includes(type) && !ends.has(name)) ends.set(name, index);
+  }
+  return ends;
 }
 
 function checkLater(

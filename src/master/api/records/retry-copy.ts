@@ -8,6 +8,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
 import { hasStepValue, type StepRecord } from "../../../protocol/model/steps.ts";
+import { count } from "../../../protocol/text.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import { mayLackLast } from "./whole-records.ts";
@@ -47,11 +48,17 @@ export async function mayLackUndo(master: Master, number: number): Promise<boole
   return archive.lacks.some(({ last }) => last >= (row?.endedIndex ?? 0));
 }
 
+/** @throws SkeinError `too_large` if the task has too many children. A batch that the journal rejects would fail other requests too. */
 export async function packedCopy(
   master: Master,
   all: readonly StepRecord[],
 ): Promise<Omit<StepsCopy, "at">> {
   const records = await shrunk(master, all);
+  if (JSON.stringify(records).length > master.journal.batchBytesMax) {
+    const message = `The task has ${count(records.length)} records of steps and children, which is more than a retry can copy on this journal.`;
+    const hint = `${fromStartHint} To stay below the limit, use one map in place of many submits.`;
+    throw new SkeinError("too_large", message, { hint });
+  }
   return { records, payloads: [...new Set(records.flatMap(payloadsOf))] };
 }
 

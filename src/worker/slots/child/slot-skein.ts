@@ -300,11 +300,9 @@ export class SlotSkein {
   /** Call this when the task begins something new, which must wait for the returned promise. */
   #pass(): Promise<void> | undefined {
     const failures = this.#failures;
-    if (!failures?.size || this.#returned.signal.aborted || this.#o.steps?.()?.isEnding)
-      return this.#passing;
+    if (!failures?.size || this.#returned.signal.aborted) return this.#passing;
     this.#failures = undefined;
-    const recorded = this.#useForInvoke(({ client }) => client.passed([...failures]));
-    const passing = Promise.all([this.#passing, recorded]).then(
+    const passing = Promise.all([this.#passing, this.#makeFinal([...failures])]).then(
       () => {},
       (error: unknown) => {
         // An older leader runs such a child again.
@@ -314,6 +312,13 @@ export class SlotSkein {
     // A step awaits it only after its records have been read.
     passing.catch(() => {});
     return (this.#passing = passing);
+  }
+
+  async #makeFinal(children: string[]): Promise<void> {
+    // A pool such as p-limit begins its next call while the error is still on its way to fail the attempt.
+    await setImmediate();
+    if (this.#o.steps?.()?.isEnding) return;
+    await this.#useForInvoke(({ client }) => client.passed(children));
   }
 
   #submit<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {

@@ -3,6 +3,7 @@
 import type { SubmitRequest } from "../../../../core/jobs/create.ts";
 import type { Submitted } from "../../../../core/jobs/submit.ts";
 import type { Request } from "../../../../core/machine.ts";
+import { limits } from "../../../../protocol/limits.ts";
 import { propose, readState, toError, type Accepted } from "../../../deciding/loop/propose.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import type { ApiContext } from "../../http/handler.ts";
@@ -13,7 +14,7 @@ import { piecesOf } from "../submit-body.ts";
 import { partsOf, type RetryPart } from "./parts.ts";
 import { plannedSpec, type RetryPlan } from "./plan.ts";
 
-/** The number of parts sent with the submit. They fit easily into one batch. */
+/** The most parts sent with the submit. Those of ordinary size fit easily into one batch. */
 const partsAtOnce = 4;
 
 export type RetrySubmit = Omit<SubmitRequest & Request, "open" | "parts" | "archived">;
@@ -39,8 +40,7 @@ export async function submitRetry(
   const pieces = piecesOf(request.spec);
   const files = code.kind === "function" ? [code.bundle, ...pieces] : pieces;
   await securePayloads(master, files, { code, environment, retryOf: source.id });
-  const parts = partsOf(master, plan, pieces);
-  const first = await firstOf(parts);
+  const first = await firstOf(partsOf(master, plan, pieces));
   // Drop task-by-task dependencies: the tasks are renumbered, and their upstream tasks have ended.
   const whole = source.spec.after.filter(({ mode }) => mode === "all");
   // A dependency that was pruned from the archive has ended too.
@@ -67,7 +67,7 @@ export async function submitRetry(
     place?.leave();
   });
   if (!answer.ok) throw toError(answer);
-  if (!first.done && !answer.skipped) await addRest(context, plan, answer.job, parts);
+  if (!first.done && !answer.skipped) await addRest(context, plan, answer.job, first);
   return answer;
 }
 
@@ -77,31 +77,45 @@ export async function resumeRetry(
   plan: RetryPlan,
   job: Pick<RetryPlan["source"], "number" | "spec">,
 ): Promise<void> {
-  const parts = partsOf(context.master, plan, piecesOf(job.spec));
-  await firstOf(parts);
-  await addRest(context, plan, job.number, parts);
+  const first = await firstOf(partsOf(context.master, plan, piecesOf(job.spec)));
+  await addRest(context, plan, job.number, first);
 }
 
-async function firstOf(parts: AsyncGenerator<RetryPart>) {
+interface FirstParts {
+  readonly items: readonly RetryPart[];
+  readonly done: boolean;
+  readonly rest: AsyncIterable<RetryPart>;
+}
+
+/** The records of a task with thousands of children make a part larger than usual, and then fewer parts fit. */
+async function firstOf(parts: AsyncGenerator<RetryPart>): Promise<FirstParts> {
   const items: RetryPart[] = [];
+  let room = partsAtOnce * limits.partBytesMax;
   while (items.length < partsAtOnce) {
     const { done, value } = await parts.next();
-    if (done) return { items, done: true };
+    if (done) return { items, done: true, rest: parts };
+    room -= value.size;
+    if (room < 0 && items.length > 0) return { items, done: false, rest: prepend(value, parts) };
     items.push(value);
   }
-  return { items, done: false };
+  return { items, done: false, rest: parts };
+}
+
+async function* prepend(first: RetryPart, rest: AsyncIterable<RetryPart>) {
+  yield first;
+  yield* rest;
 }
 
 async function addRest(
   context: ApiContext,
   plan: RetryPlan,
   job: number,
-  rest: AsyncGenerator<RetryPart>,
+  { items, rest }: FirstParts,
 ): Promise<void> {
   const { master } = context;
   // The key may belong to an earlier retry that is already closed.
   if (!(await readState(master, ({ jobs }) => jobs.get(job)?.open))) return;
-  let part = partsAtOnce;
+  let part = items.length;
   context.watch.opened(job);
   for await (const input of rest) {
     await secure(master, plan, input);

@@ -2,10 +2,12 @@
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
+import { present } from "../../../../core/invariants.ts";
 import { taskOrigin } from "../../../../core/steps/origin.ts";
 import { stepKey } from "../../../../lib/step-key.ts";
 import { endReasons, stepsLabel } from "../../../../protocol/model.ts";
 import { childName, outsideSteps, type StepAsk } from "../../../../protocol/model/steps.ts";
+import { propose } from "../../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec } from "../../api-world.fixture.ts";
 import type { Holder } from "../../tokens/holders.fixture.ts";
 import { fail, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
@@ -83,6 +85,13 @@ class Attempt {
     return Attempt.of(this.id, this.number + 1);
   }
 
+  async resumed(): Promise<Attempt> {
+    await this.record({ type: "wait", name: "go", ms: 60_000, call });
+    await world.report(w1, this.id, [{ attempt: this.number, code: endReasons.suspended.code }]);
+    await world.post(`/v1/jobs/${this.id}/events/go`, {});
+    return Attempt.of(this.id, this.number + 1);
+  }
+
   async retried(body = {}): Promise<Attempt> {
     await world.report(w1, this.id, [{ attempt: this.number, code: endReasons.finalError.code }]);
     return Attempt.of(String((await retry(this.id, body))["id"]));
@@ -151,6 +160,18 @@ describe.each(Object.entries(ways))("%s", (_name, again) => {
     expect(await next.submit(["a"], urgent)).toBe(children[1]);
     const others = await Promise.all([next.submit(["a"], urgent), next.submit(["a"])]);
     expect(others.filter((id) => children.includes(id))).toEqual([children[0]]);
+  });
+
+  test("gives equal submits their children in the same order after one has run again", async () => {
+    const first = await parent();
+    const [failed, done] = [await first.submit(["a"]), await first.submit(["a"])];
+    await fail(world, failed);
+    await succeed(world, done);
+    const both = async (one: Attempt) => [await one.submit(["a"]), await one.submit(["a"])];
+    const second = await again(first);
+    const runs = await both(second);
+    expect(runs[1]).toBe(done);
+    expect(await both(await second.next())).toEqual(runs);
   });
 
   test("gives the child of a step only to that step", async () => {
@@ -261,12 +282,71 @@ test("a child runs again and again with its first keys, across attempts and retr
 test("a parent that resumes after a wait sees a failure that it has not read yet", async () => {
   const first = await parent();
   const child = await partlyFailed(first);
-  await first.record({ type: "wait", name: "go", ms: 60_000, call });
-  await world.report(w1, first.id, [{ code: endReasons.suspended.code }]);
-  await world.post(`/v1/jobs/${first.id}/events/go`, {});
-  const resumed = await Attempt.of(first.id, 2);
+  const resumed = await first.resumed();
   expect(await resumed.submit(["a", "b", "c"])).toBe(child);
   expect(await (await resumed.next()).submit(["a", "b", "c"])).not.toBe(child);
+});
+
+test("a parent that resumes continues a child whose inputs were cut off", async () => {
+  const first = await parent();
+  const child = await first.submit(["a"], { open: true });
+  await succeed(world, child);
+  const job = world.master.loop.peek(({ jobNumbers }) => jobNumbers.get(child) ?? 0);
+  await propose(world.master, { kind: "cancelJob", job, reason: "clientGone" });
+  const run = await (await first.resumed()).submitInParts("a", "b");
+  expect(run.refusal).toBeUndefined();
+  await expect.poll(() => tasksOf(run.id)).toEqual([1]);
+});
+
+test("a held parent that has waited runs its failed child again", async () => {
+  const id = await world.submit([null], {}, { task: "order", code, onFailure: "ask" });
+  const resumed = await (await Attempt.of(id)).resumed();
+  const child = await partlyFailed(resumed);
+  await world.report(w1, id, [{ attempt: 2, code: endReasons.finalError.code }]);
+  await retry(id);
+  expect(await (await Attempt.of(id, 3)).submit(["a", "b", "c"])).not.toBe(child);
+});
+
+describe("the retry of parents with thousands of children", () => {
+  /** Returns a failed job. Each task has the records that its submits in a step would have left. */
+  async function failedWith(tasks: number, children: number): Promise<string> {
+    const step = "s".repeat(250);
+    const id = await world.submit(
+      Array.from({ length: tasks }, () => null),
+      {},
+      { task: "order", code },
+    );
+    const child = await (await Attempt.of(id)).submit(["a"], { step });
+    await succeed(world, child);
+    const steps = world.archive.steps.bind(world.archive);
+    const job = world.master.loop.peek(({ jobNumbers }) => jobNumbers.get(id) ?? 0);
+    const [row] = await steps(job, 0, 0);
+    const copyOf = (_: unknown, n: number) => ({
+      ...present(row, "record"),
+      n: n + 1,
+      name: childName(`${n}`),
+    });
+    const rows = Array.from({ length: children }, copyOf);
+    const all = Array.from({ length: tasks }, (_, task) => task);
+    world.archive.steps = async (...of) => (of[0] === job ? rows : steps(...of));
+    world.archive.steppedTasks = async () => all;
+    for (const task of all) await fail(world, id, task);
+    return id;
+  }
+
+  test("is spread over several batches", async () => {
+    const { id } = await retry(await failedWith(4, 3_000));
+    expect(await viewOf(world, String(id))).toMatchObject({ tasks: 4, open: false });
+  });
+
+  test("is refused with advice if the records of one task do not fit into a batch", async () => {
+    const id = await failedWith(1, 10_000);
+    expect((await world.post(`/v1/jobs/${id}/retry`, {})).json).toMatchObject({
+      code: "too_large",
+      hint: expect.stringContaining("--from-start"),
+    });
+    await retry(id, { fromStart: true });
+  });
 });
 
 test("an undone task waits for its undo, and gets new keys", async () => {
