@@ -68,7 +68,12 @@ export interface LinesSubmit {
   readonly lines: Uint8Array | string;
 }
 
-export interface JobClient {
+interface LaterJobCalls {
+  /** Reports that this attempt continues past these failed children, so that they never run again. It needs a pass. */
+  passed(children: readonly string[], options?: CallOptions): Promise<object>;
+}
+
+export interface JobClient extends Added<LaterJobCalls> {
   /** Submits a job. All retries use the same idempotency key. */
   submit(submit: SubmitInput | LinesSubmit, options?: SubmitOptions): Promise<SubmittedView>;
   /** Submits several small jobs in one request. Give each a key, because the call may be repeated. */
@@ -154,8 +159,6 @@ export interface JobClient {
   retryTask(job: string, task: number, options?: CallOptions): Promise<TaskView>;
   /** Reports that this attempt waits for a child, so that it lends its cpu and memory. It needs a pass. */
   waits(job: string, options?: CallOptions): Promise<{ readonly asleep: boolean }>;
-  /** Reports that this attempt continues past these failed children, so that they never run again. It needs a pass. */
-  passed(children: readonly string[], options?: CallOptions): Promise<object>;
   why(job: string, task: number, options?: WhyOptions): Promise<WhyView>;
   /** Streams outcomes as they are recorded. Each arrives once, even across reconnects. */
   outcomes(job: string, options?: OutcomesOptions): AsyncGenerator<OutcomeEvent, void, undefined>;

@@ -224,7 +224,7 @@ export const tolerates = defineTask({
   async run(_: null, ctx) {
     const options = { priority: ctx.attempt };
     const inside = await ctx.step("inside", () => ctx.skein.run(picky, "good", options));
-    const seen = [await ctx.skein.run(picky, "good", options)];
+    const seen: string[] = [await ctx.skein.run(picky, "good", options)];
     for await (const outcome of (await ctx.skein.map(picky, ["good", "bad"], options)).outcomes())
       seen[outcome.task + 1] =
         outcome.state === "succeeded" ? outcome.value : outcome.error.message;
