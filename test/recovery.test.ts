@@ -8,7 +8,13 @@ import { taskOrigin } from "../src/core/steps/origin.ts";
 import { stepLabel } from "../src/protocol/model/steps.ts";
 import { bulkSchema } from "../src/protocol/routes/bulk-view.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
-import { fail, jobsThat, running, succeed, viewOf } from "../src/master/api/jobs/flow-world.fixture.ts";
+import {
+  fail,
+  jobsThat,
+  running,
+  succeed,
+  viewOf,
+} from "../src/master/api/jobs/flow-world.fixture.ts";
 import { specOfRow } from "../src/master/api/jobs/view.ts";
 
 let world: ApiWorld;
