@@ -46,7 +46,10 @@ async function begun(first: object) {
     input.guests.push("added by the function");
     await ctx.step("input", () => void recordsAtEffect.push(...records));
   };
-  const next = (input: object, { name = "book", attempt = 2, code = "v2", failures = 0 } = {}) =>
+  const next = (
+    input: object,
+    { name = "book", attempt = 2, code = "v2", failures = 0, isCached = false } = {},
+  ) =>
     new Promise<string>((resolve) => {
       const host = {
         scope: { ...processScope, codeOf: () => code, app: {}, warn },
@@ -59,7 +62,7 @@ async function begun(first: object) {
         end: (_: unknown, end: number, value: string) => resolve(`${endReason(end).name} ${value}`),
         endWithValue: () => resolve("succeeded"),
       } as unknown as AttemptHost;
-      const job = { name, finalErrors: [], stepsVersion: 2 };
+      const job = { name, finalErrors: [], stepsVersion: 2, isCached };
       const given = { input: json, attempt, failures, startedAt: 0, job };
       const task = { name, input, run, undo } as never;
       new FunctionRunner(host, { task, setup: undefined }).run(given as unknown as RunnerAttempt);
@@ -197,6 +200,13 @@ test("an attempt that began without reading its record restarts uncharged if the
   expect(records).toHaveLength(1);
   expect(await next(priced(same), { failures: 1, attempt: 3 })).toMatch(/^succeeded/);
   expect(inputs.at(-1)).toMatchObject({ extra: 100 });
+});
+
+test("a cached task with steps restarts only once, and then gets its recorded input", async () => {
+  const { next, inputs } = await begun(keyed);
+  expect(await next(keyed, { isCached: true, failures: 1 })).toMatch(/^drained/);
+  expect(await next(keyed, { isCached: true, failures: 1, attempt: 3 })).toMatch(/^succeeded/);
+  expect(inputs.at(-1)).toStrictEqual(inputs[0]);
 });
 
 test("an attempt after a failure does not wait for its records if the schema only converts", async () => {

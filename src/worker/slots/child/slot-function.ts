@@ -315,15 +315,17 @@ export class FunctionRunner {
 }
 
 /**
- * A job without steps must not pay for a read. So a predictable input is checked only at the first call, unless the task
- * has been resumed. If that check fails, the attempt ends uncharged, which a gang's member cannot do.
+ * A job without steps must not pay for a read, which would also keep its result out of the cache. So a predictable or
+ * cached input is checked only at the first call. If that check fails, the attempt ends uncharged, which a gang's
+ * member cannot do. The next attempt then counts as resumed, and must always read, or the task would restart forever.
  */
 function mustReadRecord(attempt: RunnerAttempt, input: ParsedInput): boolean {
   const { job, failures, round } = attempt;
-  if (job.stepsVersion !== 2 || job.isCached) return false;
+  if (job.stepsVersion !== 2) return false;
   const isResumed = attempt.attempt > failures + 1;
   const mayHaveRecords = attempt.attempt > 1 || mayBeRetry(attempt);
-  return isResumed || (mayHaveRecords && (!input.isPredictable || round !== undefined));
+  const canCheckLater = round === undefined && (input.isPredictable || job.isCached === true);
+  return isResumed || (mayHaveRecords && !canCheckLater);
 }
 
 function runTask(
