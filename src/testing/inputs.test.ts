@@ -88,6 +88,18 @@ test.each<[string, z.ZodType, unknown]>([
     z.object({ v: z.array(z.coerce.date()), ...keyed.shape }),
     { v: Array(9_000).fill(5) },
   ],
+  [
+    "a default beside items whose text is rewritten",
+    z.array(
+      z.object({
+        id: z
+          .string()
+          .transform((id) => `line-${id}`)
+          .default(randomUUID),
+      }),
+    ),
+    [{ id: "a" }, {}, { id: "b" }],
+  ],
   ["a default beside a secret", made(() => "secret").extend(keyed.shape), { v: "cipher" }],
   [
     "a default beside an instance",
@@ -138,11 +150,34 @@ test.each<[string, z.ZodType, unknown, string]>([
     "input.v",
   ],
   ["a huge text", made(() => randomUUID().repeat(10_000)), { v: 1 }, "input"],
+  [
+    "text in 4,000 items with different keys",
+    z.array(
+      z.record(
+        z.string(),
+        z.string().transform(() => randomUUID()),
+      ),
+    ),
+    Array.from({ length: 4_000 }, (_, i) => ({ [`key${i}`]: `text ${i}` })),
+    "input",
+  ],
   ["one of 5,000 defaults", z.array(keyed), Array.from({ length: 5_000 }, () => ({})), "input"],
 ])("%s is reported if it differs, and the job continues", async (_, schema, given, field) => {
   const { warnings } = await seenBy(schema, given);
   const warning = expect.stringContaining(`parsed ${field} differently`);
   expect(warnings).toEqual([warning, warning]);
+});
+
+test("new text in a list whose items have moved is not taken for a default", async () => {
+  const item = z.object({
+    token: z
+      .string()
+      .transform(() => randomUUID())
+      .optional(),
+  });
+  const schema = z.array(item).transform((all) => all.toReversed());
+  const { inputs } = await seenBy(schema, [{ token: "cipher" }, {}]);
+  expect(new Set(inputs).size).toBe(3);
 });
 
 test("the items of a list whose order varies keep their own instances", async () => {

@@ -6,7 +6,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { fromBase64, isBuffer, toBase64 } from "../../../protocol/data/binary.ts";
 import { typeOf } from "../../../protocol/data/values.ts";
-import { allPartsOf, depthMax, isList, itemsOf, kindOf, listOf, ownField } from "./input-parts.ts";
+import { InputField, normalized } from "./input-field.ts";
+import { depthMax, isList, itemsOf, kindOf, listOf, ownField } from "./input-parts.ts";
 import { saltedHash, type ListKind } from "./input-parts.ts";
 
 export type Path = readonly string[];
@@ -57,16 +58,13 @@ export function changesBetween(given: unknown, parsed: unknown) {
 
 class ChangeSearch {
   readonly found: FoundChange[] = [];
-  readonly #given: unknown;
-  readonly #parsed: unknown;
+  readonly #root: InputField;
   /** The position of a list's item is a number. */
   readonly #path: (string | number)[] = [];
   readonly #owners: unknown[] = [];
-  #fields: Map<string, FieldTexts> | undefined;
 
   constructor(given: unknown, parsed: unknown) {
-    this.#given = given;
-    this.#parsed = parsed;
+    this.#root = new InputField([given, parsed]);
   }
 
   compare(before: unknown, value: unknown): void {
@@ -79,7 +77,7 @@ class ChangeSearch {
     if (!isContainer && was === kind && isDeepStrictEqual(before, value)) return;
     if (!isContainer && isConversion(before, value)) return this.#addLeaf(value, "conversion");
     const isEndless = this.#owners.includes(value) || this.#owners.length >= depthMax;
-    if (isEndless || (!isKept && this.#mayBeSecret(value))) return this.#addHash(value);
+    if (isEndless || (!isKept && this.#mayBeSecret(before, value))) return this.#addHash(value);
     if (!isContainer) return this.#addLeaf(value, (before ?? null) === null ? "default" : "other");
     this.#owners.push(value);
     if (isList(kind)) this.#compareItems(before, value, kind);
@@ -108,17 +106,9 @@ class ChangeSearch {
     this.#path.pop();
   }
 
-  /**
-   * Whether the value has new text, in a field that has lost some of its given text. The items of a list count as one
-   * field, because a transform may have sorted or filtered them.
-   */
-  #mayBeSecret(value: unknown): boolean {
-    const field = this.#path.map((key) => (typeof key === "number" ? null : key));
-    const key = JSON.stringify(field);
-    const texts = this.#fields?.get(key) ?? fieldTexts(this.#given, this.#parsed, field);
-    (this.#fields ??= new Map()).set(key, texts);
-    const isNew = (text: string) => !texts.given.has(text) && !texts.lost.includes(text);
-    return texts.lost !== "" && textsIn([value]).some(isNew);
+  #mayBeSecret(before: unknown, value: unknown): boolean {
+    const field = this.#path.reduce((outer, key) => outer.at(key), this.#root);
+    return field.hasReplacedText(before, value);
   }
 
   #addLeaf(value: unknown, origin: FoundChange["origin"]): void {
@@ -150,41 +140,6 @@ function isConversion(before: unknown, value: unknown): boolean {
   if (kindOf(value) === "date") return Number(value) === new Date(before).getTime();
   if (typeof value === "object" || typeof value === "function") return false;
   return value === Number(before) || normalized(String(Object(value))) === normalized(`${before}`);
-}
-
-interface FieldTexts {
-  readonly given: ReadonlySet<string>;
-  /** The given texts that the parsed input lacks, joined. A piece of them, as from a split, is not new. */
-  readonly lost: string;
-}
-
-/** In `field`, null stands for all items of a list. */
-function fieldTexts(
-  given: unknown,
-  parsed: unknown,
-  field: readonly (string | null)[],
-): FieldTexts {
-  const textsAt = (root: unknown) => {
-    let values = [root];
-    for (const key of field)
-      values = values.flatMap((one) => (key === null ? itemsOf(one) : [ownField(one, key)]));
-    return new Set(textsIn(values));
-  };
-  const before = textsAt(given);
-  const after = before.size > 0 ? textsAt(parsed) : before;
-  return { given: before, lost: [...before].filter((text) => !after.has(text)).join("\n") };
-}
-
-/** Bytes count as text, because a cipher may take or return them. */
-function textsIn(values: readonly unknown[]): string[] {
-  return allPartsOf(values)
-    .map((part) => (kindOf(part) === "bytes" ? toBase64(Object(part)) : part))
-    .flatMap((part) => (typeof part === "string" && normalized(part)) || []);
-}
-
-/** A change of case or outer whitespace reveals nothing that the given input does not. */
-function normalized(text: string): string {
-  return text.trim().toLowerCase();
 }
 
 function leafChange(path: Path, value: unknown): Change | undefined {
