@@ -11,6 +11,13 @@ import { applyLoss, forkAt } from "./losses.ts";
 import { lossTrouble, troubleKey, type Trouble, type TroubleSet } from "./trouble.ts";
 import { noteTroubleForHooks } from "../hooks/occurrences.ts";
 
+/** Losses have their own bound, one per election, so they cannot keep other troubles from being recorded. */
+export function hasRoomForTrouble({ troubles }: State): boolean {
+  return (
+    [...troubles.values()].filter(({ name }) => name !== lossTrouble).length < limits.troublesMax
+  );
+}
+
 export interface SetTroubleRequest {
   readonly kind: "setTrouble";
   readonly trouble: Trouble;
@@ -27,7 +34,7 @@ export function setTrouble(turn: Turn, { trouble, until }: SetTroubleRequest): A
   if ((open === undefined) !== (until === null)) return { ok: true };
   if (trouble.name === lossTrouble) {
     if (forkAt(state, trouble.about)?.loss?.isAcknowledged) return { ok: true };
-  } else if (!open && state.troubles.size >= limits.troublesMax) {
+  } else if (!open && !hasRoomForTrouble(state)) {
     return refuse("overloaded", `${limits.troublesMax} troubles are already open.`);
   }
   const { name, about, level, text, hint, facts } = trouble;

@@ -190,7 +190,7 @@ export const masterLimits = {
    */
   catchUpMs: 15_000,
   /**
-   * Maximum number of open troubles recorded in the state.
+   * Maximum number of open troubles recorded in the state, not counting `BatchesLost`.
    * @reached Further troubles are recorded when there is space. `skein status` still shows them.
    */
   troublesMax: 32,

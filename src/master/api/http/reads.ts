@@ -31,10 +31,12 @@ import { atHeader, isMomentRoute, parseWhen } from "../../../protocol/past/as-of
 import type { MomentRoute, When } from "../../../protocol/past/as-of.ts";
 import { momentQuery } from "../../../protocol/past/when-field.ts";
 import type { ReadQuery, RouteName } from "../../../protocol/routes.ts";
+import { bearerOf } from "../../access/bearer.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { requireLead } from "./final-answers.ts";
 import { preferredWaitMs } from "./get-response.ts";
 import { notLeading } from "./not-leading.ts";
+import type { BareRequest } from "./problems.ts";
 import { schemaError } from "./validation.ts";
 import { headTerm } from "../../deciding/loop/journal-ports.ts";
 import { toError } from "../../deciding/loop/propose.ts";
@@ -94,13 +96,14 @@ export class Reads {
    *
    * @throws SkeinError `older_copy`, `stalled`, `not_leading`
    */
-  checkSeen({ method, headers }: Pick<FastifyRequest, "method" | "headers">, bytes: number) {
+  checkSeen(request: BareRequest, bytes: number) {
+    const { method, headers } = request;
     const seen = parsePositionText(headers[seenHeader]);
     if (!seen) return undefined;
     const { loop, leadership } = this.#master;
     const isHere = () => loop.peek((state) => containsPosition(state, seen));
     if (isHere()) return undefined;
-    const check = () => this.#check(seen.index, isHere, () => this.#recordLoss(headers));
+    const check = () => this.#check(seen.index, isHere, () => this.#recordLoss(request));
     const isElecting =
       leadership.leaderElsewhere() === undefined && leadership.newsAgeMs() <= limits.leaseMs;
     if (method === "GET" || method === "HEAD" || !isElecting) return check();
@@ -110,18 +113,24 @@ export class Reads {
   }
 
   /** Reports the loss that a producer has seen, if any. The request itself neither waits nor fails. */
-  hearWitness({ headers }: Pick<FastifyRequest, "headers">): void {
+  hearWitness(request: BareRequest): void {
+    const { method, headers } = request;
     // `checkSeen` has dealt with the clients that send both.
     if (headers[witnessHeader] === undefined || headers[seenHeader] !== undefined) return;
     const { loop, losses } = this.#master;
-    const evidence = loop.leads && loop.peek((state) => clientEvidence(state, headers));
-    if (evidence) losses.report("a producer", evidence);
+    const report = () => {
+      const evidence = loop.leads && loop.peek((state) => clientEvidence(state, request));
+      if (evidence) losses.report("a producer", evidence);
+    };
+    if (loop.leads && !loop.rebuilding) report();
+    // A submit waits for an election, and its response replaces the producer's position. If it fails, that is kept.
+    else if (method !== "GET") requireLead({ master: this.#master }).then(report, () => {});
   }
 
   /** A client forgets its position when it gets `older_copy`, so the loss must be durable by then. */
-  async #recordLoss(headers: FastifyRequest["headers"]): Promise<void> {
+  async #recordLoss(request: BareRequest): Promise<void> {
     const { loop, losses } = this.#master;
-    const evidence = loop.peek((state) => clientEvidence(state, headers));
+    const evidence = loop.peek((state) => clientEvidence(state, request));
     if (!evidence) return;
     const answer = await new Promise<Answer>((done) => losses.report("a client", evidence, done));
     if (!answer.ok) throw toError(answer);
@@ -155,10 +164,12 @@ export class Reads {
 }
 
 /** Returns the client's position if the state lacks it, unless the client got it from another cluster. */
-function clientEvidence(state: State, headers: FastifyRequest["headers"]) {
+function clientEvidence(state: State, { headers, raw }: BareRequest) {
   const parts = String(headers[witnessHeader] ?? headers[seenHeader]).split(".");
   const seen = parsePositionText(parts.slice(0, 3).join("."));
   if (!seen || containsPosition(state, seen)) return undefined;
+  // A position cannot be verified, so a caller that may change nothing cannot raise an alarm with one.
+  if (["viewer", "invitation"].includes(bearerOf(raw).party)) return undefined;
   const [journalId, wall = ""] = parts.slice(3);
   // Releases up to 0.9.0 do not name the journal, so only an election can show that it is this one.
   const isOwn = journalId

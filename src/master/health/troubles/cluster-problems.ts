@@ -65,7 +65,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
   // The compiler demands a row for each finder of `findWatched`. The rows are shown in this order.
   const all: Record<keyof typeof found, Problem[]> & Record<string, Problem[]> = {
     leader: master.loop.leads ? ofJournal(master) : [warn(standsBy(master), null, "/masters")],
-    losses: ofLosses(state),
+    losses: ofLosses(state).slice(0, eachMax),
     self: found.self,
     ofLeader: freshLeader(master)
       ? ofLeader(state, master.identity.id, Object.values(found).flat())
@@ -106,7 +106,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
 /** The problems that the state alone shows, in the same order. */
 export function recordedProblems(state: State, time: number): ClusterProblem[] {
   return [
-    ...ofLosses(state),
+    ...ofLosses(state).slice(0, eachMax),
     ...ofWorkers(state, time),
     ...recordedServiceProblems(state, time),
     ...ofSchedules(state, state.wall).slice(0, eachMax),

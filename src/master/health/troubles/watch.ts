@@ -11,11 +11,11 @@
 
 import { pastLevel } from "../../../core/masters/feature-level.ts";
 import type { State } from "../../../core/state.ts";
+import { hasRoomForTrouble } from "../../../core/troubles/set-trouble.ts";
 import { lossTrouble, troubleKey, type Trouble } from "../../../core/troubles/trouble.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { onEveryTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
-import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { isStall, subjectOf } from "../../../protocol/past/troubles.ts";
 import type { PeerTrouble } from "../../../protocol/peer-messages.ts";
@@ -194,7 +194,7 @@ export class TroubleWatch {
     } else if (seen.isEnding) this.#seen.delete(key);
     else if (state.featureLevel < pastLevel) {
       if (this.#isOver(state, seen, now)) this.#seen.delete(key);
-    } else if (state.troubles.size < limits.troublesMax) this.#ask(key, seen, null);
+    } else if (hasRoomForTrouble(state)) this.#ask(key, seen, null);
   }
 
   #isOver(state: State, seen: TrackedTrouble, now: number): boolean {
