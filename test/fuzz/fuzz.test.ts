@@ -17,10 +17,10 @@ test("after odd requests to every changing route, a restarted master has the sam
   await using skein = await cluster.connect();
   await skein.client.cordonWorker("w3");
   const fuzzer = new Fuzzer(cluster, testSeed);
-  // A lone master has nobody to step down for, a what-if changes nothing, and no batch is lost.
+  // A lone master has nobody to step down for, and a what-if changes nothing.
   const wanted = changing
     .map(([name]) => name)
-    .filter((name) => !["stepDown", "whatIf", "acknowledgeLoss"].includes(name));
+    .filter((name) => !["stepDown", "whatIf"].includes(name));
   await fuzzer.run(8, wanted);
   expect([...fuzzer.faults, ...cluster.errors]).toEqual([]);
   expect(wanted.filter((name) => !fuzzer.accepted.has(name))).toEqual([]);

@@ -41,6 +41,8 @@ export class Fuzzer {
   readonly #deleted = new Set<unknown>();
   readonly #keyed: { readonly body: string; readonly job: unknown }[] = [];
   #pass = "";
+  /** A position of the first leader that is far beyond its last batch. */
+  #ahead = "";
   #bytes = Buffer.alloc(0);
 
   /** The cluster has the workers w1 and w2. */
@@ -74,7 +76,8 @@ export class Fuzzer {
     await this.#send("POST", "/v1/jobs", toJson({ spec, inputs: [null] }));
     await until(() => existsSync(file));
     this.#pass = readFileSync(file, "utf8").trim();
-    await this.#send("POST", "/v1/workers/w2/cordon", '{"undo":true}');
+    const { headers } = await this.#send("POST", "/v1/workers/w2/cordon", '{"undo":true}');
+    this.#ahead = (headers.get("skein-position") ?? "").replace(/\d+$/, "999999999");
   }
 
   /** Calls each route once, and the richest ones more often. */
@@ -204,6 +207,7 @@ export class Fuzzer {
     if (["changeJob", "sendEvent"].includes(name) || /Named(Job|Event)$/.test(name))
       return this.#namedTarget(name);
     if (name === "removeApp") return { app: "retired" };
+    if (name === "acknowledgeLoss") return this.#lossTarget();
     if (!["part", "retryJob", "retryTask"].includes(name)) return {};
     const onFailure = name === "retryTask" ? "ask" : "continue";
     const spec = { task: "t", code: { kind: "command", argv: ["false"] }, needs: tiny, onFailure };
@@ -215,6 +219,14 @@ export class Fuzzer {
     };
     if (name !== "part") await until(hasFailed);
     return { job, task: 0, part: 0 };
+  }
+
+  /** After the first restart, a client that is ahead of the first leader reports a loss. */
+  async #lossTarget(): Promise<Json> {
+    await this.#send("GET", "/v1/version", undefined, { seen: this.#ahead });
+    const { attention = [] } = (await this.#send("GET", "/v1/overview")).json;
+    const batch = (attention as Json[]).find((problem) => "loss" in problem)?.["loss"];
+    return batch === undefined ? {} : { batch };
   }
 
   /** The worker with the app is cordoned, so a named job waits. An older release has no such route. */
@@ -279,11 +291,13 @@ export class Fuzzer {
     {
       type = "application/json",
       token = this.#cluster.token,
-    }: Partial<Record<"type" | "token", string | undefined>> = {},
+      seen,
+    }: Partial<Record<"type" | "token" | "seen", string | undefined>> = {},
   ) {
     const headers = {
       authorization: `Bearer ${token}`,
       ...(body !== undefined && { "content-type": type }),
+      ...(seen && { "skein-seen": seen }),
     };
     const signal = AbortSignal.timeout(60_000);
     const response = await fetch(this.#cluster.url + path, {
@@ -297,7 +311,12 @@ export class Fuzzer {
     if (status === 500) this.faults.push(`${method} ${path} ${String(body)} got ${text}`);
     const isJson =
       text.startsWith("{") && !response.headers.get("content-type")?.includes("ndjson");
-    return { status, text, json: (isJson ? JSON.parse(text) : {}) as Json };
+    return {
+      status,
+      headers: response.headers,
+      text,
+      json: (isJson ? JSON.parse(text) : {}) as Json,
+    };
   }
 }
 
