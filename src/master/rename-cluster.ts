@@ -10,6 +10,7 @@ import type { Database } from "../journal/postgres/database.ts";
 import { findJournal } from "../journal/postgres/layout.ts";
 import { readMemos } from "../journal/postgres/memos.ts";
 import { selectToken } from "../journal/postgres/secrets.ts";
+import { shellWord } from "../protocol/command-line.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { readCheckpoints } from "./storage/checkpoints/manifest.ts";
 
@@ -18,6 +19,8 @@ export interface RenameOptions {
   readonly name: string;
   /** Takes over a cluster even though it has a bucket. */
   readonly force?: boolean | undefined;
+  /** Discards only if this is the `confirmationOf` the database's address. */
+  readonly confirm?: string | undefined;
 }
 
 export interface Renamed {
@@ -41,14 +44,24 @@ export function takeOverCluster({ url, name, force }: RenameOptions): Promise<Re
 }
 
 /** Leaves an empty cluster without secrets. Safe to repeat until a master has started. */
-export function discardCluster({ url, name }: RenameOptions): Promise<Renamed> {
+export function discardCluster({ url, name, confirm }: RenameOptions): Promise<Renamed> {
   return withPostgres(url, async (database) => {
     const formerName = await findName(database);
     const wasDone = formerName === name;
     if (wasDone && (await selectToken(database))) throw ownCluster(database, name);
-    if (!wasDone && !(await replaceName(database, name, newJournalId()))) throw inUse(database);
+    if (wasDone) return { formerName, wasDone };
+    if (confirm !== confirmationOf(database.address)) throw unconfirmed(database, formerName);
+    if (!(await replaceName(database, name, newJournalId()))) throw inUse(database);
     return { formerName, wasDone };
   });
+}
+
+/**
+ * Returns the host, port and database of an address. A copy has the original's name and data, so only its address
+ * tells it from an original whose masters are down. Unlike a plain "yes", it also protects a script from a wrong URL.
+ */
+export function confirmationOf(address: string): string {
+  return address.replace(/^\w+:\/\//, "").replace(/\?.*/, "");
 }
 
 async function findName(database: Database): Promise<string | null> {
@@ -62,6 +75,14 @@ function inUse(database: Database): SkeinError {
   const message = `A leader or another process is using the journal in ${placeOf(database)}. Nothing was changed.`;
   return new SkeinError("conflict", message, {
     hint: "Check that the URL is that of the copy, not of the original. If it is correct, stop this database's masters first.",
+  });
+}
+
+function unconfirmed(database: Database, name: string | null): SkeinError {
+  const cluster = name === null ? "the unnamed cluster" : `the cluster "${name}"`;
+  const message = `This would permanently delete ${cluster} in ${placeOf(database)}, with all its jobs, schedules and secrets. Nothing was changed, because --confirm does not name this database.`;
+  return new SkeinError("usage", message, {
+    hint: `Check that this is the copy, not the original. Then use --confirm ${shellWord(confirmationOf(database.address))}.`,
   });
 }
 

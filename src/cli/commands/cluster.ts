@@ -12,6 +12,7 @@ import { usageError } from "../text/errors.ts";
 interface RenameFlags {
   readonly database?: string | true;
   readonly force?: boolean;
+  readonly confirm?: string;
   readonly json?: boolean;
 }
 
@@ -19,6 +20,8 @@ const verbs = {
   discard: {
     summary: "delete the jobs in a copy of another cluster's database",
     description: `Permanently delete the cluster in a copy of a database, and start an empty one.
+
+Without --confirm, this only shows which cluster would be deleted, and fails.
 
 The new cluster is named SKEIN_CLUSTER, and gets new secrets. The original's
 bucket is not touched. This is refused while a leader runs on the database.`,
@@ -44,6 +47,7 @@ export function defineCluster(cluster: Command, cli: Cli): void {
     jsonOption(described(command, description, [example(verb)]));
     command.option("--database [url]", "the database to change (default: DATABASE_URL)");
     if (verb === "take-over") command.option("--force", "take over a cluster that has a bucket");
+    else command.option("--confirm <database>", "the copy's HOST:PORT/DATABASE, as in its URL");
     showOptions(command).action((flags: RenameFlags) => runRename(verb, flags, cli));
   }
 }
@@ -59,8 +63,9 @@ async function runRename(verb: keyof typeof verbs, flags: RenameFlags, cli: Cli)
   }
   const { discardCluster, takeOverCluster } = await import("../../master/rename-cluster.ts");
   const rename = verb === "discard" ? discardCluster : takeOverCluster;
+  const { force, confirm } = flags;
   cli.progress("checking that no leader is running");
-  const renamed = await rename({ url, name, force: flags.force }).catch((error: unknown) => {
+  const renamed = await rename({ url, name, force, confirm }).catch((error: unknown) => {
     throw explained(error);
   });
   cli.progress("");

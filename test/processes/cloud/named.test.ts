@@ -1,15 +1,25 @@
 // A named cluster keeps other masters away from its database and from every copy of it (M13).
 import { beforeEach, describe, expect, test } from "vitest";
+import { shownUrl } from "../../../src/lib/journal-file.ts";
 import { MemoryStore } from "../../../src/lib/objects/memory-store.fixture.ts";
 import { listening, newFolder, patient } from "../../../src/master/listening.fixture.ts";
 import type { MasterOptions } from "../../../src/master/master.ts";
-import { discardCluster, takeOverCluster } from "../../../src/master/rename-cluster.ts";
+import {
+  confirmationOf,
+  discardCluster,
+  takeOverCluster,
+} from "../../../src/master/rename-cluster.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 
 let masters = 0;
 const urlOf = (server: Postgres) => server.journalUrl({ schema: "skein" });
 const start = (server: Postgres, clusterName?: string, more: Partial<MasterOptions> = {}) =>
   listening(newFolder(), { journalUrl: urlOf(server), id: `m${++masters}`, clusterName, ...more });
+/** The options of a discard that was confirmed for this server. */
+const confirmed = (server: Postgres, name: string) => {
+  const url = urlOf(server);
+  return { url, name, confirm: confirmationOf(shownUrl(url)) };
+};
 type Master = Awaited<ReturnType<typeof start>>;
 
 async function submit(master: Master): Promise<void> {
@@ -53,7 +63,7 @@ describe.skipIf(!hasPostgres())("a named cluster (needs PostgreSQL)", () => {
     expect(await copy.dump()).toBe(before);
 
     for (const command of [takeOverCluster, discardCluster]) {
-      const onOriginal = command({ url: urlOf(postgres), name: "staging" });
+      const onOriginal = command(confirmed(postgres, "staging"));
       await expect(onOriginal).rejects.toThrow("A leader or another process is using");
     }
     const renamed = await takeOverCluster({ url: urlOf(copy), name: "staging" });
@@ -76,7 +86,14 @@ describe.skipIf(!hasPostgres())("a named cluster (needs PostgreSQL)", () => {
     const touched: string[] = [];
     bucket.before = (verb, key) => touched.push(`${verb} ${key}`);
 
-    const options = { url: urlOf(copy), name: "staging" };
+    const options = confirmed(copy, "staging");
+    // The original's masters are down, so only the confirmation protects it from a wrong URL.
+    const before = await postgres.dump();
+    for (const confirm of [undefined, options.confirm]) {
+      const onOriginal = discardCluster({ ...options, url: urlOf(postgres), confirm });
+      await expect(onOriginal).rejects.toThrow('permanently delete the cluster "production"');
+    }
+    expect(await postgres.dump()).toBe(before);
     await Promise.all([
       expect(takeOverCluster(options)).rejects.toThrow("stores data in s3://memory"),
       expect(discardCluster({ ...options, name: "production" })).rejects.toThrow("already named"),
@@ -121,10 +138,13 @@ describe.skipIf(!hasPostgres())("a named cluster (needs PostgreSQL)", () => {
     const url = urlOf(postgres);
     await postgres.query("alter table skein.memos add constraint last_step check (text <> 'a')");
     const before = await postgres.dump();
-    await expect(discardCluster({ url, name: "a" })).rejects.toThrow("last_step");
+    await expect(discardCluster(confirmed(postgres, "a"))).rejects.toThrow("last_step");
     expect(await postgres.dump()).toBe(before);
 
-    const commands = [discardCluster({ url, name: "b" }), takeOverCluster({ url, name: "c" })];
+    const commands = [
+      discardCluster(confirmed(postgres, "b")),
+      takeOverCluster({ url, name: "c" }),
+    ];
     const outcomes = (await Promise.allSettled(commands)).map(({ status }) => status);
     expect(outcomes.toSorted()).toEqual(["fulfilled", "rejected"]);
   });
