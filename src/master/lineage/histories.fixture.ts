@@ -47,7 +47,7 @@ function* nextJobs(history: History): Generator<Fact> {
       past: [],
       owners: [earlier, ...earlier.owners],
     };
-    yield { ...child, member: { ...job, above, isInvoked: true, isNeeded: true } };
+    yield { ...child, member: { ...job, above, isInvoked: true } };
     yield { ...child, member: { ...job, above, isForgotten: true } };
     if (earlier.member.state === "failed" && !history.some(({ undoes }) => undoes === earlier)) {
       const member = { ...job, above, isUndo: true };
@@ -64,7 +64,7 @@ function* nextJobs(history: History): Generator<Fact> {
 }
 
 function* retriesOf(history: History, original: Fact, job: Member): Generator<Fact> {
-  const { id, state, seed, isNamed, isInvoked, isUndo, isNeeded = false, above } = original.member;
+  const { id, state, seed, isNamed, isInvoked, isUndo, above } = original.member;
   const hasOnlyRetry = isNamed || isInvoked || isUndo;
   if (hasOnlyRetry && history.some(({ member }) => member.retryOf === id)) return;
   const member = {
@@ -73,7 +73,6 @@ function* retriesOf(history: History, original: Fact, job: Member): Generator<Fa
     isNamed,
     isInvoked,
     isUndo,
-    isNeeded,
     above: isUndo ? above : undefined,
   };
   const retry = { ...original, past: [original, ...original.past] };
@@ -114,7 +113,8 @@ export function membersOf(history: History): Lineage["members"] {
     const { state = "succeeded" } = undoOf(history, job) ?? {};
     const owed = state === "succeeded" ? undefined : state === null ? pending : failed;
     const isReversed = Boolean(member.above && owners[0] && undoOf(history, owners[0]));
-    members.set(member.id, { ...member, owed, isReversed });
+    const isContested = member.isInvoked && !member.above && member.state === null;
+    members.set(member.id, { ...member, owed, isReversed, isContested, isClaimed: true });
   }
   return members;
 }

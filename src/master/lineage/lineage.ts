@@ -48,8 +48,14 @@ interface Findings {
   successor?: string | undefined;
   /** A successor that has started, so that an undo in or below this job could reverse its work. */
   overtakenBy?: string | undefined;
-  /** The retry of its parent may continue it. */
+  /** A future retry of its parent may need it. */
   isNeeded?: boolean;
+  /** A retry of its parent is running, and has inherited the record of this child. */
+  isClaimed?: boolean;
+  /** It is the running manual retry of a child that the planned retry would continue. */
+  isContested?: boolean;
+  /** The tasks in or below this job whose invoked children would start over, because their workers are too old. */
+  restarts?: readonly { readonly task: string; readonly repeatsSuccess: boolean }[];
   /** The retry of its parent cannot find it, and may submit it again. */
   isForgotten?: boolean;
   /** The records of the lineage's job name this child, whose own parent may be gone. */
@@ -74,6 +80,12 @@ export function namedOriginalsOf(lineage: Lineage): Member[] {
 /** The job, its originals and all their retries. */
 export function runsOf(lineage: Lineage, job: Member): Member[] {
   return withDescendants(lineage, [job, ...originalsOf(lineage, job)], () => false);
+}
+
+/** The job's retries, and theirs, that have not ended. */
+export function runningRetriesOf(lineage: Lineage, job: Member): Member[] {
+  const [, ...retries] = withDescendants(lineage, [job], () => false);
+  return retries.filter(({ state }) => state === null);
 }
 
 /**

@@ -79,9 +79,8 @@ export async function loadBelow(
   roots.forEach(add);
   for (let field; (field = links.findLast((link) => unasked[link].length > 0));) {
     const values = unasked[field].splice(-idsAtOnce);
-    for await (const rows of pagesOf(archive, {
-      terms: [{ kind: "is", field, not: false, values }],
-    })) {
+    const terms = [{ kind: "is", field, not: false, values }] as const;
+    for await (const rows of pagesOf(archive, { terms }, Math.min(rowsAtOnce, jobsMax))) {
       for (const { id, json } of rows) add(members.get(id) ?? memberOf(decodeJob(json)));
       if (seen.size >= jobsMax) return;
     }
@@ -118,11 +117,12 @@ export async function jobWithId(archive: Reads, id: string): Promise<JobJson | u
 export async function* pagesOf(
   archive: Reads,
   query: Pick<JobsQuery, "terms" | "states">,
+  limit = rowsAtOnce,
 ): AsyncGenerator<readonly JobRow[]> {
   for (let beyond = 0; ;) {
-    const { items } = await archive.jobs({ ...query, order: "oldest", limit: rowsAtOnce, beyond });
+    const { items } = await archive.jobs({ ...query, order: "oldest", limit, beyond });
     if (items.length > 0) yield items;
-    const last = items[rowsAtOnce - 1];
+    const last = items[limit - 1];
     if (!last) return;
     beyond = last.number;
   }

@@ -164,7 +164,7 @@ test("a bulk retry runs an undo although its job has a successor that has not st
 
 test("the running retry of a parent may itself retry a child that it has inherited", () => {
   const { members } = lineageOf({}, { above }, { retryOf: "1", state: null });
-  const lineage = { job: jobNumbered(2, { above }), members };
+  const lineage = { job: jobNumbered(2, { above, isClaimed: true }), members };
   expect([3, 4].map((askedBy) => allows(lineage, { ...resume, askedBy }))).toEqual([true, false]);
 });
 

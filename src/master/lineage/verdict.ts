@@ -6,12 +6,13 @@
 
 import { refuse, type Refusal } from "../../core/refusal.ts";
 import { refuseOvertaken } from "../../core/settling/retried-undos.ts";
-import { shortId } from "../../protocol/text.ts";
+import { listed, shortId } from "../../protocol/text.ts";
 import {
   ancestorsOf,
   namedOriginalsOf,
   originalsOf,
   resumedChildrenOf,
+  runningRetriesOf,
   runsOf,
   sameWorkOf,
   withDescendants,
@@ -19,14 +20,16 @@ import {
   type Member,
 } from "./lineage.ts";
 
+interface RetryAction {
+  readonly kind: "retry";
+  readonly startsOver: boolean;
+  readonly isBulk: boolean;
+  /** The job whose task has sent the request. */
+  readonly askedBy?: number | undefined;
+}
+
 export type Action =
-  /** `askedBy` is the job whose task has sent the request. */
-  | {
-      readonly kind: "retry";
-      readonly startsOver: boolean;
-      readonly isBulk: boolean;
-      readonly askedBy?: number | undefined;
-    }
+  | RetryAction
   | { readonly kind: "delete" }
   /** `isSelected` says whether the filter matches a job, or whether its retention has ended. */
   | { readonly kind: "cleanup" | "expire"; readonly isSelected: (job: number) => boolean };
@@ -36,26 +39,14 @@ export interface Verdict {
   readonly refusal: Refusal | undefined;
   /** Only an undo that has not succeeded stands in the way of the retry. */
   readonly isOwed?: boolean;
-  /** The risks that a retry by id accepts, and for which a bulk retry is refused. */
+  /** The risks that a retry by id accepts. A bulk retry is refused for most of them. */
   readonly warnings: readonly string[];
   /** The jobs that are removed. The lineage's job is the first, and every other follows one that it is linked to. */
   readonly removed: readonly Member[];
 }
 
 export function verdict(lineage: Lineage, action: Action): Verdict {
-  if (action.kind === "retry") {
-    const { startsOver, isBulk } = action;
-    const superseded = checkSuccessors(lineage);
-    const repeated = startsOver ? undefined : checkSuccesses(lineage);
-    const refusal =
-      checkReversed(lineage) ??
-      (isBulk ? (superseded ?? repeated) : undefined) ??
-      checkParentRetries(lineage, action.askedBy) ??
-      (startsOver ? undefined : checkChildRetries(lineage));
-    const owed = refusal ? undefined : checkOwedUndos(lineage);
-    const warnings = [superseded, repeated].flatMap((one) => one?.message ?? []);
-    return { refusal: refusal ?? owed, isOwed: owed !== undefined, warnings, removed: [] };
-  }
+  if (action.kind === "retry") return verdictOnRetry(lineage, action);
   // An original that outlived its retry would get the caller's id back, and could be retried a second time.
   const runs = [lineage.job, ...namedOriginalsOf(lineage)];
   // Every other job follows the retention of its own queue.
@@ -65,6 +56,31 @@ export function verdict(lineage: Lineage, action: Action): Verdict {
       ? undefined
       : (checkNeeded(lineage) ?? checkSelected(lineage, removed, action.isSelected));
   return { refusal, warnings: [], removed };
+}
+
+function verdictOnRetry(lineage: Lineage, { startsOver, isBulk, askedBy }: RetryAction): Verdict {
+  const superseded = checkSuccessors(lineage);
+  const repeated = startsOver ? undefined : checkSuccesses(lineage);
+  const restarted = checkRestarts(lineage);
+  const rival = checkParentRetries(lineage, askedBy);
+  const refusal =
+    checkReversed(lineage) ??
+    (isBulk ? (superseded ?? repeated ?? restarted.refusal) : undefined) ??
+    rival.refusal ??
+    (startsOver ? undefined : checkChildRetries(lineage));
+  const owed = refusal ? undefined : checkOwedUndos(lineage);
+  const warnings = [superseded?.message, repeated?.message, restarted.warning, rival.warning];
+  return {
+    refusal: refusal ?? owed,
+    isOwed: owed !== undefined,
+    warnings: warnings.filter((text) => text !== undefined),
+    removed: [],
+  };
+}
+
+interface Objection {
+  readonly refusal?: Refusal | undefined;
+  readonly warning?: string | undefined;
 }
 
 /** A cancelled shipment must not continue after its order was refunded. */
@@ -120,30 +136,38 @@ function checkSuccesses(lineage: Lineage): Refusal | undefined {
   return refuseInBulk(id, message);
 }
 
+function checkRestarts({ job: { id, restarts = [] } }: Lineage): Objection {
+  if (restarts.length === 0) return {};
+  const tasks = listed([...new Set(restarts.map(({ task }) => task))]);
+  const warning = `Only workers older than 0.8.0 serve ${tasks}, so its unfinished invocations start over and repeat their steps.`;
+  const repeats = restarts.some(({ repeatsSuccess }) => repeatsSuccess);
+  return { warning, refusal: repeats ? refuseInBulk(id, warning) : undefined };
+}
+
 function refuseInBulk(id: string, message: string): Refusal {
   const hint = `To run it anyway, retry it by its id: \`skein job retry ${shortId(id)}\`.`;
   return refuse("conflict", message, { hint });
 }
 
 /** A child is continued either by its parent's retry or by its own, and never by both (Q14). */
-function checkParentRetries(lineage: Lineage, askedBy: number | undefined): Refusal | undefined {
-  for (const { job, isAboveUndo } of ancestorsOf(lineage)) {
-    const [, ...retries] = withDescendants(lineage, [job], () => false);
-    const rival =
-      !isAboveUndo && retries.find(({ state, number }) => state === null && number !== askedBy);
-    if (!rival) continue;
+function checkParentRetries(lineage: Lineage, askedBy: number | undefined): Objection {
+  let warning: string | undefined;
+  let isInvoked = true;
+  for (const { job, via, isAboveUndo } of ancestorsOf(lineage)) {
+    isInvoked &&= via.isInvoked;
+    const rival = runningRetriesOf(lineage, job).find(({ number }) => number !== askedBy);
+    if (!rival || isAboveUndo) continue;
     const message = `Job ${lineage.job.id} is part of job ${job.id}, whose retry ${rival.id} has not finished.`;
-    return refuse("conflict", message, {
-      hint: "That job retries the child when it reaches it. Wait for it to finish, or cancel it first.",
-    });
+    const hint =
+      "That job retries the child when it reaches it. Wait for it to finish, or cancel it first.";
+    if (isInvoked || via.isClaimed) return { refusal: refuse("conflict", message, { hint }) };
+    warning ??= `${message} That retry does not reuse this job, and may submit the same work again.`;
   }
-  return undefined;
+  return { warning };
 }
 
 function checkChildRetries(lineage: Lineage): Refusal | undefined {
-  const rival = resumedChildrenOf(lineage).find(
-    ({ state, above, isNeeded }) => state === null && !above && isNeeded,
-  );
+  const rival = sameWorkOf(lineage).find(({ isContested }) => isContested);
   if (!rival) return undefined;
   const message = `Job ${rival.id} is retrying a child of job ${lineage.job.id} and has not finished.`;
   return refuse("conflict", message, {

@@ -235,20 +235,24 @@ async function checkedPlan(
   const mode = isOfUndo ? modeOfUndo(request) : request.mode;
   // The job that a repeat resumes has passed these checks, and may have begun to retry the children.
   if (request.isRepeat)
-    return { plan: await planRetry(master, source, tasks, mode), mode, restarting: [], risks: [] };
-  const { refusal, isOwed, warnings } = verdict(lineage, {
+    return { plan: await planRetry(master, source, tasks, mode), mode, risks: [] };
+  const action = {
     kind: "retry",
     startsOver: mode.kind === "fromStart",
     isBulk: request.unlessSuperseded === true,
     askedBy: request.actor?.pass?.job,
-  });
-  if (refusal && !isOwed) throw toError(refusal);
+  } as const;
+  const early = verdict(lineage, action);
+  if (early.refusal && !early.isOwed) throw toError(early.refusal);
   // The plan waits for a cancelled attempt, whose report may show that it has not started and needs no undo.
   const plan = await planRetry(master, source, tasks, mode);
-  if (refusal) throw errorOfOwedUndo(source, refusal, request);
+  if (early.refusal) throw errorOfOwedUndo(source, early.refusal, request);
+  await checkChildren(master, plan, lineage);
+  const { refusal, warnings } = verdict(lineage, action);
+  if (refusal) throw toError(refusal);
   const keepsChildren = mode.kind === "resume" || mode.kind === "from";
   const replaces = keepsChildren ? [] : unsuccessfulChildrenOf(lineage);
-  return { plan, mode, restarting: await checkChildren(master, plan), risks: warnings, replaces };
+  return { plan, mode, risks: warnings, replaces };
 }
 
 /** A job that starts over creates new children, so nobody needs to retry these (I20). They all go into one batch. */
@@ -302,8 +306,6 @@ function nameIsTaken({ id, unique }: JobView): SkeinError {
 interface Retried {
   readonly plan: RetryPlan;
   readonly mode: RetryMode;
-  /** The names of the tasks whose children will start over. */
-  readonly restarting: readonly string[];
   /** The verdict's warnings. */
   readonly risks: readonly string[];
   readonly replaces?: readonly number[];
@@ -312,7 +314,7 @@ interface Retried {
 async function warningsOf(
   context: ApiContext,
   { id }: Pick<JobView, "id">,
-  { plan: { source, tasks, origin, lostEvents }, mode, restarting, risks }: Retried,
+  { plan: { source, tasks, origin, lostEvents }, mode, risks }: Retried,
 ): Promise<string[]> {
   const { master } = context;
   const replays = mode.kind === "resume" && tasks.length === 1 && origin && !source.spec.gang;
@@ -329,8 +331,6 @@ async function warningsOf(
     lostEvents.length > 0 &&
       `It does not inherit the events that an undo may have reversed, and needs new ones: ${listed(lostEvents)}.`,
     replayed && `It ${replayed.what}. ${when}, use \`${fromCommand(id, replayed.name)}\`.`,
-    restarting.length > 0 &&
-      `Only workers older than 0.8.0 serve ${listed(restarting)}, so its unfinished invocations start over and repeat their steps.`,
     origin?.seed === "" &&
       `Its tasks have more than ${count(limits.retryGapsMax)} gaps between them, so ctx.stepKey throws in them.`,
     ...(await upstreamWarnings(context, source.spec).catch(() => [])),

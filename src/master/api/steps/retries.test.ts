@@ -215,6 +215,18 @@ describe("the child of a retried parent", () => {
     expect(await recordsOf(next)).toBe("invoked all, child all, over all");
   });
 
+  test("is awaited while its manual retry is being cancelled", async () => {
+    const { parent, child } = await failedFamily();
+    const manual = (await retry(child)).id;
+    await running(world, manual);
+    await cancel(manual);
+    const retrying = retry(parent);
+    await Promise.race([retrying, world.clock.timerSet(firstPauseMs)]);
+    await release(manual);
+    await world.pass(firstPauseMs);
+    expect(await retrying).toMatchObject({ retryOf: parent });
+  });
+
   test("cannot be doubled by a manual retry, nor by a second retry of the parent", async () => {
     const { parent, child } = await failedFamily();
     const next = (await retry(parent)).id;
@@ -259,6 +271,22 @@ describe("the child of a retried parent", () => {
     expect(warnings).toEqual([expect.stringContaining("older than 0.8.0 serve order")]);
     expect(inputsOf(await invoke(id, ["a", "b"]))).toHaveLength(2);
   });
+
+  test.each([true, false])(
+    "starts over on old workers in a bulk retry only if no step of it has succeeded: %s",
+    async (hasSucceeded) => {
+      await world[Symbol.asyncDispose]();
+      await open({});
+      const parent = await submit();
+      const child = await invoke(parent, ["a"]);
+      if (hasSucceeded) await record(child, 0, value("charge"));
+      for (const id of [child, parent]) await fail(world, id);
+      const { json } = await world.post("/v1/jobs:retry", { filter: "state:failed" });
+      const said = expect.stringContaining("older than 0.8.0 serve order");
+      const outcome = hasSucceeded ? { ok: false, message: said } : { ok: true, warnings: [said] };
+      expect(json["items"]).toMatchObject([{ id: parent, ...outcome }]);
+    },
+  );
 
   test("outlasts its queue's keep, and so does its manual retry, while a retry of the parent is kept", async () => {
     const { parent, child } = await failedFamily();

@@ -81,6 +81,8 @@ export const stepCases: readonly ArchiveCase[] = [
       ];
       archive.add(2, 6, [2, 3, 4].flatMap(ends));
       deepEqual(await archive.neededChildren([1, 2, 3, 4]), [2, 4]);
+      deepEqual(await archive.neededChildren([2, 4], 1), [2, 4]);
+      deepEqual(await archive.neededChildren([2, 4], 3), []);
       deepEqual((await archive.prune({ endedBefore: 10 })).jobs, 1);
       archive.add(3, 7, ends(1));
       await archive.prune({ endedBefore: 10 });

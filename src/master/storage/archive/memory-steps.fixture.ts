@@ -35,10 +35,10 @@ export class MemoryStepRecords {
     return [...new Set(tasks)].toSorted((a, b) => a - b);
   };
 
-  readonly needed: StepReads["neededChildren"] = async (jobs) =>
-    jobs.filter((job) => this.isNeeded(job));
+  readonly needed: StepReads["neededChildren"] = async (jobs, by) =>
+    jobs.filter((job) => this.isNeeded(job, by));
 
-  isNeeded(job: number): boolean {
+  isNeeded(job: number, by?: number): boolean {
     const invoked = this.#all.filter(({ record }) => record.type === "invoked");
     if (invoked.length === 0) return false;
     const row = (ref: number | string) =>
@@ -47,7 +47,7 @@ export class MemoryStepRecords {
       invoked
         .filter((one) => one.record.value === child && !this.#hasValue(one))
         .map((one) => one.job);
-    return isNeededChild({ row, invokers }, job);
+    return isNeededChild({ row, invokers }, job, by);
   }
 
   #hasValue({ job, task, record }: Held): boolean {

@@ -10,8 +10,9 @@ export interface ChildLookups {
   invokers(child: string): readonly number[];
 }
 
-export function isNeededChild(lookups: ChildLookups, job: number): boolean {
+export function isNeededChild(lookups: ChildLookups, job: number, by?: number): boolean {
   const mayBeRetried = (number: number) => {
+    if (by !== undefined && number !== by) return false;
     const parent = lookups.row(number);
     return parent !== undefined && parent.state !== "succeeded";
   };

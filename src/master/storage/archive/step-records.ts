@@ -8,8 +8,8 @@ export interface StepReads {
   steps(job: JobNumber, task: TaskNumber, after: number): Promise<readonly ArchivedStep[]>;
   /** The tasks of a job that have records, ascending. */
   steppedTasks(job: JobNumber): Promise<readonly TaskNumber[]>;
-  /** Those of these jobs that the retry of a parent may need (needed-children.ts). */
-  neededChildren(jobs: readonly JobNumber[]): Promise<readonly JobNumber[]>;
+  /** Those of these jobs that the retry of a parent may need (needed-children.ts). With `by`, only that job's records count. */
+  neededChildren(jobs: readonly JobNumber[], by?: JobNumber): Promise<readonly JobNumber[]>;
 }
 
 /** The records first … first + records.length - 1 of a task. */

@@ -413,6 +413,33 @@ test("the manual retry of a submitted child still belongs to its parent", async 
   expect(await retry(id, { fromStart: true })).toMatchObject(refusalNaming(undo));
 });
 
+test.each([
+  [{}, { code: "conflict" }],
+  [{ fromStart: true }, { warnings: [expect.stringContaining("does not reuse this job")] }],
+])(
+  "while its parent is retried with %j, a submitted child's retry gets %j",
+  async (how, outcome) => {
+    const id = await enqueue("mail");
+    const child = await submitted(id, "mail");
+    for (const one of [child, id]) await fail(world, one);
+    await retried(id, how);
+    expect((await retry(child)).json).toMatchObject(outcome);
+  },
+);
+
+test("the running retry of a child does not hold back a parent that has finished the child's step", async () => {
+  const id = await enqueue("mail");
+  const pass = await running(world, id);
+  const body = { spec: { task: "mail", code: { kind: "app" } }, inputs: [1] };
+  const child = String((await world.post("/v1/jobs?step=send", body, pass)).json["id"]);
+  await fail(world, child);
+  const add = [{ type: "value", name: "send", value: "1" }];
+  await world.post("/v1/attempt/steps", { after: 0, request: 1, add, version: 2 }, pass);
+  await fail(world, id);
+  await retried(child);
+  expect((await retry(id)).status).toBe(201);
+});
+
 test("the retry of a named job without relatives searches no list of jobs", async () => {
   const id = await failed("mail");
   const search = vi.spyOn(world.archive, "jobs");

@@ -9,6 +9,7 @@ import {
   ancestorsOf,
   originalsOf,
   resumedChildrenOf,
+  runningRetriesOf,
   sameWorkOf,
   type Lineage,
   type Member,
@@ -43,9 +44,10 @@ export async function loadForRetry(
       ? { ...possibleLinks(one), ...retriesOf(one) }
       : { parent: one.state !== "succeeded" && possibleLinks(one).parent, ...retriesOf(one) };
   const runs = [lineage.job, ...originalsOf(lineage, lineage.job)];
-  const inherited = runs.at(-1)?.retryOf === null ? [] : await inheritedChildren(master, job);
+  const inherited =
+    runs.at(-1)?.retryOf === null ? [] : await inheritedChildren(master, job, jobsMax);
   await loadBelow(master.archive, lineage, [...runs, ...inherited], linksOf, jobsMax);
-  if (lineage.members.size < jobsMax) await findBelow(master, lineage);
+  if (lineage.members.size < jobsMax) await findForgotten(master, lineage);
   await readState(master, (state) => {
     for (const one of sameWorkOf(lineage)) one.owed = checkUndone(state, job.id, one.id);
     lineage.job.owed = checkRetry(state, { ...job.spec, retryOf: job.id });
@@ -70,6 +72,8 @@ async function findAbove(master: Master, lineage: LoadedLineage): Promise<void> 
   for (const { job, via, isAboveUndo } of ancestors) {
     if (isAboveUndo || !via.above) continue;
     via.isReversed = Boolean(await undoOfTask(master, { job: job.number, task: via.above.task }));
+    for (const { number } of runningRetriesOf(lineage, job))
+      via.isClaimed ||= (await master.archive.neededChildren([via.number], number)).length > 0;
   }
   for (const { job, isAboveUndo } of [{ job: lineage.job, isAboveUndo: false }, ...ancestors]) {
     const row = lineage.rows.get(job.id);
@@ -79,23 +83,26 @@ async function findAbove(master: Master, lineage: LoadedLineage): Promise<void> 
 }
 
 /** Once an original has expired, only the job's records lead to the children of that run. */
-async function inheritedChildren({ archive }: Master, { number }: JobJson): Promise<Member[]> {
+async function inheritedChildren(
+  { archive }: Master,
+  { number }: JobJson,
+  jobsMax: number,
+): Promise<Member[]> {
   const children: Member[] = [];
-  for (const task of await archive.steppedTasks(number)) {
+  for (const task of (await archive.steppedTasks(number)).slice(0, jobsMax)) {
     for (const { type, value } of await archive.steps(number, task, 0)) {
       const child = type === "invoked" && (await jobWithId(archive, value));
       if (child) children.push({ ...memberOf(child), isInherited: true });
+      if (children.length >= jobsMax) return children;
     }
   }
   return children;
 }
 
-async function findBelow({ archive }: Master, lineage: Lineage): Promise<void> {
+async function findForgotten({ archive }: Master, lineage: Lineage): Promise<void> {
   const submitted = new Map<string, Map<number, Member[]>>();
   for (const child of resumedChildrenOf(lineage)) {
-    const { above, state, number } = child;
-    if (!above && state === null)
-      child.isNeeded = (await archive.neededChildren([number])).length > 0;
+    const { above } = child;
     if (!above || child.isInvoked || child.retryOf !== null) continue;
     const byTask = submitted.get(above.job) ?? new Map<number, Member[]>();
     const siblings = byTask.get(above.task) ?? [];

@@ -41,8 +41,8 @@ export interface RetryPlan {
   readonly submits: readonly StepRecord[];
   /** Set if the job is itself a run of a submitted child. */
   readonly firstRun: string | undefined;
-  /** It has invoked children, but only workers of 0.7.0 serve it. Those invoke them from their start. */
-  readonly restartsChildren: boolean;
+  /** Takes the place of `invokes` if only workers of 0.7.0 serve the job. Those invoke the children from their start. */
+  readonly restarted: readonly StepRecord[];
   /** The names of the events that it does not inherit, because an undo may have reversed them. */
   readonly lostEvents: readonly string[];
   /** Returns undefined at once for a task without records. */
@@ -106,7 +106,7 @@ export async function planRetry(
     invokes: isServed ? invokes : [],
     submits: children.filter(isOfSubmit),
     firstRun: level >= tenthLevel ? firstRunOf(source) : undefined,
-    restartsChildren: !isServed && invokes.length > 0,
+    restarted: isServed ? [] : invokes,
     lostEvents: [...lostEvents],
     recordsOf: (task) =>
       stepped.has(task) ? planOf(task).then(({ records }) => records) : undefined,

@@ -2,7 +2,9 @@
 // the runs of both form chains, and no two jobs can continue the same child.
 
 import { SkeinError } from "../../../../protocol/errors.ts";
-import { stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
+import { isOfSubmit, stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
+import { readState } from "../../../deciding/loop/propose.ts";
+import { withDescendants, type Lineage } from "../../../lineage/lineage.ts";
 import { jobWithId } from "../../../lineage/load.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";
@@ -44,33 +46,62 @@ export function isIncomplete(job: Counted, retry: Counted): boolean {
 }
 
 /** Plans the retry of a child's last run. A child is cancelled soon after its parent's task has ended (F3). */
-export async function planChild(master: Master, last: Run): Promise<RetryPlan> {
+export async function planChild(
+  master: Master,
+  last: Run,
+  kind: "invoked" | "submitted" = "invoked",
+): Promise<RetryPlan> {
   if (last.ended === null) throw new StillStopping(last.id);
-  const tasks = await failedTasks(master.archive, last.number);
-  return planRetry(master, last, tasks, { kind: "invoked" });
+  const places = await failedTasks(master.archive, last.number);
+  return planRetry(master, last, places, kind === "invoked" ? { kind } : { kind, places });
 }
 
 /**
  * Checks now what the retry will need later, at any depth. When an invoke meets such a refusal, a `catch` may take
- * it for the child's failure. Returns the names of the tasks whose children will start over.
+ * it for the child's failure. Only the plans tell which children the retry reaches, so this adds that to the lineage.
  */
-export async function checkChildren(master: Master, plan: RetryPlan): Promise<string[]> {
-  const restarting = new Set(plan.restartsChildren ? [plan.source.spec.task] : []);
-  for (const invoke of plan.invokes) {
-    const [first, ...retries] = await runsOf(master, invoke);
-    const inner = await planChild(master, retries.at(-1) ?? first);
-    for (const task of await checkChildren(master, inner)) restarting.add(task);
+export async function checkChildren(
+  master: Master,
+  plan: RetryPlan,
+  lineage: Lineage,
+): Promise<void> {
+  if (plan.restarted.length > 0) {
+    const repeatsSuccess = await hasProgress(master, lineage, plan.restarted);
+    const { job } = lineage;
+    job.restarts = [...(job.restarts ?? []), { task: plan.source.spec.task, repeatsSuccess }];
   }
-  for (const submit of plan.submits) {
-    const runs = await runsOf(master, submit);
-    if (runs.some(({ state }) => state === "succeeded")) continue;
+  for (const record of [...plan.invokes, ...plan.submits]) {
+    const runs = await runsOf(master, record);
+    const kind = isOfSubmit(record) ? "submitted" : "invoked";
+    if (kind === "submitted" && runs.some(({ state }) => state === "succeeded")) continue;
     const last = runs.at(-1) ?? runs[0];
-    if (last.ended === null) throw new StillStopping(last.id);
-    const places = await failedTasks(master.archive, last.number);
-    const inner = await planRetry(master, last, places, { kind: "submitted", places });
-    for (const task of await checkChildren(master, inner)) restarting.add(task);
+    const member = lineage.members.get(last.id);
+    if (member && (await isRunningManualRetry(master, last))) member.isContested = true;
+    else await checkChildren(master, await planChild(master, last, kind), lineage);
   }
-  return [...restarting];
+}
+
+/** One that is being cancelled does not count, because the request waits for it. */
+async function isRunningManualRetry(master: Master, { number, ended, spec }: Run) {
+  if (ended !== null || spec.childOf) return false;
+  return readState(master, ({ jobs }) => {
+    const job = jobs.get(number);
+    return job?.ended === "" && job.stopping === null;
+  });
+}
+
+/** Whether a task or a step has succeeded in or below these children, and has not been undone. */
+async function hasProgress({ archive }: Master, lineage: Lineage, records: readonly StepRecord[]) {
+  const children = records.flatMap(({ value }) => lineage.members.get(value) ?? []);
+  const jobs = withDescendants(lineage, children, ({ isUndo }) => !isUndo);
+  for (const { number, hasSuccess } of jobs) {
+    if (hasSuccess) return true;
+    for (const task of await archive.steppedTasks(number)) {
+      const types = new Set((await archive.steps(number, task, 0)).map(({ type }) => type));
+      if (types.has("value") && !types.has("undo")) return true;
+    }
+  }
+  return false;
 }
 
 /** This also holds for the manual retry of such a child. */

@@ -111,9 +111,9 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   task: (job, task) => readable().reads.task(job, task),
   steps: (job, task, after) => readable().store.steps.after(job, task, after),
   steppedTasks: (job) => readable().store.steps.tasks(job),
-  neededChildren(jobs) {
+  neededChildren(jobs, by) {
     const { store } = withJobsWritten();
-    return jobs.filter((job) => isNeeded(store, job));
+    return jobs.filter((job) => isNeeded(store, job, by));
   },
   facts: (job, task) => readable().store.facts.of(job, task),
   use: (jobs) => readUse(readable().store.connection, jobs),
@@ -405,10 +405,10 @@ async function prune(query: PruneQuery): Promise<Pruned> {
   return pruned;
 }
 
-function isNeeded({ jobs, steps }: ArchiveStore, job: number): boolean {
+function isNeeded({ jobs, steps }: ArchiveStore, job: number, by?: number): boolean {
   const row = (ref: number | string) =>
     (typeof ref === "number" ? jobs.byNumber(ref) : jobs.byPrefix(ref))[0];
-  return isNeededChild({ row, invokers: (child) => steps.invokers(child) }, job);
+  return isNeededChild({ row, invokers: (child) => steps.invokers(child) }, job, by);
 }
 
 function clearSlice(store: ArchiveStore): boolean {
