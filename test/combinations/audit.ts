@@ -5,19 +5,26 @@
 // - "repeated": `--from-start`, `--again` and `--later repeat` rerun steps with new keys.
 // - "revived": a retry by id runs the job that it names, even if that is stale.
 // - "retried": a retry is a new job, so it waits for a held key behind later orders.
+// - "resent": a bulk retry with `--from-start` has restarted a submitted child itself.
+// - "discarded": `--from` discards the children of its steps, and what the order has noted about others.
 // - "rewound": a restore forgets what happened after the backup. Only the keys of steps stay the same.
 
-import { has, supersedes, taskOf, type Order } from "./customers.ts";
-import type { Desk } from "./desk.ts";
-import { wholeTicket, type Entry } from "./providers.ts";
-import type { FaultKind } from "./report.ts";
-
-type Findings = Iterable<readonly [kind: FaultKind, order: Order, text: string]>;
+import { checkGift, checkReceipts } from "./audit-gifts.ts";
+import { has, supersedes, taskOf } from "./customers.ts";
+import type { Desk, Findings } from "./desk.ts";
+import { isStanding, reversalOf, standing, wholeTicket, type Entry } from "./providers.ts";
+import { drawingOf } from "./schemas.ts";
 
 export function* audit(desk: Desk, ledger: readonly Entry[]): Findings {
   const { customer } = desk;
   for (const [i, entry] of ledger.entries()) yield* checkEntry(desk, entry, ledger.slice(0, i));
   yield* checkSuccesses(desk, ledger);
+  yield* checkInputs(desk, ledger);
+  // A mistake in the shop's code would only fail its orders, and leave nothing to check.
+  for (const job of desk.seen.values()) {
+    if (Object(job.values?.error).name === "TypeError")
+      yield ["internal error", desk.orderOf(job), desk.describe(job)];
+  }
   if (has(customer, "undo")) yield* checkRefunds(desk, ledger);
   // Otherwise the customer's orders are independent, and each has its own seat.
   if (supersedes(customer) || has(customer, "heldKey")) yield* checkSeat(desk, ledger);
@@ -46,6 +53,21 @@ function* checkEntry(desk: Desk, entry: Entry, before: readonly Entry[]): Findin
     if (ticket !== wholeTicket) yield ["partial answer", order, `shipped "${ticket}"`];
     const unpaid = payments.find((payment) => !isStanding(payment, before));
     if (unpaid && !isRewound) yield ["shipped unpaid", order, `payment ${unpaid}`];
+    yield* checkReceipts(desk, entry, before);
+  } else if (entry.kind === "gift") {
+    yield* checkGift(desk, entry, before);
+  }
+}
+
+/** A job, its plain retries and its undo all work with one input. */
+function* checkInputs(desk: Desk, ledger: readonly Entry[]): Findings {
+  const { drawing } = desk.customer;
+  for (const { input, order, job, caller } of ledger) {
+    if (!drawing || !input || desk.was(order, "rewound")) continue;
+    const first = ledger.find((entry) => entry.input?.of === input.of)?.input?.drawn;
+    if (first === input.drawn) continue;
+    if (drawingOf(drawing).mayOnlyWarn && caller?.jobsWithProblems.has(job)) continue;
+    yield ["input changed", order, `${drawing} drew ${first}, and then ${input.drawn}`];
   }
 }
 
@@ -109,7 +131,8 @@ function* checkLastUpdateWins(desk: Desk, ledger: readonly Entry[]): Findings {
 /** All effects of an order, including those of its children and its undo, precede those of the next. */
 function* checkHeldKey(desk: Desk, ledger: readonly Entry[]): Findings {
   const effects = ledger.filter(
-    ({ kind, order }) => kind !== "deposit" && !desk.was(order, "retried", "rewound"),
+    ({ kind, order }) =>
+      kind !== "deposit" && kind !== "wish" && !desk.was(order, "retried", "rewound"),
   );
   for (const [late, newer] of inversions(effects))
     yield ["key violated", late.order, `${late.kind} after ${newer.order.id}`];
@@ -122,19 +145,4 @@ function* inversions(entries: readonly Entry[]): Iterable<[late: Entry, newer: E
     if (newest && entry.order.placedAt < newest.order.placedAt) yield [entry, newest];
     else newest = entry;
   }
-}
-
-/** The order's entries of one kind that have not been reversed. */
-function standing(kind: Entry["kind"], { id }: Order, ledger: readonly Entry[]): Entry[] {
-  return ledger.filter(
-    (entry) => entry.kind === kind && entry.order.id === id && !reversalOf(entry.key, ledger),
-  );
-}
-
-function isStanding(key: string, ledger: readonly Entry[]): boolean {
-  return ledger.some((entry) => entry.key === key) && !reversalOf(key, ledger);
-}
-
-function reversalOf(key: string, ledger: readonly Entry[]): Entry | undefined {
-  return ledger.find((entry) => "of" in entry && entry.of === key);
 }

@@ -23,6 +23,14 @@ export async function deploy(world: World): Promise<void> {
   await cluster.addHost();
 }
 
+/** Replaces all processes of the first version. */
+export async function rollOut({ cluster, random }: World): Promise<void> {
+  cluster.version = 2;
+  await cluster.addHost();
+  for (const host of cluster.hosts.filter(({ version }) => version === 1))
+    cluster.drain(host, random.pick([1, 150, 2_000]));
+}
+
 export async function restart(world: World, desk: Desk): Promise<void> {
   await hitUnfinished(world, desk, "restart");
   await desk.depositsSent();
@@ -40,6 +48,7 @@ export async function restore(world: World, desk: Desk): Promise<void> {
   cluster.destroy();
   report.say("the cluster is lost, and its backup is restored");
   for (const entry of providers.ledger) if (!known.has(entry)) desk.note(entry.order, "rewound");
+  desk.withdrawn.clear();
   await cluster.restore(backup);
   await hitUnfinished(world, desk, "restore");
 }

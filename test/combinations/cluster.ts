@@ -7,11 +7,9 @@ import { Dialer } from "../../src/lib/tls/dialer.ts";
 import { nodeTransport } from "../../src/link/node-transport.ts";
 import { expireByQueue } from "../../src/master/storage/disk/queue-retention.ts";
 import { createProducer, type Producer } from "../../src/producer/producer.ts";
-import { Host } from "./host.ts";
+import { Host, type App } from "./host.ts";
 import { startMaster, token, type RunningMaster } from "./master.ts";
-import type { Providers } from "./providers.ts";
 import type { Report } from "./report.ts";
-import { shopTasks } from "./shop.ts";
 import { closeAllServers } from "./virtual-network.ts";
 import { pause } from "./virtual-time.ts";
 
@@ -28,19 +26,19 @@ export class Cluster {
   /** The version of the code that a new process gets. */
   version = 1;
   readonly #allHosts: Host[] = [];
-  readonly #providers: Providers;
+  readonly #app: App;
   readonly #report: Report;
   #now: Connected;
 
-  static async start(providers: Providers, report: Report): Promise<Cluster> {
-    const cluster = new Cluster(await connect(new MemoryStore(), 0, report), providers, report);
+  static async start(app: App, report: Report): Promise<Cluster> {
+    const cluster = new Cluster(await connect(new MemoryStore(), 0, report), app, report);
     await cluster.addHost();
     return cluster;
   }
 
-  private constructor(connected: Connected, providers: Providers, report: Report) {
+  private constructor(connected: Connected, app: App, report: Report) {
     this.#now = connected;
-    this.#providers = providers;
+    this.#app = app;
     this.#report = report;
   }
 
@@ -54,9 +52,7 @@ export class Cluster {
 
   async addHost(): Promise<void> {
     const access = { masters: [this.#now.master.url], token };
-    const host = new Host(`w${this.#allHosts.length + 1}`, this.version, access, {
-      tasks: (caller) => shopTasks(caller, this.#providers),
-    });
+    const host = new Host(`w${this.#allHosts.length + 1}`, this.version, access, this.#app);
     this.#allHosts.push(host);
     await host.accepted.promise;
     this.hosts.push(host);

@@ -7,7 +7,7 @@ import type { Random } from "../simulator/random.ts";
 import type { Cluster } from "./cluster.ts";
 import { has, optionsOf, orderOf, taskOf, type Customer, type Order } from "./customers.ts";
 import type { Entry, Providers } from "./providers.ts";
-import type { Report } from "./report.ts";
+import type { FaultKind, Report } from "./report.ts";
 import { pause } from "./virtual-time.ts";
 
 export interface World {
@@ -15,7 +15,11 @@ export interface World {
   readonly report: Report;
   readonly providers: Providers;
   readonly cluster: Cluster;
+  /** The features and operations that this seed leaves out. */
+  readonly without: readonly string[];
 }
+
+export type Findings = Iterable<readonly [kind: FaultKind, order: Order, text: string]>;
 
 /** What people did to an order. audit.ts says which promises each of these voids. */
 export type Intervention =
@@ -23,6 +27,10 @@ export type Intervention =
   | "retried"
   /** Its steps were rerun with new keys, although no undo had reversed them. */
   | "repeated"
+  /** One of its submitted children was retried from the start. */
+  | "resent"
+  /** It was retried from a step that precedes or contains a submit. */
+  | "discarded"
   /** It or its undo was retried by id, although a later order existed. */
   | "revived"
   /** It was deleted by id, or while it was unfinished. */
@@ -36,6 +44,10 @@ export class Desk {
   readonly seen = new Map<string, JobView>();
   /** The ledger has these deposits, but the cluster has not acknowledged them yet. */
   readonly unacknowledged = new Set<Entry>();
+  /** The orders that were cancelled after they had failed, and that nobody has retried by id since. */
+  readonly withdrawn = new Set<string>();
+  /** The jobs that a bulk retry or a recovery has created. */
+  readonly bulkRetries = new Set<string>();
   #depositsInFlight = 0;
   readonly #world: World;
   readonly #runSeconds = new Set<number>();
@@ -108,7 +120,7 @@ export class Desk {
     while (this.#depositsInFlight > 0) await pause(10);
   }
 
-  /** Returns the jobs of the customer's queue, newest first. They include undos and invoked children. */
+  /** Returns the jobs of the customer's queue, newest first. They include undos and children. */
   async list(): Promise<readonly JobView[]> {
     const { items } = await this.#world.cluster.client.jobs({
       filter: `queue:${this.customer.name}`,
@@ -128,10 +140,11 @@ export class Desk {
     return (await this.list()).filter(({ task }) => task === taskOf(this.customer));
   }
 
-  orderOf({ task, labels, values }: JobView): Order {
-    if (task.startsWith(taskOf(this.customer))) return orderOf(this.customer, labels);
-    // The input of a child is its order.
-    return values?.input as Order;
+  orderOf(job: JobView): Order {
+    if (job.task.startsWith(taskOf(this.customer)) || isGift(job))
+      return orderOf(this.customer, job.labels);
+    // The input of any other child is its order.
+    return job.values?.input as Order;
   }
 
   describe(job: JobView): string {
@@ -147,6 +160,11 @@ export class Desk {
   was({ id }: Order, ...any: Intervention[]): boolean {
     return any.some((intervention) => this.#interventions.has(`${id} ${intervention}`));
   }
+}
+
+/** Whether it is a submitted child, or the undo of one. */
+export function isGift({ task }: JobView): boolean {
+  return /^(gift|finalGift)\b/.test(task);
 }
 
 export function isUnfinished({ state }: JobView): boolean {

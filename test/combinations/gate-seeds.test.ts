@@ -1,15 +1,9 @@
 // A short run of generated combinations. The sweep has the run that covers every pair.
 
 import { beforeAll, expect, test } from "vitest";
+import { regressionSeeds } from "./regression-seeds.ts";
 import type { SeedResult } from "./report.ts";
 import { failuresIn, runSeeds, seedsFrom } from "./run.ts";
-
-const regressionSeeds = [
-  // An order was retried from its start while the refund of its child had failed.
-  61_786_645_015,
-  // A bulk retry met a cancelled order whose worker was lost, and retried the newer orders first.
-  79_973_701_349,
-];
 
 let results: SeedResult[] = [];
 

@@ -22,6 +22,7 @@ export class Host implements Caller {
   readonly version: number;
   readonly accepted = defer<void>();
   readonly exited = defer<void>();
+  readonly jobsWithProblems = new Set<string>();
   isDead = false;
   readonly #runner: HostedRunner;
   readonly #life: HostedLife;
@@ -35,8 +36,17 @@ export class Host implements Caller {
     for (const task of app.tasks(this)) offers.handle(task as TaskDefinition);
     for (const [of, limit] of app.limits ?? []) offers.setLimit(of, limit);
     const tasks = hostedTasks({ version: `v${version}` }, (name) => offers.find(name));
-    this.#runner = new HostedRunner(tasks, (bytes) =>
-      inOtherThread(() => this.#life.receive({ kind: "frame", bytes })),
+    this.#runner = new HostedRunner(
+      tasks,
+      (bytes) => inOtherThread(() => this.#life.receive({ kind: "frame", bytes })),
+      {
+        started() {},
+        progress() {},
+        settled() {},
+        ended() {},
+        logged() {},
+        problem: ({ job }) => void this.jobsWithProblems.add(job.job),
+      },
     );
     const rows = this.#runner.rows.shared;
     const post = (message: FromThread) => inOtherThread(() => this.#take(message));

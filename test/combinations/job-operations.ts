@@ -1,10 +1,11 @@
 // What the staff do to the jobs of one customer. Each operation counts as a hit only if it has affected a job.
 
+import type { QueueRecovery } from "../../src/client/named/queue-types.ts";
 import type { NamedRetryOptions } from "../../src/client/named/types.ts";
 import { SkeinError } from "../../src/protocol/errors.ts";
 import type { JobView } from "../../src/protocol/views.ts";
-import { has, taskOf } from "./customers.ts";
-import { isRetriable, isUnfinished, type Desk, type World } from "./desk.ts";
+import { has, supersedes, taskOf } from "./customers.ts";
+import { isGift, isRetriable, isUnfinished, type Desk, type World } from "./desk.ts";
 import type { Operation } from "./pairs.ts";
 
 /** Resolves to whether it has affected a job. */
@@ -41,8 +42,11 @@ function retryWith(
     const order = desk.orderOf(job);
     await cluster.client.retryJob(job.id, options);
     desk.note(order, "retried");
+    if (!job.undoOf) desk.withdrawn.delete(order.id);
+    const discardsGifts = options.from === "hold" || options.from?.startsWith("gifts:");
+    if (discardsGifts) desk.note(order, "discarded");
     const repeatsPayment =
-      options.fromStart || (options.from === "hold" && options.later === "repeat");
+      (options.fromStart && !isGift(job)) || (discardsGifts && options.later === "repeat");
     if (options.again || (repeatsPayment && !has(desk.customer, "undo")))
       desk.note(order, "repeated");
     await desk.list();
@@ -55,13 +59,27 @@ function retryWith(
 }
 
 const retryFromStep: Act = (world, desk, job) => {
-  const from = world.random.pick(["hold", "hold", "hold", "write", "ship"]);
+  const rounds = desk.customer.gifts?.rounds.filter(({ isInStep }) => isInStep) ?? [];
+  const steps = ["hold", "hold", "hold", "write", "ship", ...rounds.map(({ name }) => name)];
+  const from = world.random.pick(steps);
   const later = world.random.pick(["keep", "repeat"] as const);
   return retryWith({ from, later })(world, desk, job);
 };
 
+/** A child that was undone can only start over. */
+const retryChild: Act = (world, desk, job) =>
+  retryWith({ fromStart: has(desk.customer, "childUndo") })(world, desk, job);
+
+/** The customer no longer wants an order that has failed. */
+const cancelFailed: Act = async ({ cluster }, desk, job) => {
+  await cluster.client.cancelJob(job.id);
+  desk.withdrawn.add(desk.orderOf(job).id);
+  return true;
+};
+
 /** It uses either the producer's call or the request of `skein job retry --filter`. */
-const bulkRetry: Act = async ({ cluster, random, report }, desk, job) => {
+const bulkRetry: Act = async (world, desk, job) => {
+  const { cluster, random, report } = world;
   const known = new Set(desk.seen.keys());
   const state = job.state === "failed" ? "failed" : "cancelled";
   const way = random.pick(["queue", "filter", "fromStart"]);
@@ -72,19 +90,67 @@ const bulkRetry: Act = async ({ cluster, random, report }, desk, job) => {
       ? await cluster.jobs.queue(job.queue).retry({ state })
       : await cluster.client.retryJobs({ filter, fromStart });
   report.say(`retried ${done} (${way})`);
+  await noteRetries(world, desk, known, fromStart);
+  return done > 0;
+};
+
+const recover: Act = async (world, desk, job) => {
+  const { done, undos } = await recoverWith(world, desk, {
+    state: job.state === "failed" || job.undoOf ? "failed" : "cancelled",
+    restartUndone: world.random.chance(0.8),
+    timeout: world.random.pick(["500ms", "10s"] as const),
+  });
+  return done + undos.length > 0;
+};
+
+/** With all providers back, one call must retry every failed order that is still wanted. */
+export async function recoverAll(world: World, desk: Desk): Promise<void> {
+  const { customer } = desk;
+  const failed = (await desk.listOrders()).filter(({ state }) => state === "failed");
+  // Without superseding orders, each has its own seat, so a late undo is harmless.
+  const overtakenUndos = !supersedes(customer) && !has(customer, "heldKey");
+  await recoverWith(world, desk, { restartUndone: true, overtakenUndos, timeout: "5m" });
+  if (!overtakenUndos) return;
+  for (const job of await desk.listOrders()) {
+    const order = desk.orderOf(job);
+    if (!isRetriable(job) || !failed.some(({ id }) => id === job.id)) continue;
+    if (desk.withdrawn.has(order.id) || desk.was(order, "erased", "rewound")) continue;
+    world.report.fault("not recovered", desk.describe(job));
+  }
+}
+
+async function recoverWith(world: World, desk: Desk, request: QueueRecovery) {
+  const known = new Set(desk.seen.keys());
+  const result = await world.cluster.jobs.queue(desk.customer.name).recover(request);
+  world.report.say(`recovered with ${JSON.stringify(request)}: ${JSON.stringify(result)}`);
+  await noteRetries(world, desk, known, false);
+  return result;
+}
+
+/** Checks and notes the retries that a bulk call has added to the `known` jobs. */
+async function noteRetries(
+  { report }: World,
+  desk: Desk,
+  known: ReadonlySet<string>,
+  fromStart: boolean,
+): Promise<void> {
   const all = await desk.list();
   const retries = all.filter(({ id, retryOf }) => retryOf !== null && !known.has(id));
-  for (const order of retries.map((retry) => desk.orderOf(retry))) {
+  for (const retry of retries) {
+    const order = desk.orderOf(retry);
+    desk.bulkRetries.add(retry.id);
     desk.note(order, "retried");
     if (fromStart && !has(desk.customer, "undo")) desk.note(order, "repeated");
+    if (fromStart && isGift(retry) && !has(desk.customer, "childUndo")) desk.note(order, "resent");
+    if (desk.withdrawn.has(order.id) && !retry.undoOf)
+      report.fault("cancel ignored", desk.describe(retry));
   }
   const places = retries
     .filter(({ task }) => task === taskOf(desk.customer))
     .map(({ retryOf }) => all.findIndex(({ id }) => id === retryOf));
   if (places.some((place, i) => place < (places[i - 1] ?? 0)))
-    report.fault("retried out of order", `queue ${job.queue} did not start with its oldest job`);
-  return done > 0;
-};
+    report.fault("retried out of order", "the queue did not start with its oldest job");
+}
 
 const erase: Act = async ({ cluster }, desk, job) => {
   const { jobs } = await cluster.client.deleteJob(job.id);
@@ -119,12 +185,19 @@ const retention: Act = async ({ cluster }, desk, job) => {
   return !(await desk.list()).some(({ id }) => id === job.id);
 };
 
+export const retryAgain: Choice = ["retryAgain", retryWith({ again: true })];
 export const retryUndo: Choice = ["retryUndo", retryWith({})];
 
 /** The operations that make sense for a job. A repeated one is more likely. */
-export function choicesFor({ customer }: Desk, job: JobView): readonly Choice[] {
+export function choicesFor({ without }: World, desk: Desk, job: JobView): readonly Choice[] {
+  return allChoicesFor(desk, job).filter(([operation]) => !without.includes(operation));
+}
+
+function allChoicesFor({ customer }: Desk, job: JobView): readonly Choice[] {
   const inBulk: Choice = ["bulkRetry", bulkRetry];
-  if (job.undoOf) return isRetriable(job) ? [retryUndo, retryUndo, inBulk] : [];
+  const inOrder: Choice = ["recover", recover];
+  if (job.undoOf) return isRetriable(job) ? [retryUndo, retryUndo, inBulk, inOrder] : [];
+  if (isGift(job)) return isRetriable(job) ? [["retryChild", retryChild]] : [];
   if (job.task !== taskOf(customer) || job.retriedBy !== undefined) return [];
   if (isUnfinished(job)) {
     const stops: Choice[] = [
@@ -140,13 +213,15 @@ export function choicesFor({ customer }: Desk, job: JobView): readonly Choice[] 
     ["cleanup", cleanup],
     ["retention", retention],
   ];
-  if (job.state === "succeeded") return [...removals, ["retryAgain", retryWith({ again: true })]];
+  if (job.state === "succeeded") return [...removals, retryAgain];
   const retries: Choice[] = [
     ["retry", retryWith({})],
     ["retryFromStart", retryWith({ fromStart: true })],
     ["retryFromStep", retryFromStep],
     inBulk,
+    inOrder,
   ];
+  if (job.state === "failed") retries.push(["cancelFailed", cancelFailed]);
   // Only such a job can be resumed from a step, so those pairs would otherwise be rare.
   if (has(customer, "steps") && !has(customer, "undo"))
     retries.push(["retryFromStep", retryFromStep], ["retryFromStep", retryFromStep]);

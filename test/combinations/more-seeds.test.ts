@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { installRelease } from "../released/releases.ts";
-import { countPairs } from "./pairs.ts";
+import { addedAfter090, countPairs } from "./pairs.ts";
 import type { FaultKind } from "./report.ts";
 import { failuresIn, runSeeds, seedsFrom } from "./run.ts";
 
@@ -16,7 +16,7 @@ test("the same seeds find the wrong results of 0.8.0", async () => {
   using release = installRelease("0.8.0");
   const results = await runSeeds(seedsFrom(1, 200), {
     build: release.folder,
-    without: ["heldKey"],
+    without: ["heldKey", ...addedAfter090],
   });
   const found = new Set(results.flatMap(({ faults }) => faults.map(({ kind }) => kind)));
   expect(found).toEqual(

@@ -10,6 +10,14 @@ export const features = [
   "key",
   "heldKey",
   "schedule",
+  "drawnInput",
+  "submits",
+  // These are variants of "submits".
+  "submitsInSteps",
+  "equalSubmits",
+  "toleratedFailures",
+  "changedOptions",
+  "childUndo",
 ] as const;
 
 export const operations = [
@@ -24,7 +32,10 @@ export const operations = [
   "retryFromStep",
   "retryAgain",
   "retryUndo",
+  "retryChild",
   "bulkRetry",
+  "recover",
+  "cancelFailed",
   "delete",
   "bulkDelete",
   "cleanup",
@@ -36,6 +47,15 @@ export const operations = [
 export type Feature = (typeof features)[number];
 export type Operation = (typeof operations)[number];
 export type Pair = `${Feature} × ${Operation}`;
+
+/** Without these, a seed plays exactly as it did before they were added. */
+export const addedAfter090: readonly (Feature | Operation)[] = [
+  "drawnInput",
+  "submits",
+  "retryChild",
+  "recover",
+  "cancelFailed",
+];
 
 /** Counts the seeds in which each pair occurred. Pairs that never did are included. */
 export function countPairs(

@@ -1,6 +1,7 @@
 // The outside world: a bank, a box office, a carrier and a language model. They honor idempotency keys, can be slow
 // or down, and write what they do in a ledger. They know nothing of Skein.
 
+import type { TaskContext } from "../../src/sdk/task-context.ts";
 import { never } from "../../src/worker/slots/steps/step-port.ts";
 import type { Random } from "../simulator/random.ts";
 import type { Order } from "./customers.ts";
@@ -13,6 +14,8 @@ export interface Caller {
   readonly id: string;
   readonly version: number;
   readonly isDead: boolean;
+  /** The jobs for which its worker has emitted a `problem`. */
+  readonly jobsWithProblems: ReadonlySet<string>;
 }
 
 /** Where a call comes from. */
@@ -21,21 +24,44 @@ export interface Source {
   readonly order: Order;
   readonly job: string;
   readonly task: string;
+  /** What the job's schema has drawn. `of` is a key of the job, so a plain retry and the undo have the same. */
+  readonly input?: { readonly of: string; readonly drawn: string } | undefined;
+}
+
+/** What an order knows about one gift: its key if it was sent, and also if it bounced. */
+export interface Receipt {
+  readonly friend: string;
+  readonly owner: string;
+  readonly sent?: string | undefined;
+  readonly bounced?: string | undefined;
+}
+
+export interface PackingList {
+  readonly receipts?: readonly Receipt[];
+  /** The gifts that a step has recorded as sent, and those that this attempt saw at the same point. */
+  readonly noted?: { readonly first: string; readonly now: string } | undefined;
 }
 
 /** A payment, a hold and a shipment are identified by the keys that created them. */
 type Action =
   | { readonly kind: "hold" | "charge" | "deposit" | "mail" }
   | { readonly kind: "refund" | "release" | "recall"; readonly of: string }
-  | {
+  | { readonly kind: "gift"; readonly friend: string }
+  | { readonly kind: "wish"; readonly friend: string; readonly owner: string }
+  | ({
       readonly kind: "ship";
       readonly payments: readonly string[];
       readonly ticket: string | undefined;
-    };
+    } & PackingList);
 
 export type Entry = Action &
   Omit<Source, "caller"> & { readonly key: string; readonly caller?: Caller };
 export type ProviderClient = ReturnType<Providers["clientFor"]>;
+export type Connect = (
+  order: Order,
+  ctx: TaskContext<undefined>,
+  input?: Source["input"],
+) => ProviderClient;
 /** The first three reject calls, and the last makes the model slower than the timeout of a job. */
 export type Outage = "charge" | "ship" | "refund" | "write";
 
@@ -48,6 +74,8 @@ export class Providers {
   lossRate = 0.03;
   /** Whether the bank, while it rejects refunds, also loses the response to every charge. */
   losesCharges = false;
+  /** The share of the gifts for Eve that fail. Half of those have been delivered nevertheless. */
+  bounceRate = 0;
   onCall: (source: Source, kind: Action["kind"] | "write") => void = () => {};
   readonly #random: Random;
   readonly #report: Report;
@@ -64,8 +92,14 @@ export class Providers {
       hold: (key: string) => call(key, { kind: "hold" }),
       charge: (key: string) => call(key, { kind: "charge" }),
       mail: (key: string) => call(key, { kind: "mail" }),
-      ship: (key: string, payments: readonly string[], ticket?: string) =>
-        call(key, { kind: "ship", payments, ticket }),
+      gift: (key: string, friend: string) =>
+        this.#serve(source, "gift", () => this.#deliver(source, key, friend)),
+      wish: (key: string, friend: string, owner: string) => {
+        if (source.caller.isDead || this.ledger.some((entry) => entry.key === key)) return;
+        this.ledger.push({ ...source, kind: "wish", key, friend, owner });
+      },
+      ship: (key: string, payments: readonly string[], ticket?: string, list?: PackingList) =>
+        call(key, { kind: "ship", payments, ticket, ...list }),
       refund: (key: string, of: string) => call(key, { kind: "refund", of }),
       release: (key: string, of: string) => call(key, { kind: "release", of }),
       recall: (key: string, of: string) => call(key, { kind: "recall", of }),
@@ -86,7 +120,8 @@ export class Providers {
   }
 
   async #perform(source: Source, key: string, action: Action): Promise<string> {
-    const text = `${action.kind} ${key.slice(0, 6)}${"of" in action ? ` of ${action.of.slice(0, 6)}` : ""}`;
+    const of = "of" in action ? ` of ${action.of.slice(0, 6)}` : "";
+    const text = `${action.kind} ${key.slice(0, 6)}${"friend" in action ? ` for ${action.friend}` : of}`;
     if (this.outages.some((outage) => outage === action.kind)) {
       this.#say(source, `${text}: the provider is down`);
       throw new Error("the provider is down");
@@ -100,6 +135,14 @@ export class Providers {
     if (!this.#random.chance(this.lossRate) && !isLost) return key;
     this.#say(source, `${text}: the response is lost`);
     throw new Error("the response was lost");
+  }
+
+  async #deliver(source: Source, key: string, friend: string): Promise<string> {
+    const deliver = () => this.#perform(source, key, { kind: "gift", friend });
+    if (!friend.startsWith("eve") || !this.#random.chance(this.bounceRate)) return deliver();
+    if (this.#random.chance(0.5)) await deliver();
+    this.#say(source, `gift ${key.slice(0, 6)} for ${friend}: bounced`);
+    throw new Error(`bounced ${key}`);
   }
 
   /** Like the streams of model clients, it ends without an error when its signal aborts. */
@@ -120,4 +163,19 @@ export class Providers {
   #say({ order, task, job, caller }: Source, text: string): void {
     this.#report.say(`    ${order.id} ${task} ${job.slice(0, 6)} on ${caller.id}: ${text}`);
   }
+}
+
+/** The order's entries of one kind that have not been reversed. */
+export function standing(kind: Entry["kind"], { id }: Order, ledger: readonly Entry[]): Entry[] {
+  return ledger.filter(
+    (entry) => entry.kind === kind && entry.order.id === id && !reversalOf(entry.key, ledger),
+  );
+}
+
+export function isStanding(key: string, ledger: readonly Entry[]): boolean {
+  return ledger.some((entry) => entry.key === key) && !reversalOf(key, ledger);
+}
+
+export function reversalOf(key: string, ledger: readonly Entry[]): Entry | undefined {
+  return ledger.find((entry) => "of" in entry && entry.of === key);
 }

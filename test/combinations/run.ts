@@ -3,7 +3,7 @@
 
 import type { Plugin } from "esbuild";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
@@ -32,7 +32,7 @@ const withoutCollections: Plugin = {
 export interface SeedOptions {
   /** Plays the scenario with faults that never heal, in place of the shop's. */
   readonly liveness?: boolean | undefined;
-  /** The features that no job gets, because another build lacks them. */
+  /** The features and operations to leave out, because another build lacks them. */
   readonly without?: readonly string[] | undefined;
 }
 
@@ -73,16 +73,26 @@ export async function runSeeds(
   return results;
 }
 
-/** A build has no fixtures, and the package of 0.9.0 has its hosted worker only as a bundle. Those come from this source. */
+/**
+ * A build has no fixtures, so those come from this source. Since 0.9.0, a package has its hosted worker only as a bundle.
+ * The part that runs tasks is taken from there, but the agent's thread is a string in it, and also comes from this source.
+ */
 function importingFrom(build: string): Plugin {
+  const workerBundle = resolve(build, "dist/commonjs/worker.cjs");
   return {
     name: "other build",
     setup(bundler) {
       bundler.onResolve({ filter: /^(\.\.\/){2,3}src\/.*\.ts$/ }, ({ path }) => {
         if (path.endsWith(".fixture.ts")) return undefined;
         const built = resolve(build, path.replace(/^[./]+src/, "dist").replace(/ts$/, "js"));
-        return path.includes("/worker/") && !existsSync(built) ? undefined : { path: built };
+        if (!path.includes("/worker/") || existsSync(built)) return { path: built };
+        return /\/(hosted-runner|hosted-tasks|offers)\.ts$/.test(path)
+          ? { path: workerBundle }
+          : undefined;
       });
+      bundler.onLoad({ filter: /commonjs\/worker\.cjs$/ }, ({ path }) => ({
+        contents: `${readFileSync(path, "utf8")}\nmodule.exports = { HostedRunner, hostedTasks, Offers };`,
+      }));
       // In 0.8.0, the transport had another name and signature.
       bundler.onLoad({ filter: /link\/node-transport\.js$/ }, ({ path }) => {
         if (existsSync(path)) return undefined;

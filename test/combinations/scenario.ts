@@ -1,15 +1,16 @@
 // Plays one seed: a customer places orders while random operations and outages hit them. Then the providers recover,
-// the staff retry the undos that have failed, and the ledger is audited.
+// the staff retry the undos that have failed or run a recovery, and the ledger is audited.
 
 import type { Random } from "../simulator/random.ts";
 import { audit } from "./audit.ts";
-import { deploy, drain, restart, restore } from "./cluster-operations.ts";
+import { deploy, drain, restart, restore, rollOut } from "./cluster-operations.ts";
 import { Cluster } from "./cluster.ts";
 import { drawCustomer, has } from "./customers.ts";
 import { Desk, isRetriable, isUnfinished, type World } from "./desk.ts";
-import { choicesFor, operate, retryUndo } from "./job-operations.ts";
-import { Providers, type Outage } from "./providers.ts";
+import { choicesFor, operate, recoverAll, retryAgain, retryUndo } from "./job-operations.ts";
+import { Providers, type Caller, type Outage } from "./providers.ts";
 import type { Report } from "./report.ts";
+import { shopTasks } from "./shop.ts";
 import { pause } from "./virtual-time.ts";
 
 const moves = 12;
@@ -32,22 +33,26 @@ export async function play(
   without: readonly string[],
 ): Promise<void> {
   const providers = new Providers(random.fork("providers"), report);
-  const cluster = await Cluster.start(providers, report);
-  const world = { random, report, providers, cluster };
-  const desk = new Desk(world, drawCustomer("ann", random, without));
+  const customer = drawCustomer("ann", random, without);
+  const tasks = (caller: Caller) => shopTasks(caller, providers, customer);
+  const cluster = await Cluster.start({ tasks }, report);
+  const world = { random, report, providers, cluster, without };
+  const desk = new Desk(world, customer);
   // Otherwise a child rarely fails after its charge, so its undo has nothing to refund.
   providers.losesCharges = has(desk.customer, "children") && random.fork("bank").chance(0.5);
   watchCalls(world, desk);
   try {
     if (random.chance(0.2)) await deploy(world);
     report.say(JSON.stringify(desk.customer));
-    changeOutages(world);
+    changeOutages(world, desk);
     await desk.open();
     for (let i = 0; i < moves; i++) {
       await pause(random.between(1, random.pick([50, 600, 1_500, 3_000])));
       await move(world, desk);
     }
+    await endOutages(world, desk);
     await settle(world, desk);
+    if (has(customer, "submits") && random.chance(0.25)) await repeatSuccess(world, desk);
     for (const [kind, order, text] of audit(desk, providers.ledger))
       report.fault(kind, `${order.id}: ${text}`);
   } finally {
@@ -67,41 +72,85 @@ function watchCalls({ providers, cluster, random, report }: World, desk: Desk): 
 
 async function move(world: World, desk: Desk): Promise<void> {
   const { random } = world;
+  if (has(desk.customer, "submits") && (await replayParent(world, desk))) return;
   const percent = random.between(1, 100);
   if (percent <= 1) return restart(world, desk);
   if (percent <= 3) return restore(world, desk);
   if (percent <= 6) return deploy(world);
   if (percent <= 13) return drain(world);
-  if (percent <= 28) return changeOutages(world);
+  if (percent <= 28) return changeOutages(world, desk);
   if (percent <= 45) return desk.placeOrder();
-  const jobs = (await desk.list()).filter((job) => choicesFor(desk, job).length > 0);
+  const jobs = (await desk.list()).filter((job) => choicesFor(world, desk, job).length > 0);
   if (jobs.length === 0) return desk.placeOrder();
   const job = random.pick(jobs);
-  await operate(world, desk, job, random.pick(choicesFor(desk, job)));
+  await operate(world, desk, job, random.pick(choicesFor(world, desk, job)));
 }
 
-function changeOutages({ providers, random, report }: World): void {
+/** The usual moves rarely deploy or retry after a child has run. Returns whether this one did. */
+async function replayParent(world: World, desk: Desk): Promise<boolean> {
+  const { random, cluster, providers } = world;
+  const gifts = providers.ledger.filter(({ kind }) => kind === "gift");
+  if (gifts.length === 0 || !random.chance(0.4)) return false;
+  if (has(desk.customer, "changedOptions") && cluster.hosts.some(({ version }) => version === 1)) {
+    await rollOut(world);
+    return true;
+  }
+  const job = (await desk.listOrders()).find(
+    (one) => isRetriable(one) && gifts.some(({ order }) => order.id === desk.orderOf(one).id),
+  );
+  if (!job) return false;
+  const wanted = random.pick([/^bulkRetry$/, /retry|recover/i, /retry|recover/i]);
+  const retries = choicesFor(world, desk, job).filter(([name]) => wanted.test(name));
+  if (retries.length === 0) return false;
+  await operate(world, desk, job, random.pick(retries));
+  return true;
+}
+
+function changeOutages({ providers, random, report }: World, { customer }: Desk): void {
   providers.outages = random.pick(outages);
+  if (has(customer, "submits")) {
+    providers.bounceRate = random.pick([0, 0, 0.5, 1]);
+    // The order then fails or times out after its children have run.
+    if (random.chance(0.4)) providers.outages = [random.pick(["ship", "ship", "write"])];
+  }
   report.say(`outages: ${providers.outages.join(", ") || "none"}`);
+}
+
+async function endOutages({ cluster, providers, report }: World, desk: Desk): Promise<void> {
+  report.say("all providers recover");
+  providers.outages = [];
+  providers.lossRate = 0;
+  providers.bounceRate = 0;
+  if (has(desk.customer, "schedule")) await cluster.jobs.unschedule(desk.customer.name);
 }
 
 async function settle(world: World, desk: Desk): Promise<void> {
   const { cluster, providers, report } = world;
-  report.say("all providers recover");
-  providers.outages = [];
-  providers.lossRate = 0;
-  if (has(desk.customer, "schedule")) await cluster.jobs.unschedule(desk.customer.name);
+  let mustRecover = !world.without.includes("recover") && world.random.chance(0.5);
   const deadline = Date.now() + settleMsMax;
   for (let pollMs = 1_000; Date.now() < deadline; pollMs += 1_000) {
     await pause(pollMs);
     await desk.depositsSent();
     if (providers.inFlight.size > 0) continue;
     const { total } = await cluster.client.jobs({ filter: "state:unfinished", limit: 1 });
-    if (total === 0 && !(await finishUndos(world, desk))) return;
+    if (total > 0) continue;
+    if (mustRecover) await recoverAll(world, desk);
+    else if (!(await finishUndos(world, desk))) return;
+    mustRecover = false;
   }
   const { items } = await cluster.client.jobs({ filter: "state:unfinished" });
   for (const { id } of items) report.say(JSON.stringify(await cluster.client.why(id, 0)));
   report.fault("never ends", items.map(({ id, task }) => `${task} ${id}`).join(", ") || "an undo");
+}
+
+/** An order with children seldom succeeds before the last move, so the moves rarely run one again. */
+async function repeatSuccess(world: World, desk: Desk): Promise<void> {
+  const job = (await desk.listOrders()).find(
+    ({ state, retriedBy }) => state === "succeeded" && retriedBy === undefined,
+  );
+  if (!job) return;
+  await operate(world, desk, job, retryAgain);
+  await settle(world, desk);
 }
 
 /** Retries the undos that have failed, and returns whether any undo is left to wait for. */
@@ -109,7 +158,7 @@ async function finishUndos(world: World, desk: Desk): Promise<boolean> {
   let isAnyLeft = false;
   for (const job of await desk.list()) {
     isAnyLeft ||= isUnfinished(job);
-    if (!isRetriable(job) || !has(desk.customer, "undo")) continue;
+    if (!isRetriable(job) || !has(desk.customer, "undo", "childUndo")) continue;
     // A deleted job is listed until its attempts have stopped.
     if (!job.undoOf && desk.was(desk.orderOf(job), "erased")) continue;
     if (job.undoOf) await operate(world, desk, job, retryUndo);

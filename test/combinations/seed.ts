@@ -6,6 +6,7 @@ import { inspect } from "node:util";
 import { newJobId } from "../../src/master/api/jobs/submit.ts";
 import { Random } from "../simulator/random.ts";
 import { playLiveness } from "./liveness/scenario.ts";
+import { leftOutOf } from "./regression-seeds.ts";
 import { Report, type SeedResult } from "./report.ts";
 import type { SeedOptions } from "./run.ts";
 import { play } from "./scenario.ts";
@@ -22,7 +23,8 @@ export async function checkSeed(
   process.on("uncaughtException", onError);
   await inVirtualTime(random.fork("runtime"), runMsMax, () => {
     discardJobIds();
-    return liveness ? playLiveness(random, report) : play(random, report, without);
+    if (liveness) return playLiveness(random, report);
+    return play(random, report, [...without, ...leftOutOf(seed)]);
   }).catch(onError);
   closeAllServers();
   process.off("uncaughtException", onError);

@@ -5,27 +5,33 @@ import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
 import { has, orderOf, type Customer, type Order } from "./customers.ts";
-import type { Caller, ProviderClient, Providers } from "./providers.ts";
+import { beginGifts, giftTasks, type Sender } from "./gifts.ts";
+import type { Caller, Connect, Providers } from "./providers.ts";
+import { drawingOf, schemaOf, textOf } from "./schemas.ts";
 
 type Context = TaskContext<undefined>;
-type Connect = (order: Order, ctx: Context) => ProviderClient;
 
 interface Shop extends ReturnType<typeof childTasks> {
   readonly version: number;
   readonly connect: Connect;
+  readonly gifts: Sender["tasks"];
 }
 
-export function shopTasks(caller: Caller, providers: Providers): object[] {
-  const connect: Connect = (order, { job, name }) =>
-    providers.clientFor({ caller, order, job, task: name });
+export function shopTasks(caller: Caller, providers: Providers, { drawing }: Customer): object[] {
+  const connect: Connect = (order, { job, name }, input) =>
+    providers.clientFor({ caller, order, job, task: name, input });
   const children = childTasks(connect);
-  const shop = { ...children, connect, version: caller.version };
+  const gifts = giftTasks(connect);
+  const shop = { ...children, gifts, connect, version: caller.version };
   const order = {
+    // The cast selects the overload without a schema, so that `run` gets a `Customer` in both cases.
+    ...((drawing && { input: schemaOf(drawing) }) as object | undefined),
     timeouts: { run: "3s" },
     run: (customer: Customer, ctx: Context) => book(shop, customer, ctx),
   } as const;
   return [
     ...Object.values(children),
+    ...Object.values(gifts),
     defineTask({ ...order, name: "finalOrder" }),
     defineTask({
       ...order,
@@ -59,9 +65,13 @@ function childTasks(connect: Connect) {
  * Version 1 charges after the sleep, and version 2 before it. The step "terms" lets version 2 continue an order of
  * version 1. As usual, the older code cannot continue the work of the newer.
  */
-async function book(shop: Shop, customer: Customer, ctx: Context): Promise<string> {
+async function book(shop: Shop, { drawn, ...customer }: Customer, ctx: Context): Promise<string> {
   const order = orderOf(customer, ctx.labels);
-  const providers = shop.connect(order, ctx);
+  const input = customer.drawing && { of: ctx.stepKey("input"), drawn: textOf(drawn) };
+  const providers = shop.connect(order, ctx, input);
+  const card =
+    customer.drawing && drawingOf(customer.drawing).mayOnlyWarn ? undefined : input?.drawn;
+  const sender = { tasks: shop.gifts, version: shop.version, order, card, providers, ctx };
   const step = stepsFor(customer, ctx);
   const hasSteps = has(customer, "steps");
   const pay = (name: string) =>
@@ -79,15 +89,17 @@ async function book(shop: Shop, customer: Customer, ctx: Context): Promise<strin
     if (!deposit) throw Object.assign(new Error("no deposit was paid"), { final: true });
     payments.push(deposit);
   }
+  const finishGifts = customer.gifts && (await beginGifts(sender));
   if (hasSteps && customer.sleepMs > 0) await ctx.sleep("review", `${customer.sleepMs}ms`);
   if (!isPrepaid) payments.push(await pay("pay"));
+  const list = finishGifts && (await finishGifts());
   if (!hasSteps) {
     // Without steps, nothing stops a function after an abort. So only its result depends on the model.
-    await step("ship", (key) => providers.ship(key, payments));
+    await step("ship", (key) => providers.ship(key, payments, undefined, list));
     return providers.write(ctx.signal);
   }
   const ticket = await ctx.step("write", () => providers.write(ctx.signal));
-  await step("ship", (key) => providers.ship(key, payments, ticket));
+  await step("ship", (key) => providers.ship(key, payments, ticket, list));
   if (has(customer, "children"))
     await ctx.skein.submit(shop.receipt, order, { queue: "mail", delay: "2s" });
   return ticket;
@@ -95,11 +107,12 @@ async function book(shop: Shop, customer: Customer, ctx: Context): Promise<strin
 
 async function unbook(
   shop: Shop,
-  customer: Customer,
+  { drawn, ...customer }: Customer,
   ctx: Context,
   { keyOf, values }: UndoneTask,
 ): Promise<void> {
-  const providers = shop.connect(orderOf(customer, ctx.labels), ctx);
+  const input = customer.drawing && { of: keyOf("input"), drawn: textOf(drawn) };
+  const providers = shop.connect(orderOf(customer, ctx.labels), ctx, input);
   const step = stepsFor(customer, ctx);
   await step("recall", (key) => providers.recall(key, keyOf("ship")));
   for (const name of shop.version > 1 ? ["deposit", "pay", "prepay"] : ["deposit", "pay"]) {
