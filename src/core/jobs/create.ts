@@ -76,6 +76,8 @@ export interface EarlierRuns {
   readonly spec?: JobSpec | undefined;
   /** The term of the lookup. */
   readonly term: number;
+  /** With `spec`: all runs, oldest first. */
+  readonly all?: readonly number[];
 }
 
 export interface PartInput {

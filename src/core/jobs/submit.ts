@@ -120,11 +120,13 @@ function continueChild(
   turn: Turn,
   request: SubmitRequest,
   { job, parent }: Claim,
-  { run }: EarlierRuns,
+  { run, all = [] }: EarlierRuns,
 ): Submitted {
   const { state } = turn;
-  const last = state.jobs.get(run);
-  const follows = last && blocksReplacement(state, last) ? last : undefined;
+  // The last run may have been cancelled while it was itself waiting for the undo of an earlier one.
+  const follows = all
+    .flatMap((number) => state.jobs.get(number) ?? [])
+    .findLast((one) => blocksReplacement(state, one));
   const spec = { ...request.spec, ifClientGone: "cancel" } as const;
   const held = { ...request, spec, open: true };
   const answer = createChild(turn, held, job, { parent, inParts: request.open, follows });

@@ -46,8 +46,9 @@ export function sharesName(job: Job, other: Job): boolean {
  */
 export function replaces({ spec }: Job, upstream: Job): boolean {
   const [own, other] = [spec.childOf, upstream.spec.childOf];
-  if (own && spec.firstRun && spec.retryOf === upstream.id) return true;
-  if (!own || own.job !== other?.job || own.task !== other.task) return false;
+  if (!own) return false;
+  const isSibling = own.job === other?.job && own.task === other.task;
+  if (!isSibling && !spec.firstRun) return false;
   return spec.task === upstream.spec.task && !spec.after.some(({ job }) => job === upstream.id);
 }
 

@@ -81,7 +81,8 @@ async function earlierRuns(
   const { plan } = await planRun(master, last.id);
   // A command has no keys, but the core holds back only a child with an origin.
   const origin = plan.origin ?? { seed: first };
-  return { first, term, run: last.number, spec: plannedSpec(spec, { ...plan, origin }) };
+  const all = [original, ...retries].map(({ number }) => number);
+  return { first, term, run: last.number, all, spec: plannedSpec(spec, { ...plan, origin }) };
 }
 
 /** A manual retry may need the parent's place, so the parent must not wait for one forever. */
