@@ -8,13 +8,14 @@ import { ancestorsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts"
 import { verdict } from "../../lineage/verdict.ts";
 import { decodeJob } from "../../storage/archive/job-json.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { openUndos, undosOfJob } from "../records/undo-views.ts";
+import { mayHaveUndos, openUndos, undoOfTask } from "../records/undo-views.ts";
 import { tried } from "./bulk.ts";
 import type { Match } from "./list.ts";
 import { seeJob, storedJob } from "./lookup.ts";
 import type { BulkChoices } from "./retry.ts";
 import { jobView, viewOfRow } from "./view.ts";
 import { loadForRetry } from "./retrying/findings.ts";
+import { failedTasks } from "./retrying/plan.ts";
 
 type Body = Call<"retryJobs">["body"];
 type Act = (how: BulkChoices) => Promise<Partial<BulkItem>>;
@@ -63,8 +64,18 @@ export async function withFindings(
 }
 
 async function marksOf({ master }: ApiContext, job: JobView): Promise<Partial<BulkItem>> {
-  const { undos } = job.ended === null ? {} : await undosOfJob(master, job);
-  return { ...(undos && { undone: true }), ...(job.cancelledAfterFailure && { cancelled: true }) };
+  const undone = job.ended !== null && (await hasUndo(master, job.number));
+  return { ...(undone && { undone }), ...(job.cancelledAfterFailure && { cancelled: true }) };
+}
+
+/** It asks the tasks, because retention may remove the job of an undo before the job that it has undone. */
+async function hasUndo(master: ApiContext["master"], job: number): Promise<boolean> {
+  if ((await readState(master, (state) => openUndos(state, job, 0))).total > 0) return true;
+  if (!(await mayHaveUndos(master, job))) return false;
+  const stepped = new Set(await master.archive.steppedTasks(job));
+  for (const task of await failedTasks(master.archive, job))
+    if (stepped.has(task) && (await undoOfTask(master, { job, task }))) return true;
+  return false;
 }
 
 /** `needed` must succeed before the job is retried. If the job is an undo, `own` has its latest run. */
