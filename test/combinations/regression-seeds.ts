@@ -8,9 +8,20 @@ const groups = [
     without: addedAfter090,
     seeds: [
       // An order was retried from its start while the refund of its child had failed.
+      5_197,
+      // This one found that fault, but no longer reaches it.
       61_786_645_015,
       // A bulk retry met a cancelled order whose worker was lost, and retried the newer orders first.
       79_973_701_349,
+    ],
+  },
+  {
+    without: [],
+    seeds: [
+      // A child ran again beside its failed undo, because the run between them had been cancelled for that undo.
+      900_702,
+      // A recovery refused an order whose undo had succeeded and had been removed by retention.
+      900_810,
     ],
   },
 ];
