@@ -164,7 +164,9 @@ test("the retry of a parent restarts its undone child with new keys, and keeps i
   await job.wait();
   const [child] = (await skein.client.jobs({ filter: `parent:${job.id}` })).items;
   const undo = await undoOf(child?.id ?? "", "failed");
-  await expect(skein.client.retryJob(job.id)).rejects.toThrow(`its undo, job ${undo}, did not`);
+  await expect(skein.client.retryJob(job.id)).rejects.toThrow(
+    `the undo of the related job ${child?.id} (trip), job ${undo}, did not`,
+  );
   renameSync(join(folder, "A"), join(folder, "seats"));
   await skein.job((await skein.client.retryJob(undo)).id).wait();
   await skein.job((await skein.client.retryJob(job.id)).id).results();

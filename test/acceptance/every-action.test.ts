@@ -92,6 +92,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   waits: "tasks alone send it",
   save: "the same",
   attemptSteps: "the same",
+  passed: "the same",
   poolBeat: "the command that adds and removes machines sends it",
   beginDrill: "a drill starts processes on the machine where it is typed",
   endDrill: "the same",

@@ -153,11 +153,12 @@ export function defineErrors(errors: Command, cli: Cli): void {
       else {
         const { errorTable } = await import("../text/job-table.ts");
         cli.print(errorTable(view, cli.out, cli.now()));
-        const filter = shellWord(`${query.filter ?? ""} ${largest.filter}`.trimStart());
+        const groupIn = ({ filter = "" }) => shellWord(`${filter} ${largest.filter}`.trimStart());
         cli.sayNext(
           `${plural(view.total, "job")} failed. For the largest group:`,
-          ["list", `skein job list --filter ${filter}`],
-          ["retry", `skein job retry --filter ${filter}`],
+          ["list", `skein job list --filter ${groupIn(query)}`],
+          // Unlike a retry, a recovery leaves each child to its parent, which may have handled the failure.
+          ["retry", `skein job ${query === asked ? "retry" : "recover"} --filter ${groupIn(asked)}`],
         );
       }
       if (view.partial !== null) cli.say(cli.err.dim(view.partial));

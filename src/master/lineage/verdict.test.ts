@@ -158,6 +158,15 @@ test.each([
   expect(verdict(lineage, resume)).toMatchObject({ refusal: undefined, warnings: [said] });
 });
 
+test.each([
+  ["has succeeded", lineageOf({ state: "succeeded" }, { above }), 1],
+  ["has not finished", lineageOf({ state: null }, { above }), 1],
+  ["has failed", lineageOf({ state: "failed" }, { above }), 0],
+])("the retry of a child whose parent %s warns if it may have been handled", (text, lineage, n) => {
+  const warnings = Array.from({ length: n }, () => expect.stringContaining(text));
+  expect(verdict(lineage, inBulk)).toMatchObject({ refusal: undefined, warnings });
+});
+
 test("a bulk retry runs an undo although its job has a successor that has not started", () => {
   expect(allows(lineageOf({ successor: "9" }, { above, isUndo: true }), inBulk)).toBe(true);
 });

@@ -69,7 +69,12 @@ function verdictOnRetry(lineage: Lineage, { startsOver, isBulk, askedBy }: Retry
     rival.refusal ??
     (startsOver ? undefined : checkChildRetries(lineage));
   const owed = refusal ? undefined : checkOwedUndos(lineage);
-  const warnings = [superseded?.message, repeated?.message, restarted.warning, rival.warning];
+  const warnings = [
+    superseded?.message,
+    repeated?.message,
+    restarted.warning,
+    rival.warning ?? checkHandled(lineage),
+  ];
   return {
     refusal: refusal ?? owed,
     isOwed: owed !== undefined,
@@ -164,6 +169,17 @@ function checkParentRetries(lineage: Lineage, askedBy: number | undefined): Obje
     warning ??= `${message} That retry does not reuse this job, and may submit the same work again.`;
   }
   return { warning };
+}
+
+/** The parent may have done something else instead. This only warns, because released programs retry such children in bulk. */
+function checkHandled(lineage: Lineage): string | undefined {
+  const [parent] = ancestorsOf(lineage);
+  if (!parent || parent.isAboveUndo) return undefined;
+  const runs = withDescendants(lineage, [parent.job], () => false);
+  const run = runs.find(({ state }) => state === "succeeded" || state === null);
+  if (!run) return undefined;
+  const state = run.state === null ? "has not finished" : "has succeeded";
+  return `Job ${lineage.job.id} is a child of job ${run.id}, which ${state}. If that job has handled the failure, it will not learn of the retry's outcome.`;
 }
 
 function checkChildRetries(lineage: Lineage): Refusal | undefined {
