@@ -158,7 +158,10 @@ export function defineErrors(errors: Command, cli: Cli): void {
           `${plural(view.total, "job")} failed. For the largest group:`,
           ["list", `skein job list --filter ${groupIn(query)}`],
           // Unlike a retry, a recovery leaves each child to its parent, which may have handled the failure.
-          ["retry", `skein job ${query === asked ? "retry" : "recover"} --filter ${groupIn(asked)}`],
+          [
+            "retry",
+            `skein job ${query === asked ? "retry" : "recover"} --filter ${groupIn(asked)}`,
+          ],
         );
       }
       if (view.partial !== null) cli.say(cli.err.dim(view.partial));

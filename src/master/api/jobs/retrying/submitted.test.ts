@@ -328,8 +328,10 @@ describe("the retry of parents with thousands of children", () => {
     });
     const rows = Array.from({ length: children }, copyOf);
     const all = Array.from({ length: tasks }, (_, task) => task);
-    world.archive.steps = async (...of) => (of[0] === job ? rows : steps(...of));
-    world.archive.steppedTasks = async () => all;
+    Object.assign(world.archive, {
+      steps: async (...of: Parameters<typeof steps>) => (of[0] === job ? rows : steps(...of)),
+      steppedTasks: async () => all,
+    });
     for (const task of all) await fail(world, id, task);
     return id;
   }
