@@ -43,7 +43,7 @@ describe("what is offered", () => {
     await using fake = await cluster();
     expect(await offered(fake, "jo")).toEqual([
       "join\tjoin a cluster with an invitation",
-      "journal\tmove the journal to PostgreSQL or etcd",
+      "journal\tmove the journal, or acknowledge lost batches",
       "job\tlist, get, cancel, retry, recover jobs; group errors",
     ]);
     expect(valuesOf(await offered(fake, "job ''"))).toEqual(

@@ -150,7 +150,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/undos/due.ts",
     " || isHeld(job.tasks, task)) return;",
     ") return;",
-    6_500_001,
+    6_500_002,
   ),
   one(
     "undo: it does not wait for the undos of children",
