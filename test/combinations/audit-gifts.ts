@@ -1,5 +1,5 @@
 // The oracle for the children of `ctx.skein`. An order notes a wish before each submit, under its own idempotency key,
-// so a deliberate new start has new wishes. Every wish deserves one gift, and no more.
+// so a deliberate restart has new wishes. Each wish must produce exactly one gift.
 
 import { has } from "./customers.ts";
 import type { Desk, Findings } from "./desk.ts";

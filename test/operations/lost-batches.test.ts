@@ -142,7 +142,7 @@ test("a master that appends the lost batches again reports nothing", async () =>
   expect(await losses()).toEqual([]);
 });
 
-test("restarts, trims and clients of another cluster are no loss", async () => {
+test("restarts, trims and clients of another cluster do not count as a loss", async () => {
   const client = newClient();
   const journalId = (await client.status()).journal.id;
   const file = join(root, "backup");

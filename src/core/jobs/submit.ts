@@ -138,7 +138,7 @@ function continueChild(
 function addChild(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
   const { state } = turn;
   const inParts = request.open;
-  // Of all new children, only the invoked ones arrive with an origin.
+  // A new child arrives with an origin only if it is invoked.
   const step = request.spec.origin && request.spec.labels[stepLabel];
   const ifClientGone = inParts ? "cancel" : "close";
   const spec =

@@ -109,7 +109,7 @@ test("a copy that was started beside the journal is no loss of it", () => {
   expect(forkOf(original.work(9).state, staging.work(3).position)).toBeUndefined();
 });
 
-test("batches that were appended again before the next election are no loss", () => {
+test("batches that were appended again before the next election do not count as a loss", () => {
   const journal = started();
   const missing = { first: journal.state.index + 1, index: journal.state.index + 2 };
   journal.work(2).elect();

@@ -47,7 +47,7 @@ export async function handleJobCounts(
   return { total, states: counts, stillFailed, ...(phases && { phases }) };
 }
 
-/** Of the `failed` jobs that match the terms, counts those that no retry has replaced (I20). */
+/** Counts the `failed` jobs that match the terms and that no retry has replaced (I20). */
 export async function countStillFailed(
   { master, searches }: ApiContext,
   terms: readonly Term[],

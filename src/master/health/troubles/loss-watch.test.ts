@@ -57,7 +57,7 @@ test("a worker is refused only once its loss is recorded, and the loss lasts unt
   expect(openIn(world)).toEqual([]);
 });
 
-test("a worker of another cluster is no witness", async () => {
+test("a worker of another cluster cannot report a loss", async () => {
   await using world = await ApiWorld.open();
   expect([await greet(world, "other"), await greet(world, null)]).toEqual([[], []]);
 });
@@ -84,7 +84,7 @@ test("a producer is a witness if its submit waits for the election", async () =>
   await expect.poll(() => openIn(world)).toMatchObject([{ facts: { witness: "a producer" } }]);
 });
 
-test("a viewer is no witness", async () => {
+test("a viewer cannot report a loss", async () => {
   await using world = await ApiWorld.open();
   const viewer = await holder(world, "viewer", "vera");
   const ahead = await aheadOf(world);
