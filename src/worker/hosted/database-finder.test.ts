@@ -70,6 +70,18 @@ describe("before the first master", () => {
   });
 });
 
+test("a running worker whose password is refused logs in at most five times in 150 s", async () => {
+  vi.useFakeTimers();
+  const { launcher, finder } = begin("http://127.0.0.1:1");
+  const known = await finder.reach();
+  launcher.mockClear().mockRejectedValue(new SkeinError("invalid", "The password is wrong."));
+  for (let second = 0; second < 150; second++) {
+    vi.advanceTimersByTime(1_000);
+    await finder.relocate(known, false);
+  }
+  expect(launcher).toHaveBeenCalledTimes(5);
+});
+
 test("the known addresses outlast a failed look-up, and only a start replaces a revoked token", async () => {
   vi.useFakeTimers();
   const { launcher, finder } = begin("http://127.0.0.1:1");

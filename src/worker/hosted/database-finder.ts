@@ -24,6 +24,8 @@ type Options = HostedWorkerOptions & { readonly database: string };
 /** A new leader waits 15 s for a worker before it gives that worker's jobs to others, so the limit is well below that. */
 const lookUpBackoff = { firstMs: 1_000, maxMs: 5_000 };
 const pauseMsMin = 500;
+/** A permanent error may be a refused login, and a pooler bans an address that repeats those (J14). */
+const refusalBackoff = { firstMs: 2_000, factor: 4, maxMs: 60_000 };
 /** The backoff begins again once no look-up was needed for this long. */
 const steadyMs = 15_000;
 
@@ -43,6 +45,8 @@ export class DatabaseFinder implements ClusterFinder {
   #child: AbortController | undefined;
   #lookUps = 0;
   #dueAt = -Infinity;
+  /** The pause after the last look-up, if that failed permanently. */
+  #refusalMs = 0;
 
   constructor(options: Options, host: FinderHost, runLookUp = lookUp) {
     this.#o = options;
@@ -126,7 +130,10 @@ export class DatabaseFinder implements ClusterFinder {
     const dueAt = performance.now() + backoffMs(this.#lookUps++, lookUpBackoff, upperHalf);
     return (this.#lookingUp = this.#run(token).finally(() => {
       this.#lookingUp = undefined;
-      this.#dueAt = Math.max(dueAt, performance.now() + pauseMsMin);
+      const { firstMs, factor, maxMs } = refusalBackoff;
+      const isRefused = this.#failure instanceof SkeinError && this.#failure.code === "invalid";
+      this.#refusalMs = isRefused ? Math.min(this.#refusalMs * factor || firstMs, maxMs) : 0;
+      this.#dueAt = Math.max(dueAt, performance.now() + Math.max(pauseMsMin, this.#refusalMs));
     }));
   }
 
