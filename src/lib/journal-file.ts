@@ -54,14 +54,19 @@ export function bareUrl(url: string): string {
 
 /**
  * Splits a URL of PostgreSQL, and unescapes only its query. The login ends at the last @, so a password needs
- * no escapes. Returns undefined if the URL is malformed, or if that @ may belong to a parameter.
+ * no escapes. `host` and `port` are comma-separated lists, like libpq's parameters of those names.
+ * Returns undefined if the URL is malformed, or if that @ may belong to a parameter.
  */
 export function postgresUrlParts(url: string) {
-  const form =
-    /^\w+:\/\/(?:(.*)@)?(\[[\w:.%]+]|[\w.%-]*)(?::(\d{0,5}))?(?:\/([^?@&=\s]*))?(?:\?([^@]*))?$/;
+  const form = /^\w+:\/\/(?:(.*)@)?([^/?@]*)(?:\/([^?@&=\s]*))?(?:\?([^@]*))?$/;
   const found = form.exec(bareUrl(url));
   if (!found || /\?[a-z_]{3,}=.*@|password=.*@|%00/.test(url)) return undefined;
-  const [, login = "", host = "", port = "", database = "", query = ""] = found;
+  const [, login = "", list = "", database = "", query = ""] = found;
+  const endpoints = list
+    .split(",")
+    .map((one) => /^(\[[\w:.%]+]|[\w.%-]*)(?::(\d{0,5}))?$/.exec(one));
+  if (endpoints.includes(null)) return undefined;
+  const [host = "", port = ""] = [1, 2].map((at) => endpoints.map((one) => one?.[at]).join());
   // libpq does not read a plus as a space.
   return { login, host, port, database, query: new URLSearchParams(query.replaceAll("+", "%2B")) };
 }

@@ -2,6 +2,7 @@
 // destroyed by any failure, so that the next call looks up the host again and finds a new primary.
 
 import { randomInt } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import type { Client } from "pg";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { Rotation } from "../../lib/rotation.ts";
@@ -9,9 +10,11 @@ import { JournalHalt } from "../halt.ts";
 import type { EngineWarning } from "../journal.ts";
 import type { Login, Logins } from "../logins.ts";
 import { durably, warnMs, type Database, type Security } from "./database.ts";
-import { dial, type Dialed } from "./dial.ts";
+import type { Dialed } from "./dial.ts";
 import { DatabaseFailure } from "./errors.ts";
-import { openPredicate, type Predicate } from "./function-call.ts";
+import { findFunction, openPredicate, type Predicate } from "./function-call.ts";
+import { backoffAdvice, LoginBackoff } from "./login-backoff.ts";
+import { dialPrimary } from "./primary.ts";
 import { send, type Request } from "./send.ts";
 import { schemaNamed, sql, type Sql } from "./sql.ts";
 import type { PostgresPlace } from "./url.ts";
@@ -21,7 +24,7 @@ const bulkCallMs = 30_000;
 const warningCharsMax = 300;
 
 export function connect(logins: Logins<PostgresPlace>, clock: Clock): Database {
-  const server = new Server(logins);
+  const server = new Server(logins, clock);
   const appends = new Connection(server, clock, callMs);
   const reads = new Connection(server, clock, callMs);
   const bulk = new Connection(server, clock, bulkCallMs);
@@ -38,7 +41,7 @@ export function connect(logins: Logins<PostgresPlace>, clock: Clock): Database {
       return [...server.warnings, ...logins.warnings()];
     },
     get loginAdvice() {
-      return logins.advice;
+      return `${logins.advice} ${backoffAdvice}`;
     },
     trimBound: undefined,
     read: (statement) => reads.call({ opening: reading(callMs), statement }),
@@ -55,15 +58,27 @@ export function connect(logins: Logins<PostgresPlace>, clock: Clock): Database {
 function appendCaller(connection: Connection, schema: Sql): Database["callAppend"] {
   const name = sql`${schema}.append`;
   const direct = new WeakMap<Client, Predicate | undefined>();
-  return (values) =>
-    connection.use(async (client) => {
-      if (!direct.has(client)) direct.set(client, await openPredicate(client, name, callMs));
+  return (values) => {
+    let isOnTrial = false;
+    const append = async (client: Client): Promise<boolean> => {
+      if (!direct.has(client)) {
+        const oid = isOnTrial ? undefined : await findFunction(client, name, callMs);
+        isOnTrial = oid !== undefined;
+        direct.set(client, oid === undefined ? undefined : await openPredicate(client, oid, name));
+        isOnTrial = false;
+      }
       const call = direct.get(client);
       if (call) return call(values);
       // A row without columns is the shortest response, and a call in FROM would take longer to plan and run.
       const statement = sql`select where ${name}(${values})`;
       return (await send(client, schema, { opening: limited(callMs), statement }))?.length === 1;
+    };
+    return connection.use(append).catch((error: unknown) => {
+      // A failed trial has destroyed its connection before the batch was sent. The next one uses statements.
+      if (isOnTrial) return connection.use(append);
+      throw error;
     });
+  };
 }
 
 /** A replica refuses `read write`, so nothing stale is read. The rest overrides the role's defaults. */
@@ -78,30 +93,43 @@ function limited(timeoutMs: number): Sql {
   return sql`set local statement_timeout = ${timeoutMs}`;
 }
 
-/** What the connections share: the credentials, and the latest warning. */
+/** What the connections share: the credentials, their backoff, and the latest warning. */
 class Server {
   readonly address: string;
   readonly schema: Sql;
   readonly #logins: Logins<PostgresPlace>;
-  readonly #rotation: Rotation<Login<PostgresPlace>>;
+  readonly #clock: Clock;
+  readonly #backoff: LoginBackoff;
+  #accepted: Login<PostgresPlace>;
+  /** New credentials that the server did not accept yet. They are tried last, so that they do not fail every login. */
+  #premature: Login<PostgresPlace> | undefined;
   #warned: { readonly message: string; readonly at: number } | undefined;
 
-  constructor(logins: Logins<PostgresPlace>) {
+  constructor(logins: Logins<PostgresPlace>, clock: Clock) {
     this.address = logins.first.place.address;
     this.schema = schemaNamed(logins.first.place.schema);
     this.#logins = logins;
-    this.#rotation = new Rotation(logins.first);
+    this.#clock = clock;
+    this.#accepted = logins.first;
+    this.#backoff = new LoginBackoff(clock);
   }
 
-  async dial(signal: AbortSignal): Promise<Dialed> {
-    const dialed = await this.#rotation.use(
-      this.#logins.read(),
-      ({ place }) => dial(place, signal),
-      // A server may reset the connection before its alert about a certificate arrives.
-      () => !signal.aborted,
-    );
-    this.#logins.accepted(this.#rotation.accepted);
-    return dialed;
+  dial(signal: AbortSignal): Promise<Dialed> {
+    const fresh = this.#logins.read();
+    return this.#backoff.run(fresh, async (onRefusal) => {
+      const isPremature = isDeepStrictEqual(fresh, this.#premature);
+      const rotation = new Rotation(isPremature ? fresh : this.#accepted);
+      const dialed = await rotation.use(
+        isPremature ? this.#accepted : fresh,
+        ({ place }) => dialPrimary(place, { signal, onRefusal }, this.#clock),
+        // A server may reset the connection before its alert about a certificate arrives.
+        () => !signal.aborted,
+      );
+      this.#accepted = rotation.accepted;
+      this.#premature = isDeepStrictEqual(fresh, this.#accepted) ? undefined : fresh;
+      this.#logins.accepted(this.#accepted);
+      return dialed;
+    });
   }
 
   warned(message: string): void {

@@ -5,25 +5,33 @@ import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import type { Client, CustomTypesConfig } from "pg";
 import type { Security } from "./database.ts";
 import { DatabaseFailure } from "./errors.ts";
-import type { AuthMethod, PostgresPlace } from "./url.ts";
+import type { AuthMethod, Endpoint, PostgresPlace } from "./url.ts";
 
 export interface Dialed {
   readonly client: Client;
   readonly security: Security;
 }
 
-/** The signal destroys the connection, also long after it was opened. */
-export async function dial(place: PostgresPlace, signal: AbortSignal): Promise<Dialed> {
+export interface DialOptions {
+  /** Destroys the connection, also long after it was opened. */
+  readonly signal: AbortSignal;
+  /** Called whenever the server responds to a login with an error. */
+  readonly onRefusal: () => void;
+}
+
+type Target = PostgresPlace & Endpoint;
+
+export async function dial(place: Target, options: DialOptions): Promise<Dialed> {
   const mode = (place.hostAddress ?? place.host).startsWith("/") ? "disable" : place.sslMode;
   const hasTls = mode !== "disable" && mode !== "allow";
   try {
-    return await attempt(place, hasTls, signal);
+    return await attempt(place, hasTls, options);
   } catch (error) {
     const { kind, code } = new DatabaseFailure(place.address, error);
     const mayChange = mode === "allow" || mode === "prefer";
     // A wrong password is not sent again without TLS.
     if (!mayChange || kind !== "refused" || code === "28P01" || code === "3D000") throw error;
-    return attempt(place, !hasTls, signal).catch((second: unknown) => {
+    return attempt(place, !hasTls, options).catch((second: unknown) => {
       // The server's own refusal says more than its lack of TLS, or than its demand for it.
       const next = new DatabaseFailure(place.address, second).code;
       throw code !== "" && (next === "" || (hasTls && next === "28000")) ? error : second;
@@ -31,7 +39,7 @@ export async function dial(place: PostgresPlace, signal: AbortSignal): Promise<D
   }
 }
 
-async function attempt(place: PostgresPlace, hasTls: boolean, signal: AbortSignal) {
+async function attempt(place: Target, hasTls: boolean, { signal, onRefusal }: DialOptions) {
   const { default: pg } = await import("pg");
   signal.throwIfAborted();
   const { hostAddress: host = place.host, port, user, database, options, bindsChannel } = place;
@@ -75,6 +83,7 @@ async function attempt(place: PostgresPlace, hasTls: boolean, signal: AbortSigna
     return { client, security: securityOf(place, hasTls) };
   } catch (error) {
     destroy();
+    if (error instanceof pg.DatabaseError) onRefusal();
     throw error;
   }
 }
@@ -83,7 +92,7 @@ function unmet(message: string): Error {
   return Object.assign(new Error(message), { code: "UNMET" });
 }
 
-function tlsOf({ host, hostAddress, sslMode, tls }: PostgresPlace): ConnectionOptions {
+function tlsOf({ host, hostAddress, sslMode, tls }: Target): ConnectionOptions {
   const named: ConnectionOptions | false = hostAddress !== undefined && {
     ...(isIP(host) === 0 && { servername: host }),
     checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
@@ -92,7 +101,7 @@ function tlsOf({ host, hostAddress, sslMode, tls }: PostgresPlace): ConnectionOp
   return { ...tls, ...named, ...anyName, rejectUnauthorized: sslMode.startsWith("verify") };
 }
 
-function securityOf(place: PostgresPlace, hasTls: boolean): Security {
+function securityOf(place: Target, hasTls: boolean): Security {
   const { hostAddress: host = place.host, sslMode, bindsChannel } = place;
   if (hasTls && (bindsChannel || sslMode.startsWith("verify"))) return "verified";
   if (/^(\/.*|localhost|127\.[\d.]+|::1)$/.test(host)) return "local";

@@ -43,11 +43,15 @@ export class DatabaseFailure extends EngineUnavailable {
   }
 }
 
+export function failureKindOf(error: unknown): FailureKind {
+  return new DatabaseFailure("", error).kind;
+}
+
 const replica = "it is a read-only replica, and the URL must point to the primary";
 
 type Remedy = readonly [sign: RegExp, kind: FailureKind, todo: string];
 
-/** PgBouncer has one code for all of its errors, and the driver has none. */
+/** A pooler may have one code for all of its errors, and the driver has none. */
 const remedies: readonly Remedy[] = [
   [/^53100/, "full", "Increase the database's disk space."],
   [/^25006/, "read_only", ifReadOnly],
@@ -63,7 +67,7 @@ const remedies: readonly Remedy[] = [
     "Create the database, or correct its name.",
   ],
   [
-    /^28P01|^08P01 .*authentication failed|^ SASL/,
+    /^28P01|^(08P01|XX000) .*authentication failed|^ SASL/,
     "refused",
     "Check the user and the password in the URL. Write a % in a password as %25.",
   ],

@@ -5,9 +5,13 @@
 //
 // Not every pooler supports it, so it is used only on a connection that has a backend to itself. A pooler must invent
 // the process id that it reports at login, because it has no such backend.
+//
+// The driver does not support it either, so this file relies on the driver's internals. An update or a tracer may
+// change those, so each connection begins with a trial call.
 
 import type { Duplex } from "node:stream";
 import type { Client } from "pg";
+import { queryClassOf } from "./send.ts";
 import { sql, type Sql } from "./sql.ts";
 
 export type Argument = number | string | Uint8Array;
@@ -17,39 +21,50 @@ const responseType = "V".charCodeAt(0);
 /** The type and the length of a message. */
 const headBytes = 5;
 const formats = { text: 0, binary: 1 } as const;
+/** The built-in function behind `=` for integers. Its oid is the same in every version. */
+export const int4eqOid = 65;
 
 /**
- * Looks up a function that returns a boolean. Returns undefined if it must be called in a statement. Call this at most
- * once per connection. No statement precedes a call, so its timeout is set for the session.
+ * Returns a function's oid, or undefined if it must be called in a statement. No statement precedes a call, so this
+ * sets its timeout for the session.
  */
-export async function openPredicate(
+export async function findFunction(
   client: Client,
   name: Sql,
   timeoutMs: number,
-): Promise<Predicate | undefined> {
+): Promise<number | undefined> {
   const reportedPid = Number(Reflect.get(client, "processID") ?? 0);
   const lookUp = sql`set local statement_timeout = ${timeoutMs};
     select to_regproc(${name.sql})::oid, set_config('statement_timeout', ${String(timeoutMs)}, false)
     where pg_backend_pid() = ${reportedPid}`;
   const results = await client.query<[number | null]>({ text: lookUp.sql, rowMode: "array" });
-  const oid = [results].flat().at(-1)?.rows[0]?.[0];
-  if (!oid) return undefined;
+  return [results].flat().at(-1)?.rows[0]?.[0] ?? undefined;
+}
+
+/**
+ * Prepares the calls of a function that returns a boolean. Call this at most once per connection. If the trial fails,
+ * the connection is unusable.
+ */
+export async function openPredicate(client: Client, oid: number, name: Sql): Promise<Predicate> {
+  const Query = queryClassOf(client);
   const { stream } = client.connection;
   let result: boolean | undefined;
   divertResponses(stream, (message) => (result = message.at(-1) === 1));
-  return (values) =>
-    new Promise((resolve, reject) => {
+  // Tracers expect a real query. They show its text, which is never sent.
+  const call = (text: string, message: Buffer) =>
+    new Promise<boolean>((resolve, reject) => {
       result = undefined;
-      client.query({
-        submit: () => void stream.write(callMessage(oid, values)),
-        handleError: reject,
-        // The result precedes the commit, which may still fail.
-        handleReadyForQuery() {
-          if (result === undefined) reject(new Error("the function call returned no result"));
-          else resolve(result);
-        },
+      // The result precedes the commit, which may still fail.
+      const query = new Query(text, (error) => {
+        if (error) reject(error);
+        else if (result === undefined) reject(new Error("the function call returned no result"));
+        else resolve(result);
       });
+      client.query(Object.assign(query, { submit: () => void stream.write(message) }));
     });
+  if (!(await call("select int4eq(...)", callMessage(int4eqOid, [1, 1]))))
+    throw new Error("the function call returned a wrong result");
+  return (values) => call(`select ${name.sql}(...)`, callMessage(oid, values));
 }
 
 function callMessage(oid: number, values: readonly Argument[]): Buffer {

@@ -67,8 +67,7 @@ function rowsOf(data: readonly Uint8Array[]): Buffer {
 }
 
 function queryWithRows(client: Client, text: string, rows: Buffer): Promise<QueryResult> {
-  // Only dial.ts loads the driver, whose class of clients also offers that of queries.
-  const { Query } = client.constructor as unknown as typeof import("pg");
+  const Query = queryClassOf(client);
   return new Promise((resolve, reject) => {
     const query = new Query(text, (error, results) => (error ? reject(error) : resolve(results)));
     const handleCopyInResponse = (connection: CopyConnection): void => {
@@ -79,4 +78,9 @@ function queryWithRows(client: Client, text: string, rows: Buffer): Promise<Quer
     };
     client.query(Object.assign(query, { handleCopyInResponse }));
   });
+}
+
+export function queryClassOf(client: Client): typeof import("pg").Query {
+  // Only dial.ts loads the driver, whose class of clients also offers that of queries.
+  return (client.constructor as unknown as typeof import("pg")).Query;
 }

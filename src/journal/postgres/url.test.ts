@@ -24,6 +24,9 @@ test.for<[string, object]>([
   [`${base}?ssl_min_protocol_version=TLSv1.3`, { tls: { minVersion: "TLSv1.3" } }],
   [`${base}?require_auth=md5,none`, { authMethods: ["none", "md5"] }],
   [`${base}?ssl=true`, { sslMode: "require" }],
+  [`${base}?ssl=require`, { sslMode: "require" }],
+  [`${base}?ssl=no-verify`, { sslMode: "require" }],
+  [`${base}?max=10&timezone=UTC`, { options: undefined }],
   [`${base}?sslmode=no-verify`, { sslMode: "require" }],
   [`${base}?sslrootcert=system`, { sslMode: "verify-full" }],
   [
@@ -48,14 +51,51 @@ test.for<[string, object]>([
     { host: "/cloudsql/a:b:c", password: "a+b" },
   ],
 ])("%j is understood", ([url, place]) => {
-  expect(parsePostgresUrl(url, {})).toMatchObject(place);
+  expect(withFirstEndpoint(url)).toMatchObject(place);
+});
+
+test.for([
+  ["a.invalid,b.invalid:5433,[::1]:5434/app", "a.invalid:5432,b.invalid:5433,[::1]:5434"],
+  ["/app?host=a.invalid,b.invalid&port=5433", "a.invalid:5433,b.invalid:5433"],
+  ["/app?hostaddr=127.0.0.1,::1&port=1,2", "127.0.0.1:1,[::1]:2"],
+  ["/app?host=/run/a,b", "/run/a,b:5432"],
+])("%s has the hosts %s", ([rest, hosts]) => {
+  const { address } = parsePostgresUrl(`postgres://ana:hunter2@${rest}`, {});
+  expect(address).toBe(`postgres://${hosts}/app`);
+});
+
+test.for([
+  ["verify-full", "", "verify-full"],
+  ["verify-full", "ssl=true", "verify-full"],
+  ["require", "", "require"],
+  ["no-verify", "", "require"],
+  ["disable", "", "prefer"],
+  ["allow", "", "prefer"],
+  ["", "", "prefer"],
+  ["disable", "ssl=true", "require"],
+  ["verify-full", "sslmode=disable", "disable"],
+  ["verify-full", "ssl=false", "disable"],
+  ["verify-full", "ssl=no-verify", "require"],
+  ["unknown", "sslmode=require", "require"],
+])("PGSSLMODE=%s and the parameters %j give %s", ([PGSSLMODE, query, mode]) => {
+  expect(parsePostgresUrl(`${base}?${query}`, { PGSSLMODE }).sslMode).toBe(mode);
+});
+
+test("PGSSLMODE cannot turn off the check of a given root certificate, and must be a mode", () => {
+  const env = { PGSSLMODE: "no-verify", SKEIN_JOURNAL_CA: "-----BEGIN CERTIFICATE-----" };
+  expect(parsePostgresUrl(base, env).sslMode).toBe("verify-ca");
+  expect(() => parsePostgresUrl(base, { PGSSLMODE: "verify_full" })).toThrow(
+    /PGSSLMODE.*Use disable/,
+  );
 });
 
 test.for<[string, RegExp]>([
   ["postgres://ana:hunter2/app", /malformed.*Use the form/],
   ["postgres://db.invalid/app?user=ana@server&password=hunter2", /encode @ as %40/],
   ["postgres://db.invalid/app?password=a&hunter2", /unknown parameter/],
-  ["postgres://ana:hunter2@a.invalid,b.invalid/app", /with one host/],
+  ["postgres://ana:hunter2@a.invalid,/app", /has no host/],
+  ["postgres://ana:hunter2@a.invalid,b.invalid/app?port=1,2,3", /differ in length/],
+  ["postgres://ana:hunter2@a.invalid,b.invalid/app?hostaddr=127.0.0.1", /differ in length/],
   ["postgres://ana:hunter2@/app", /has no host/],
   ["postgres://ana:hunter2@db.invalid:99999/app", /1 to 65535/],
   [`${base}?ssl_mode=require`, /unknown parameter "ssl_mode"/],
@@ -101,7 +141,7 @@ test("any escaped password is read exactly, and no damaged URL shows its passwor
     const password = `${noise()}hunter2${noise()}hunter2${noise()}`;
     const rest = "db.invalid:5432/app?sslmode=require";
     const escaped = `postgres://ana:${encodeURIComponent(password)}@${rest}`;
-    expect(parsePostgresUrl(escaped, {})).toMatchObject({ password, host: "db.invalid" });
+    expect(withFirstEndpoint(escaped)).toMatchObject({ password, host: "db.invalid" });
     const damaged = rest
       .split("")
       .toSpliced(at % rest.length, cut % 4, noise())
@@ -114,6 +154,11 @@ test("any escaped password is read exactly, and no damaged URL shows its passwor
     }
   }
 });
+
+function withFirstEndpoint(url: string) {
+  const place = parsePostgresUrl(url, {});
+  return { ...place, ...place.endpoints[0] };
+}
 
 function outcomeOf(url: string): string {
   try {

@@ -10,19 +10,26 @@ import { unusable } from "./errors.ts";
 import { isSchemaName } from "./sql.ts";
 
 const sslModes = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;
+/** The last is node-postgres's name for `require`. */
+const modeNames = [...sslModes, "no-verify"] as const;
 
 const tlsVersions = ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"] as const;
 const authMethods = ["none", "password", "md5", "scram-sha-256", "gss", "sspi", "oauth"] as const;
 export type AuthMethod = (typeof authMethods)[number];
 
-export interface PostgresPlace {
-  /** For messages, and for the record of a move. */
-  readonly address: string;
+export interface Endpoint {
   /** A name, an IP address, or the folder of a socket. */
   readonly host: string;
   /** The IP address to connect to. `host` is then only the name in the certificate. */
   readonly hostAddress: string | undefined;
   readonly port: number;
+}
+
+export interface PostgresPlace {
+  /** For messages, and for the record of a move. */
+  readonly address: string;
+  /** At least one. Of several, the one that accepts writes is used. */
+  readonly endpoints: readonly Endpoint[];
   readonly user: string | undefined;
   readonly password: string;
   readonly database: string | undefined;
@@ -47,7 +54,7 @@ const understood =
   /^(host(addr)?|port|user|password|dbname|options|(fallback_)?application_name|skein_schema|durability|channel_binding|require_auth|requiressl|ssl(|mode|accept|rootcert|cert|key|password|crl|_m(in|ax)_protocol_version))$/;
 /** These tune the pools and timeouts of other clients, so that an application's URL works unchanged. */
 const forOthers =
-  /^(schema|search_path|pgbouncer|supa|workaround|prepare(d_statements)?|serverVersion|charset|pool\w*|\w+_(timeout|lifetime)|connection_limit|statement_cache_size|keepalives\w*|(client_)?encoding|target_session_attrs|uselibpqcompat|sslnegotiation)$/;
+  /^(schema|search_path|pgbouncer|supa|workaround|prepare(d_statements)?|serverVersion|charset|max|min|[tT]ime[zZ]one|pool\w*|\w+_(timeout|lifetime)|connection_limit|statement_cache_size|keepalives\w*|(client_)?encoding|target_session_attrs|uselibpqcompat|sslnegotiation)$/;
 /** The rest of libpq's parameters, with the values that ask for nothing that Skein lacks. */
 const ofLibpq: readonly (readonly [name: RegExp, harmless: RegExp])[] = [
   [/^(krbsrvname|gsslib|gssdelegation|sslcompression|sslsni|load_balance_hosts)$/, /^/],
@@ -59,22 +66,19 @@ const ofLibpq: readonly (readonly [name: RegExp, harmless: RegExp])[] = [
   [/^(passfile|service|requirepeer|sslcrldir|sslkeylogfile|scram_\w+_key|oauth_\w+)$/, /^$/],
 ];
 
+const form =
+  "Use the form postgres://user:password@host:5432/database. In a password or a parameter, encode @ as %40, ? as %3F and & as %26";
+
 export function parsePostgresUrl(url: string, env: Environment = process.env): PostgresPlace {
   const address = shownUrl(url);
   const parts = postgresUrlParts(url);
-  const form =
-    "Use the form postgres://user:password@host:5432/database, with one host. In a password or a parameter, encode @ as %40, ? as %3F and & as %26";
   if (!parts) throw unusable(address, "the URL is malformed", form);
   const query = new Map(parts.query);
   checkNames({ address, query }, !/password=/i.test(url));
-  const hostAddress = query.get("hostaddr") || undefined;
-  const named = query.get("host") ?? unescaped(parts.host).replace(/^\[(.*)]$/, "$1");
-  const host = named || (hostAddress ?? "");
-  if (host === "") throw unusable(address, "the URL has no host", form);
-  const port = Number(query.get("port") ?? (parts.port || 5432));
-  if (!Number.isInteger(port) || port < 1 || port > 65_535) {
-    throw unusable(address, "the port is not a number from 1 to 65535", form);
-  }
+  const endpoints = endpointsOf({ address, query }, parts);
+  const hosts = endpoints.map(
+    ({ host, port }) => `${host.includes(":") ? `[${host}]` : host}:${port}`,
+  );
   const schema = query.get("skein_schema") ?? "skein";
   if (!isSchemaName(schema)) {
     const todo = "Use up to 63 lowercase letters, digits and underscores, and not `public`";
@@ -83,10 +87,8 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
   const [user = "", ...password] = parts.login.split(":");
   const database = query.get("dbname") ?? (unescaped(parts.database) || undefined);
   return {
-    address: `postgres://${host.includes(":") ? `[${host}]` : host}:${port}/${database ?? ""}`,
-    host,
-    hostAddress,
-    port,
+    address: `postgres://${hosts.join()}/${database ?? ""}`,
+    endpoints,
     user: query.get("user") ?? (unescaped(user) || undefined),
     password: query.get("password") ?? unescaped(password.join(":")),
     database,
@@ -104,7 +106,8 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
 export function changeOfPlace(first: PostgresPlace, next: PostgresPlace): string | undefined {
   const differs = (part: (place: PostgresPlace) => unknown[]) =>
     part(first).join("\n") !== part(next).join("\n");
-  if (differs((one) => [one.address, one.hostAddress, one.database ?? one.user, one.schema]))
+  const addressesOf = ({ endpoints }: PostgresPlace) => endpoints.map((one) => one.hostAddress);
+  if (differs((one) => [one.address, addressesOf(one), one.database ?? one.user, one.schema]))
     return "names another database or schema";
   const protectionOf = ({ sslMode, bindsChannel, authMethods: methods, tls }: PostgresPlace) => [
     ...[sslMode, bindsChannel, methods, tls.minVersion],
@@ -132,6 +135,34 @@ function checkNames({ address, query }: Given, mayQuote: boolean): void {
         )
       : unusable(address, `the URL has an unknown parameter${quoted}`, "Correct it, or remove it");
   }
+}
+
+/** As in libpq, each of the three settings is a list, and a single port applies to all hosts. */
+function endpointsOf(
+  { address, query }: Given,
+  parts: Record<"host" | "port", string>,
+): Endpoint[] {
+  const named =
+    query.get("host") ?? unescaped(parts.host).replaceAll(/(?<=^|,)\[(.*?)](?=,|$)/g, "$1");
+  // The name of a socket's folder may contain a comma.
+  const names = named.startsWith("/") ? [named] : named.split(",");
+  const addresses = query.get("hostaddr")?.split(",") ?? [];
+  const ports = query.get("port")?.split(",") ?? parts.port.split(",").map((port) => port || 5432);
+  const length = Math.max(names.length, addresses.length);
+  const isUneven = (list: unknown[]) => list.join() !== "" && list.length !== length;
+  if (isUneven(names) || isUneven(addresses) || (ports.length > 1 && isUneven(ports))) {
+    const todo = "List one port for all hosts or one for each, and one `hostaddr` for each or none";
+    throw unusable(address, "the lists of hosts, addresses and ports differ in length", todo);
+  }
+  return Array.from({ length }, (_, at) => {
+    const hostAddress = addresses[at] || undefined;
+    const host = names[at] || hostAddress;
+    if (host === undefined) throw unusable(address, "the URL has no host", form);
+    const port = Number(ports[at] ?? ports[0]);
+    if (!Number.isInteger(port) || port < 1 || port > 65_535)
+      throw unusable(address, "the port is not a number from 1 to 65535", form);
+    return { host, hostAddress, port };
+  });
 }
 
 /** As in libpq, the list names either the allowed methods, or with a "!" the forbidden ones. */
@@ -185,10 +216,7 @@ function protection(given: Given, env: Environment) {
     const todo = "Put the PEM text in SKEIN_JOURNAL_CA, or its path in SKEIN_JOURNAL_CA_FILE";
     throw unusable(address, "the root certificate is not in PEM format", todo);
   }
-  const isRequired = choice(given, "requiressl", ["0", "1"]) === "1";
-  const ssl = isRequired ? "1" : choice(given, "ssl", ["true", "1", "false", "0"]);
-  const implied = ssl === undefined ? "prefer" : /true|1/.test(ssl) ? "require" : "disable";
-  const named = choice(given, "sslmode", [...sslModes, "no-verify"]) ?? implied;
+  const named = requestedMode(given, env);
   let sslMode: PostgresPlace["sslMode"] = named === "no-verify" ? "require" : named;
   // A given root certificate must be used, so the connection never falls back to plain text.
   if (ca !== undefined && /allow|prefer|require/.test(named)) sslMode = "verify-ca";
@@ -201,4 +229,17 @@ function protection(given: Given, env: Environment) {
   const maxVersion = choice(given, "ssl_max_protocol_version", tlsVersions);
   const tls = { ca, ...own, crl: read("sslcrl"), minVersion, maxVersion };
   return { sslMode, bindsChannel: binding === "require", tls };
+}
+
+/** The URL's mode overrides PGSSLMODE, which can only strengthen the default. */
+function requestedMode(given: Given, env: Environment): (typeof modeNames)[number] {
+  const isRequired = choice(given, "requiressl", ["0", "1"]) === "1";
+  const ssl = isRequired ? "1" : choice(given, "ssl", ["true", "1", "false", "0", ...modeNames]);
+  const named = choice(given, "sslmode", modeNames) ?? modeNames.find((mode) => mode === ssl);
+  if (named) return named;
+  if (ssl === "false" || ssl === "0") return "disable";
+  const variables = new Map([["PGSSLMODE", env["PGSSLMODE"] || "prefer"]]);
+  const mode = choice({ ...given, query: variables }, "PGSSLMODE", modeNames);
+  if (mode === "verify-ca" || mode === "verify-full") return mode;
+  return ssl !== undefined || mode === "require" || mode === "no-verify" ? "require" : "prefer";
 }

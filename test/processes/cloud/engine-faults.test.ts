@@ -1,15 +1,17 @@
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer, type AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { rootCertificates } from "node:tls";
 import { inspect } from "node:util";
-import { Client } from "pg";
+import { Client, type Query } from "pg";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { fill, nextBatch, patiently } from "../../../src/journal/batches.fixture.ts";
 import { JournalHalt } from "../../../src/journal/halt.ts";
 import { emptyHead, EngineUnavailable, openJournal } from "../../../src/journal/index.ts";
-import { withPostgres } from "../../../src/journal/postgres.ts";
+import { openPostgresJournal, withPostgres } from "../../../src/journal/postgres.ts";
 import { databaseOf } from "../../../src/journal/postgres/database.ts";
 import { OutboxTable } from "../../../src/journal/postgres/outbox.ts";
 import { partsStore } from "../../../src/journal/postgres/parts.ts";
@@ -81,6 +83,52 @@ function protectionOf(query: string, host = "localhost", port = postgres.port): 
       return `${row?.ssl ? "TLS" : "no TLS"}, ${database.security}`;
     },
   ).catch(String);
+}
+
+/** Passes each query of the driver to `change` first, as a tracer or another version could. */
+function interceptQueries(change: (query: unknown, client: Client) => void): void {
+  const original: unknown = Reflect.get(Client.prototype, "query");
+  if (typeof original !== "function") throw new TypeError("the driver has no query method");
+  Reflect.set(Client.prototype, "query", function (this: Client, ...args: unknown[]): unknown {
+    change(args[0], this);
+    return Reflect.apply(original, this, args);
+  });
+  onTestFinished(() => void Reflect.set(Client.prototype, "query", original));
+}
+
+function isFunctionCall(query: unknown): query is Query {
+  return query instanceof Object && Object.hasOwn(query, "submit");
+}
+
+/** A journal with a role of its own, whose password is in `file`. */
+async function withOwnRole() {
+  const [role, clock, file] = [`own_${++schemas}`, new HandClock(), { password: "first" }];
+  await postgres.query(
+    `create role ${role} login password 'first'; create schema authorization ${role}`,
+  );
+  const read = () =>
+    postgres.journalUrl({ schema: role }).replace(/\/\/.*@/, `//${role}:${file.password}@`);
+  const urlSource = { name: "FILE", read, accepted() {} };
+  const journal = await openPostgresJournal({ url: read(), urlSource, clock });
+  onTestFinished(async () => await journal[Symbol.asyncDispose]());
+  const database = databaseOf(journal) ?? expect.unreachable();
+  const one = sql`select 1`;
+  return {
+    clock,
+    file,
+    /** Uses all three connections at the same time, and returns how many of them work. */
+    async useAll() {
+      const calls = [database.read(one), database.bulk(one), database.append(one)];
+      return (await Promise.allSettled(calls)).filter((call) => call.status === "fulfilled").length;
+    },
+    async alter(how: string) {
+      await postgres.query(`alter role ${role} ${how}`);
+      await postgres.query(
+        `select pg_terminate_backend(pid, 5000) from pg_stat_activity where usename = '${role}'`,
+      );
+    },
+    refusals: () => postgres.log.match(new RegExp(`FATAL.*"${role}"`, "g"))?.length ?? 0,
+  };
 }
 
 describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBouncer", () => {
@@ -195,6 +243,80 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
       await held.deliver();
       expect(await postgres.query(`select index from ${schema}.batches`)).toEqual(["3"]);
     });
+  });
+
+  test("a tracer finds a callback in every function call", async () => {
+    const callbacks: string[] = [];
+    interceptQueries((query) => {
+      if (isFunctionCall(query)) callbacks.push(typeof Reflect.get(query, "callback"));
+    });
+    expect((await fill((await opened()).journal, { count: 2 })).head.index).toBe(2);
+    expect(callbacks).toEqual(["function", "function", "function"]);
+  });
+
+  test.for<[string, (query: Query, client: Client, clock: HandClock) => void]>([
+    ["throws", () => expect.unreachable()],
+    ["sends the query's text instead", (query) => Reflect.deleteProperty(query, "submit")],
+    [
+      "never responds",
+      (query, _, clock) => Reflect.set(query, "submit", () => clock.pass(5_000)),
+    ],
+  ])("if the driver %s at a function call, appends succeed as statements", async ([, change]) => {
+    using relay = await appendRelay(postgres.port);
+    const { journal, clock } = await opened({ port: relay.port });
+    interceptQueries((query, client) => isFunctionCall(query) && change(query, client, clock));
+    const { head, result } = await fill(journal, { count: 1 });
+    expect(result).toEqual({ kind: "appended" });
+    relay.sent.length = 0;
+    expect(await journal.append(1, nextBatch(journal, head))).toEqual({ kind: "appended" });
+    expect(relay.sent.join("")).toBe("Qdc");
+  });
+
+  test.for([
+    ["password 'second'", "password 'first'", 5],
+    // The server refuses each of these logins twice: with and without TLS.
+    ["nologin", "login", 4],
+  ] as const)("after `%s`, few logins fail until `%s`", async ([change, repair, count]) => {
+    const { clock, alter, useAll, refusals } = await withOwnRole();
+    await alter(change);
+    for (let second = 0; second < 149; second++, clock.pass(1_000)) expect(await useAll()).toBe(0);
+    await alter(repair);
+    await expect.poll(refusals).toBe(count);
+    clock.pass(5_000);
+    expect(await useAll()).toBe(3);
+  });
+
+  test("a password that is ahead of the server fails one login, and is used once the old one fails", async () => {
+    const { file, alter, useAll, refusals } = await withOwnRole();
+    file.password = "second";
+    for (let round = 0; round < 3; round++) {
+      await alter("login");
+      await expect.poll(useAll).toBe(3);
+    }
+    await expect.poll(refusals).toBe(1);
+    await alter("password 'second'");
+    await expect.poll(useAll).toBe(3);
+  });
+
+  test("of several hosts, the one that accepts writes is used, also after a failover", async () => {
+    await using primary = await Postgres.start();
+    await using standby = await primary.synchronousStandby();
+    const silent = createServer((socket) => socket.on("error", () => {}).resume());
+    await once(silent.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void silent.close());
+    const { port } = silent.address() as AddressInfo; // It listens on TCP.
+    const hosts = [port, standby.port, primary.port].map((one) => `127.0.0.1:${one}`);
+    const url = primary.journalUrl().replace(/@.*\//, `@${hosts.join()}/`);
+    expect(await refusalOf(url.replace("@", "x@"))).toMatch(/Halt.*Check the user/);
+    await using journal = await openJournal(url);
+    const { head } = await fill(journal, { count: 1 });
+    await primary.crash();
+    expect(await refusalOf(url.replace(`${hosts[0]},`, ""))).toMatch(
+      /^EngineUnavailable.*ECONNREFUSED/,
+    );
+    await standby.promote();
+    expect(await patiently(() => journal.head())).toEqual(head);
+    expect((await fill(journal, { count: 1 })).head.index).toBe(2);
   });
 
   test("appends beside a long transaction leave no dead rows, and read as few pages as before", async () => {
@@ -348,10 +470,18 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     expect(await protectionOf("sslmode=require", "localhost", pooler.port)).toMatch(
       /Halt.*`sslmode`/,
     );
+    expect(await protectionOf("ssl=no-verify&max=10&timezone=UTC")).toBe("TLS, local");
     expect(await protectionOf("channel_binding=require")).toBe("TLS, verified");
     expect(await protectionOf("channel_binding=require&sslmode=disable")).toMatch(
       /Halt.*channel binding/,
     );
+  });
+
+  test("PGSSLMODE can make the connection stricter, but not weaker", async () => {
+    vi.stubEnv("PGSSLMODE", "verify-full");
+    expect(await protectionOf("")).toMatch(/Halt.*SKEIN_JOURNAL_CA/);
+    vi.stubEnv("PGSSLMODE", "disable");
+    expect(await protectionOf("")).toBe("TLS, local");
   });
 
   test("hostaddr and require_auth mean what they mean to libpq", async () => {
