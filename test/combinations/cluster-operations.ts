@@ -42,13 +42,14 @@ export async function restore(world: World, desk: Desk): Promise<void> {
   const { cluster, providers, random, report } = world;
   const backup = cluster.backUp();
   const known = new Set(providers.ledger.filter((entry) => !desk.unacknowledged.has(entry)));
+  const withdrawn = new Set(desk.withdrawn);
   report.say("a backup is taken");
   await pause(random.pick([300, 1_500, 3_000]));
   await desk.depositsSent();
   cluster.destroy();
   report.say("the cluster is lost, and its backup is restored");
   for (const entry of providers.ledger) if (!known.has(entry)) desk.note(entry.order, "rewound");
-  desk.withdrawn.clear();
+  desk.withdrawn = withdrawn;
   await cluster.restore(backup);
   await hitUnfinished(world, desk, "restore");
 }

@@ -45,7 +45,7 @@ export class Desk {
   /** The ledger has these deposits, but the cluster has not acknowledged them yet. */
   readonly unacknowledged = new Set<Entry>();
   /** The orders that were cancelled after they had failed, and that nobody has retried by id since. */
-  readonly withdrawn = new Set<string>();
+  withdrawn = new Set<string>();
   /** The jobs that a bulk retry or a recovery has created. */
   readonly bulkRetries = new Set<string>();
   #depositsInFlight = 0;
