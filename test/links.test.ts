@@ -1,5 +1,7 @@
 // Producers and attempts use links against the real API, through a relay that damages them.
 
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Agent, getGlobalDispatcher, interceptors, Pool, setGlobalDispatcher } from "undici";
 import type { Dispatcher } from "undici";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
@@ -10,9 +12,10 @@ import { systemClock } from "../src/lib/clock.ts";
 import { SharedPort } from "../src/lib/port/shared-port.ts";
 import { certificateFor, newKey, pinOf } from "../src/lib/tls/certificate.ts";
 import { Dialer } from "../src/lib/tls/dialer.ts";
-import { Link, type LinkRequest } from "../src/link/link.ts";
+import { heartbeatMs, Link, type LinkRequest } from "../src/link/link.ts";
 import { Links } from "../src/link/links.ts";
 import { nodeTransport } from "../src/link/node-transport.ts";
+import { openRequestsMax } from "../src/master/api/link/link-server.ts";
 import { ApiWorld, token as ownToken } from "../src/master/api/api-world.fixture.ts";
 import { running, succeed, w1 } from "../src/master/api/jobs/flow-world.fixture.ts";
 import { endName, holder, skipAhead, stall } from "../src/master/api/tokens/holders.fixture.ts";
@@ -21,8 +24,9 @@ import type { Producer } from "../src/producer/index.ts";
 import { createProducer } from "../src/producer/node.ts";
 import { SkeinError } from "../src/protocol/errors.ts";
 import { pulsedLinesType, pulseHeader, pulseMs } from "../src/protocol/headers/own-headers.ts";
-import { idleMs } from "../src/protocol/routes/link.ts";
+import { idleMs, unusedMsMax } from "../src/protocol/routes/link.ts";
 import { StepLink } from "../src/sdk/flows/step-link.ts";
+import { AttemptTransports } from "../src/worker/hosted/attempt-transports.ts";
 import { Random } from "./simulator/random.ts";
 import { LinkRelay } from "./tools/link-relay.ts";
 
@@ -173,16 +177,71 @@ test.for(Object.entries(interruptions))("a wait outlasts a link that %s", async 
   expect(await Promise.all(results)).toEqual([1, 1]);
 });
 
-test("the waits of many producers leave room on their link for enqueues", async () => {
+test("any number of waits share the link, and leave room on it for enqueues", async () => {
   const { jobId } = await createProducer(place).enqueue("echo", 1, { id: "a" });
   const jobs = await linked(createProducer(place));
   const listen = vi.spyOn(world.master.hub, "listen");
-  const results = upTo(66).map(() => createProducer(place).job("echo", "a").result());
-  await expect.poll(() => listen, waiting).toHaveBeenCalledTimes(66);
+  const ids = upTo(openRequestsMax + 100);
+  const options = { callTimeout: "1m" } as const;
+  const results = ids.map(() => createProducer(place).job("echo", "a").result(options));
+  await expect.poll(() => listen.mock.calls.length, waiting).toBeGreaterThanOrEqual(ids.length);
   await jobs.enqueue("echo");
-  expect(overHttp).toBe(2);
   await succeed(world, jobId);
   expect(new Set(await Promise.all(results))).toEqual(new Set([1]));
+  expect(overHttp).toBe(0);
+});
+
+test("a process that only awaits results gets a link", async () => {
+  await world.post("/v1/enqueue", { jobs: [{ task: "echo", id: "a", delay: "1h" }] });
+  const job = createProducer(place).job("echo", "a");
+  await untilLinked(() => job.result({ timeout: 0 }).catch(String));
+  expect(relay.paths).toContain("/v1/jobs:wait");
+});
+
+/** A hosted worker that has registered through the relay, and the client of one of its attempts. */
+async function hostedAttempt() {
+  const { json } = await world.post("/v1/enqueue", { jobs: [{ task: "echo" }] });
+  const [jobId = ""] = (json["items"] as { jobId: string }[]).map((item) => item.jobId);
+  const token = (await running(world, jobId)).headers["authorization"]?.split(" ")[1] ?? "";
+  const transports = new AttemptTransports();
+  transports.leadTo({ url: place.url, pin: undefined });
+  onTestFinished(() => transports.leadTo(undefined));
+  overHttp = 0;
+  return createClient({ masters: [place.url], token, transport: transports.for(token) });
+}
+
+test("producers, worker.jobs, steps and their long polls share one connection", async () => {
+  const attempt = await hostedAttempt();
+  const step = { type: "value", name: "a", value: "1" } as const;
+  const poll = attempt.attemptSteps({ after: 0, wait: 20_000 });
+  await expect.poll(waitedFor, waiting).toBe(1);
+  for (const create of Object.values(senders)) await create().enqueue("echo");
+  await attempt.attemptSteps({ after: 0, request: 1, add: [step] });
+  expect((await poll).records).toEqual([step]);
+  expect([overHttp, relay.seen.connections]).toEqual([0, 1]);
+});
+
+test("the master forgets a long poll that its attempt abandons", async () => {
+  const [attempt, stop] = [await hostedAttempt(), new AbortController()];
+  const poll = attempt.attemptSteps({ after: 0, wait: 20_000 }, { signal: stop.signal });
+  await expect.poll(waitedFor, waiting).toBe(1);
+  stop.abort(new Error("enough"));
+  await expect(poll).rejects.toThrow("enough");
+  await expect.poll(waitedFor, waiting).toBe(0);
+});
+
+test("closing one client fails only its own requests on the link", async () => {
+  const { transport, close } = nodeTransport(new Dialer());
+  const closing = namedJobsOf(createClient({ masters: [place.url], token: place.token, transport }));
+  const [, other] = [await linked(closing), await hostedAttempt()];
+  const poll = other.attemptSteps({ after: 0, wait: 20_000 });
+  await closing.enqueue("echo", 1, { id: "a", delay: "1h" });
+  const result = closing.job("echo", "a").result({ callTimeout: 200 });
+  await expect.poll(waitedFor, waiting).toBe(2);
+  close();
+  await expect(result).rejects.toMatchObject({ code: "unreachable" });
+  await other.attemptSteps({ after: 0, request: 1, add: [{ type: "value", name: "a", value: "1" }] });
+  expect([(await poll).records.length, relay.seen.upgrades]).toEqual([1, 1]);
 });
 
 test("an attempt skips its first read only just after a fresh order", async () => {
@@ -259,7 +318,7 @@ test.for(Object.entries(customizations))(
 
 test("a load balancer that keeps choosing standbys does not put the link off for long", async () => {
   const [links, start] = [new Links(place.url), performance.now()];
-  onTestFinished(() => links.current?.close());
+  onTestFinished(() => links.close());
   const now = vi.spyOn(performance, "now");
   const refusal = vi.spyOn(world.api.links, "refusal");
   refusal.mockReturnValue(new SkeinError("not_leading", "This is a standby."));
@@ -269,8 +328,6 @@ test("a load balancer that keeps choosing standbys does not put the link off for
     links.offered();
     void links.send(enqueueRequest());
     await expect.poll(() => closed, { interval: 1 }).toHaveBeenCalledTimes(tries);
-    // This request finds that the link has failed.
-    void links.send(enqueueRequest());
   }
 });
 
@@ -299,14 +356,51 @@ test.for(["rejects", "swallows"] as const)(
 test("a link that falls silent is replaced", async () => {
   const jobs = await linked(createProducer({ ...place, callTimeout: "1m" }));
   relay.mode = "swallows";
-  // The second resend may already open the next link.
   world.api.server.once("upgrade", () => (relay.mode = "passes"));
   const first = jobs.enqueue("echo", 1, { id: "n0" });
   await nextTurn();
   await Promise.all([first, jobs.enqueue("echo", 1, { id: "n1" })]);
-  relay.mode = "passes";
-  await linked(jobs);
-  expect([created(), relay.seen.upgrades]).toEqual([upTo(2), 2]);
+  expect([created(), relay.seen.upgrades, overHttp]).toEqual([upTo(2), 2, 0]);
+});
+
+/** Enqueues through separate producers. `overdue` resolves when each would have been duplicated. */
+function slowly(count: number) {
+  const producers = upTo(count).map(() => createProducer({ ...place, callTimeout: "1m" }));
+  const calls = Promise.all(producers.map((jobs, i) => jobs.enqueue("echo", 1, { id: `n${i}` })));
+  return { calls, overdue: sleep(1_800) };
+}
+
+test("a slow journal costs no connection and no duplicate", async () => {
+  await linked(createProducer(place));
+  const [{ connections }, append] = [relay.seen, stall(world, "append")];
+  const proposed = vi.spyOn(world.master.loop, "request");
+  const { calls, overdue } = slowly(20);
+  await overdue;
+  expect([proposed.mock.calls.length, relay.seen.connections]).toEqual([20, connections]);
+  append.release();
+  await calls;
+});
+
+test("a paused master costs one connection, and its link stays in use", async () => {
+  const jobs = await linked(createProducer(place));
+  const [{ connections }, resume] = [relay.seen, relay.pause()];
+  const { calls, overdue } = slowly(20);
+  await overdue;
+  resume();
+  await calls;
+  await jobs.enqueue("echo");
+  expect([created().length, relay.seen.connections, overHttp]).toEqual([20, connections + 1, 0]);
+});
+
+test("requests wait for a link that is slow to open, and silence costs one more dial", async () => {
+  await linked(createProducer(place));
+  skipAhead(2 * heartbeatMs);
+  const [{ connections }, resume] = [relay.seen, relay.pause()];
+  const { calls, overdue } = slowly(20);
+  await overdue;
+  resume();
+  await calls;
+  expect([created().length, relay.seen.connections, overHttp]).toEqual([20, connections + 2, 0]);
 });
 
 test("a result arrives although its link falls silent during the wait", async () => {
@@ -345,10 +439,30 @@ test("a wait gets heartbeats on a link, and over HTTP only if it accepts them", 
 
 test("a link is not trusted after a long pause, as in a thawed function", async () => {
   const jobs = await linked(createProducer(place));
-  const { chunks } = relay.seen;
-  skipAhead(idleMs);
+  relay.silenceAll();
+  skipAhead(2 * heartbeatMs);
+  const send = vi.spyOn(Link.prototype, "send");
   await jobs.enqueue("echo");
-  expect([overHttp, relay.seen.chunks]).toEqual([1, chunks]);
+  expect([overHttp, relay.seen.upgrades, send.mock.calls.length]).toEqual([0, 2, 1]);
+});
+
+test("heartbeats keep an idle link open at both ends, until it has been unused for an hour", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const link = new Link(place.url, `Bearer ${place.token}`);
+  onTestFinished(() => link.close());
+  while (link.state === "opening") await nextTurn();
+  for (let beats = 0; beats < 10; beats++) {
+    const { pings } = relay.seen;
+    while (relay.seen.pings < pings + 2 && link.state === "open") {
+      if (relay.seen.pings === pings) vi.advanceTimersToNextTimer();
+      await sleep(5);
+    }
+    world.clock.pass(heartbeatMs);
+  }
+  expect((await link.send(enqueueRequest())).status).toBe(200);
+  vi.advanceTimersByTime(unusedMsMax + heartbeatMs);
+  expect(link.state).toBe("closed");
 });
 
 test("a revoked token fails with its reason", async () => {
@@ -373,13 +487,36 @@ test("steps travel on a link, and one whose response is cut is recorded once", a
   expect((await client.attemptSteps({ after: 0, wait: 0 })).records).toEqual(steps);
 });
 
-test("over TLS, a link opens only to the owner of the pinned key", async () => {
+/** Serves the API over TLS, behind a relay that sees only the connections. */
+async function overTls() {
   const key = newKey();
   const { server } = world.api;
   const options = { http: server, silentMs: 5_000, clock: systemClock, log: world.master.log };
   const shared = new SharedPort({ ...options, tls: { key, certificate: certificateFor(key) } });
-  const origin = `https://127.0.0.1:${(await shared.listen("127.0.0.1", 0)).port}`;
-  onTestFinished(() => shared.close());
+  const { port } = await shared.listen("127.0.0.1", 0);
+  const front = await LinkRelay.open(() => port);
+  onTestFinished(async () => {
+    front[Symbol.dispose]();
+    await shared.close();
+  });
+  return { key, server, front, origin: `https://127.0.0.1:${front.port}` };
+}
+
+test("only the first enqueue of a quiet instance costs TLS handshakes", async () => {
+  const { key, server, front, origin } = await overTls();
+  const { transport, close } = nodeTransport(new Dialer({ pin: pinOf(key) }));
+  onTestFinished(close);
+  const jobs = namedJobsOf(createClient({ masters: [origin], token: ownToken, transport }));
+  await Promise.all([once(server, "upgrade"), jobs.enqueue("echo")]);
+  const { connections } = front.seen;
+  await jobs.enqueue("echo");
+  await sleep(idleMs + 200);
+  await jobs.enqueue("echo");
+  expect([front.seen.connections - connections, overHttp]).toEqual([0, 1]);
+});
+
+test("over TLS, a link opens only to the owner of the pinned key", async () => {
+  const { key, server, origin } = await overTls();
   let upgrades = 0;
   server.on("upgrade", () => upgrades++);
   const stateWith = async (pin: string | undefined) => {

@@ -4,13 +4,19 @@
 // Node's modules are not imported, because a bundler may choose Node's entry point for a runtime that lacks them.
 
 import type { Socket } from "node:net";
-import { linkPath } from "../protocol/routes/link.ts";
+import { lastingLink, linkHeader, linkPath } from "../protocol/routes/link.ts";
 
 /** Opens a connection to an address. It is responsible for TLS, and for the pin of a token. */
 export interface Connect {
   (target: URL, signal: AbortSignal): Socket | Promise<Socket>;
   /** Further header lines for the upgrade, each with its line break. */
   head?: string;
+}
+
+export interface Upgraded {
+  readonly socket: Socket;
+  /** The response had `lastingLink`. */
+  readonly isLasting: boolean;
 }
 
 const acceptSuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -25,7 +31,7 @@ export async function handshake(
   authorization: string,
   signal: AbortSignal,
   connect: Connect = connectDirectly,
-): Promise<Socket | number> {
+): Promise<Upgraded | number> {
   const { hash, randomBytes } = process.getBuiltinModule("node:crypto");
   const target = new URL(origin);
   const key = randomBytes(16).toString("base64");
@@ -44,13 +50,17 @@ export async function handshake(
   const head = await readHead(socket);
   const status = Number(head.split(" ")[1]);
   const accept = /^sec-websocket-accept:\s*(\S+)/im.exec(head)?.[1];
+  const isLasting = new RegExp(`^${linkHeader}:\\s*${lastingLink}`, "im").test(head);
   if (status === 101 && accept === hash("sha1", key + acceptSuffix, "base64"))
-    return socket.setNoDelay(true);
+    return { socket: socket.setNoDelay(true), isLasting };
   socket.destroy();
   return status;
 }
 
-/** A TLS socket holds back what is written until it has verified the certificate. */
+/**
+ * A TLS socket holds back what is written until it has verified the certificate. NODE_TLS_REJECT_UNAUTHORIZED must not
+ * turn that off, because a hosted worker may share the link.
+ */
 function connectDirectly({ protocol, hostname, port }: URL): Socket {
   const net = process.getBuiltinModule("node:net");
   const host = hostname.replace(/^\[|\]$/g, "");
@@ -58,7 +68,7 @@ function connectDirectly({ protocol, hostname, port }: URL): Socket {
   const servername = net.isIP(host) ? "" : host;
   return process
     .getBuiltinModule("node:tls")
-    .connect({ host, port: Number(port || 443), servername });
+    .connect({ host, port: Number(port || 443), servername, rejectUnauthorized: true });
 }
 
 /** Leaves the bytes after the head in the socket. */

@@ -1,14 +1,16 @@
 // One link to a master, from its handshake until it closes (I12).
 //
 // - It sends each request once. When it closes, every request without a response fails, and its caller resends it.
-// - It keeps the process alive only while a request waits, and sends nothing while it is idle.
+// - It keeps the process alive only while a request waits. While it is idle, pings keep it open through routers.
+// - A master answers a ping even while its journal is slow. So a link is silent only if a ping gets no response either.
 // - It carries no request before a pong has shown that frames pass, because some proxies only accept the upgrade.
 
 import type { Socket } from "node:net";
 import type { Sending } from "../client/silence.ts";
 import { abortReason, onAbort } from "../client/wait.ts";
 import { pulseMs } from "../protocol/headers/own-headers.ts";
-import { isWaitPath, idleMs, linkMessage, type ResponseHead } from "../protocol/routes/link.ts";
+import { idleMs, isWaitPath, linkedRouteOf, linkMessage } from "../protocol/routes/link.ts";
+import { unusedMsMax, type ResponseHead } from "../protocol/routes/link.ts";
 import {
   binaryFrame,
   closeFrame,
@@ -17,15 +19,17 @@ import {
   pingFrame,
   pongFrame,
 } from "./frames.ts";
-import { handshake, type Connect } from "./handshake.ts";
+import { handshake, type Connect, type Upgraded } from "./handshake.ts";
 
 export interface LinkRequest extends Sending {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
   readonly signal: AbortSignal | undefined;
-  /** Returns an error if the request must fail after this silence. Without it, only the signal ends the wait. */
-  readonly giveUp?: (silentMs: number) => Error | undefined;
+  /** The request fails after this silence. Without it, only the signal ends the wait. */
+  readonly silenceMs?: number;
+  /** Opens a link for this request if one is needed, and identifies its transport. */
+  readonly connect?: Connect;
 }
 
 export interface LinkResponse {
@@ -55,15 +59,19 @@ interface Waiting {
   readonly forget: (() => void) | undefined;
 }
 
-const openMs = 3_000;
+const openMs = 20_000;
 const tickMs = 100;
+/** Routers commonly close a connection that is idle for 30 s or more. */
+export const heartbeatMs = 15_000;
+/** The longest silence before a link counts as silent. A ping goes out after half of it. */
+const quietMsMax = 3_000;
 /** An attempt's pass may end while the link opens, and a load balancer may choose a standby. */
 const retryableStatuses = [401, 503];
 /** A longer response closes the link, and the request is then resent over HTTP. */
 const responseBytesMax = 16 * 1024 * 1024;
 
-/** A master stops reading a link with too many open requests, so waits must leave room for the others. */
-const waitsMax = 64;
+/** A master of 0.9.0 stops reading a link with too many open requests, so waits must leave room for the others. */
+const olderWaitsMax = 64;
 
 /** No two links share an id, so an `after` cannot be mistaken for a request of another link. */
 let lastId = 0;
@@ -71,21 +79,37 @@ let lastId = 0;
 export class Link {
   /** A retired link takes no more requests, and closes after its last response. */
   state: "opening" | "open" | "retired" | "closed" = "opening";
-  /** Whether a request has succeeded on it, or it stayed open until it was idle. */
+  /** Whether a request has succeeded on it. */
   hasWorked = false;
+  /** Whether it has closed or retired while requests were waiting. */
+  wasInterrupted = false;
   /** Whether the upgrade was rejected for a reason that the next one may not meet. */
   isRetryable = false;
+  /** Its connection may be dead. Any byte from the master disproves that. */
+  isSilent = false;
+  readonly #onChange: () => void;
   readonly #opening = new AbortController();
   #socket: Socket | undefined;
   #waiting = new Map<number, Waiting>();
+  #isLasting = false;
   #servesWaits = false;
-  /** By the wall clock, which also advances while a serverless function is frozen. */
-  #usedAt = Date.now();
+  /** These three are by the wall clock, which also advances while a serverless function is frozen. */
+  readonly #createdAt = Date.now();
+  #usedAt = this.#createdAt;
+  #tickedAt = this.#createdAt;
   /** It advances in ticks, so the time in which the event loop was blocked does not count as silence. */
   #clockMs = 0;
-  readonly #timer = setInterval(() => this.#tick(), tickMs).unref();
+  #heardAt = 0;
+  /** The time of the first ping since the master was last heard. */
+  #pingedAt: number | undefined;
+  #isHeardSinceSend = true;
+  #timer: NodeJS.Timeout | undefined;
+  #isResting = false;
 
-  constructor(origin: string, authorization: string, connect?: Connect) {
+  /** `onChange` is called when `state` or `isSilent` changes, and at each tick while the link is opening or silent. */
+  constructor(origin: string, authorization: string, connect?: Connect, onChange = () => {}) {
+    this.#onChange = onChange;
+    this.#schedule(tickMs);
     handshake(origin, authorization, this.#opening.signal, connect).then(
       (outcome) => {
         if (typeof outcome !== "number") return this.#listen(outcome);
@@ -96,9 +120,18 @@ export class Link {
     );
   }
 
-  /** After a long pause, the connection may be gone without a trace. */
+  get ageMs(): number {
+    return Date.now() - this.#createdAt;
+  }
+
+  /** The process was frozen and has missed its heartbeat, so the connection may be gone without a trace. */
   get isStale(): boolean {
-    return this.#waiting.size === 0 && Math.abs(Date.now() - this.#usedAt) >= idleMs;
+    const msMax = idleMs + (this.state === "opening" ? 0 : heartbeatMs);
+    return this.#waiting.size === 0 && Date.now() - this.#tickedAt >= msMax;
+  }
+
+  get oldest(): LinkRequest | undefined {
+    return this.#waiting.values().next().value?.request;
   }
 
   /** Whether it can send a request that must not overtake the one with this id. */
@@ -106,10 +139,20 @@ export class Link {
     return this.state === "open" && (after === undefined || this.#waiting.has(after));
   }
 
-  get takesWait(): boolean {
-    return (
-      this.state === "open" && !this.isStale && this.#servesWaits && this.#waiting.size < waitsMax
-    );
+  serves(path: string): boolean {
+    if (this.#isLasting || !isWaitPath(path)) return true;
+    const hasRoom = this.#waiting.size < olderWaitsMax;
+    return this.#servesWaits && hasRoom && linkedRouteOf(path) === "waitJobs";
+  }
+
+  /** Whether it carries the request that this one duplicates. */
+  carries(duplicate: LinkRequest): boolean {
+    const identity = identityOf(duplicate);
+    for (const { request } of this.#waiting.values()) {
+      const isSameCaller = request.headers["authorization"] === duplicate.headers["authorization"];
+      if (isSameCaller && identityOf(request) === identity) return true;
+    }
+    return false;
   }
 
   send(request: LinkRequest): Promise<LinkResponse> {
@@ -120,6 +163,8 @@ export class Link {
       const message = linkMessage({ id, path, headers, after: order?.after }, body);
       this.#socket?.ref();
       this.#write(binaryFrame, message);
+      this.#isHeardSinceSend = false;
+      if (this.#isResting) this.#schedule(tickMs);
       const forget = signal && onAbort(signal, () => this.#abandon(id, abortReason(signal)));
       this.#waiting.set(id, { request, dueAt: this.#clockMs, resolve, reject, forget });
       if (alarm) alarm.isShared = true;
@@ -127,46 +172,56 @@ export class Link {
     });
   }
 
-  close(error = new Error("the connection was closed")): void {
+  abandonAll(connect: Connect): void {
+    for (const [id, { request }] of this.#waiting)
+      if (request.connect === connect) this.#abandon(id, closedError());
+  }
+
+  close(error = closedError()): void {
     if (this.state === "closed") return;
     this.state = "closed";
-    clearInterval(this.#timer);
+    this.wasInterrupted = this.#waiting.size > 0;
+    clearTimeout(this.#timer);
     if (this.#socket) this.#socket.destroy();
     else this.#opening.abort();
     for (const id of this.#waiting.keys()) this.#settle(id)?.reject(error);
+    this.#onChange();
   }
 
-  /** An overdue request is aborted when its duplicate has won, which may be the only sign of a dead connection. */
   #abandon(id: number, error: Error): void {
     const waiting = this.#waiting.get(id);
     if (!waiting) return;
-    const {
-      isOverdue,
-      request: { path, order },
-    } = waiting;
+    const { isOverdue, request } = waiting;
     // The `callTimeout` of an enqueue may be shorter than a tick.
-    if (isOverdue || order) this.#retire();
-    if (isWaitPath(path)) this.#write(binaryFrame, linkMessage({ cancel: id }, ""));
+    if (request.order && !this.#isHeardSinceSend) this.isSilent = true;
+    if (isWaitPath(request.path)) this.#write(binaryFrame, linkMessage({ cancel: id }, ""));
     this.#settle(id)?.reject(error);
     if (!isOverdue) return;
-    // The requests behind it are resent together, which is quicker than one duplicate after another.
+    // Its duplicate has won. The requests behind it are resent together, which is quicker than one after another.
     let before = id;
-    for (const [next, { request }] of this.#waiting) {
-      if (request.order?.after !== before) continue;
+    for (const [next, { request: behind }] of this.#waiting) {
+      if (behind.order?.after !== before) continue;
       this.#settle(next)?.reject(error);
       before = next;
     }
+  }
+
+  #ping(): void {
+    this.#pingedAt ??= this.#clockMs;
+    this.#write(pingFrame, "");
   }
 
   #write(opcode: number, payload: string | Buffer): void {
     this.#socket?.write(encodeFrame(opcode, payload));
   }
 
-  #listen(socket: Socket): void {
+  #listen({ socket, isLasting }: Upgraded): void {
     if (this.state === "closed") return void socket.destroy();
     this.#socket = socket;
+    this.#isLasting = isLasting;
     const read = frameReader(responseBytesMax, (...frame) => this.#take(...frame));
     socket.on("data", (chunk: Buffer) => {
+      this.#hear();
       try {
         read(chunk);
       } catch (cause) {
@@ -175,26 +230,38 @@ export class Link {
     });
     socket.on("error", (error) => this.close(error));
     socket.on("end", () => this.close()).on("close", () => this.close());
-    this.#write(pingFrame, "");
+    this.#ping();
+  }
+
+  #hear(): void {
+    this.#heardAt = this.#clockMs;
+    this.#pingedAt = undefined;
+    this.#isHeardSinceSend = true;
+    if (!this.isSilent) return;
+    this.isSilent = false;
+    this.#onChange();
   }
 
   #take(opcode: number, payload: Buffer): void {
     if (opcode === closeFrame) return this.close();
     if (opcode === pingFrame) this.#write(pongFrame, payload);
     else if (opcode !== pongFrame) this.#respond(payload.toString());
-    else if (this.state === "opening") this.state = "open";
+    else if (this.state === "opening") {
+      this.state = "open";
+      this.#onChange();
+    }
   }
 
   #respond(message: string): void {
     const end = message.indexOf("\n");
-    const { id, status, headers, more, streams }: Partial<ResponseHead> = JSON.parse(
+    const { id, status, headers, more, streams, retire }: Partial<ResponseHead> = JSON.parse(
       message.slice(0, end),
     );
     if (end < 0 || typeof id !== "number" || typeof status !== "number" || !headers)
       throw new TypeError("a message has no valid head");
     this.hasWorked ||= status < 300;
-    // This master may no longer lead, and a proxy chooses another one only for a new connection.
-    if (status >= 500) this.#retire();
+    // A router chooses another master only for a new connection. An older master does not say whether it still leads.
+    if (retire || (status >= 500 && !this.#isLasting)) this.#retire();
     const text = message.slice(end + 1);
     if (streams) this.#servesWaits = true;
     const waiting = more ? this.#waiting.get(id) : this.#settle(id);
@@ -217,27 +284,62 @@ export class Link {
   }
 
   #retire(): void {
-    if (this.state === "open") this.state = "retired";
+    if (this.state !== "open") return;
+    this.state = "retired";
+    this.wasInterrupted = true;
+    this.#onChange();
+    if (this.#waiting.size === 0) this.close();
   }
 
-  /** One timer serves all requests. */
-  #tick(): void {
-    for (const [id, waiting] of this.#waiting) {
-      const { alarm, giveUp } = waiting.request;
-      const silentMs = this.#clockMs - waiting.dueAt;
-      const error = giveUp?.(silentMs);
-      waiting.isOverdue = error !== undefined || silentMs >= (alarm?.ms ?? Infinity);
-      if (error) this.#abandon(id, error);
-      else if (waiting.isOverdue) alarm?.ring();
-    }
-    this.#clockMs += tickMs;
-    if (this.state === "opening") {
-      if (this.#clockMs >= openMs) this.close();
-    } else if (this.isStale) {
-      this.hasWorked = true;
-      this.close();
-    }
+  #schedule(ms: number): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#tick(), ms).unref();
+    this.#isResting = ms > tickMs;
   }
+
+  /** One timer serves all requests, and the heartbeat. */
+  #tick(): void {
+    const isUnused = this.#waiting.size === 0 && Date.now() - this.#usedAt >= unusedMsMax;
+    const isLate = this.state === "opening" && this.#clockMs >= openMs;
+    if (this.isStale || isUnused || isLate) return this.close();
+    this.#tickedAt = Date.now();
+    if (this.#isResting) this.#ping();
+    const pingMs = this.#clockMs - (this.#pingedAt ?? Infinity);
+    if (this.state !== "opening" && pingMs >= quietMsMax) this.isSilent = true;
+    for (const [id, waiting] of this.#waiting) this.#check(id, waiting);
+    if (this.state === "closed") return;
+    this.#clockMs += tickMs;
+    const awaitsPong = this.state === "opening" || (this.#pingedAt !== undefined && !this.isSilent);
+    this.#schedule(awaitsPong || this.#waiting.size > 0 ? tickMs : heartbeatMs);
+    if (this.state === "opening" || this.isSilent) this.#onChange();
+  }
+
+  #check(id: number, waiting: Waiting): void {
+    const { alarm, silenceMs = Infinity } = waiting.request;
+    const alarmMs = alarm?.ms ?? Infinity;
+    const quietMs = Math.min(alarmMs, quietMsMax);
+    const unheardMs = this.#clockMs - Math.max(waiting.dueAt, this.#heardAt);
+    if (unheardMs >= quietMs && this.#pingedAt !== undefined) this.isSilent = true;
+    if (unheardMs >= quietMs / 2 && this.#pingedAt === undefined) this.#ping();
+    const waitedMs = this.#clockMs - waiting.dueAt;
+    waiting.isOverdue = waitedMs >= Math.min(alarmMs, silenceMs);
+    if (waitedMs >= silenceMs) this.#abandon(id, timedOut());
+    // The duplicates may find a new leader at another address.
+    else if (waiting.isOverdue) alarm?.ring();
+  }
+}
+
+export function closedError(): Error {
+  return new Error("the connection was closed");
+}
+
+export function timedOut(): Error {
+  return Object.assign(new Error("the request timed out"), { wasOpen: true });
+}
+
+/** The duplicate of an enqueue may have fewer jobs, but it has the same key. */
+function identityOf({ headers, body }: LinkRequest): string {
+  return headers["idempotency-key"] ?? body;
 }
 
 function nextPart(waiting: Waiting): Promise<LinkResponse> {

@@ -1,45 +1,70 @@
 // Puts links under the HTTP transport of a client, which keeps retrying and failing over as it does without them.
 
-import { eventsType } from "../client/paths.ts";
 import type { Transport, TransportResponse } from "../client/transport.ts";
-import { linkHeader } from "../protocol/routes/link.ts";
+import { databaseHeader } from "../lib/http/request.ts";
+import type { Dialer } from "../lib/tls/dialer.ts";
+import { tokenPrefix } from "../protocol/access/token.ts";
+import { linkedRouteOf, linkHeader } from "../protocol/routes/link.ts";
 import type { Connect } from "./handshake.ts";
-import type { HttpTransport } from "./http-transport.ts";
 import { chunksOf, type LinkResponse } from "./link.ts";
-import { Links } from "./links.ts";
+import type { Links } from "./links.ts";
+import { linkKey, releaseLinks, sharedLinks } from "./shared-links.ts";
 
-/** `close` closes only the links. */
-export function linkedTransport(http: Transport, connect: Connect): HttpTransport {
-  const byOrigin = new Map<string, Links>();
+export interface LinkedTransport extends Transport {
+  /** Fails its requests on links. A link closes when its last transport does. */
+  readonly close: () => void;
+  /** Closes its links for all their transports, because another master leads. */
+  readonly cut: () => void;
+}
+
+/** With `leader`, all links go to that address, whatever a request's URL, and the first needs no offer. */
+export function linkedTransport(http: Transport, dialer: Dialer, leader?: string): LinkedTransport {
+  const used = new Map<string, Links>();
   let isClosed = false;
+  const connect: Connect = (target, signal) => {
+    const id = dialer.database?.id;
+    if (id !== undefined) connect.head = `${databaseHeader}: ${id}\r\n`;
+    // It is a background dial, because only a request may keep the process alive.
+    return dialer.dial(target, signal, true);
+  };
+  const linksTo = (origin: string, authorization = ""): Links => {
+    const { pin, certificateFile } = dialer.trusted;
+    const trust = { pin, certificateFile, databaseId: dialer.database?.id };
+    const key = linkKey(origin, authorization, trust);
+    const known = used.get(key);
+    if (known) return known;
+    const links = sharedLinks(key, origin);
+    links.users++;
+    used.set(key, links);
+    return links;
+  };
+  if (leader !== undefined) linksTo(leader, `Bearer ${tokenPrefix}`).offered();
   const send: Transport = async (request) => {
     const { url, headers, body, signal, order, alarm, fresh, silenceMs } = request;
     const slash = url.indexOf("/", "https://".length);
-    const [origin, path] = [url.slice(0, slash), url.slice(slash)];
-    if (typeof body !== "string" || isClosed) return http(request);
-    let links = byOrigin.get(origin);
-    if (!links) byOrigin.set(origin, (links = new Links(origin, connect)));
-    const giveUp = (silentMs: number) => (silentMs >= silenceMs ? timedOut() : undefined);
-    const linked = links.send({ path, headers, body, signal, order, alarm, fresh, giveUp });
-    if (linked) return responseOf(await linked);
+    const path = url.slice(slash);
+    if (typeof body !== "string" || isClosed || !linkedRouteOf(path)) return http(request);
+    const links = linksTo(leader ?? url.slice(0, slash), headers["authorization"]);
+    const onLink = { path, headers, body, signal, order, alarm, fresh, silenceMs, connect };
+    const sent = links.send(onLink);
+    const linked = sent && (await sent);
+    if (linked) return responseOf(linked);
     const response = await http(request);
-    if (response.status < 300 && response.header(linkHeader)) links.offered();
+    if (response.status < 300 && response.header(linkHeader) && !isClosed) links.offered(onLink);
     return response;
   };
   const close = () => {
     isClosed = true;
-    for (const { current } of byOrigin.values()) current?.close();
+    for (const [key, links] of used) {
+      links.abandon(connect);
+      releaseLinks(key, links);
+    }
+    used.clear();
   };
-  return Object.assign(send, { close });
-}
-
-function timedOut(): Error {
-  return Object.assign(new Error("the request timed out"), { wasOpen: true });
-}
-
-/** A stream of events may stay open for days, so it must not use up the connections of other requests. */
-export function withStreamsApart(requests: Transport, streams: Transport): Transport {
-  return (request) => (request.headers["accept"] === eventsType ? streams : requests)(request);
+  const cut = () => {
+    for (const links of used.values()) links.close();
+  };
+  return Object.assign(send, { close, cut });
 }
 
 function responseOf(response: LinkResponse): TransportResponse {

@@ -1,38 +1,35 @@
 // The transport of the SDK, of slots and of hosted workers: HTTP and links, all on connections from a dialer.
 
+import { eventsType } from "../client/paths.ts";
 import type { Transport } from "../client/transport.ts";
-import { databaseHeader } from "../lib/http/request.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
-import type { Connect } from "./handshake.ts";
-import { httpTransportBy } from "./http-transport.ts";
-import { linkedTransport, withStreamsApart } from "./linked-transport.ts";
+import { httpTransportBy, type HttpTransport } from "./http-transport.ts";
+import { linkedTransport } from "./linked-transport.ts";
 
 export interface NodeTransport {
   readonly transport: Transport;
-  /** Closes all connections, so that pending requests fail. Idle connections also close without it. */
+  /** Closes all connections, so that pending requests fail. Idle connections keep no process alive without it. */
   readonly close: () => void;
 }
 
 /** Requests beyond `connectionsMax` to one master are queued. Streams of events and probes do not count. */
-export function nodeTransport(
-  dialer: Dialer,
-  connectionsMax = 256,
-  connectLink: Connect = (target, signal) => dialer.dial(target, signal),
-): NodeTransport {
-  const requests = httpTransportBy(dialer, connectionsMax);
-  const streams = httpTransportBy(dialer);
+export function nodeTransport(dialer: Dialer, connectionsMax = 256): NodeTransport {
+  const http = linklessTransport(dialer, connectionsMax);
   const aside = httpTransportBy(dialer, 1);
-  const http = withStreamsApart(requests, streams);
-  const connect: Connect = (target, signal) => {
-    const id = dialer.database?.id;
-    if (id !== undefined) connect.head = `${databaseHeader}: ${id}\r\n`;
-    return connectLink(target, signal);
-  };
-  const linked = linkedTransport(http, connect);
+  const linked = linkedTransport(http, dialer);
   return {
     transport: Object.assign(linked, { aside }),
     close: () => {
-      for (const part of [linked, requests, streams, aside]) part.close();
+      for (const part of [linked, http, aside]) part.close();
     },
   };
+}
+
+/** A stream of events may stay open for days, so it must not use up the connections of other requests. */
+export function linklessTransport(dialer: Dialer, connectionsMax: number): HttpTransport {
+  const requests = httpTransportBy(dialer, connectionsMax);
+  const streams = httpTransportBy(dialer);
+  const send: Transport = (request) =>
+    (request.headers["accept"] === eventsType ? streams : requests)(request);
+  return Object.assign(send, { close: () => [requests, streams].forEach((one) => one.close()) });
 }

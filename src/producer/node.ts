@@ -2,17 +2,13 @@
 // Bundles for browsers and edge runtimes get index.ts, and so none of the link's code.
 
 import { chunksOf } from "../link/link.ts";
-import { Links } from "../link/links.ts";
+import { linkKey, sharedLinks } from "../link/shared-links.ts";
 import { linkHeader } from "../protocol/routes/link.ts";
 import { byFetch, type Exchange } from "./fetch-send.ts";
 import { isFetchDirect } from "./direct-fetch.ts";
 import { producerOver, type Producer, type ProducerOptions } from "./producer.ts";
 
 export { SkeinError } from "../protocol/errors.ts";
-
-/** A program may create a producer per request, and never closes one. So those with the same token share a link. */
-const shared = new Map<string, Links>();
-const sharedMax = 256;
 
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
   return producerOver(options, isNode() ? byLink : byFetch);
@@ -29,14 +25,17 @@ function isNode(): boolean {
 const byLink: Exchange = async (origin, request, headers, signal, sending) => {
   const { path, body = "" } = request;
   // A request that follows another must stay on that one's link.
-  const links = sending.order?.after || isFetchDirect() ? linksOf(origin, headers) : undefined;
-  const linked = links?.send({ path, headers, body, signal, ...sending });
-  if (!linked) {
-    const response = await byFetch(origin, request, headers, signal, sending);
-    if (response.status < 300 && response.headers.get(linkHeader)) links?.offered();
-    return response;
+  const mayLink = sending.order?.after || isFetchDirect();
+  const key = linkKey(origin, headers["authorization"] ?? "");
+  const links = mayLink ? sharedLinks(key, origin) : undefined;
+  const onLink = { path, headers, body, signal, ...sending };
+  const sent = links?.send(onLink);
+  const response = sent && (await sent);
+  if (!response) {
+    const fetched = await byFetch(origin, request, headers, signal, sending);
+    if (fetched.status < 300 && fetched.headers.get(linkHeader)) links?.offered(onLink);
+    return fetched;
   }
-  const response = await linked;
   const chunks = chunksOf(response);
   return {
     status: response.status,
@@ -45,12 +44,3 @@ const byLink: Exchange = async (origin, request, headers, signal, sending) => {
     text: async () => response.text,
   };
 };
-
-function linksOf(origin: string, { authorization }: Record<string, string>): Links {
-  const key = `${origin} ${authorization}`;
-  const links = shared.get(key) ?? new Links(origin);
-  // A forgotten link closes when it is idle.
-  if (shared.size > sharedMax) shared.clear();
-  shared.set(key, links);
-  return links;
-}

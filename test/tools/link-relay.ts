@@ -6,7 +6,7 @@ export class LinkRelay implements Disposable {
   cutAt: (length: number, from: Side) => number | undefined = () => undefined;
   /** `rejects` responds as a proxy without WebSockets does. `swallows` drops all frames. */
   mode: "passes" | "rejects" | "swallows" = "passes";
-  readonly seen = { upgrades: 0, chunks: 0, cuts: 0 };
+  readonly seen = { connections: 0, upgrades: 0, pings: 0, chunks: 0, cuts: 0 };
   /** The paths that were requested on links. */
   readonly paths = new Set<string>();
   /** The links with these tokens are never cut. */
@@ -15,10 +15,15 @@ export class LinkRelay implements Disposable {
   /** The links that have carried a message. */
   readonly #used = new WeakSet<Connection>();
   readonly #relay: Relay;
+  #resumed: Promise<void> | undefined;
 
   private constructor(relay: Relay) {
     this.#relay = relay;
-    relay.tap = (chunk) => this.#carry(chunk);
+    relay.tap = (chunk) => this.#resumed?.then(() => this.#carry(chunk)) ?? this.#carry(chunk);
+    relay.greet = () => {
+      this.seen.connections++;
+      return "accept";
+    };
   }
 
   /** `target` chooses a port on loopback for each connection. */
@@ -28,6 +33,20 @@ export class LinkRelay implements Disposable {
 
   get port(): number {
     return this.#relay.port;
+  }
+
+  /** Accepts connections, but holds all bytes back, as a paused master does. Returns the function that ends that. */
+  pause(): () => void {
+    let resume = () => {};
+    this.#resumed = new Promise((resolve) => (resume = resolve));
+    return () => {
+      this.#resumed = undefined;
+      resume();
+    };
+  }
+
+  silenceAll(): void {
+    this.#relay.silenceAll();
   }
 
   hasLink(token: string): boolean {
@@ -43,6 +62,7 @@ export class LinkRelay implements Disposable {
       if (this.mode === "rejects") return connection.rejectUpgrade();
     }
     if (this.mode === "swallows" && (kind === "ping" || kind === "message")) return;
+    if (kind === "ping") this.seen.pings++;
     if (kind !== "message") return pass();
     this.seen.chunks++;
     this.#used.add(connection);

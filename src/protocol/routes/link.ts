@@ -4,11 +4,20 @@
 // HTTP would carry. Responses may arrive in any order.
 //
 // The response to a wait is a stream of lines, and so may take several messages. A client abandons it with a
-// `CancelHead`. Masters of 0.8.0 close the link at either, so a client sends them only after a head with `streams`.
+// `CancelHead`. Masters of 0.8.0 close the link at either, so a client sends them only after a head with `streams`, or on
+// a lasting link.
 
 export const linkPath = "/v1/link";
 /** A master sets this header on the HTTP responses of the routes that it also serves on a link. */
 export const linkHeader = "skein-link";
+
+/**
+ * The value of `linkHeader` in the response to an upgrade, since 0.10.0. Such a master keeps a link that gets pings, serves
+ * any number of waits and long polls on it, and says when to retire it.
+ */
+export const lastingLink = "lasting";
+/** Both sides close a link that has carried no request for this long. */
+export const unusedMsMax = 3_600_000;
 
 export type LinkedRoute = "enqueue" | "attemptSteps" | "waitJobs";
 
@@ -18,12 +27,18 @@ export const linkedRoutes: ReadonlyMap<string, LinkedRoute> = new Map<string, Li
   ["/v1/attempt/steps", "attemptSteps"],
 ]);
 
-/** The only streamed route. It uses a link that is open, and never opens one. */
+/** The stream of ended jobs, or an attempt's long poll for its records. */
 export function isWaitPath(path: string): boolean {
-  return /^\/v1\/jobs:wait\?wait=\d+$/.test(path);
+  return /^\/v1\/(jobs:wait|attempt\/steps)\?wait=\d+$/.test(path);
 }
 
-/** A client reuses no connection that has been idle for this long, because a router may have forgotten it. */
+export function linkedRouteOf(path: string): LinkedRoute | undefined {
+  const route = linkedRoutes.get(path);
+  if (route || !isWaitPath(path)) return route;
+  return path.startsWith("/v1/jobs:wait") ? "waitJobs" : "attemptSteps";
+}
+
+/** A client reuses no HTTP connection that has been idle for this long, because a router may have forgotten it. */
 export const idleMs = 4_000;
 
 export interface RequestHead {
@@ -44,6 +59,8 @@ export interface ResponseHead {
   readonly more?: true;
   /** This master serves waits on links. */
   readonly streams?: true;
+  /** This master may no longer lead, so further requests need another connection. */
+  readonly retire?: true | undefined;
 }
 
 export interface CancelHead {

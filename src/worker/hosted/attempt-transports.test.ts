@@ -48,10 +48,9 @@ test("steps bypass the tunnel on a link, which follows the leader and ends with 
     serve("second"),
   ]);
   transports.leadTo(first);
-  expect(await step()).toBe("tunnel");
-  await expect.poll(step).toBe("first");
+  expect(await step()).toBe("first");
   transports.leadTo(second);
-  await expect.poll(step).toBe("second");
+  expect(await step()).toBe("second");
   transports.leadTo(undefined);
   await expect.poll(() => first.links.clients.size + second.links.clients.size).toBe(0);
 });
@@ -60,7 +59,6 @@ test("a leader without the worker's pin gets no pass, and steps keep using the t
   const [{ transports, step }, impostor] = await Promise.all([begin(), serve("impostor")]);
   const gotHandshake = once(impostor.server, "clientError");
   transports.leadTo({ url: impostor.url, pin: "ab".repeat(16) });
-  await step();
   await step();
   await gotHandshake;
   expect([await step(), impostor.links.clients.size]).toEqual(["tunnel", 0]);

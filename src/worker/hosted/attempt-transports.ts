@@ -1,28 +1,26 @@
 // The connections on which the attempts of a hosted worker reach the leader.
 //
 // A pass names the worker's tunnel, and HTTP goes there. A link is dialed straight to where the tunnel leads, so that a
-// step does not wake the worker's thread twice. It carries the same bytes, and is also cut when another master leads.
+// step does not wake the worker's thread twice. It is the link of `worker.jobs` too, and is cut when another master leads.
 //
 // Behind a router, all requests bypass the tunnel, because a router chooses the service by the Host header.
 
-import { addAbortSignal } from "node:stream";
 import { asRefusal } from "../../client/transport.ts";
 import type { Transport, TransportRequest, TransportResponse } from "../../client/transport.ts";
 import { Dialer, type DatabaseBinding } from "../../lib/tls/dialer.ts";
-import type { Connect } from "../../link/handshake.ts";
-import { nodeTransport } from "../../link/node-transport.ts";
+import { linkedTransport, type LinkedTransport } from "../../link/linked-transport.ts";
+import { linklessTransport } from "../../link/node-transport.ts";
 import { formatToken, parseToken } from "../../protocol/access/token.ts";
 import { limits } from "../../protocol/limits.ts";
-import { busyController } from "../payloads/busy-signal.ts";
 import type { LeaderAddress } from "./thread-wire.ts";
 import { routerStatuses, verdictOn } from "./watched-transport.ts";
 
 export class AttemptTransports {
-  readonly #byPin = new Map<string | undefined, Transport>();
+  /** These two are by pin. HTTP outlasts a leader, because the tunnel does. */
+  readonly #http = new Map<string | undefined, Transport>();
+  readonly #linked = new Map<string | undefined, LinkedTransport>();
   readonly #database: DatabaseBinding | undefined;
-  #direct: Transport | undefined;
   #leader: LeaderAddress | undefined;
-  #moving = busyController();
 
   constructor(database?: DatabaseBinding) {
     this.#database = database;
@@ -32,24 +30,24 @@ export class AttemptTransports {
   leadTo(leader: LeaderAddress | undefined): void {
     if (leader?.url === this.#leader?.url) return;
     this.#leader = leader;
-    this.#moving.abort();
-    this.#moving = busyController();
+    for (const linked of this.#linked.values()) {
+      if (leader) linked.cut();
+      linked.close();
+    }
+    this.#linked.clear();
+    // From now on, not even the first request of `worker.jobs` needs HTTP.
+    if (leader) this.#transportFor(leader.pin);
   }
 
   /** The way is chosen per request, because a cluster may get or lose its public address during an attempt. */
   for(pass: string): Transport {
     const parts = parseToken(pass);
-    const tunneled = this.#tunneled(parts?.pin);
     return (request) => {
       const router = this.#router;
-      if (router === undefined) return tunneled(request).catch(retryStranger);
-      this.#direct ??= nodeTransport(
-        new Dialer({}, this.#database),
-        limits.slotConnectionsMax,
-      ).transport;
+      if (router === undefined) return this.#transportFor(parts?.pin)(request).catch(retryStranger);
       const url = request.url.replace(/^http:\/\/[^/]+/, router);
       const headers = parts?.pin === undefined ? request.headers : withoutPin(request.headers);
-      const sent = this.#direct({ ...request, url, headers }).catch(retryStranger);
+      const sent = this.#transportFor(undefined)({ ...request, url, headers }).catch(retryStranger);
       return request.method === "HEAD" ? sent : sent.then(retryRouterError);
     };
   }
@@ -59,29 +57,19 @@ export class AttemptTransports {
     return pin === undefined && url?.startsWith("https:") ? url : undefined;
   }
 
-  #tunneled(pin: string | undefined): Transport {
-    const transport =
-      this.#byPin.get(pin) ??
-      nodeTransport(
-        new Dialer({ pin }, this.#database),
-        limits.slotConnectionsMax,
-        this.#connect(pin),
-      ).transport;
-    this.#byPin.set(pin, transport);
-    return transport;
-  }
-
-  #connect(pin: string | undefined): Connect {
-    return async (_tunnel, signal) => {
-      const leader = this.#leader;
-      if (!leader) throw new Error("the worker has no leader");
-      const left = this.#moving.signal;
-      const dialer = new Dialer({ pin: pin ?? leader.pin });
-      const socket = await dialer.dial(new URL(leader.url), signal);
-      // The link learns of the cut from the close that follows.
-      socket.on("error", () => {});
-      return addAbortSignal(left, socket);
-    };
+  #transportFor(pin: string | undefined): Transport {
+    const known = this.#linked.get(pin);
+    if (known) return known;
+    const [database, leader] = [this.#database, this.#leader];
+    const http =
+      this.#http.get(pin) ??
+      linklessTransport(new Dialer({ pin }, database), limits.slotConnectionsMax);
+    this.#http.set(pin, http);
+    if (!leader) return http;
+    const dialer = new Dialer({ pin: pin ?? leader.pin }, database);
+    const linked = linkedTransport(http, dialer, new URL(leader.url).origin);
+    this.#linked.set(pin, linked);
+    return linked;
   }
 }
 

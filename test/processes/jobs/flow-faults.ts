@@ -73,7 +73,9 @@ async function revokeToken({ client, front, random, boundMs }: FlowTarget): Prom
   const { relay } = front;
   // Only the leader may cut this link.
   relay.spared.add(token);
-  const jobs = createProducer({ url, token, callTimeout: boundMs });
+  // Under the usual host name, it would share the link that another token has opened.
+  const own = url.replace("127.0.0.1", "localhost");
+  const jobs = createProducer({ url: own, token, callTimeout: boundMs });
   const refusalOf = (id: string) => codeOf(jobs.enqueue(taskOf(1), 1, { id }));
   const codeOf = (call: Promise<unknown>) =>
     call.then(
@@ -95,7 +97,6 @@ async function revokeToken({ client, front, random, boundMs }: FlowTarget): Prom
   await client.deleteJob(parked.jobId);
   if (refusals.some((code) => code !== "unauthorized"))
     throw new Error(`a revoked token got ${refusals.join(" and ")}`);
-  // The producer itself would close an idle link only later.
   await until(() => !relay.hasLink(token), idleMs / 2);
   return name;
 }

@@ -12,7 +12,10 @@ import { otherDatabase, otherDatabaseHeaders } from "../own-database.ts";
 /** Like a route, a socket must say who may use it (D7). */
 export interface ServeSocket extends Access {
   /** Says why an admitted client cannot have this socket now. */
-  refusal?(): SkeinError | undefined;
+  refusal?(request: IncomingMessage): SkeinError | undefined;
+  /** A further header line for the response to the upgrade. */
+  readonly header?: string;
+  readonly answersPings?: boolean;
   serve(socket: WebSocket, request: IncomingMessage): void;
 }
 
@@ -35,10 +38,16 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
     noServer: true,
     maxPayload: limits.frameBytesMax,
     perMessageDeflate: false,
+    autoPong: false,
+  });
+  const endpointOf = ({ url }: IncomingMessage) => paths.get(url?.split("?", 1)[0] ?? "");
+  sockets.on("headers", (lines, request) => {
+    const header = endpointOf(request)?.header;
+    if (header) lines.push(header);
   });
   options.server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     socket.on("error", () => socket.destroy());
-    const endpoint = paths.get(request.url?.split("?", 1)[0] ?? "");
+    const endpoint = endpointOf(request);
     const enter = (problem: Problem | undefined) => {
       if (problem === otherDatabase) return rejectUpgrade(socket, problem, otherDatabaseHeaders);
       if (problem) return rejectUpgrade(socket, problem);
@@ -47,10 +56,11 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
         return rejectUpgrade(socket, toProblem(error));
       }
       if (options.divert?.(request)) return;
-      const refusal = endpoint.refusal?.();
+      const refusal = endpoint.refusal?.(request);
       if (refusal) return rejectUpgrade(socket, toProblem(refusal));
       sockets.handleUpgrade(request, socket, head, (webSocket) => {
         request.socket.setNoDelay(true);
+        if (!endpoint.answersPings) webSocket.on("ping", (data) => webSocket.pong(data));
         endpoint.serve(webSocket, request);
       });
     };

@@ -77,6 +77,8 @@ export interface LinkedCall<Name extends LinkedRoute> extends Omit<
   readonly onQueued?: () => void;
   /** Sends the response from inside a batch's callback (L1). The handler must still return the same response. */
   readonly respond?: (answer: RouteResponse<Name>) => void;
+  /** Takes the place of `reply` for a long poll, and says when that must end early. */
+  readonly poll?: Pick<LineSink, "onStop">;
   /** Takes the place of `reply` for a route that responds with lines. */
   readonly streamLines?: StreamLines;
 }

@@ -67,7 +67,7 @@ export async function streamResponse(
 }
 
 /** A former leader may reach neither workers nor its successor, so its readers must go back to the router (D21). */
-function whenDeposed({ master, clock }: ApiContext, stop: () => void): () => void {
+export function whenDeposed({ master, clock }: ApiContext, stop: () => void): () => void {
   return onInterval(clock, pulseMs, () => {
     if (!holdsLease(master)) stop();
   });

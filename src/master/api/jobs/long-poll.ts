@@ -10,7 +10,8 @@ export interface JobWait<Jobs = number> {
   /** With several jobs, the first end finishes the wait. */
   readonly job: Jobs;
   readonly ms: number;
-  readonly response: ServerResponse;
+  /** A request on a link has none. */
+  readonly response: ServerResponse | undefined;
 }
 
 /**
@@ -27,7 +28,7 @@ export function awaitEnd(
     cancelTimer();
     for (const unlisten of listening) unlisten();
     leave();
-    response.off("close", gone);
+    response?.off("close", gone);
   };
   const finish = (how: WaitEnd) => {
     stop();
@@ -42,6 +43,6 @@ export function awaitEnd(
   };
   const listening = [wait.job].flat().map((job) => context.master.hub.listen(job, listener));
   const leave = context.open.add(() => finish("over"));
-  response.on("close", gone);
+  response?.on("close", gone);
   return stop;
 }

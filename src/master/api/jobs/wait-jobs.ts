@@ -8,6 +8,7 @@ import { may } from "../../../protocol/access/may.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { DroppedLine, NamedWait } from "../../../protocol/job-lines.ts";
+import { linkHeader } from "../../../protocol/routes/link.ts";
 import { requireAccess, type Bearer } from "../../access/bearer.ts";
 import { propose, toError } from "../../deciding/loop/propose.ts";
 import type { answered, ApiContext, Call, LinkedCall, LinkedHandler } from "../http/handler.ts";
@@ -33,6 +34,8 @@ export function handleWaitJobs(findNamed: FindNamed): LinkedHandler<"waitJobs"> 
     const jobs = await admitted(context, call);
     const named = body.jobs.filter((job) => isNamed(job));
     const followNamed = named.length > 0 ? await findNamed(context, call.bearer, named) : undefined;
+    // A process that only awaits results gets a link too. Other waits also go to standbys, which serve none.
+    if (followNamed) reply?.raw.setHeader(linkHeader, "1");
     const name = randomUUID();
     const open = () => {
       const earlier = streams.get(body.takeOver ?? "");

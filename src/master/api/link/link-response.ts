@@ -57,7 +57,7 @@ export class LinkResponse implements LineSink {
     else this.#onStop.push(listener);
   }
 
-  /** Tells a stream to finish, even one that has yet to begin. Any other request is not affected. */
+  /** Tells a stream or a long poll to finish, even one that has yet to begin. Any other request is not affected. */
   stop(): void {
     this.over = true;
     for (const listener of [...this.#onStop.splice(0), ...this.#onDrained.splice(0)]) listener();

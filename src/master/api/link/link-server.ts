@@ -2,24 +2,29 @@
 //
 // - A link has no rights of its own. Each request carries a token, and is checked when its turn comes (link-auth.ts).
 // - A request with `after` waits until that one is in the loop's inbox, and is rejected if that one was (I13).
-// - A link with too many open requests is not read, so that its sender waits.
+// - A link with too many open requests is not read, so that its sender waits. Waits have a budget of their own, so that
+//   any number of them blocks nothing.
+// - A pong tells the client that it would gain nothing from another connection. Behind a router, only a leader with a
+//   lease knows that.
 // - A stream ends when its client cancels it, and when its link closes or drains. The client then asks again (E3).
 
 import type { IncomingMessage } from "node:http";
 import type { WebSocket } from "ws";
 import { checkToken } from "../../../core/tokens/token-table.ts";
-import type { Clock } from "../../../lib/clock.ts";
-import { IdleTimer } from "../../../lib/deadline.ts";
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import { IdleTimer, onInterval } from "../../../lib/deadline.ts";
 import { closeCodes } from "../../../lib/http/close-codes.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { routes } from "../../../protocol/routes.ts";
-import { isWaitPath, linkedRoutes, linkMessage } from "../../../protocol/routes/link.ts";
-import type { CancelHead } from "../../../protocol/routes/link.ts";
+import { lastingLink, linkedRouteOf, linkHeader } from "../../../protocol/routes/link.ts";
+import { linkMessage, unusedMsMax, type CancelHead } from "../../../protocol/routes/link.ts";
 import { bearerOf } from "../../access/bearer.ts";
 import type { ServeSocket } from "../../access/sockets/upgrades.ts";
+import { freshLeader, holdsLease } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { notLeading } from "../http/not-leading.ts";
+import { isProxied } from "../http/proxied.ts";
 import { closeMs, keepAliveMs } from "../http/server.ts";
 import { isObject } from "../http/validation.ts";
 import { LinkAuth } from "./link-auth.ts";
@@ -28,12 +33,20 @@ import { serveRequest, type LinkedRequest, type RequestsOptions } from "./reques
 
 export const openRequestsMax = 1_024;
 const openBytesMax = 16 * 1024 * 1024;
+/** Beyond this, a link's further waits are refused, and their client retries them. */
+const waitBytesMax = 64 * 1024 * 1024;
+/** What a wait costs apart from its body. */
+const bytesPerWait = 2_048;
 const headBytesMax = 4_096;
+/** How often a pong that is owed is tried, and one is sent unasked while the link is not read. */
+const pongMs = 250;
 
 export class LinkServer implements ServeSocket {
   readonly may = may.produce;
   readonly act = "enqueue jobs or record steps";
   readonly recordsSteps = true;
+  readonly header = `${linkHeader}: ${lastingLink}`;
+  readonly answersPings = true;
   readonly #master: Master;
   readonly #clock: Clock;
   readonly #options: RequestsOptions;
@@ -48,9 +61,10 @@ export class LinkServer implements ServeSocket {
   }
 
   /** A standby forwards no link. Its client keeps using HTTP, and a proxy may choose the leader next time. */
-  refusal(): SkeinError | undefined {
+  refusal(upgrade: IncomingMessage): SkeinError | undefined {
     if (this.#isClosing) return stopping();
-    return this.#master.loop.leads ? undefined : notLeading(this.#master);
+    const leads = this.#master.loop.leads && !mayBeReplaced(this.#master, upgrade);
+    return leads ? undefined : notLeading(this.#master);
   }
 
   serve(socket: WebSocket, upgrade: IncomingMessage): void {
@@ -93,6 +107,8 @@ interface OpenRequest {
   readonly linked: LinkedRequest;
   readonly response: LinkResponse;
   readonly began: number;
+  /** It counts toward the budget for waits. */
+  readonly isWait: boolean;
   /** Whether the requests that follow it may begin. Undefined until it is in the inbox, or has ended. */
   isAccepted: boolean | undefined;
   readonly followers: OpenRequest[];
@@ -105,11 +121,17 @@ class ServedLink {
   readonly #auth: LinkAuth;
   #open = new Map<number, OpenRequest>();
   #openBytes = 0;
+  #waits = 0;
+  #waitBytes = 0;
   #lastId = 0;
   #lastRejectedId = 0;
   #onDrained: (() => void) | undefined;
-  /** Only a request with a valid token restarts it, so an expired token cannot keep a link. */
   readonly #idle: IdleTimer;
+  /** The time of the last request with a valid token. Pings alone keep a link only for `unusedMsMax` after it. */
+  #usedAt: number;
+  /** The payload of a ping that has no pong yet. */
+  #ping: Buffer | undefined;
+  #stopPongs: CancelTimer | undefined;
   readonly #clock: Clock;
   #draining: Promise<void> | undefined;
 
@@ -120,12 +142,15 @@ class ServedLink {
     this.#options = options;
     this.#auth = new LinkAuth(options.context, options.checkAuth, upgrade);
     this.#clock = clock;
+    this.#usedAt = clock.now();
     this.#idle = new IdleTimer(clock, keepAliveMs, () => void this.drain());
     socket.on("message", (message: Buffer) => this.#receive(message));
+    socket.on("ping", (data) => this.#onPing(data));
     // `ws` closes the socket after an error, such as a malformed or oversized frame.
     socket.on("error", () => {});
     socket.once("close", () => {
       this.#idle.stop();
+      this.#stopPongs?.();
       this.#stopStreams();
       this.#onDrained?.();
     });
@@ -153,6 +178,29 @@ class ServedLink {
     return this.socket.readyState === this.socket.OPEN;
   }
 
+  #onPing(data: Buffer): void {
+    if (this.#clock.now() - this.#usedAt < unusedMsMax) this.#idle.refresh();
+    this.#ping = data;
+    this.#pong();
+  }
+
+  /** A client must not mistake a link that is not read for a dead one, so that gets pongs without pings. */
+  #pong(): void {
+    const { master } = this.#options.context;
+    if (!this.#isOpen) return;
+    if (freshLeader(master)) void this.drain();
+    else if (!mayBeReplaced(master, this.upgrade)) {
+      if (this.socket.bufferedAmount < openBytesMax) this.socket.pong(this.#ping);
+      this.#ping = undefined;
+    }
+    if (this.#ping || this.socket.isPaused) {
+      this.#stopPongs ??= onInterval(this.#clock, pongMs, () => this.#pong());
+      return;
+    }
+    this.#stopPongs?.();
+    this.#stopPongs = undefined;
+  }
+
   #receive(message: Buffer): void {
     if (!this.#isOpen) return;
     const linked = parseMessage(message);
@@ -169,22 +217,40 @@ class ServedLink {
   }
 
   #add(linked: LinkedRequest): OpenRequest {
-    const { id, body } = linked;
+    const { id } = linked;
     const response = new LinkResponse({
       writePart: ({ status, headers }, text, written) =>
-        this.#write(linkMessage({ id, status, headers, more: true }, text), written),
+        this.#write(linkMessage({ id, status, headers, more: true }, text), () => {
+          this.#throttle();
+          written();
+        }),
       writeLast: (head, text) => this.#end(request, head, text),
     });
     const began = performance.now();
-    const request: OpenRequest = { linked, response, began, isAccepted: undefined, followers: [] };
+    const isWait = linked.query !== undefined && this.#waitBytes < waitBytesMax;
+    const request = { linked, response, began, isWait, isAccepted: undefined, followers: [] };
     this.#open.set(id, request);
-    this.#openBytes += body.length;
-    if (this.#isFull) this.socket.pause();
+    this.#count(request, 1);
     return request;
   }
 
-  get #isFull(): boolean {
-    return this.#open.size >= openRequestsMax || this.#openBytes >= openBytesMax;
+  #count({ linked: { body }, isWait }: OpenRequest, sign: 1 | -1): void {
+    if (isWait) {
+      this.#waits += sign;
+      this.#waitBytes += sign * (body.length + bytesPerWait);
+    } else this.#openBytes += sign * body.length;
+    this.#throttle();
+  }
+
+  #throttle(): void {
+    const { socket } = this;
+    const isFull =
+      this.#open.size - this.#waits >= openRequestsMax ||
+      Math.max(this.#openBytes, socket.bufferedAmount) >= openBytesMax;
+    if (isFull === socket.isPaused) return;
+    if (!isFull) return socket.resume();
+    socket.pause();
+    if (!this.#stopPongs) this.#pong();
   }
 
   #begin(request: OpenRequest, isInOrder: boolean): void {
@@ -193,10 +259,19 @@ class ServedLink {
     serveRequest(this.#options, this.#auth, {
       linked: request.linked,
       response: request.response,
-      refusal: this.#draining ? stopping() : isInOrder ? undefined : behindRejected(),
-      onAdmitted: () => this.#idle.refresh(),
+      refusal: this.#refusalOf(request, isInOrder),
+      onAdmitted: () => {
+        this.#usedAt = this.#clock.now();
+        this.#idle.refresh();
+      },
       onQueued: () => this.#pass(request, request.isAccepted ?? true),
     }).catch(() => this.socket.terminate());
+  }
+
+  #refusalOf({ linked, isWait }: OpenRequest, isInOrder: boolean): SkeinError | undefined {
+    if (this.#draining) return stopping();
+    if (!isInOrder) return behindRejected();
+    return linked.query === undefined || isWait ? undefined : tooManyWaits();
   }
 
   #pass(request: OpenRequest, isAccepted: boolean): void {
@@ -209,8 +284,9 @@ class ServedLink {
   #end(request: OpenRequest, { status, headers }: Head, text: string): void {
     const { linked, began } = request;
     const { id, name } = linked;
-    const message = linkMessage({ id, status, headers, streams: true }, text);
-    this.#write(message, () => this.#release(linked));
+    const retire = (status >= 500 && this.#isOutdated) || undefined;
+    const message = linkMessage({ id, status, headers, retire, streams: true }, text);
+    this.#write(message, () => this.#release(request));
     if (status >= 300 && name === "enqueue")
       this.#lastRejectedId = Math.max(this.#lastRejectedId, id);
     // It may have entered the inbox before it failed.
@@ -218,6 +294,11 @@ class ServedLink {
     const { path, method } = routes[name];
     const seconds = (performance.now() - began) / 1_000;
     this.#options.context.master.metrics.answered(path, method, status, seconds);
+  }
+
+  get #isOutdated(): boolean {
+    const { master } = this.#options.context;
+    return Boolean(this.#draining ?? freshLeader(master)) || mayBeReplaced(master, this.upgrade);
   }
 
   /** The first response of a batch leaves immediately, and the others share one write. */
@@ -229,14 +310,18 @@ class ServedLink {
     process.nextTick(() => socket.uncork());
   }
 
-  #release({ id, body }: LinkedRequest): void {
-    this.#open.delete(id);
-    this.#openBytes -= body.length;
-    if (this.socket.isPaused && !this.#isFull) this.socket.resume();
+  #release(request: OpenRequest): void {
+    this.#open.delete(request.linked.id);
+    this.#count(request, -1);
     if (this.#open.size > 0) return;
     this.#open = new Map();
     this.#onDrained?.();
   }
+}
+
+/** Whether a new connection through the same router might reach a successor that this master does not know of. */
+function mayBeReplaced(master: Master, upgrade: IncomingMessage): boolean {
+  return isProxied(upgrade) && !holdsLease(master);
 }
 
 function parseMessage(message: Buffer): LinkedRequest | CancelHead | undefined {
@@ -254,8 +339,8 @@ function parseMessage(message: Buffer): LinkedRequest | CancelHead | undefined {
   if (isId(cancel)) return { cancel };
   if (!isId(id) || typeof path !== "string" || !areHeaders(headers)) return undefined;
   if (after !== undefined && !isId(after)) return undefined;
-  const name = linkedRoutes.get(path) ?? (isWaitPath(path) ? "waitJobs" : undefined);
-  const query = name === "waitJobs" ? path.split("?")[1] : undefined;
+  const name = linkedRouteOf(path);
+  const query = path.split("?")[1];
   return name && { id, name, query, headers, after, body: message.subarray(end + 1) };
 }
 
@@ -270,6 +355,13 @@ function areHeaders(value: unknown): value is Record<string, string> {
 function stopping(): SkeinError {
   return new SkeinError("unreachable", "This master is closing the connection.", {
     hint: "Retry the request.",
+  });
+}
+
+function tooManyWaits(): SkeinError {
+  return new SkeinError("overloaded", "This connection has too many open waits.", {
+    hint: "Reuse one producer, which combines its waits into one request.",
+    retryAfter: 1,
   });
 }
 

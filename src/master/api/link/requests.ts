@@ -15,7 +15,8 @@ import { answered, type ApiContext, type Handlers } from "../http/handler.ts";
 import { bodyTooLarge, explainFailure, problemOf, problemType } from "../http/problems.ts";
 import { retryAfterOf, type BareRequest } from "../http/problems.ts";
 import { parseBody, parseJson } from "../http/validation.ts";
-import { pulseHeaders } from "../http/stream-response.ts";
+import { isPublic } from "../http/proxied.ts";
+import { pulseHeaders, whenDeposed } from "../http/stream-response.ts";
 import { withPulses } from "../jobs/end-stream.ts";
 import type { LinkAuth } from "./link-auth.ts";
 import type { LinkResponse } from "./link-response.ts";
@@ -67,14 +68,20 @@ export async function serveRequest(
     const problem = problemOf(error, request.id);
     endWithProblem(response, problem, context.reads.headers(), error.details.retryAfter);
   };
-  const cancelTimeout = context.clock.after(answerMs, () => fail(tooLate("POST", answerMs)));
+  const timeOutAfter = (ms: number) => context.clock.after(ms, () => fail(tooLate("POST", ms)));
+  let cancel = timeOutAfter(answerMs);
+  const cancelTimeout = () => cancel();
+  const extendTimeout = (ms: number) => {
+    cancel();
+    cancel = timeOutAfter(answerMs + ms);
+  };
   try {
     if (turn.refusal) throw turn.refusal;
     if (linked.body.length > bodyBytesMax(name)) throw bodyTooLarge(bodyBytesMax(name));
     const bearer = bearerOf(raw);
     const checking = context.reads.checkSeen(request, linked.body.length);
     if (checking) await checking;
-    const answer = await handle(options, turn, { request, bearer, cancelTimeout });
+    const answer = await handle(options, turn, { request, bearer, cancelTimeout, extendTimeout });
     endWithJson(context, response, answer);
   } catch (thrown) {
     fail(thrown);
@@ -94,15 +101,24 @@ interface Admitted {
   readonly request: BareRequest;
   readonly bearer: Bearer;
   readonly cancelTimeout: () => void;
+  readonly extendTimeout: (ms: number) => void;
 }
 
 function handle(
   { context, handlers }: RequestsOptions,
-  { linked: { name, body: bytes }, response, onQueued }: Turn,
-  { request, bearer, cancelTimeout }: Admitted,
+  { linked: { name, query: queryText, body: bytes }, response, onQueued }: Turn,
+  { request, bearer, cancelTimeout, extendTimeout }: Admitted,
 ): Promise<unknown> {
   const params = undefined;
   const respond = (answer: unknown) => endWithJson(context, response, answer);
+  const beginWait = (route: "attemptSteps" | "waitJobs") => {
+    const stop = () => response.stop();
+    // The cast is safe, because the route's schema has validated the query.
+    const query = parse(routes[route].query, request.query, "The query") as { wait?: number };
+    if (bearer.party !== "master") response.onStop(context.requests.watch(bearer, stop));
+    if (isPublic(request.raw)) response.onStop(whenDeposed(context, stop));
+    return query;
+  };
   switch (name) {
     case "enqueue": {
       const [query, body] = [undefined, undefined];
@@ -111,19 +127,18 @@ function handle(
     }
     case "attemptSteps": {
       const body = parseBody(stepsBody, parseJson(bytes));
-      const call = { bearer, params, query: {}, body, bytes, request, respond };
+      const query = queryText === undefined ? {} : beginWait(name);
+      if (query.wait) extendTimeout(query.wait);
+      const call = { bearer, params, query, body, bytes, request, respond, poll: response };
       return runHandler(context, handlers, name, call, () => handlers[name](context, call));
     }
     case "waitJobs": {
-      // The cast is safe, because the route's schema has validated the query.
-      const query = parse(routes[name].query, request.query, "The query") as { wait?: number };
+      const query = beginWait(name);
       const body = parseBody(waitBody, parseJson(bytes));
       const streamLines = (produce: Produce) => {
         cancelTimeout();
         return endWithLines(context, response, produce);
       };
-      if (bearer.party !== "master")
-        response.onStop(context.requests.watch(bearer, () => response.stop()));
       const call = { bearer, params, query, body, bytes, request, streamLines };
       return runHandler(context, handlers, name, call, () => handlers[name](context, call));
     }

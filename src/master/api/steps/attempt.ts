@@ -1,6 +1,5 @@
 // POST /v1/attempt/steps: an attempt records steps and waits, and reads the records that it does not know yet.
 
-import type { ServerResponse } from "node:http";
 import type { AttemptName } from "../../../core/flows/flow.ts";
 import { present } from "../../../core/invariants.ts";
 import { steppingJob, type StepsRecorded } from "../../../core/steps/record.ts";
@@ -25,13 +24,13 @@ export async function handleAttemptSteps(
   context: ApiContext,
   call: LinkedCall<"attemptSteps">,
 ): Promise<RouteResponse<"attemptSteps">> {
-  const { bearer, body, query, reply } = call;
+  const { bearer, body, query } = call;
   const { job, task, attempt } = present(bearer.pass, "the pass required by the route");
   const name = { job, task, attempt };
   const { after } = body;
   if (!context.master.loop.leads) throw notLeading(context.master);
   if (body.add.length > 0) return record(context, call, name);
-  const count = await countLater(context, name, { after, ms: query.wait ?? 0 }, reply?.raw);
+  const count = await countLater(context, name, { after, ms: query.wait ?? 0 }, call);
   return responseOf(context, body, name, { count, records: [], holdsUp: false });
 }
 
@@ -97,17 +96,17 @@ async function countLater(
   context: ApiContext,
   attempt: AttemptName,
   { after, ms }: { readonly after: number; readonly ms: number },
-  response: ServerResponse | undefined,
+  { reply, poll }: LinkedCall<"attemptSteps">,
 ): Promise<number> {
   const countNow = () => countRecords(context, attempt);
-  // A link carries no long polls.
-  if (ms === 0 || !response) return countNow();
+  if (ms === 0) return countNow();
   // Subscribe before reading, so that a record in between is not missed.
   const stops: (() => void)[] = [];
   const changed = new Promise<void>((resolve) => {
     const onSteps = (task: number) => void (task === attempt.task && resolve());
     stops.push(context.master.hub.listen(attempt.job, { onSteps }));
-    stops.push(awaitEnd(context, { job: attempt.job, ms, response }, () => resolve()));
+    stops.push(awaitEnd(context, { job: attempt.job, ms, response: reply?.raw }, () => resolve()));
+    poll?.onStop(resolve);
   });
   try {
     const count = await countNow();
