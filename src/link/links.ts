@@ -80,8 +80,10 @@ export class Links {
 
   /** Returns or resolves to undefined if the caller must send the request over HTTP. */
   send(request: LinkRequest): Promise<LinkResponse | undefined> | undefined {
-    const isFit = linkedRouteOf(request.path) && request.body.length <= bodyLengthMax;
-    const after = request.order?.after;
+    const { path, body, alarm, order } = request;
+    const after = order?.after;
+    // A call without retries is never duplicated, and would fail on a link that has died while idle.
+    const isFit = linkedRouteOf(path) && body.length <= bodyLengthMax && alarm?.ms !== Infinity;
     if (after !== undefined) {
       if (isFit && this.#current?.takes(after)) return this.#current.send(request);
       // On any other connection, it could overtake the request before it.
