@@ -24,7 +24,7 @@ import type { Producer } from "../src/producer/index.ts";
 import { createProducer } from "../src/producer/node.ts";
 import { SkeinError } from "../src/protocol/errors.ts";
 import { pulsedLinesType, pulseHeader, pulseMs } from "../src/protocol/headers/own-headers.ts";
-import { idleMs, unusedMsMax } from "../src/protocol/routes/link.ts";
+import { idleMs, linkHeader, unusedMsMax } from "../src/protocol/routes/link.ts";
 import { StepLink } from "../src/sdk/flows/step-link.ts";
 import { AttemptTransports } from "../src/worker/hosted/attempt-transports.ts";
 import { Random } from "./simulator/random.ts";
@@ -186,9 +186,9 @@ test("any number of waits share the link, and leave room on it for enqueues", as
   const results = ids.map(() => createProducer(place).job("echo", "a").result(options));
   await expect.poll(() => listen.mock.calls.length, waiting).toBeGreaterThanOrEqual(ids.length);
   await jobs.enqueue("echo");
+  expect(overHttp).toBe(0);
   await succeed(world, jobId);
   expect(new Set(await Promise.all(results))).toEqual(new Set([1]));
-  expect(overHttp).toBe(0);
 });
 
 test("a process that only awaits results gets a link", async () => {
@@ -232,7 +232,9 @@ test("the master forgets a long poll that its attempt abandons", async () => {
 
 test("closing one client fails only its own requests on the link", async () => {
   const { transport, close } = nodeTransport(new Dialer());
-  const closing = namedJobsOf(createClient({ masters: [place.url], token: place.token, transport }));
+  const closing = namedJobsOf(
+    createClient({ masters: [place.url], token: place.token, transport }),
+  );
   const [, other] = [await linked(closing), await hostedAttempt()];
   const poll = other.attemptSteps({ after: 0, wait: 20_000 });
   await closing.enqueue("echo", 1, { id: "a", delay: "1h" });
@@ -240,7 +242,11 @@ test("closing one client fails only its own requests on the link", async () => {
   await expect.poll(waitedFor, waiting).toBe(2);
   close();
   await expect(result).rejects.toMatchObject({ code: "unreachable" });
-  await other.attemptSteps({ after: 0, request: 1, add: [{ type: "value", name: "a", value: "1" }] });
+  await other.attemptSteps({
+    after: 0,
+    request: 1,
+    add: [{ type: "value", name: "a", value: "1" }],
+  });
   expect([(await poll).records.length, relay.seen.upgrades]).toEqual([1, 1]);
 });
 
@@ -349,7 +355,9 @@ test.for(["rejects", "swallows"] as const)(
     const jobs = createProducer(place);
     vi.spyOn(performance, "now").mockReturnValue(performance.now());
     for (const id of upTo(20)) await jobs.enqueue("echo", 1, { id });
-    expect([created(), overHttp, relay.seen.upgrades]).toEqual([upTo(20), 20, 1]);
+    // The request that has waited for the link in vain was duplicated.
+    const requests = mode === "swallows" ? 21 : 20;
+    expect([created(), overHttp, relay.seen.upgrades]).toEqual([upTo(20), requests, 1]);
   },
 );
 
@@ -390,6 +398,14 @@ test("a paused master costs one connection, and its link stays in use", async ()
   await calls;
   await jobs.enqueue("echo");
   expect([created().length, relay.seen.connections, overHttp]).toEqual([20, connections + 1, 0]);
+});
+
+test("behind a router, a call outlasts a dead link and a dead replacement", async () => {
+  vi.spyOn(world.api.links, "header").mockReturnValue(`${linkHeader}: proxied`);
+  const jobs = await linked(createProducer(place));
+  relay.mode = "swallows";
+  for (const id of upTo(3)) await jobs.enqueue("echo", 1, { id });
+  expect([created(), relay.seen.upgrades]).toEqual([upTo(3), 2]);
 });
 
 test("requests wait for a link that is slow to open, and silence costs one more dial", async () => {

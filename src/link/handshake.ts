@@ -4,7 +4,7 @@
 // Node's modules are not imported, because a bundler may choose Node's entry point for a runtime that lacks them.
 
 import type { Socket } from "node:net";
-import { lastingLink, linkHeader, linkPath } from "../protocol/routes/link.ts";
+import { linkHeader, linkPath } from "../protocol/routes/link.ts";
 
 /** Opens a connection to an address. It is responsible for TLS, and for the pin of a token. */
 export interface Connect {
@@ -15,8 +15,8 @@ export interface Connect {
 
 export interface Upgraded {
   readonly socket: Socket;
-  /** The response had `lastingLink`. */
-  readonly isLasting: boolean;
+  /** A `LinkWay`, unless the master is older. */
+  readonly way: string | undefined;
 }
 
 const acceptSuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -50,9 +50,9 @@ export async function handshake(
   const head = await readHead(socket);
   const status = Number(head.split(" ")[1]);
   const accept = /^sec-websocket-accept:\s*(\S+)/im.exec(head)?.[1];
-  const isLasting = new RegExp(`^${linkHeader}:\\s*${lastingLink}`, "im").test(head);
+  const way = new RegExp(`^${linkHeader}:\\s*(\\S+)`, "im").exec(head)?.[1];
   if (status === 101 && accept === hash("sha1", key + acceptSuffix, "base64"))
-    return { socket: socket.setNoDelay(true), isLasting };
+    return { socket: socket.setNoDelay(true), way };
   socket.destroy();
   return status;
 }

@@ -87,6 +87,8 @@ export class Link {
   isRetryable = false;
   /** Its connection may be dead. Any byte from the master disproves that. */
   isSilent = false;
+  /** The master has said that no proxy port lies between. */
+  isDirect = false;
   readonly #onChange: () => void;
   readonly #opening = new AbortController();
   #socket: Socket | undefined;
@@ -215,10 +217,11 @@ export class Link {
     this.#socket?.write(encodeFrame(opcode, payload));
   }
 
-  #listen({ socket, isLasting }: Upgraded): void {
+  #listen({ socket, way }: Upgraded): void {
     if (this.state === "closed") return void socket.destroy();
     this.#socket = socket;
-    this.#isLasting = isLasting;
+    this.#isLasting = way !== undefined;
+    this.isDirect = way === "direct";
     const read = frameReader(responseBytesMax, (...frame) => this.#take(...frame));
     socket.on("data", (chunk: Buffer) => {
       this.#hear();
@@ -305,7 +308,7 @@ export class Link {
     this.#tickedAt = Date.now();
     if (this.#isResting) this.#ping();
     const pingMs = this.#clockMs - (this.#pingedAt ?? Infinity);
-    if (this.state !== "opening" && pingMs >= quietMsMax) this.isSilent = true;
+    if (pingMs >= quietMsMax) this.isSilent = true;
     for (const [id, waiting] of this.#waiting) this.#check(id, waiting);
     if (this.state === "closed") return;
     this.#clockMs += tickMs;

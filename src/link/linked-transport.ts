@@ -24,8 +24,7 @@ export function linkedTransport(http: Transport, dialer: Dialer, leader?: string
   const connect: Connect = (target, signal) => {
     const id = dialer.database?.id;
     if (id !== undefined) connect.head = `${databaseHeader}: ${id}\r\n`;
-    // It is a background dial, because only a request may keep the process alive.
-    return dialer.dial(target, signal, true);
+    return dialer.dial(target, signal);
   };
   const linksTo = (origin: string, authorization = ""): Links => {
     const { pin, certificateFile } = dialer.trusted;

@@ -6,8 +6,8 @@
 // - Requests wait for a link that is opening, and stay on one that is slow. A duplicate (I15) is held back while the
 //   link carries its first try.
 // - A silent link costs one dial. It stays in use until that works, and the dial is dropped if it responds first.
-// - A router may accept an upgrade and pass no frames. So until a link has opened, duplicates use HTTP. If that works
-//   while the dial does not, all requests bypass the dial.
+// - A router may pass no frames, or may have chosen a frozen master for the dial. So where there may be one, duplicates
+//   use HTTP once the dial is silent too. If that works, all requests bypass the dial.
 
 import { abortReason, atLimit } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -52,6 +52,8 @@ export class Links {
   #current: Link | undefined;
   #isOffered = false;
   #hasOpened = false;
+  /** The last link has reached a master's own port. */
+  #isDirect = false;
   /** The last dial has failed or is stuck, so no request waits for a dial. */
   #isBypassed = false;
   /** The dials and links in a row that have not worked. */
@@ -66,15 +68,15 @@ export class Links {
 
   /** Call this for a successful HTTP response that has `linkHeader`, or without a request for a known leader. */
   offered(request?: LinkRequest): void {
-    // HTTP is the replacement that works.
-    if (this.#isBypassed && this.#current?.isSilent) this.#current.close();
     const isFirst = !this.#isOffered && !this.#hasOpened && this.#failures === 0;
     this.#isOffered = true;
     if (!request) return;
     // Only an enqueue has an order. The pass of a step would have ended before the dial.
     if (isFirst && request.order) setTimeout(() => this.#open(request), firstDialMs).unref();
-    if (this.#current || !this.#isDialSlow) return;
-    this.#isBypassed = true;
+    this.#isBypassed ||= this.#isDialStuck;
+    if (!this.#isBypassed) return;
+    // HTTP is the replacement that works.
+    if (this.#current?.isSilent) this.#current.close();
     this.#sendHeld();
   }
 
@@ -117,12 +119,12 @@ export class Links {
       if (!link.serves(request.path)) return undefined;
       if (link.isSilent) this.#replace(request);
       if (!isDuplicate) return link;
-      if (link.isSilent && this.#isBypassed) return undefined;
+      if (link.isSilent && (this.#isBypassed || this.#isDialStuck)) return undefined;
       return link.carries(request) ? "hold" : link;
     }
     this.#open(request);
     if (this.#dials.size === 0 || this.#isBypassed) return undefined;
-    if (isDuplicate && !this.#hasOpened) return undefined;
+    if (isDuplicate && (!this.#hasOpened || this.#isDialStuck)) return undefined;
     if (isDuplicate && this.#isDialSlow) this.#replace(request);
     return "hold";
   }
@@ -155,6 +157,11 @@ export class Links {
 
   get #isDialSlow(): boolean {
     return [...this.#dials].some(({ ageMs }) => ageMs >= slowDialMs);
+  }
+
+  /** Whether HTTP may succeed where the dial does not. */
+  get #isDialStuck(): boolean {
+    return this.#isDirect ? [...this.#dials].some(({ isSilent }) => isSilent) : this.#isDialSlow;
   }
 
   #open(caller: Caller): void {
@@ -202,6 +209,7 @@ export class Links {
     const silent = this.#current;
     this.#current = link;
     this.#isOffered = this.#hasOpened = true;
+    this.#isDirect = link.isDirect;
     this.#isBypassed = false;
     this.#dials.delete(link);
     this.#dropDials();

@@ -12,10 +12,10 @@ export const linkPath = "/v1/link";
 export const linkHeader = "skein-link";
 
 /**
- * The value of `linkHeader` in the response to an upgrade, since 0.10.0. Such a master keeps a link that gets pings, serves
- * any number of waits and long polls on it, and says when to retire it.
+ * The value of `linkHeader` in the response to an upgrade, since 0.10.0. Such a link is lasting: its master keeps it while
+ * it gets pings, serves any number of waits and long polls on it, and says when to retire it.
  */
-export const lastingLink = "lasting";
+export type LinkWay = "direct" | "proxied";
 /** Both sides close a link that has carried no request for this long. */
 export const unusedMsMax = 3_600_000;
 

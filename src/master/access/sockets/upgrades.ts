@@ -14,7 +14,7 @@ export interface ServeSocket extends Access {
   /** Says why an admitted client cannot have this socket now. */
   refusal?(request: IncomingMessage): SkeinError | undefined;
   /** A further header line for the response to the upgrade. */
-  readonly header?: string;
+  header?(request: IncomingMessage): string;
   readonly answersPings?: boolean;
   serve(socket: WebSocket, request: IncomingMessage): void;
 }
@@ -42,7 +42,7 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
   });
   const endpointOf = ({ url }: IncomingMessage) => paths.get(url?.split("?", 1)[0] ?? "");
   sockets.on("headers", (lines, request) => {
-    const header = endpointOf(request)?.header;
+    const header = endpointOf(request)?.header?.(request);
     if (header) lines.push(header);
   });
   options.server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {

@@ -17,7 +17,7 @@ import { closeCodes } from "../../../lib/http/close-codes.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { routes } from "../../../protocol/routes.ts";
-import { lastingLink, linkedRouteOf, linkHeader } from "../../../protocol/routes/link.ts";
+import { linkedRouteOf, linkHeader, type LinkWay } from "../../../protocol/routes/link.ts";
 import { linkMessage, unusedMsMax, type CancelHead } from "../../../protocol/routes/link.ts";
 import { bearerOf } from "../../access/bearer.ts";
 import type { ServeSocket } from "../../access/sockets/upgrades.ts";
@@ -45,7 +45,6 @@ export class LinkServer implements ServeSocket {
   readonly may = may.produce;
   readonly act = "enqueue jobs or record steps";
   readonly recordsSteps = true;
-  readonly header = `${linkHeader}: ${lastingLink}`;
   readonly answersPings = true;
   readonly #master: Master;
   readonly #clock: Clock;
@@ -65,6 +64,11 @@ export class LinkServer implements ServeSocket {
     if (this.#isClosing) return stopping();
     const leads = this.#master.loop.leads && !mayBeReplaced(this.#master, upgrade);
     return leads ? undefined : notLeading(this.#master);
+  }
+
+  header(upgrade: IncomingMessage): string {
+    const way: LinkWay = isProxied(upgrade) ? "proxied" : "direct";
+    return `${linkHeader}: ${way}`;
   }
 
   serve(socket: WebSocket, upgrade: IncomingMessage): void {
