@@ -295,8 +295,7 @@ export class Caller {
   async #mayRepeat(master: string, request: CallRequest, signal: AbortSignal): Promise<boolean> {
     const when = repeats(request);
     if (when !== "withoutReceipts") return when === "always";
-    if (!this.#hasReceipts.has(master))
-      await this.#probe((probe) => this.#transport({ ...probe, fresh: true }), master, signal);
+    if (!this.#hasReceipts.has(master)) await this.#probe(this.#transport, master, signal);
     return !this.#hasReceipts.get(master);
   }
 
@@ -358,7 +357,7 @@ export class Caller {
 
   async #probe(aside: Transport, master: string, signal: AbortSignal): Promise<void> {
     const url = master + addresses.version[1];
-    const request = { method: "GET", url, headers: this.#headers, body: undefined };
+    const request = { method: "GET", url, headers: this.#headers, body: undefined, fresh: true };
     const response = await aside({ ...request, signal, silenceMs: silenceMsDefault });
     if (response.status < 300)
       this.#hasReceipts.set(master, response.header(receiptsHeader) !== undefined);

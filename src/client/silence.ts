@@ -5,12 +5,14 @@
 // other addresses in turn. The first outcome that needs no retry wins, and all other requests are aborted.
 //
 // A silent duplicate is replaced, and its successor gets twice the time. That also serves `fetch`, which cannot be
-// asked for a new connection, but opens one in the place of an aborted one.
+// asked for a new connection, but opens one in the place of an aborted one. Node's transport keeps waiting on the same
+// new connection instead. All calls of a process share one budget of duplicates per address (duplicate-budget.ts).
 //
 // A stream that has begun is not duplicated. It carries heartbeats, and its reader reopens it after `idleMs` of silence.
 
 import type { SkeinError } from "../protocol/errors.ts";
 import { idleMs } from "../protocol/routes/link.ts";
+import { budgetOf, jittered, noteResponse } from "./duplicate-budget.ts";
 import { isRetryable } from "./retry.ts";
 import type { Alarm, RequestOrder, TransportRequest } from "./transport.ts";
 import { atLimit, onAbort, pause } from "./wait.ts";
@@ -40,14 +42,10 @@ interface Plan<T> {
   ) => Promise<T>;
 }
 
-/** An overloaded master is silent too, so a process has at most this many duplicates open per address. */
-export const duplicatesMax = 32;
 const doublingsMax = 5;
 const pauseMsMin = 20;
 const pauseMsMax = 2_000;
 
-/** They expire, because workerd drops the timers and sockets of a finished request without notice. */
-let duplicates: { readonly origin: string; endsAt: number }[] = [];
 /** Creating a signal costs more than sending on a link. Unlike `fetch`, a link leaves no listener on one. */
 let spare: AbortController | undefined;
 
@@ -71,7 +69,11 @@ export class Race<T extends Outcome> implements Alarm {
     this.outcome = new Promise((resolve) => (this.#resolve = resolve));
     const first = plan.send(plan.origin, this.#stop.signal, { order: plan.order, alarm: this });
     const lose = () => this.#decide(first);
-    first.then((outcome) => this.#decide(outcome), lose);
+    const win = (outcome: T) => {
+      if (!this.#over) noteResponse(plan.origin, plan.quietMs);
+      this.#decide(outcome);
+    };
+    first.then(win, lose);
     if (!this.isShared) this.#forget = atLimit({ ms: this.ms }, () => this.ring());
   }
 
@@ -111,15 +113,26 @@ export class Race<T extends Outcome> implements Alarm {
       const targets = isElsewhere ? origins().filter((one) => one !== origin) : [origin];
       const target =
         targets.find((one) => one === last?.details.leader) ?? targets[turn % targets.length];
+      let refilled: Promise<void> | undefined;
       // On another connection, a duplicate could overtake the request that it follows.
-      if (target && !order?.after && hasRoom(target)) {
-        last = await this.#duplicate(target, quietMs * 2 ** Math.min(silences, doublingsMax), over);
-        if (!last) silences++;
+      if (target && !order?.after) {
+        const budget = this.#isLongPoll ? undefined : budgetOf(target);
+        if (budget?.take(quietMs) === false) refilled = budget.refilled;
+        else {
+          const silenceMs = jittered(quietMs * 2 ** Math.min(silences, doublingsMax));
+          last = await this.#duplicate(target, silenceMs, over);
+          if (!last) silences++;
+        }
       }
       // The pause grows with the outage, so it delays a failover only by a fraction.
       const ms = Math.min(pauseMsMin + (performance.now() - began) / 8, pauseMsMax);
-      await pause(ms, over);
+      await Promise.race([pause(ms, over), ...(refilled ? [refilled] : [])]);
     }
+  }
+
+  /** It has outlasted all idle connections, so its duplicate uses the pool, whose size limits it. */
+  get #isLongPoll(): boolean {
+    return this.#plan.expectedMs >= idleMs;
   }
 
   /** Decides the race, or returns the error that needs a retry, or nothing after a silence. */
@@ -129,13 +142,10 @@ export class Race<T extends Outcome> implements Alarm {
     const stop = new AbortController();
     const abort = () => stop.abort();
     const [unlink, forget] = [onAbort(over, abort), atLimit({ ms }, abort)];
-    // A long poll has outlasted all idle connections, so it uses the pool, whose size limits it.
-    const fresh = plan.expectedMs < idleMs;
-    const place = { origin, endsAt: performance.now() + ms };
-    if (fresh) duplicates.push(place);
+    const fresh = !this.#isLongPoll;
     const body = plan.order?.nextBody?.();
     const outcome = await plan.send(origin, stop.signal, { fresh }, body).catch(() => undefined);
-    place.endsAt = 0;
+    if (outcome) noteResponse(origin, plan.quietMs);
     forget();
     if (!outcome || (outcome.error && isRetryable(outcome.error))) {
       unlink();
@@ -150,10 +160,4 @@ export class Race<T extends Outcome> implements Alarm {
     this.#stop = stop;
     return undefined;
   }
-}
-
-function hasRoom(origin: string): boolean {
-  const now = performance.now();
-  duplicates = duplicates.filter(({ endsAt }) => endsAt > now);
-  return duplicates.filter((one) => one.origin === origin).length < duplicatesMax;
 }

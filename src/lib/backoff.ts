@@ -15,3 +15,8 @@ export function backoffMs(
   const ceiling = Math.min(maxMs, firstMs * 2 ** Math.min(tries, 30));
   return Math.ceil(random() * ceiling);
 }
+
+/** A `random` for tries that are so costly that one must never come right after another. */
+export function upperHalf(): number {
+  return (1 + Math.random()) / 2;
+}

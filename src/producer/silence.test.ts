@@ -3,7 +3,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { createClient } from "../client/client.ts";
 import { namedJobsOf } from "../client/named/over-client.ts";
-import { duplicatesMax } from "../client/silence.ts";
 import { fetchTransport } from "../client/transport.ts";
 import { pause } from "../client/wait.ts";
 import { newToken } from "../protocol/access/token.ts";
@@ -15,7 +14,9 @@ const token = newToken(undefined);
 const [a, b, c] = ["https://a.test", "https://b.test", "https://c.test"] as const;
 const never = 1e9;
 
-beforeEach(() => void vi.useFakeTimers());
+let hours = 0;
+// The process remembers silences, so each test begins long after the last.
+beforeEach(() => void vi.useFakeTimers().advanceTimersByTime(++hours * 3_600_000));
 afterEach(() => {
   vi.useRealTimers();
   vi.unstubAllGlobals();
@@ -144,10 +145,21 @@ describe.each<[string, (masters: string[]) => Pick<Producer, "enqueue" | "job">]
     });
   });
 
-  test("sends an overloaded master only a bounded number of duplicates at a time", async () => {
-    const [seen, job] = [network(() => 2_000), jobsOf([a]).job("t", "7")];
-    await ended(Promise.all(Array.from({ length: 100 }, () => job.view())));
-    expect(seen.openMax).toBe(100 + duplicatesMax);
+  const viewAll = () => {
+    const job = jobsOf([a]).job("t", "7");
+    return ended(Promise.all(Array.from({ length: 100 }, () => job.view())));
+  };
+
+  test("sends an overloaded master one duplicate for all calls, and then backs off", async () => {
+    const seen = network(() => 3_000);
+    await viewAll();
+    expect(seen.requests).toBe(102);
+  });
+
+  test("replaces the dead connections of all calls once one duplicate has got a response", async () => {
+    const seen = network((_origin, n) => (n <= 100 ? never : 1));
+    await viewAll();
+    expect(seen.requests).toBe(200);
   });
 });
 

@@ -25,7 +25,7 @@ export interface LeaderLinkOptions
   readonly onOlderCopy: (reason: string) => void;
 }
 
-type OwnPorts = "clock" | "log" | "send" | "close" | "defer" | "position";
+type OwnPorts = "clock" | "log" | "send" | "close" | "isSilent" | "defer" | "position";
 
 export class LeaderLink implements AsyncDisposable {
   readonly sessions: MasterConnections;
@@ -47,6 +47,7 @@ export class LeaderLink implements AsyncDisposable {
         options.onOlderCopy(reason);
         return true;
       },
+      onSilence: () => this.#agent?.silenceChanged(),
       onClosed: (session) => {
         // Whatever broke the session has probably broken the pooled connections too.
         this.http.renew();
@@ -86,6 +87,7 @@ export class LeaderLink implements AsyncDisposable {
       log,
       send: (session, messages) => this.sessions.send(session, messages),
       close: (session, reason) => this.sessions.close(session, reason),
+      isSilent: (session) => this.sessions.isSilent(session),
       defer: (fire) => void setImmediate(fire),
       position: () => seen.position,
     });

@@ -1,12 +1,16 @@
 // The look-up: from the URL of a database to the masters' addresses and a derived token (D22).
 //
 // - The cluster's own token stays in this process, on a private network too. It only signs and derives.
+// - A silent master gets the full time of a dial, unless the database names other masters meanwhile.
 // - Nothing depends on this machine's clock.
 // - An error is `unreachable`, and so transient, if it can be fixed at the masters or their router.
 
 import { Caller } from "../../client/calls.ts";
 import type { TransportResponse } from "../../client/transport.ts";
+import { delay } from "../../lib/abort.ts";
+import { backoffMs, upperHalf } from "../../lib/backoff.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
+import { dialMs } from "../../lib/tls/opening.ts";
 import { httpTransportBy } from "../../link/http-transport.ts";
 import { derivedPath, signatureHeader, type Generations } from "../../master/access/derivation.ts";
 import { readPublished, type Published } from "../../master/access/published.ts";
@@ -35,17 +39,19 @@ const privateRetryMs = 3_000;
 const publicRetryMs = 10_000;
 /** How much longer the last try may take. */
 const responseMs = 5_000;
+/** A new leader waits 15 s for a worker before it gives that worker's jobs to others, so the limit is well below that. */
+const rereadBackoff = { firstMs: 2_000, maxMs: 4_000 };
 /** The generation that is due changes with the hour, and with a revocation. */
 const registrationsMax = 3;
 
 export async function lookUpForApp({ url, app, token }: AppLookUp, env: Environment) {
   const held = parseToken(token ?? "")?.secret;
-  const published = await readPublished({ url, env, awaitsPromotion: true });
-  const visit = await Visit.begin(published, app, env);
-  const { pin, derivation, databaseId } = published;
+  const read = () => readPublished({ url, env, awaitsPromotion: true });
+  const visit = await Visit.begin(read, app, env);
+  const { pin, derivation, databaseId } = visit.published;
   if (held) await visit.confirm();
   const secret = held ?? derivation.secret(app, await visit.register(await visit.read()));
-  return { masters: visit.masters, token: formatToken({ secret, pin }), databaseId };
+  return { masters: visit.published.masters, token: formatToken({ secret, pin }), databaseId };
 }
 
 export interface CliLookUp {
@@ -63,12 +69,13 @@ export async function lookUpForCli(
   const givenToken = () => secretVariable(env, "SKEIN_TOKEN");
   // A running command has reached the primary by this URL before.
   const awaitsPromotion = held !== undefined;
-  const published = await readPublished({ url, env, givenToken, awaitsPromotion });
-  const visit = await Visit.begin(published, undefined, env);
+  const read = () => readPublished({ url, env, givenToken, awaitsPromotion });
+  const visit = await Visit.begin(read, undefined, env);
+  const { published } = visit;
   const accessBy = (generation: string, isPending = false) => {
     const secret = published.derivation.secret(undefined, generation);
     const token = formatToken({ secret, pin: published.pin });
-    return { ...published, masters: visit.masters, token, generation, isPending };
+    return { ...published, token, generation, isPending };
   };
   const found = await visit.read(held);
   if (held !== undefined && found.isRevoked) return accessBy(held);
@@ -84,35 +91,41 @@ export async function lookUpForCli(
 
 /** The requests of one look-up. */
 class Visit {
-  /** The first one has accepted a connection. */
-  readonly masters: readonly string[];
-  readonly #published: Published;
+  /** The first of its masters has accepted a connection. */
+  readonly published: Published;
   readonly #app: string | undefined;
   readonly #dialer: Dialer;
 
   private constructor(published: Published, app: string | undefined, dialer: Dialer) {
-    this.masters = published.masters;
-    this.#published = published;
+    this.published = published;
     this.#app = app;
     this.#dialer = dialer;
   }
 
-  static async begin(published: Published, app: string | undefined, env: Environment) {
-    const dialer = new Dialer({ pin: published.pin });
-    const cluster = { masters: published.masters, dialer, token: "" };
-    const masters = await reach(cluster, { retryMs: 0, env }).catch(explaining(published));
-    return new Visit({ ...published, masters }, app, dialer);
+  static async begin(read: () => Promise<Published>, app: string | undefined, env: Environment) {
+    for (let published = await read(); ;) {
+      const dialer = new Dialer({ pin: published.pin });
+      const cluster = { masters: published.masters, dialer, token: "" };
+      const over = new AbortController();
+      const { signal } = over;
+      const outcome = await Promise.race([
+        reach(cluster, { retryMs: 0, env, signal }).catch(explaining(published)),
+        whenMoved(published, read, signal),
+      ]).finally(() => over.abort());
+      if (Array.isArray(outcome)) return new Visit({ ...published, masters: outcome }, app, dialer);
+      published = outcome;
+    }
   }
 
   read(generation?: string): Promise<Generations> {
-    return this.#send("GET", generation).catch(explaining(this.#published));
+    return this.#send("GET", generation).catch(explaining(this.published));
   }
 
   /** Checks that the masters are those of this database. After a rollback to 0.8.0, only the pin can show that. */
   async confirm(): Promise<void> {
     await this.#send("GET", undefined).catch((error: unknown) => {
       const isOld = error instanceof SkeinError && error.code === "unauthorized";
-      if (!isOld || this.#published.pin === undefined) explaining(this.#published)(error);
+      if (!isOld || this.published.pin === undefined) explaining(this.published)(error);
     });
   }
 
@@ -120,7 +133,7 @@ class Visit {
   async register(first: Generations, retryMs?: number): Promise<string> {
     let found = first;
     for (let tries = 0; found.due !== undefined && tries < registrationsMax; tries++)
-      found = await this.#send("POST", found.due, retryMs).catch(explaining(this.#published));
+      found = await this.#send("POST", found.due, retryMs).catch(explaining(this.published));
     if (found.valid !== undefined) return found.valid;
     throw new SkeinError("unreachable", "The token was revoked while it was being registered.", {
       hint: "Try again.",
@@ -128,7 +141,7 @@ class Visit {
   }
 
   async #send(method: "GET" | "POST", generation: string | undefined, insistMs?: number) {
-    const { derivation, databaseId, isPublic, masters } = this.#published;
+    const { derivation, databaseId, isPublic, masters } = this.published;
     const retryMs = insistMs ?? (isPublic ? publicRetryMs : privateRetryMs);
     const proof = derivation.proof(method, { app: this.#app, databaseId, generation });
     const transport = httpTransportBy(this.#dialer);
@@ -140,7 +153,7 @@ class Visit {
       // A master of this cluster has written it.
       return JSON.parse(body) as Generations;
     };
-    const signal = AbortSignal.timeout(retryMs + responseMs);
+    const signal = AbortSignal.timeout(Math.max(retryMs + responseMs, dialMs));
     try {
       return await caller.call(
         { method, path: derivedPath, isText: true },
@@ -152,6 +165,22 @@ class Visit {
     } finally {
       transport.close();
     }
+  }
+}
+
+/** Resolves when the database names an address that it did not name before. */
+async function whenMoved(
+  { masters }: Published,
+  read: () => Promise<Published>,
+  signal: AbortSignal,
+): Promise<Published> {
+  for (let tries = 0; ; tries++) {
+    await delay(backoffMs(tries, rereadBackoff, upperHalf), signal);
+    const next = await read().catch((error: unknown) => {
+      // The known addresses may work although the database is down. A refused login must not be repeated.
+      if (!(error instanceof SkeinError && error.code === "unreachable")) throw error;
+    });
+    if (next?.masters.some((one) => !masters.includes(one))) return next;
   }
 }
 

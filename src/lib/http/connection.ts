@@ -19,6 +19,8 @@ export class Connection {
   readonly socket: Socket;
   /** When its last call ended, or 0 if it is new. */
   idleSince = 0;
+  /** Its last call was `fresh`, so it is newer than the connections that have fallen silent. */
+  isReplacement = false;
   /** How many of its last responses in a row have said that the server is unavailable. */
   unavailable = 0;
   /** Plain TCP on this machine, where the kernel refuses a byte before the write returns. */

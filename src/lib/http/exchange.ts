@@ -1,6 +1,7 @@
 // Sends one HTTP request on a connection, and receives its response.
 //
 // - An abort fails it immediately, even while it waits for a connection.
+// - An aborted `fresh` request leaves its connection open for the response, so that the next one needs no handshake.
 // - A server may respond before it has read the request. The upload ends with that response.
 // - It closes its connection unless both messages are complete, so no request ever gets the rest of another.
 
@@ -8,6 +9,7 @@ import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 import { setImmediate } from "node:timers";
 import { toError } from "../abort.ts";
+import { dialMs } from "../tls/opening.ts";
 import type { Connection, ConnectionUser } from "./connection.ts";
 import { declaredLength, encodeHead, isStream, wrongLength } from "./request.ts";
 import type { HttpHeaders, HttpRequest, Phase } from "./request.ts";
@@ -30,7 +32,6 @@ export class Exchange implements ConnectionUser {
   isLost = false;
   readonly #request: HttpRequest;
   readonly #body: ResponseBody;
-  readonly #abort = () => this.fail(this.#request.signal?.reason);
   #head = "";
   #resolve: (response: HttpResponse) => void = () => {};
   #reject: (error: Error) => void = () => {};
@@ -40,6 +41,7 @@ export class Exchange implements ConnectionUser {
   #silenceMs: number | undefined;
   #isWritten = false;
   #awaitsSource = false;
+  #isAbandoned = false;
 
   constructor(request: HttpRequest, host: string) {
     const { body, signal } = request;
@@ -86,6 +88,15 @@ export class Exchange implements ConnectionUser {
     this.#reject(error);
   }
 
+  readonly #abort = (): void => {
+    const { fresh, signal } = this.#request;
+    if (!fresh || this.#phase !== "head") return this.fail(signal?.reason);
+    this.#isAbandoned = true;
+    this.#silenceMs = dialMs;
+    this.#connection?.socket.setTimeout(dialMs).unref();
+    this.#reject(toError(signal?.reason));
+  };
+
   resume(): void {
     this.#connection?.socket.resume();
   }
@@ -94,6 +105,8 @@ export class Exchange implements ConnectionUser {
     const connection = this.#connection;
     if (!connection) return;
     const source = this.#request.body;
+    // It may be a stream, which nobody would read.
+    if (this.#isAbandoned && head && !isComplete) return this.fail(this.#request.signal?.reason);
     if (head?.status === 101) return this.#upgrade(connection, head, rest);
     const mayUpload = this.#phase === "continue" && interim?.some(({ status }) => status === 100);
     if (mayUpload && !isComplete && isStream(source)) void this.#upload(connection, source);

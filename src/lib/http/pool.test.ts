@@ -263,19 +263,38 @@ test.each([false, true])("abandoned requests cause few handshakes (fresh: %s)", 
   }
   for (const { open } of dials) open();
   await vi.waitUntil(() => !pool.isBusy, 10_000);
-  expect(dials).toHaveLength(8);
+  expect(dials).toHaveLength(fresh ? 1 : 8);
 });
 
-test("requests that wait to connect time out with the dial before them, and later ones try again", async () => {
+test("all requests after a silence wait for one new connection, even if its request is abandoned", async () => {
+  const { text, sockets, server } = await poolTo(
+    ({ url }, response) => url === "/" && response.end(),
+  );
+  await text();
+  const controller = new AbortController();
+  const abandoned = text({ path: "/held", fresh: true, signal: controller.signal });
+  const [, held] = await once(server, "request");
+  controller.abort(new Error("enough"));
+  await expect(abandoned).rejects.toThrow("enough");
+  const next = text({ fresh: true });
+  await text();
+  expect(sockets.map(({ destroyed }) => destroyed)).toEqual([false, false]);
+  held.end();
+  await next;
+  expect(sockets.map(({ destroyed }) => destroyed)).toEqual([true, false]);
+});
+
+test("requests that wait to connect time out with the dial before them, and later ones share one dial", async () => {
   const { dials, send } = await poolOfSlowDials();
   const sent = Array.from({ length: 100 }, () => send());
   expect(dials).toHaveLength(8);
   const timeout = Object.assign(new Error("no response"), { code: "ETIMEDOUT" });
   for (const { fail } of dials.splice(0)) fail(timeout);
   expect(new Set(await Promise.all(sent))).toEqual(new Set(["no response"]));
-  const later = send();
+  const later = [send(), send()];
+  expect(dials).toHaveLength(1);
   dials[0]?.open();
-  expect(await later).toBe(200);
+  expect(await later[0]).toBe(200);
 });
 
 test("a handshake that is reset fails only its own request", async () => {

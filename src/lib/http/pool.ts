@@ -8,9 +8,9 @@
 // - A router may tie a connection to one instance, so a connection that stays unavailable is replaced.
 // - A router may forget an idle connection without a word to either side. So none is used after `idleMs`, or after
 //   another one to the same origin was lost.
-// - A handshake costs a master far more than a request. So only a few run at once, or the retries that an overload
-//   causes would prolong it.
-// - Idle connections do not keep the process alive, so a pool need not be closed.
+// - A handshake costs a master far more than a request, so the retries that an overload causes could prolong it (I15).
+//   All requests that follow a silence wait for one new connection, and the old ones stay until that has responded.
+// - Only a request that is awaited keeps the process alive, so a pool need not be closed.
 
 import { setMaxListeners } from "node:events";
 import { delay } from "../abort.ts";
@@ -38,8 +38,13 @@ interface PoolOptions {
 interface Origin {
   readonly url: URL;
   readonly permits: Semaphore;
-  readonly dials: Semaphore;
+  dials: Semaphore;
+  /** The error of the last dial that timed out, until one succeeds. */
   lastTimeout?: unknown;
+  /** Held by the `fresh` request whose new connection has yet to respond. */
+  readonly replacing: Semaphore;
+  /** When a `fresh` request last got a response. */
+  replacedAt: number;
   /** The newest is last and is taken first, so that a surplus grows old and closes. */
   readonly idle: Connection[];
   isRetired: boolean;
@@ -50,8 +55,12 @@ const headBytesMax = 256 * 1024;
 /** A router that chooses between two instances at random misses the leader this often once in 2,000 requests. */
 const resendsMax = 10;
 const resendMsMax = 200;
-/** The connections to one origin that may be opening at once. */
+/** The connections to one origin that may be opening at once. After a timeout, it is one. */
 const dialsMax = 8;
+/** For this long after a new connection has responded, the silence is blamed on the old ones, and not on the master. */
+const replacedMs = 1_000;
+/** The longest delay of a timer. */
+const foreverMs = 2 ** 31 - 1;
 /** The second is the timeout of address resolution on a local network. */
 const dialTimeoutCodes = ["ETIMEDOUT", "EHOSTUNREACH"];
 /** After one such response, a router that chooses per request needs no new handshake. */
@@ -97,11 +106,34 @@ export class HttpPool {
     const exchange = new Exchange(request, origin.url.host);
     if (this.isClosed) exchange.fail(this.#closing.signal.reason);
     this.#open.add(exchange);
-    if (request.fresh) {
-      dropIdle(origin);
-      void this.#run(origin, request, exchange);
-    } else void origin.permits.run(() => this.#run(origin, request, exchange));
-    return await exchange.response;
+    if (request.fresh) void origin.replacing.run(() => this.#replace(origin, request, exchange));
+    else void origin.permits.run(() => this.#run(origin, request, exchange));
+    // It may be waiting for a dial or behind an abandoned request, and neither keeps the process alive.
+    const keepAlive = setTimeout(() => {}, foreverMs);
+    try {
+      return await exchange.response;
+    } finally {
+      clearTimeout(keepAlive);
+    }
+  }
+
+  /** Runs a `fresh` request, and resolves when the next may open a connection. */
+  #replace(origin: Origin, request: HttpRequest, exchange: Exchange): Promise<void> {
+    return new Promise((admitNext) => {
+      if (performance.now() - origin.replacedAt < replacedMs) admitNext();
+      const onResponse = () => {
+        origin.replacedAt = performance.now();
+        dropIdle(origin, ({ isReplacement }) => !isReplacement);
+        admitNext();
+      };
+      // The caller gets the error.
+      exchange.response.then(onResponse, () => {});
+      const onConnection = ({ idleSince, socket }: Connection) => {
+        // A reused connection may be dead too, and a router may choose another master for the next one.
+        if (idleSince !== 0 || unpinnedSockets.has(socket)) admitNext();
+      };
+      void this.#run(origin, request, exchange, onConnection).then(admitNext);
+    });
   }
 
   /** Sends further requests on new connections. Those in flight continue, because they may merely be slow. */
@@ -123,24 +155,38 @@ export class HttpPool {
   #originOf(name: string): Origin {
     const known = this.#origins.get(name);
     if (known) return known;
-    const permits = new Semaphore(this.#options.connectionsMax ?? Infinity);
-    const dials = new Semaphore(dialsMax);
-    const origin = { url: new URL(name), permits, dials, idle: [], isRetired: false };
+    const origin = {
+      url: new URL(name),
+      permits: new Semaphore(this.#options.connectionsMax ?? Infinity),
+      dials: new Semaphore(dialsMax),
+      replacing: new Semaphore(1),
+      replacedAt: -Infinity,
+      idle: [],
+      isRetired: false,
+    };
     this.#origins.set(name, origin);
     return origin;
   }
 
   /** Never rejects. */
-  async #run(origin: Origin, request: HttpRequest, exchange: Exchange): Promise<void> {
+  async #run(
+    origin: Origin,
+    request: HttpRequest,
+    exchange: Exchange,
+    onConnection?: (connection: Connection) => void,
+  ): Promise<void> {
     try {
       if (exchange.isOver) return;
       // A dial outlives an aborted request, so that a retry on a slow network finds the connection open.
-      const open = () => connect(this.#dialer, origin.url, this.#closing.signal);
-      let connection = this.#takeIdle(origin) ?? (await this.#dialInTurn(origin, exchange, open));
+      const open = () => connect(this.#dialer, origin.url, this.#closing.signal, true);
+      const reuse = () => this.#takeIdle(origin, request);
+      let connection = reuse() ?? (await dialInTurn(origin, exchange, reuse, open));
       if (!connection) return;
+      onConnection?.(connection);
       connection.socket.ref();
       if (mayExposeOwnToken(request, connection))
         connection = await ruleOutProxy(request, connection, open);
+      connection.isReplacement = request.fresh === true;
       await exchange.run(connection);
       if (exchange.isLost) dropIdle(origin);
       this.#keep(origin, connection);
@@ -152,31 +198,15 @@ export class HttpPool {
     }
   }
 
-  /** Returns nothing if the request has ended while it waited. */
-  #dialInTurn(origin: Origin, exchange: Exchange, open: () => Promise<Connection>) {
-    const timeoutBefore = origin.lastTimeout;
-    return origin.dials.run(async () => {
-      if (exchange.isOver) return undefined;
-      const idle = this.#takeIdle(origin);
-      if (idle) return idle;
-      // Otherwise the last request to a lost machine would wait for the timeouts of all the others.
-      if (origin.lastTimeout !== timeoutBefore) throw origin.lastTimeout;
-      try {
-        return await open();
-      } catch (error) {
-        if (dialTimeoutCodes.includes(Object(error).code)) origin.lastTimeout = error;
-        throw error;
-      }
-    });
-  }
-
   /** The wall clock also advances while a serverless function is frozen, when no timer fires. */
-  #takeIdle({ idle }: Origin): Connection | undefined {
-    for (let one = idle.pop(); one; one = idle.pop()) {
+  #takeIdle({ idle }: Origin, { fresh }: HttpRequest): Connection | undefined {
+    for (;;) {
+      const at = idle.findLastIndex(({ isReplacement }) => isReplacement || !fresh);
+      const [one] = at < 0 ? [] : idle.splice(at, 1);
+      if (!one) return undefined;
       if (one.isUsable && Math.abs(Date.now() - one.idleSince) < this.#options.idleMs) return one;
       one.destroy();
     }
-    return undefined;
   }
 
   #keep({ idle, isRetired }: Origin, connection: Connection): void {
@@ -188,12 +218,44 @@ export class HttpPool {
   }
 }
 
-async function connect(dialer: Dials, url: URL, signal?: AbortSignal): Promise<Connection> {
-  return new Connection(await dialer.dial(url, signal), headBytesMax);
+/** Returns nothing if the request has ended while it waited. */
+function dialInTurn(
+  origin: Origin,
+  exchange: Exchange,
+  reuse: () => Connection | undefined,
+  open: () => Promise<Connection>,
+): Promise<Connection | undefined> {
+  const timeoutBefore = origin.lastTimeout;
+  const setTimedOut = (error: unknown) => {
+    if (!error !== !origin.lastTimeout) origin.dials = new Semaphore(error ? 1 : dialsMax);
+    origin.lastTimeout = error;
+  };
+  return origin.dials.run(async () => {
+    if (exchange.isOver) return undefined;
+    const idle = reuse();
+    if (idle) return idle;
+    // Otherwise the last request to a lost machine would wait for the timeouts of all the others.
+    if (origin.lastTimeout && origin.lastTimeout !== timeoutBefore) throw origin.lastTimeout;
+    try {
+      const connection = await open();
+      setTimedOut(undefined);
+      return connection;
+    } catch (error) {
+      if (dialTimeoutCodes.includes(Object(error).code)) setTimedOut(error);
+      throw error;
+    }
+  });
 }
 
-function dropIdle({ idle }: Origin): void {
-  for (const connection of idle.splice(0)) connection.destroy();
+async function connect(dialer: Dials, ...dial: Parameters<Dials["dial"]>): Promise<Connection> {
+  return new Connection(await dialer.dial(...dial), headBytesMax);
+}
+
+function dropIdle({ idle }: Origin, isDropped = (_: Connection) => true): void {
+  for (const connection of idle.splice(0)) {
+    if (isDropped(connection)) connection.destroy();
+    else idle.push(connection);
+  }
 }
 
 /** Sends a request on a connection of its own, which closes after the response unless it is upgraded. */

@@ -18,7 +18,7 @@ export interface HttpRequest {
   readonly silenceMs?: number;
   /** Overrides `silenceMs` for single phases. */
   readonly silenceMsIn?: Readonly<Partial<Record<Phase, number>>>;
-  /** Sends it on a new connection, even beyond the pool's limit, and closes the origin's idle ones. */
+  /** It follows a silence, so it avoids the connections that were open before, even beyond the pool's limit. */
   readonly fresh?: boolean | undefined;
   /** Called before the first byte is written. Until then, nobody can have seen the request. It disables resends. */
   readonly onSend?: () => void;

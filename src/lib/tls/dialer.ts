@@ -46,8 +46,8 @@ export class Dialer {
   }
 
   /** @throws DialRefused if the other side must not get the token; otherwise the socket's own error */
-  async dial(target: Target, signal?: AbortSignal): Promise<Socket> {
-    const endpoint = endpointOf(target, signal);
+  async dial(target: Target, signal?: AbortSignal, isBackground = false): Promise<Socket> {
+    const endpoint = { ...endpointOf(target, signal), isBackground };
     const trusted = this.#trusted;
     if (!isSecure(target) && trusted.pin === undefined) return dialPlain(endpoint);
     // TLS is loaded on demand, so that a command on a cluster without it starts no slower.

@@ -8,6 +8,8 @@ export interface Endpoint {
   /** Host and port, for messages. */
   readonly name: string;
   readonly signal: AbortSignal | undefined;
+  /** The dial does not keep the process alive. */
+  readonly isBackground?: boolean;
 }
 
 export type Target = Readonly<Pick<URL, "protocol" | "hostname" | "port">>;
@@ -46,7 +48,13 @@ function silenceError(ms: number, wasOpen: boolean): Error {
   return Object.assign(new Error(message), { code: "ETIMEDOUT", wasOpen });
 }
 
-const openMs = 5_000;
+/**
+ * The time for one attempt to connect. A handshake takes several turns of a master's event loop, so a shorter limit
+ * would make a starved master spend its CPU on connections that their clients have abandoned (I15).
+ */
+export const dialMs = 20_000;
+/** The kernel accepts connections however slow its process is, so a dial that ends here has cost the master nothing. */
+const acceptMs = 5_000;
 /** Probes keep an idle connection in the tables of firewalls and NAT routers. */
 const keepAliveMs = 15_000;
 
@@ -74,20 +82,25 @@ export function unmocked<S extends Socket>(open: () => S): S {
 export function whenConnected<S extends Socket>(
   socket: S,
   event: "connect" | "secureConnect",
-  { signal }: Endpoint,
+  { signal, isBackground }: Endpoint,
 ): Promise<S> {
   return new Promise((resolve, reject) => {
-    let lastLook: NodeJS.Immediate | undefined;
+    const lastLooks: NodeJS.Immediate[] = [];
     // If this process was paused, the reply may be waiting. It is read before the immediate runs.
-    const timer = setTimeout(() => (lastLook = setImmediate(timeOut)), openMs);
-    const timeOut = () => socket.destroy(silenceError(openMs, !socket.connecting));
+    const after = (ms: number, look: () => void) =>
+      setTimeout(() => lastLooks.push(setImmediate(look)), ms).unref();
+    const timers = [
+      after(acceptMs, () => socket.connecting && socket.destroy(silenceError(acceptMs, false))),
+      after(dialMs, () => socket.destroy(silenceError(dialMs, true))),
+    ];
+    if (isBackground) socket.unref();
     const abort = () => {
       const error = new Error("the connection is no longer needed");
       socket.destroy(Object.assign(error, { code: "ECONNABORTED" }));
     };
     const settle = () => {
-      clearTimeout(timer);
-      clearImmediate(lastLook);
+      for (const timer of timers) clearTimeout(timer);
+      for (const look of lastLooks) clearImmediate(look);
       signal?.removeEventListener("abort", abort);
     };
     // This listener stays, so that an error cannot end the process before the socket's user adds one.
@@ -97,7 +110,7 @@ export function whenConnected<S extends Socket>(
     });
     socket.once(event, () => {
       settle();
-      resolve(socket.setNoDelay(true).setKeepAlive(true, keepAliveMs));
+      resolve(socket.ref().setNoDelay(true).setKeepAlive(true, keepAliveMs));
     });
     if (signal?.aborted) abort();
     else signal?.addEventListener("abort", abort);

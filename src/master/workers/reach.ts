@@ -94,7 +94,7 @@ export class Reach {
   }
 }
 
-/** A worker registers only in response to the leader, and closes a session on which it hears nothing. */
+/** A worker registers only in response to the leader, and stops sending when it hears nothing. */
 function isTwoWay({ phase, openedAt, heardAt }: WorkerSession, now: number): boolean {
   if (phase === "closed" || now - heardAt > limits.suspectAfterMs) return false;
   return phase !== "greeted" || heardAt - openedAt > limits.suspectAfterMs;

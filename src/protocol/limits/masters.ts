@@ -82,10 +82,10 @@ export const masterLimits = {
   peerDialMs: 300,
   /**
    * With `--listen`, how long a connection can stay open without sending a request, so that unauthenticated clients
-   * cannot exhaust connections.
+   * cannot exhaust connections. A client gives a slow master as long to complete a handshake.
    * @reached The connection is closed.
    */
-  silentConnectionMs: 10_000,
+  silentConnectionMs: 20_000,
   /**
    * Maximum number of connections to a master's port. It exceeds the sum of `viewersMax` and `taskStreamsMax`, so
    * that readers of streams leave connections for workers and other clients.

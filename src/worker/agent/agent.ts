@@ -55,6 +55,8 @@ export interface AgentPorts {
   readonly send: (session: SessionNumber, messages: readonly WorkerMessage[]) => void;
   /** Closes a session after an invalid order. The worker then reconnects and registers again. */
   readonly close: (session: SessionNumber, reason: string) => void;
+  /** Whether the session is open, but its master does not respond. */
+  readonly isSilent?: (session: SessionNumber) => boolean;
   /** Calls `fire` after the pending events, so that the outcomes of one turn share a report. */
   readonly defer: (fire: () => void) => void;
   readonly position: () => JournalPosition | null;
@@ -105,7 +107,7 @@ export class Agent {
         // A hosted worker has no disk, so all of its outcomes exist only here.
         keepsResults: this.#reports.namesPayloads || info.hosted !== undefined,
         keepsBlobs: ports.blobs?.delaysDrain ?? false,
-        hasLeader: this.#leader !== undefined,
+        hasLeader: this.#leader !== undefined && !ports.isSilent?.(this.#leader),
         hasReplicas: this.#attempts.replicas.count > 0,
         owesFollowUps: ports.stepping?.owesFollowUps ?? false,
         isAppStopping: ports.stepping?.isAppStopping ?? false,
@@ -160,6 +162,11 @@ export class Agent {
     this.#outbox.end();
     this.#hints.end();
     this.#leaving.check();
+  }
+
+  /** Call this when the result of `AgentPorts.isSilent` has changed. A drain does not wait for a silent leader. */
+  silenceChanged(): void {
+    if (!this.#ended) this.#leaving.check();
   }
 
   /** Handles the messages of one frame, in order. */

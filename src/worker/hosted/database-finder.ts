@@ -9,7 +9,7 @@
 import type { Transport } from "../../client/transport.ts";
 import { delay, unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
-import { backoffMs } from "../../lib/backoff.ts";
+import { backoffMs, upperHalf } from "../../lib/backoff.ts";
 import { shownUrl } from "../../lib/journal-file.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { plainTransport, type ClusterFinder, type FinderHost } from "./cluster-finder.ts";
@@ -175,11 +175,6 @@ function isRepeated(error: Error, last: Error | undefined): boolean {
 /** Most applications log only the message of a `problem`. */
 function withRemedy(error: Error): string {
   return error instanceof SkeinError ? `${error.message} ${error.hint}` : error.message;
-}
-
-/** Full jitter would sometimes start one process right after another. */
-function upperHalf(): number {
-  return (1 + Math.random()) / 2;
 }
 
 function textOf({ masters, token, databaseId }: ClusterAccess): string {

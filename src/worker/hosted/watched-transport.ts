@@ -1,13 +1,15 @@
 // The transport of `worker.jobs` for masters that may move. It notices when all of their addresses have failed.
 //
 // A failed or silent request proves little, because a connection may be stale, and a master may be waiting for its
-// database. So such a request only starts a check, which asks every address for the token's name on a new connection.
+// database. So such a request only starts a check, which asks every address for the token's name on a connection of its own.
+// A probe that is given up leaves that connection open for the next (lib/http/pool.ts).
 // Masters that respond but stay unavailable count as failed too, because they may not know of their successor.
 
 import { addresses } from "../../client/paths.ts";
 import { asRefusal } from "../../client/transport.ts";
 import type { Transport, TransportRequest, TransportResponse } from "../../client/transport.ts";
 import { atLimit } from "../../client/wait.ts";
+import { backoffMs, upperHalf } from "../../lib/backoff.ts";
 import type { NodeTransport } from "../../link/node-transport.ts";
 import type { Problem } from "../../protocol/errors.ts";
 import type { ClusterAccess } from "./thread-wire.ts";
@@ -18,7 +20,8 @@ type Verdict = "ours" | "failed" | "tokenUnknown";
 const probeMs = 2_000;
 /** Longer than an election among healthy masters. */
 const unavailableMsMax = 3_000;
-const checkPauseMs = 500;
+/** The pause after a check grows while the checks find a master that is merely slow. */
+const checkBackoff = { firstMs: 500, maxMs: 4_000 };
 /** With these, a router refuses one request, and the client knows what to do. */
 export const routerStatuses: ReadonlySet<number> = new Set([413, 429]);
 
@@ -27,7 +30,9 @@ export class WatchedTransport {
   readonly #access: ClusterAccess;
   readonly #inner: NodeTransport;
   readonly #onAllFailed: OnAllFailed;
-  #checksFrom = -Infinity;
+  #checkedAt = -Infinity;
+  /** The recent checks in a row that have found a master. */
+  #falseAlarms = 0;
   /** The time of the first 503 since a master last decided a change. */
   #unavailableSince: number | undefined;
 
@@ -47,7 +52,7 @@ export class WatchedTransport {
   /** A stranger's refusal becomes a plain error, so the client retries as it does after a failed connection. */
   async #send(request: TransportRequest): Promise<TransportResponse> {
     // Only the duplicates of a silent request have no alarm.
-    if (!request.alarm) void this.#check();
+    if (!request.alarm) void this.#check(this.#falseAlarms);
     try {
       const response = await this.#inner.transport(request);
       const { status } = response;
@@ -58,7 +63,7 @@ export class WatchedTransport {
       if (verdictOn(text) === "ours") return { ...response, text: async () => text };
       throw new Error(`status ${status} came from no master that knows this token`);
     } catch (error) {
-      if (!request.signal?.aborted) void this.#check();
+      if (!request.signal?.aborted) void this.#check(0);
       const refusal = asRefusal(error);
       throw refusal ? new Error(refusal.message) : error;
     }
@@ -70,20 +75,25 @@ export class WatchedTransport {
     if (now - this.#unavailableSince > unavailableMsMax) void this.#onAllFailed(false);
   }
 
-  async #check(): Promise<void> {
-    if (performance.now() < this.#checksFrom) return;
-    this.#checksFrom = Infinity;
+  async #check(tries: number): Promise<void> {
+    const restedMs = performance.now() - this.#checkedAt;
+    if (restedMs < backoffMs(tries, checkBackoff, upperHalf)) return;
+    if (restedMs > 2 * checkBackoff.maxMs) this.#falseAlarms = 0;
+    this.#checkedAt = Infinity;
     const verdicts = await Promise.all(this.#access.masters.map((one) => this.#probe(one)));
-    if (!verdicts.includes("ours")) await this.#onAllFailed(verdicts.includes("tokenUnknown"));
-    this.#checksFrom = performance.now() + checkPauseMs;
+    const isFound = verdicts.includes("ours");
+    this.#falseAlarms = isFound ? this.#falseAlarms + 1 : 0;
+    if (!isFound) await this.#onAllFailed(verdicts.includes("tokenUnknown"));
+    this.#checkedAt = performance.now();
   }
 
   async #probe(master: string): Promise<Verdict> {
     const [method, path] = addresses.whoami;
+    const { transport } = this.#inner;
     const over = new AbortController();
     const forget = atLimit({ ms: probeMs }, () => over.abort());
     try {
-      const response = await this.#inner.transport({
+      const response = await (transport.aside ?? transport)({
         method,
         url: master + path,
         headers: { authorization: `Bearer ${this.#access.token}` },

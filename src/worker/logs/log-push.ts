@@ -46,6 +46,8 @@ export class LogPush implements AsyncDisposable {
         },
         body,
         signal: AbortSignal.timeout(answerMs),
+        // The retries at a slow master then share one connection.
+        fresh: true,
       });
       const text = (await answer.text()).slice(0, 500);
       if (statusCode < 300) return { kind: "stored", afterMs: afterMsOf(text) };

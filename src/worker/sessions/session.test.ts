@@ -3,14 +3,14 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createServer } from "node:tls";
 import { encode } from "@msgpack/msgpack";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { type Clock, systemClock } from "../../lib/clock.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
 import { certificateFor, newKey } from "../../lib/tls/certificate.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { newToken, parseToken } from "../../protocol/access/token.ts";
-import type { MasterMessage, WorkerReport } from "../../protocol/messages.ts";
+import type { MasterMessage, MasterWelcome, WorkerReport } from "../../protocol/messages.ts";
 import { FakeMaster } from "./master.fixture.ts";
 import type { SessionRefusal, WorkerIdentity } from "./session.ts";
 import { MasterConnections } from "./sessions.ts";
@@ -214,12 +214,69 @@ test("the loss of one master ends the backoff from another, which is dialled onl
   expect(standby.sockets).toHaveLength(2);
 });
 
-test("a silent master is given up and dialled again", async () => {
-  await using master = await FakeMaster.start();
-  master.greet = () => [master.welcome({ suspectAfterMs: 300 })];
-  using side = new Side([master.url]);
+/** A session whose master has been silent for long enough that a second one awaits its welcome. */
+async function silenced(master: FakeMaster, welcome: Partial<MasterWelcome> = {}) {
+  master.greet = () => [master.welcome(welcome), { kind: "lead", term: 1 }];
+  const clock = new HandClock();
+  const side = new Side([master.url], null, clock);
+  onTestFinished(() => side[Symbol.dispose]());
+  await master.until(() => side.messages.length === 1);
+  master.greet = undefined;
+  clock.pass(3_250);
   await master.until(() => master.ofKind("hello").length === 2);
-  expect(side.closed).toHaveLength(1);
+  const [old, next] = master.sockets;
+  if (!old || !next) throw new Error("no socket");
+  return { side, clock, old, next };
+}
+
+test("a silent session stays until its replacement is welcomed, which may take 20 s", async () => {
+  await using master = await FakeMaster.start();
+  const { side, clock, old, next } = await silenced(master);
+  clock.pass(19_500);
+  expect([side.closed, side.sessions.isCutOff]).toEqual([[], true]);
+  master.send(next, master.welcome(), { kind: "lead", term: 1 });
+  await once(old, "close");
+  expect([side.closed, side.last, side.sessions.isCutOff]).toEqual([[1], 2, false]);
+  expect(master.sockets).toHaveLength(2);
+});
+
+test("a silent session sends nothing until it recovers, and its replacement is then dropped", async () => {
+  await using master = await FakeMaster.start();
+  const { side, old, next } = await silenced(master);
+  side.sessions.send(1, [{ kind: "goodbye", reason: "a" }]);
+  await master.until(() => side.sessions.bufferedBytes(1) > 0);
+  expect([master.ofKind("goodbye"), side.sessions.openUrls(1)]).toEqual([[], []]);
+  master.send(old);
+  await Promise.all([once(next, "close"), master.until(() => master.ofKind("goodbye").length > 0)]);
+  expect([side.closed, side.sessions.openUrls(1)]).toEqual([[], [master.url]]);
+});
+
+test.for([
+  ["are obeyed once the master acknowledges a new frame", true],
+  ["are dropped if the master has closed the session", false],
+] as const)("orders that arrive after a long silence %s", async ([, isAlive]) => {
+  await using master = await FakeMaster.start();
+  const { side, clock, old, next } = await silenced(master);
+  clock.pass(15_000);
+  master.send(old, { kind: "lead", term: 2 });
+  await once(next, "close");
+  expect(side.messages).toHaveLength(1);
+  const sent = () => master.frames.at(-1)?.[0] ?? 0;
+  await master.until(() => master.frames.at(-1)?.[1] === 1 && sent() > 15);
+  if (isAlive) old.send(encode([3, sent(), []]));
+  old.close();
+  await master.until(() => side.closed.length > 0);
+  expect(side.messages).toHaveLength(isAlive ? 2 : 1);
+});
+
+test("behind a router, a silent dial stays open while another may reach the next leader", async () => {
+  await using master = await FakeMaster.start();
+  const { side, clock, next } = await silenced(master, { masters: [] });
+  master.greet = () => [master.welcome({ masters: [] }), { kind: "lead", term: 2 }];
+  clock.pass(4_000);
+  await once(next, "close");
+  expect(side.messages.at(-1)).toEqual({ kind: "lead", term: 2 });
+  expect(master.sockets).toHaveLength(3);
 });
 
 test.each([
@@ -457,7 +514,7 @@ test("a frame that trickles in for longer than the timeout does not end the sess
     await sleep(5);
     clock.pass(250);
   }
-  expect(side.closed).toEqual([]);
+  expect([side.closed, side.warnings]).toEqual([[], []]);
 });
 
 test("a worker whose own token is unknown says so once and keeps asking, until the token is ended", async () => {
@@ -507,7 +564,7 @@ test("an idle session wakes the worker once per second, and still notices silenc
   await master.until(() => side.messages.length > 0);
   clock.pass(2_000);
   expect(clock.wakeUps).toBeLessThanOrEqual(3);
-  expect(side.closed).toEqual([]);
+  expect(side.warnings).toEqual([]);
   clock.pass(1_250);
-  expect(side.closed).toHaveLength(1);
+  expect(side.warnings).toEqual([expect.stringContaining("not responding")]);
 });

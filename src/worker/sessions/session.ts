@@ -3,8 +3,11 @@
 // - Both sides number their frames without gaps. An out-of-order frame closes the connection, so the stream
 //   has no losses or duplicates.
 // - A frame is sent at least once per second and acknowledges the last frame received (W4).
-// - The worker closes the connection after `suspectAfterMs` of silence, as the master does. Time during which
-//   this process was stalled does not count.
+// - After `suspectAfterMs` without data, the connection is silent. It stays open, because its master may merely be
+//   slow. Time during which this process was stalled does not count.
+// - A silent session holds back what it sends. If only the master's frames are lost, the master must notice that too.
+// - After a long silence, messages wait until the master has acknowledged a new frame. It may have declared this
+//   worker lost, and given the orders that arrive late to another.
 // - `onEnd` is called exactly once, and no callback follows it.
 
 import type { Socket } from "node:net";
@@ -14,7 +17,7 @@ import { Deadline } from "../../lib/deadline.ts";
 import { closeCodes } from "../../lib/http/close-codes.ts";
 import { openWebSocket, type Upgrade } from "../../lib/http/web-socket.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
-import { DialRefused } from "../../lib/tls/opening.ts";
+import { dialMs, DialRefused } from "../../lib/tls/opening.ts";
 import { fromProblem, type SkeinError } from "../../protocol/errors.ts";
 import type { Incarnation, WorkerId } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -75,6 +78,8 @@ export interface MasterConnectionOptions {
   /** Called with the master's welcome. Returning an outcome closes the connection. */
   readonly onWelcome: (welcome: MasterWelcome) => ConnectionOutcome | undefined;
   readonly onMessages: (messages: readonly MasterMessage[]) => void;
+  /** Called when the connection or its dial falls silent, and with false when data arrives after that. */
+  readonly onSilence: (isSilent: boolean) => void;
   readonly onEnd: (outcome: ConnectionOutcome) => void;
 }
 
@@ -83,6 +88,8 @@ const pingMs = 1_000;
 const checkMs = 250;
 /** A frame that may be older than this counts as delayed. It is half the silence that makes a worker suspect. */
 const promptMs = 1.5 * pingMs;
+/** A silent session ends after this long even without a replacement, so that its messages cannot pile up. */
+const silentMsMax = 3 * dialMs;
 /** Messages are packed into frames of about this size. */
 const frameBytes = 1024 * 1024;
 /** A master that leaves this many bytes unread is treated as lost. */
@@ -102,11 +109,15 @@ export class MasterConnection {
   /** When the last acknowledged frame and those after it were sent. The wall clock also runs while a machine sleeps. */
   readonly #sentWalls: number[] = [];
   #welcomed = false;
+  /** When data last arrived, if the connection is silent. */
+  #silentSince: number | undefined;
+  /** The messages that wait for the acknowledgement of a frame. */
+  #held: { readonly untilAck: number; readonly messages: MasterMessage[] } | undefined;
   #ended = false;
   #heardAt: number;
   #spokeAt: number;
   #suspectAfterMs: number = limits.suspectAfterMs;
-  #promptMs = promptMs;
+  #lostAfterMs: number = limits.lostAfterMs;
   readonly #checks: Deadline;
 
   constructor(options: MasterConnectionOptions) {
@@ -189,14 +200,20 @@ export class MasterConnection {
     if (this.#ended) return;
     this.#heardAt = this.#o.clock.now();
     this.#readMore();
+    this.#setSilent(false);
     try {
       if (!isBinary || !(data instanceof Uint8Array)) throw new FrameError("not a binary frame");
-      const [n, , messages] = decodeFrame(data, (ack) => this.#promptArrival(ack));
+      const [n, ack, messages] = decodeFrame(data, (one) => this.#promptArrival(one));
       if (n !== this.#received + 1) {
         throw new FrameError(`frame ${n} after frame ${this.#received}`);
       }
       this.#received = n;
-      this.#take(messages);
+      const held = this.#held;
+      if (!held) return this.#take(messages);
+      held.messages.push(...messages);
+      if (ack < held.untilAck) return;
+      this.#held = undefined;
+      this.#take(held.messages);
     } catch (error) {
       if (!(error instanceof FrameError)) throw error;
       this.#end({ kind: "lost", reason: `the master sent an invalid frame: ${error.message}` });
@@ -212,7 +229,7 @@ export class MasterConnection {
     this.#sentWalls.splice(0, this.#sentWalls.length - unacknowledged - 1);
     const wall = this.#o.clock.wall();
     const ageMs = wall - (this.#sentWalls.at(-unacknowledged - 1) ?? -Infinity);
-    return ageMs >= 0 && ageMs <= this.#promptMs ? wall : undefined;
+    return ageMs >= 0 && ageMs <= Math.min(promptMs, this.#lostAfterMs / 2) ? wall : undefined;
   }
 
   #take(messages: readonly MasterMessage[]): void {
@@ -229,7 +246,7 @@ export class MasterConnection {
     if (welcome.kind !== "welcome") throw new FrameError("the first message is not a welcome");
     this.#welcomed = true;
     this.#suspectAfterMs = welcome.suspectAfterMs;
-    this.#promptMs = Math.min(promptMs, welcome.lostAfterMs / 2);
+    this.#lostAfterMs = welcome.lostAfterMs;
     const outcome = refusalOf(welcome, this.#o) ?? this.#o.onWelcome(welcome);
     if (outcome) this.#end(outcome);
     else if (rest.length > 0) this.#o.onMessages(rest);
@@ -253,13 +270,27 @@ export class MasterConnection {
     // On a slow link, one large frame can take longer than the timeout. Its first bytes count too.
     if (this.#readMore()) this.#heardAt = now;
     const silentMs = now - this.#heardAt;
-    if (silentMs > this.#suspectAfterMs) {
+    if (silentMs > (this.#welcomed ? this.#suspectAfterMs + silentMsMax : dialMs)) {
       return this.#end({ kind: "lost", reason: `no data received for ${Math.round(silentMs)} ms` });
     }
     const isCalm = this.#welcomed && silentMs + pingMs + 2 * checkMs <= this.#suspectAfterMs;
     const periodMs = isCalm ? pingMs : checkMs;
     this.#checks.byTick(periodMs);
     if (this.#welcomed && now - this.#spokeAt >= pingMs - periodMs) this.#write([]);
+    this.#setSilent(silentMs > this.#suspectAfterMs);
+  }
+
+  #setSilent(isSilent: boolean): void {
+    const since = this.#silentSince;
+    if (isSilent === (since !== undefined) || this.#ended) return;
+    this.#silentSince = isSilent ? this.#heardAt : undefined;
+    if (isSilent && this.#welcomed) this.#tcp?.cork();
+    else this.#tcp?.uncork();
+    if (this.#welcomed && since !== undefined && this.#heardAt - since > this.#lostAfterMs / 2) {
+      this.#write([]);
+      this.#held = { untilAck: this.#sent, messages: this.#held?.messages ?? [] };
+    }
+    this.#o.onSilence(isSilent);
   }
 
   /** Whether bytes have arrived since the last call. */
@@ -275,6 +306,7 @@ export class MasterConnection {
     this.#checks.stop();
     this.#dialling.abort();
     if (outcome.kind === "closed" && this.#socket?.readyState === WebSocket.OPEN) {
+      this.#tcp?.uncork();
       this.#socket.close(1000);
       const { clock } = this.#o;
       const kill = clock.after(pingMs, () => this.#socket?.terminate());

@@ -4,13 +4,16 @@
 // have two addresses, such as localhost and a host name. The duplicate is recognized by the master's id and
 // stays unused until the first connection is lost. Where masters come and go, the list shrinks again (M6).
 //
+// A silent session stays open while one more is dialed, and the first of the two to hear from the master is kept (W4).
+//
 // Even a master that refuses the worker is retried. It may be fixed later and become the leader. A worker
 // with a token of its own gives up on that token only when a master says that it was ended (D9).
 
-import { backoffMs } from "../../lib/backoff.ts";
+import { backoffMs, upperHalf } from "../../lib/backoff.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
+import { dialMs } from "../../lib/tls/opening.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import type { MasterMessage, MasterWelcome, WorkerMessage } from "../../protocol/messages.ts";
 import {
@@ -32,6 +35,8 @@ export interface MasterConnectionsOptions {
   readonly onMessages: (session: SessionNumber, messages: readonly MasterMessage[]) => void;
   readonly onWelcome?: (welcome: MasterWelcome) => void;
   readonly onClosed: (session: SessionNumber) => void;
+  /** Called when a session has fallen silent, or has recovered. */
+  readonly onSilence?: () => void;
   /** Called when the addresses that masters announce have changed. */
   readonly onMasters?: ((masters: readonly string[]) => void) | undefined;
   /** A refusal of the app's manifest ends the worker. */
@@ -55,13 +60,21 @@ type State = "waiting" | "locating" | "dialling" | "open" | "kept back";
 
 interface Master {
   url: string;
+  /** It is not "open" while the session is silent. */
   state: State;
   /** The error code, if the last connection ended in a refusal. */
   refused: string | undefined;
   /** No master has responded to the last dial, it was refused, or its master is isolated. */
   hasFailed: boolean;
+  isIsolated: boolean;
   session: SessionNumber;
   connection: MasterConnection | undefined;
+  /** The connections that await their welcome. Only an address behind a router has several. */
+  readonly dials: Map<SessionNumber, MasterConnection>;
+  lastDial: SessionNumber;
+  /** How often the session has recently fallen silent and recovered, and when it last did. */
+  falseAlarms: number;
+  recoveredAt: number;
   welcome: MasterWelcome | undefined;
   /** The addresses that this master announced last. */
   listed: readonly string[];
@@ -74,8 +87,11 @@ interface Master {
   cancelWait: CancelTimer;
 }
 
+const replaced: ConnectionOutcome = { kind: "lost", reason: "it was silent, and was replaced" };
 const appHint = "Change the app, and restart the worker.";
 const dialBackoff = { firstMs: 100, maxMs: 2_000 };
+/** The delay before a silent session is replaced, if it has just recovered from another silence. */
+const falseAlarmBackoff = { firstMs: 2_000, maxMs: 4_000 };
 /** The delay before reconnecting to a master that refused the worker. */
 const refusedMs = 30_000;
 /** A master that was started with the wrong directory or without --listen is often put right at once. */
@@ -137,7 +153,7 @@ export class MasterConnections {
     if (token === this.token && masters.join() === this.#given.join()) return;
     const old = [...this.#masters.values()];
     this.#masters.clear();
-    for (const { connection } of old) connection?.close({ kind: "closed", reason: "it has moved" });
+    for (const master of old) closeAll(master, "it has moved");
     this.token = token;
     this.#given = masters;
     this.start();
@@ -160,6 +176,10 @@ export class MasterConnections {
     master.connection?.close({ kind: "lost", reason });
   }
 
+  isSilent(session: SessionNumber): boolean {
+    return this.#open.get(session)?.state !== "open";
+  }
+
   bufferedBytes(session: SessionNumber): number {
     return this.#open.get(session)?.connection?.bufferedBytes ?? 0;
   }
@@ -177,12 +197,15 @@ export class MasterConnections {
       .map((master) => master.requestUrl);
   }
 
-  /** The addresses of connected masters, starting with `first`. */
+  /** The addresses of the masters that are connected and not silent, starting with `first`. */
   openUrls(first: SessionNumber | undefined): string[] {
-    const others = [...this.#open].filter(([session]) => session !== first);
-    const leader = this.urlOf(first);
-    const urls = others.map(([, { requestUrl }]) => requestUrl);
-    return leader === undefined ? urls : [leader, ...urls];
+    return this.#responsive
+      .toSorted((a, b) => Number(b.session === first) - Number(a.session === first))
+      .map(({ requestUrl }) => requestUrl);
+  }
+
+  get #responsive(): Master[] {
+    return [...this.#open.values()].filter(({ state }) => state === "open");
   }
 
   urlOf(session: SessionNumber | undefined): string | undefined {
@@ -206,15 +229,14 @@ export class MasterConnections {
   /** Closes all sessions and stops reconnecting. */
   stop(reason: string): void {
     this.#stopped = true;
-    for (const { connection } of this.#masters.values())
-      connection?.close({ kind: "closed", reason });
+    for (const master of this.#masters.values()) closeAll(master, reason);
   }
 
   /** Ends every backoff, and reconnects after `stop`. */
   dialNow(): void {
     this.#stopped = false;
     for (const master of this.#masters.values()) {
-      if (master.connection || master.state === "locating") continue;
+      if (master.connection || master.dials.size > 0 || master.state === "locating") continue;
       master.cancelWait();
       void this.#redial(master);
     }
@@ -249,8 +271,13 @@ export class MasterConnections {
       state: "waiting",
       refused: undefined,
       hasFailed: false,
+      isIsolated: false,
       session: 0,
       connection: undefined,
+      dials: new Map(),
+      lastDial: 0,
+      falseAlarms: 0,
+      recoveredAt: -Infinity,
       welcome: undefined,
       listed: [],
       requestUrl: url,
@@ -265,17 +292,17 @@ export class MasterConnections {
 
   /** A master may lag behind the journal, so an address stays as long as any connected master lists it. */
   #forgetUnlisted(): void {
-    const open = [...this.#open.values()];
+    const open = this.#responsive;
     if (open[0]?.welcome?.disposable) this.#forgetOld(open.flatMap(({ listed }) => listed));
   }
 
   /** Drops unconnected addresses that are neither configured nor in the newest list. */
   #forgetOld(newest: readonly string[]): void {
     const kept = new Set([...this.#given, ...newest].map(originOf));
-    for (const { url, state, connection } of this.#masters.values()) {
-      if (state === "open" || kept.has(url)) continue;
-      this.#masters.delete(url);
-      connection?.close({ kind: "closed", reason: "the masters no longer list this address" });
+    for (const master of this.#masters.values()) {
+      if (master.state === "open" || kept.has(master.url)) continue;
+      this.#masters.delete(master.url);
+      closeAll(master, "the masters no longer list this address");
     }
   }
 
@@ -284,6 +311,8 @@ export class MasterConnections {
     if (!locate || this.#stopped) return this.#dial(master);
     master.state = "locating";
     const { masters: [url] = [], token } = (await locate()) ?? {};
+    // A silent session may have recovered.
+    if (master.state !== "locating") return;
     master.state = "waiting";
     if (url === undefined) {
       master.tries++;
@@ -301,48 +330,95 @@ export class MasterConnections {
     const session = ++this.#lastSession;
     const { dialer, identity, clock } = this.#o;
     master.state = "dialling";
-    master.session = session;
+    master.lastDial = session;
     master.tries++;
-    master.connection = new MasterConnection({
+    const connection = new MasterConnection({
       url: master.url,
       token: this.token,
       dialer,
       identity,
       clock,
-      onWelcome: (welcome) => this.#welcomed(master, welcome),
+      onWelcome: (welcome) => this.#welcomed(master, session, welcome),
       onMessages: (messages) => {
         for (const message of messages) {
           if (message.kind === "masters") this.#announced(master, message.masters);
-          else if (message.kind === "isolation") this.#setFailed(master, message.isIsolated);
+          else if (message.kind === "isolation")
+            this.#setFailed(master, (master.isIsolated = message.isIsolated));
         }
         this.#o.onMessages(session, messages);
       },
+      onSilence: (isSilent) => {
+        if (this.#open.has(session)) {
+          if (isSilent) this.#fellSilent(master);
+          else this.#recovered(master);
+          this.#o.onSilence?.();
+        } else if (isSilent) this.#dialIsSilent(master, session);
+      },
       onEnd: (outcome) => this.#ended(master, session, outcome),
     });
+    master.dials.set(session, connection);
   }
 
-  #welcomed(master: Master, welcome: MasterWelcome): ConnectionOutcome | undefined {
+  #fellSilent(master: Master): void {
+    const { clock, log } = this.#o;
+    master.state = "waiting";
+    master.tries = 0;
+    if (clock.now() - master.recoveredAt > dialMs) master.falseAlarms = 0;
+    if (master.falseAlarms > 0) {
+      const waitMs = backoffMs(master.falseAlarms - 1, falseAlarmBackoff, upperHalf);
+      master.cancelWait = clock.after(waitMs, () => void this.#redial(master));
+    } else {
+      if (!this.#isExiting && !isBehindRouter(master))
+        log.warn("a master is not responding", { url: master.url, hint: doctorHint });
+      void this.#redial(master);
+    }
+    this.#dialWaiting(master);
+    this.#release();
+    this.#forgetUnlisted();
+  }
+
+  #recovered(master: Master): void {
+    master.falseAlarms++;
+    master.recoveredAt = this.#o.clock.now();
+    setOpen(master);
+  }
+
+  /** The dial continues. But a router may have chosen a master that is frozen, and may choose another next. */
+  #dialIsSilent(master: Master, session: SessionNumber): void {
+    if (session !== master.lastDial) return;
+    if (isBehindRouter(master)) this.#dialLater(master);
+    this.#setFailed(master, true);
+  }
+
+  #welcomed(
+    master: Master,
+    session: SessionNumber,
+    welcome: MasterWelcome,
+  ): ConnectionOutcome | undefined {
     if (welcome.protocol < (this.#o.protocolMin ?? 0)) {
       const message = `${master.url} runs Skein ${welcome.version}, which does not support this kind of worker.`;
       return { kind: "refused", code: "not_yet", message, hint: "Upgrade all masters." };
     }
+    master.state = "dialling";
+    master.connection?.close(replaced);
     for (const other of this.#open.values()) {
       if (other.welcome?.master.id !== welcome.master.id) continue;
-      if (other.welcome.master.incarnation === welcome.master.incarnation) {
+      if (other.state !== "open") other.connection?.close(replaced);
+      else if (other.welcome.master.incarnation === welcome.master.incarnation) {
         const isOwnAddress = originOf(welcome.masters[0] ?? "") === master.url;
         if (welcome.disposable && isOwnAddress) other.requestUrl = master.url;
         return { kind: "closed", reason: `the same master as ${other.url}` };
-      }
-      // The master has restarted, so the old connection is stale.
-      other.connection?.close({ kind: "lost", reason: "the master has restarted" });
+      } else other.connection?.close({ kind: "lost", reason: "the master has restarted" });
     }
     this.#wasWelcomed = true;
-    master.refused = undefined;
-    master.hasFailed = false;
-    master.state = "open";
+    master.session = session;
+    master.connection = master.dials.get(session);
+    master.dials.delete(session);
+    master.isIsolated = false;
     master.openedAt = this.#o.clock.now();
     master.welcome = welcome;
-    this.#open.set(master.session, master);
+    setOpen(master);
+    this.#open.set(session, master);
     this.#o.log.info("connected to a master", { url: master.url, master: welcome.master.id });
     this.#announced(master, welcome.masters);
     this.#o.onWelcome?.(welcome);
@@ -351,27 +427,35 @@ export class MasterConnections {
 
   #ended(master: Master, session: SessionNumber, outcome: ConnectionOutcome): void {
     const wasOpen = this.#open.delete(session);
-    master.connection = undefined;
-    master.requestUrl = master.url;
-    if (wasOpen) this.#o.onClosed(session);
+    if (wasOpen) {
+      master.connection = undefined;
+      master.requestUrl = master.url;
+      this.#o.onClosed(session);
+    } else if (!master.dials.delete(session)) return;
     if (this.#stopped) return;
-    if (master.isRenewed) {
+    // The newest dial decides what happens next.
+    const isSuperseded = wasOpen
+      ? master.state === "dialling" || master.state === "locating"
+      : outcome.kind === "lost" && session !== master.lastDial;
+    if (wasOpen && master.isRenewed) {
       master.isRenewed = false;
-      return this.#dial(master);
+      master.cancelWait();
+      return isSuperseded ? undefined : this.#dial(master);
     }
     // Keep backing off from a master that closes each connection right away.
     if (wasOpen && this.#o.clock.now() - master.openedAt > steadyMs) {
       master.tries = 0;
-      this.#dialWaiting();
+      this.#dialWaiting(master);
     }
     if (outcome.kind === "refused") this.#refused(master, outcome, wasOpen);
     else master.refused = undefined;
     const declined = outcome.kind === "lost" ? outcome.code : undefined;
     const isResponsive = declined !== undefined && declined !== "stalled";
-    this.#setFailed(master, !wasOpen && outcome.kind !== "closed" && !isResponsive);
     const isStandby = declined === "not_leading";
     if (outcome.kind === "lost" && !this.#isExiting && !this.#isRoutine(master, outcome.isOrderly))
       this.#tellLost(master, outcome.reason, wasOpen, isStandby);
+    if (isSuperseded) return;
+    this.#setFailed(master, !wasOpen && outcome.kind !== "closed" && !isResponsive);
     if (outcome.kind === "closed") master.state = "kept back";
     else this.#dialLater(master, isStandby);
     if (wasOpen) this.#release();
@@ -379,10 +463,10 @@ export class MasterConnections {
   }
 
   /** Whether a session is expected to end in this way. If no other follows, the dials or `locate` report that. */
-  #isRoutine({ welcome, tries }: Master, isOrderly = false): boolean {
-    if (isOrderly && (this.#o.locate || welcome?.disposable)) return true;
-    // A router cuts long-lived connections, as does a forwarding standby that stops. Their welcome has no address (D21).
-    return welcome?.masters.length === 0 && tries === 0;
+  #isRoutine(master: Master, isOrderly = false): boolean {
+    if (isOrderly && (this.#o.locate || master.welcome?.disposable)) return true;
+    // A router cuts long-lived connections, as does a forwarding standby that stops.
+    return isBehindRouter(master) && master.tries === 0;
   }
 
   #setFailed(master: Master, hasFailed: boolean): void {
@@ -394,7 +478,7 @@ export class MasterConnections {
   #tellLost({ url, tries }: Master, reason: string, wasOpen: boolean, isStandby: boolean): void {
     const { log } = this.#o;
     // A master that has vanished is still listed for a minute, which is no news while another one answers.
-    const mayBeGone = [...this.#open.values()].some(({ welcome }) => welcome?.disposable);
+    const mayBeGone = this.#responsive.some(({ welcome }) => welcome?.disposable);
     const tell =
       tries > (mayBeGone || isStandby ? quietTries : 1) &&
       shouldLogAgain(tries) &&
@@ -411,11 +495,11 @@ export class MasterConnections {
 
   /** Whether a master that is connected, say by a forwarded port, has this address. Each names its own first. */
   #isReachedOtherwise(url: string): boolean {
-    const open = [...this.#open.values()];
-    return open.some(({ welcome }) => originOf(welcome?.masters[0] ?? "") === url);
+    return this.#responsive.some(({ welcome }) => originOf(welcome?.masters[0] ?? "") === url);
   }
 
   #dialLater(master: Master, isStandby = false): void {
+    master.cancelWait();
     master.state = "waiting";
     const againMs = this.#isStranger(master) || this.#o.onCutOff ? strangerMs : refusedMs;
     const lostMs = isStandby ? standbyMs : backoffMs(master.tries, dialBackoff);
@@ -424,9 +508,9 @@ export class MasterConnections {
   }
 
   /** Ends the backoff from the other masters. One that has just returned may be the next leader. */
-  #dialWaiting(): void {
+  #dialWaiting(lost: Master): void {
     for (const master of this.#masters.values()) {
-      if (master.state !== "waiting" || master.refused) continue;
+      if (master === lost || master.state !== "waiting" || master.refused) continue;
       master.cancelWait();
       this.#dial(master);
     }
@@ -470,6 +554,31 @@ export class MasterConnections {
   #isStranger({ refused }: Master): boolean {
     return this.#isNamed && (refused === "unauthorized" || refused === "other_cluster");
   }
+}
+
+function setOpen(master: Master): void {
+  master.state = "open";
+  master.refused = undefined;
+  master.hasFailed = master.isIsolated;
+  master.cancelWait();
+  closeDials(master, "another connection has responded");
+}
+
+function closeAll(master: Master, reason: string): void {
+  closeDials(master, reason);
+  master.connection?.close({ kind: "closed", reason });
+}
+
+/** Their ends have no consequences. */
+function closeDials({ dials }: Master, reason: string): void {
+  const all = [...dials.values()];
+  dials.clear();
+  for (const dial of all) dial.close({ kind: "closed", reason });
+}
+
+/** The welcome on a public port names no address (D21). */
+function isBehindRouter({ welcome }: Master): boolean {
+  return welcome?.masters.length === 0;
 }
 
 /** A repeated failure is logged only when its count is a power of two. */

@@ -10,7 +10,6 @@ import { problemType } from "./problems.ts";
 import { continueUnlessUpload, isUploading } from "./upload-body.ts";
 
 const headerBytesMax = 16 * 1024;
-const headersMs = 10_000;
 /** How often the server checks for requests that have timed out. */
 const checkMs = 5_000;
 /** An upload may take longer (upload-body.ts). */
@@ -27,7 +26,7 @@ export function createHttpServer(listener: RequestListener, upgrades = offersWeb
     {
       ...upgradingOnly(upgrades),
       maxHeaderSize: headerBytesMax,
-      headersTimeout: headersMs,
+      headersTimeout: limits.silentConnectionMs,
       requestTimeout: requestMs,
       connectionsCheckingInterval: checkMs,
       keepAliveTimeout: keepAliveMs,
