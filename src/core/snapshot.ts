@@ -172,6 +172,7 @@ function withoutDerived(state: State) {
   const {
     sums: _sums,
     footprint: _footprint,
+    schedulesVersion: _schedulesVersion,
     timers: _timers,
     overdue: _overdue,
     overdueDelays: _overdueDelays,

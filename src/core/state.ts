@@ -97,6 +97,8 @@ export interface State {
   readonly sums: { jobsA: number; jobsB: number; keysA: number; keysB: number };
   /** Derived: what `bytes` leaves out (see footprint.ts). */
   readonly footprint: Footprint;
+  /** Derived: replaced whenever a schedule is set or removed, so that readers can cache the list of names by it. */
+  schedulesVersion: object;
   /** Derived: the pending deadlines. Derived fields are never stored in a snapshot. */
   readonly timers: Timers;
   /** Derived: when delays and long backoffs end, in wall-clock time. */
@@ -824,6 +826,7 @@ function createDerived() {
   return {
     sums: { jobsA: 0, jobsB: 0, keysA: 0, keysB: 0 },
     footprint: { extra: 0, keys: 0, offHeap: 0 },
+    schedulesVersion: {},
     timers: createTimers(),
     overdue: [] as StepTimer[],
     overdueDelays: new Map(),

@@ -77,8 +77,9 @@ export function setSchedule(turn: Turn, sent: SetScheduleRequest): Changed {
 
 function checkRoom(turn: Turn, before: Schedule | undefined, bytes: number): Refusal | undefined {
   const { state } = turn;
-  const hint = "Remove schedules that are no longer needed: skein schedule remove NAME";
   if (!before && state.schedules.size >= limits.schedulesMax) {
+    const hint =
+      "Instead of one schedule per tenant, use one whose task enqueues a job for each. To make room: skein schedule remove NAME";
     const message = `The cluster has reached its limit of ${limits.schedulesMax} schedules.`;
     return refuse("too_large", message, { hint });
   }

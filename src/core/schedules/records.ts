@@ -42,6 +42,7 @@ function set(state: State, name: string, change: SetChange, effects: Effect[]): 
   const plannedWall = before?.nextWall === nextWall ? before.plannedWall : state.wall;
   const times = { setWall: state.wall, nextWall, plannedWall };
   const schedule = { ...past, name, settings: withOwnBytes(settings), bytes, ...times };
+  state.schedulesVersion = {};
   putSchedule(state, withCount(schedule, before), effects);
 }
 
@@ -85,6 +86,7 @@ function alter(
     case "removed":
       release(state, schedule);
       state.schedules.delete(schedule.name);
+      state.schedulesVersion = {};
       state.touched.schedules.add(schedule.name);
       return void effects.push({ kind: "schedule", name: schedule.name });
     default:

@@ -8,7 +8,7 @@ export const triggerLimits = {
 
   /**
    * Maximum number of schedules per cluster. Each is held in the masters' memory with its input.
-   * @reached `too_large`.
+   * @reached `too_large`. Use one schedule whose task enqueues a job per tenant.
    * @user
    */
   schedulesMax: 10_000,

@@ -9,7 +9,7 @@ import type { MomentAnswer, MomentRead } from "../../past/questions.ts";
 import { queueDetail, queuesPage } from "../cluster/queues.ts";
 import { recordedWorker, workerDetail, workersPage } from "../cluster/workers.ts";
 import { wholeJobView } from "../jobs/view.ts";
-import { schedulesPage, wholeScheduleView, withStop, withStops } from "../schedules/get.ts";
+import { schedulesPage, selectPage, wholeScheduleView, withStop } from "../schedules/get.ts";
 import { foundTasksThen, taskThen, tasksThen, whyThen } from "./tasks-then.ts";
 import { jobsThen, jobThen, NotInState } from "./jobs-then.ts";
 import { serviceThen, servicesThen, serviceWhyThen } from "./services-then.ts";
@@ -41,7 +41,7 @@ const readers: Readers = {
   services: ({ state }) => servicesThen(state),
   service: ({ state, time }, { params }) => serviceThen(state, params.service, time),
   serviceWhy: ({ state, time }, { params }) => serviceWhyThen(state, params.service, time),
-  schedules: ({ state, wall }, { query }) => schedulesPage(withStops(state, wall), query, wall),
+  schedules: ({ state, wall }, { query }) => schedulesPage(selectPage(state, query, wall), wall),
   schedule: ({ state, wall }, { params }) =>
     wholeScheduleView(params.schedule, withStop(state, params.schedule, wall), wall),
 };

@@ -1,21 +1,23 @@
 // GET /v1/schedules and /v1/schedules/:schedule.
 
 import { setImmediate } from "node:timers/promises";
-import { declaredName, storedName } from "../../../core/schedules/app-names.ts";
+import { storedName } from "../../../core/schedules/app-names.ts";
 import { endWallOf, hasEnded, runsLeft } from "../../../core/schedules/bounds.ts";
 import { timeAfter } from "../../../core/schedules/calendar.ts";
 import { noSuchSchedule } from "../../../core/schedules/change.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
+import { present } from "../../../core/invariants.ts";
 import type { State } from "../../../core/state.ts";
 import { shownKind } from "../../../protocol/model.ts";
 import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { calendar, warningOf } from "../../controllers/schedules/calendar.ts";
 import { stopFinder, type Stop } from "../../health/troubles/of-schedules.ts";
-import { afterCursor, cursorOf, firstByName } from "../data/by-name.ts";
+import { afterCursor, cursorOf } from "../data/by-name.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { commandOf, wholeCommandOf } from "../jobs/view.ts";
+import { firstWhere, sortedNames } from "./name-index.ts";
 
 interface JudgedSchedule extends Schedule {
   readonly stop: Stop | undefined;
@@ -28,18 +30,31 @@ export async function handleSchedules(
   { master, clock }: ApiContext,
   { bearer, query }: Call<"schedules">,
 ): Promise<RouteResponse<"schedules">> {
-  const schedules = await readState(master, (state) => {
-    const all = withStops(state, clock.wall());
-    if (!bearer.scope) return all;
-    const own = all.filter(({ settings }) => settings.spec.by === bearer.name);
-    return own.map((one) => ({ ...one, name: declaredName(state, bearer.name, one.name) }));
-  });
-  return schedulesPage(schedules, query, clock.wall());
+  const owner = bearer.scope ? bearer.name : undefined;
+  // A bad cursor must be rejected here, because the loop may call a read later.
+  afterCursor(query.cursor);
+  const page = await readState(master, (state) => selectPage(state, query, clock.wall(), owner));
+  return schedulesPage(page, clock.wall());
 }
 
-export function withStops(state: State, wall: number): JudgedSchedule[] {
+export function selectPage(
+  state: State,
+  { limit, cursor, prefix = "" }: Call<"schedules">["query"],
+  wall: number,
+  owner?: string,
+): ListPage<JudgedSchedule> {
+  const after = afterCursor(cursor);
+  const names = sortedNames(state, owner);
+  const first = firstWhere(names, (name) => name >= prefix);
+  const end = firstWhere(names, (name) => name >= prefix && !name.startsWith(prefix));
+  const from = firstWhere(names, (name) => name >= prefix && name > after);
   const stopOf = stopFinder(state, wall);
-  return [...state.schedules.values()].map((schedule) => ({ ...schedule, stop: stopOf(schedule) }));
+  const items = names.slice(from, Math.min(from + limit, end)).map(({ name, stored }) => {
+    const schedule = present(state.schedules.get(stored), `schedule ${stored}`);
+    return { ...schedule, name, stop: stopOf(schedule) };
+  });
+  const last = from + limit < end ? items.at(-1) : undefined;
+  return { items, total: end - first, nextCursor: last ? cursorOf(last.name) : null };
 }
 
 export function withStop(state: State, name: string, wall: number): JudgedSchedule | undefined {
@@ -48,19 +63,14 @@ export function withStop(state: State, name: string, wall: number): JudgedSchedu
 }
 
 export async function schedulesPage(
-  schedules: readonly JudgedSchedule[],
-  { limit, cursor, prefix = "" }: Call<"schedules">["query"],
+  page: ListPage<JudgedSchedule>,
   wall: number,
 ): Promise<ListPage<ScheduleView>> {
-  const after = afterCursor(cursor);
-  const all = schedules.filter(({ name }) => name.startsWith(prefix));
-  const rest = all.filter(({ name }) => name > after);
   const items: ScheduleView[] = [];
-  for (const schedule of firstByName(rest, limit)) {
+  for (const schedule of page.items) {
     if (items.push(scheduleView(schedule, wall)) % viewsAtOnce === 0) await setImmediate();
   }
-  const last = items.length < rest.length ? items.at(-1) : undefined;
-  return { items, total: all.length, nextCursor: last ? cursorOf(last.name) : null };
+  return { ...page, items };
 }
 
 export async function handleSchedule(

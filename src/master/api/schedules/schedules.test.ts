@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
@@ -154,4 +154,32 @@ test("neither takes a long text or a control character, except for a line feed i
 test("a name that an older leader could not remove needs level 9", async () => {
   world.master.loop.peek((state) => Object.assign(state, { featureLevel: 8 }));
   expect((await put(daily, "a%2Fb")).json).toMatchObject({ code: "not_yet" });
+});
+
+test("the pages of a list read only their own schedules, and see those that are set or removed", async () => {
+  const names = Array.from({ length: 30 }, (_, i) => `${"cab"[i % 3]}${10 + i}`);
+  for (const name of names) await put(daily, name);
+  const list = async (query: string) => {
+    const all: string[] = [];
+    for (let cursor: unknown = ""; typeof cursor === "string";) {
+      const { json } = await world.get(
+        `/v1/schedules?limit=4${query}${cursor && `&cursor=${cursor}`}`,
+      );
+      all.push(...(json["items"] as { name: string }[]).map(({ name }) => name));
+      cursor = json["nextCursor"];
+    }
+    return all;
+  };
+  const schedules = world.master.loop.peek((state) => state.schedules);
+  const [scans, reads] = [
+    vi.spyOn(schedules, Symbol.iterator as never),
+    vi.spyOn(schedules, "get"),
+  ];
+  const copies = vi.spyOn(schedules, "values");
+  expect(await list("")).toEqual(names.toSorted());
+  expect([scans, reads, copies].map(({ mock }) => mock.calls.length)).toEqual([1, 30, 0]);
+  await put(daily, "b0");
+  expect(await list("&prefix=b")).toEqual(["b0", ...names.filter((name) => name[0] === "b")]);
+  await world.call("DELETE", "/v1/schedules/b0");
+  expect((await world.get("/v1/schedules?prefix=b&limit=1")).json["total"]).toBe(10);
 });
