@@ -215,7 +215,7 @@ export class Borrowing {
 }
 
 /** An attempt that fitted when it was sent may find its place taken by one that has woken or borrowed since. */
-function mayBeQueued(worker: Worker, job: Job): boolean {
+export function mayBeQueued(worker: Worker, job: Job): boolean {
   const { hosted } = worker;
   if (isAhead(worker, job)) return true;
   if (!hosted) return isOverCapacity(worker);

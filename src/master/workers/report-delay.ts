@@ -5,7 +5,9 @@
 // only must not hold anything up. So this lists the cases in which nothing waits, and any other report is urgent.
 
 import type { ReportedBlock, ReportRequest } from "../../core/jobs/report.ts";
-import type { Job, State } from "../../core/state.ts";
+import { isRoomAwaited } from "../../core/placement/awaited-room.ts";
+import { lineOf } from "../../core/settling/held-keys.ts";
+import type { Job, State, Worker } from "../../core/state.ts";
 import { hasOnlyInlineSuccesses } from "../../protocol/outcome-block.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
 
@@ -24,14 +26,11 @@ export function mayDelay(
 ): boolean {
   if (returned.length + followUps.length > 0) return false;
   if (loop.inboxBytes + bytes > waitingBytesMax) return false;
-  return loop.peek(
-    (state) =>
-      state.classes.size === 0 &&
-      state.workers.get(worker)?.state === "active" &&
-      blocks.every((block) => isPlainSuccess(state, block) && !hasListener?.(block.job)) &&
-      !isWatchedByHook(state) &&
-      !hasAttemptsAhead(state),
-  );
+  return loop.peek((state) => {
+    const sender = state.workers.get(worker);
+    if (sender?.state !== "active" || isWatchedByHook(state)) return false;
+    return blocks.every((block) => !hasListener?.(block.job) && freesNothing(state, sender, block));
+  });
 }
 
 /** A worker may wait for `recorded` before it exits, frees a result or sends more. */
@@ -39,26 +38,22 @@ export function recordedDelayMs(session: WorkerSession | undefined, report: numb
   return report <= (session?.urgentReport ?? 0) ? recordedWaitMs.urgent : recordedWaitMs.other;
 }
 
-function isPlainSuccess(state: State, { job, bytes, payloads = [] }: ReportedBlock): boolean {
-  const found = state.jobs.get(job);
-  return !!found && standsAlone(found) && payloads.length === 0 && hasOnlyInlineSuccesses(bytes);
+function freesNothing(state: State, worker: Worker, block: ReportedBlock): boolean {
+  const job = state.jobs.get(block.job);
+  if (!job || block.payloads?.length || !hasOnlyInlineSuccesses(block.bytes)) return false;
+  return standsAlone(state, job) && !isRoomAwaited(state, job, worker);
 }
 
 /** Whether this is a named job whose end starts or ends nothing else. */
-function standsAlone({ callerId, stopping, dependents, flow, steps, spec }: Job): boolean {
-  if (callerId === "" || stopping || dependents.size > 0 || flow || steps) return false;
-  if (spec.concurrency?.hold) return false;
+function standsAlone(state: State, job: Job): boolean {
+  const { callerId, stopping, dependents, flow, spec } = job;
+  if (callerId === "" || stopping || dependents.size > 0 || flow) return false;
+  if ((lineOf(state, job)?.size ?? 0) > 1) return false;
   const { childOf, undoOf, unique, scheduled, hook, gang } = spec;
   return (childOf ?? undoOf ?? unique ?? scheduled ?? hook ?? gang) === undefined;
 }
 
 function isWatchedByHook({ hooks }: State): boolean {
   for (const { settings } of hooks.values()) if (settings.on.includes("job.succeeded")) return true;
-  return false;
-}
-
-/** The leader recalls such attempts for a worker that it knows to be idle (W8). */
-function hasAttemptsAhead({ workers }: State): boolean {
-  for (const { aheadCount } of workers.values()) if (aheadCount > 0) return true;
   return false;
 }
