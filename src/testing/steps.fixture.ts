@@ -55,7 +55,10 @@ export const tolerant = defineTask({
   },
 });
 
-export const napper = defineTask({ name: "napper", run: (_: null, ctx) => ctx.sleep("nap", 300) });
+export const napper = defineTask({
+  name: "napper",
+  run: (_: null, ctx) => ctx.waitFor("nap", { timeout: 300 }),
+});
 
 /** Leaves behind calls and errors that must not disturb its neighbours. */
 export const untidy = defineTask({
@@ -74,7 +77,19 @@ export const untidy = defineTask({
       };
       ctx.signal.addEventListener("abort", () => void leave());
     }
-    await ctx.sleep("nap", 300);
+    await ctx.waitFor("nap", { timeout: 300 });
     return { isSameProcess: pid === process.pid, seen: [...seen] };
+  },
+});
+
+export const poller = defineTask({
+  name: "poller",
+  timeouts: { run: "1h" },
+  async run(rounds: number, ctx) {
+    for (let round = 0; round < rounds; round++) {
+      await ctx.step(`look ${round}`, () => round);
+      await ctx.sleep(`pause ${round}`, 2);
+    }
+    return ctx.attempt;
   },
 });

@@ -69,3 +69,7 @@ test("an enqueue that the wrapper does not await at a suspension is not lost", a
   await skein.job("napper", (await skein.enqueue("napper")).id).result();
   expect(await skein.job("double", "of the wrapper").result()).toBe(8);
 });
+
+test("a loop of short sleeps is never replayed", async () => {
+  expect(await skein.job("poller", (await skein.enqueue("poller", 20)).id).result()).toBe(1);
+});

@@ -73,7 +73,7 @@ export const pages = defineTask({
     await ctx.step("€".repeat(255), () => {
       for (let i = 0; i < count; i++) [i, largest].forEach(ctx.emit);
     });
-    await ctx.sleep("replay", 1);
+    await ctx.waitFor("replay", { timeout: 1 });
     await ctx.step("more", () => ["once", `${largest}x`].forEach(ctx.emit));
   },
 });

@@ -143,6 +143,39 @@ test.each([false, true])(
   },
 );
 
+test.each([
+  ["a rate", { key: "other", limit: 100, rate: "1/1h" }],
+  ["another key", { key: "other", limit: 1 }],
+])("a lone job costs one batch beside a backlog that waits for %s", async (_, concurrency) => {
+  for (let i = 0; i < 5; i++) await enqueue({ concurrency });
+  const { loop } = world.master;
+  const before = loop.durableIndex;
+  for (let i = 0; i < 10; i++) await report(await enqueue());
+  expect(loop.durableIndex - before).toBe(10);
+});
+
+test("the outcome of a workflow, or of a job whose key nothing waits for, shares a commit", async () => {
+  const job = await enqueue({ concurrency: { key: "account", limit: 1, hold: true } });
+  const add = [{ type: "value", name: "a", value: "1" }];
+  const pass = passOf({ job, task: 0, attempt: 1 });
+  await world.post("/v1/attempt/steps", { after: 0, request: 1, add }, pass);
+  await report(job);
+  expect(endOf(job)).toBe("");
+});
+
+test("a lingering attempt's poll ends when a job begins to wait for its key", async () => {
+  const concurrency = { key: "account", limit: 1 };
+  const pass = passOf({ job: await enqueue({ concurrency }), task: 0, attempt: 1 });
+  const add = [{ type: "sleep", name: "nap", ms: 4_000 }];
+  const began = await world.post("/v1/attempt/steps", { after: 0, request: 1, add }, pass);
+  expect(began.json["mayLinger"]).toBe(true);
+  let polled: Record<string, unknown> | undefined;
+  const path = "/v1/attempt/steps?wait=20000";
+  void world.post(path, { after: 1, mayLinger: true }, pass).then(({ json }) => (polled = json));
+  await enqueue({ concurrency });
+  await expect.poll(() => (world.clock.pass(25), polled)).toEqual({ records: [], holdsUp: false });
+});
+
 test("an attempt that reads its steps does not end the delay", async () => {
   const [job, flow] = [await enqueue(), await enqueue()];
   await report(job);

@@ -92,7 +92,8 @@ export const flowLimits = {
   stepWaitMaxMs: 1_827 * 86_400_000,
   /**
    * How long an attempt keeps its process after an `invoke`, or after one of several waits completes. The child may
-   * finish quickly, and after a race the function may continue without the other waits.
+   * finish quickly, and after a race the function may continue without the other waits. An attempt also stays for a
+   * sleep that is shorter than this, as long as no other job waits for its place or key.
    * @reached The task is suspended.
    * @user
    */

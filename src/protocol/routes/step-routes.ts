@@ -108,12 +108,16 @@ export const stepRoutes = {
       add: z.array(askSchema).max(limits.stepsMax).default([]),
       /** Without it, the attempt gets only the types of records that version 0.7.0 knows. */
       version: z.literal(2).optional(),
+      /** The last response had `mayLinger`. The request then also ends when that no longer holds. */
+      mayLinger: z.literal(true).optional(),
     }),
     answer: z.object({
       /** All records that follow `after`. */
       records: z.array(recordSchema),
       /** A child may need what the attempt holds, so the attempt should suspend at once. */
       holdsUp: z.boolean(),
+      /** A sleep ends soon and nothing waits for the attempt's place or key, so it need not suspend. */
+      mayLinger: z.literal(true).optional(),
       /** Says why the journal is full or failing. The attempt should begin no step meanwhile. */
       blocked: z.string().optional(),
     }),

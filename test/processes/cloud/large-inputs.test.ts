@@ -29,7 +29,7 @@ const tasks = `
   export const digest = defineTask({ name: "digest", run: (input) => hash("sha256", input) });
   export const fails = defineTask({
     name: "fails",
-    run: async (input, ctx) => { await ctx.sleep("nap", "1ms"); throw new Error("no"); },
+    run: async (input, ctx) => { await ctx.waitFor("nap", { timeout: "1ms" }); throw new Error("no"); },
     ...(process.env.RELEASE !== "0.7.0" && { undo: (input, ctx) => note(ctx, "undo", input) }),
   });
   export const hook = defineTask({ name: "hook", run: (event, ctx) => note(ctx, "hook", event.job.input) });

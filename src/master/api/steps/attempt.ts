@@ -2,8 +2,10 @@
 
 import type { AttemptName } from "../../../core/flows/flow.ts";
 import { present } from "../../../core/invariants.ts";
+import { mayLinger } from "../../../core/steps/lingering.ts";
 import { steppingJob, type StepsRecorded } from "../../../core/steps/record.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
+import { onInterval } from "../../../lib/deadline.ts";
 import { whyNoRoom } from "../../health/troubles/of-database.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, LinkedCall, RouteResponse } from "../http/handler.ts";
@@ -20,6 +22,9 @@ import {
   type StepRecord,
 } from "../../../protocol/model/steps.ts";
 
+/** How soon a lingering attempt learns that a task waits for its room. A check per batch would cost much more. */
+const lingerCheckMs = 25;
+
 export async function handleAttemptSteps(
   context: ApiContext,
   call: LinkedCall<"attemptSteps">,
@@ -27,10 +32,9 @@ export async function handleAttemptSteps(
   const { bearer, body, query } = call;
   const { job, task, attempt } = present(bearer.pass, "the pass required by the route");
   const name = { job, task, attempt };
-  const { after } = body;
   if (!context.master.loop.leads) throw notLeading(context.master);
   if (body.add.length > 0) return record(context, call, name);
-  const count = await countLater(context, name, { after, ms: query.wait ?? 0 }, call);
+  const count = await countLater(context, name, query.wait ?? 0, call);
   return responseOf(context, body, name, { count, records: [], holdsUp: false });
 }
 
@@ -46,6 +50,7 @@ function responseOf(
   const withNews = (news: readonly StepRecord[]): Response => ({
     records: news.map(version ? withoutMasterFacts : forOldWorker),
     holdsUp,
+    mayLinger: master.loop.peek((state) => mayLinger(state, attempt, count)) || undefined,
     blocked: master.journal.failure?.text ?? whyNoRoom(master),
   });
   if (after + records.length >= count) return withNews(records);
@@ -95,8 +100,8 @@ async function record(
 async function countLater(
   context: ApiContext,
   attempt: AttemptName,
-  { after, ms }: { readonly after: number; readonly ms: number },
-  { reply, poll }: LinkedCall<"attemptSteps">,
+  ms: number,
+  { body: { after, mayLinger: lingers }, reply, poll }: LinkedCall<"attemptSteps">,
 ): Promise<number> {
   const countNow = () => countRecords(context, attempt);
   if (ms === 0) return countNow();
@@ -107,6 +112,8 @@ async function countLater(
     stops.push(context.master.hub.listen(attempt.job, { onSteps }));
     stops.push(awaitEnd(context, { job: attempt.job, ms, response: reply?.raw }, () => resolve()));
     poll?.onStop(resolve);
+    const check = () => context.master.loop.peek((state) => mayLinger(state, attempt, after));
+    if (lingers) stops.push(onInterval(context.clock, lingerCheckMs, () => check() || resolve()));
   });
   try {
     const count = await countNow();

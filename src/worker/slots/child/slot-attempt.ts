@@ -188,6 +188,16 @@ export function pauseTimeouts(host: AttemptHost, attempt: RunnerAttempt, why: st
   return stallsOf(host, attempt).begin(why);
 }
 
+/** Pauses both timeouts without reporting a stall. The returned function restarts them. */
+export function suspendTimeouts(host: AttemptHost, attempt: RunnerAttempt): () => void {
+  const resume = stallsOf(host, attempt).begin(undefined);
+  return () => {
+    resume();
+    if (!host.isRunning(attempt)) return;
+    host.outbox.send({ kind: "question", id: 0, seq: attempt.seq, question: { kind: "woken" } });
+  };
+}
+
 function stallsOf(host: AttemptHost, attempt: RunnerAttempt): AttemptStalls {
   return (attempt.stalls ??= new AttemptStalls({
     tell(stall) {

@@ -17,7 +17,7 @@ export interface StallsPorts {
 }
 
 interface Wait {
-  readonly what: string;
+  readonly what: string | undefined;
   readonly isRecording: boolean;
   readonly since: number;
   isNoticed: boolean;
@@ -46,8 +46,8 @@ export class AttemptStalls {
     this.#ports = ports;
   }
 
-  /** `what` is a clause such as "a call to the cluster is waiting". Returns a function that ends the wait. */
-  begin(what: string, { isRecording = false } = {}): () => void {
+  /** `what` is a clause such as "a call to the cluster is waiting", or undefined for a sleep. Returns a function that ends the wait. */
+  begin(what: string | undefined, { isRecording = false } = {}): () => void {
     const since = performance.now();
     const wait: Wait = { what, isRecording, since, isNoticed: false, cause: undefined };
     const notice = setTimeout(() => {
@@ -81,7 +81,7 @@ export class AttemptStalls {
     const [oldest] = noticed;
     if (!oldest) return void this.#ports.tell(null);
     const shown = noticed.find(({ isRecording }) => isRecording) ?? oldest;
-    const { what, cause, isRecording } = shown;
+    const { what = "it is waiting for the end of a sleep", cause, isRecording } = shown;
     const text = cause === undefined ? what : `${what}. ${cause.replace(/\.$/, "")}`;
     const why = isOverdue(shown) ? text : undefined;
     const isInStep = isRecording || this.#ports.isStepRunning();
@@ -93,6 +93,6 @@ export class AttemptStalls {
   }
 }
 
-function isOverdue({ cause, since }: Wait): boolean {
-  return cause !== undefined || performance.now() - since >= overdueMs;
+function isOverdue({ what, cause, since }: Wait): boolean {
+  return cause !== undefined || (what !== undefined && performance.now() - since >= overdueMs);
 }

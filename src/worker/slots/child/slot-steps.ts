@@ -21,6 +21,7 @@ import {
   pauseTimeouts,
   type RunnerAttempt,
   skeinOf,
+  suspendTimeouts,
   warn,
 } from "./slot-attempt.ts";
 import type { TaskDefinition } from "./slot-scope.ts";
@@ -64,6 +65,7 @@ export function beginSteps(
       if (!runsAgain(attempt)) warn(host, attempt, refusedStep(name));
     },
     pauseTimeouts: (why) => pauseTimeouts(host, attempt, why),
+    suspendTimeouts: () => suspendTimeouts(host, attempt),
     onProgress: () => void (round ?? (attempt.failures = 0)),
     onRetry: (tries) => void (round ?? (attempt.failures = tries - 1)),
     onHalt: (how) => void host.within(attempt, () => halt(host, attempt, how)),

@@ -31,6 +31,8 @@ export interface Questions {
    * the answer. A worker of 0.7.0 reads either as a few seconds in which the attempt does not count as silent.
    */
   readonly wait: { readonly bytes?: number; readonly stall?: Stall | null };
+  /** The attempt continues after a sleep, so its timeouts start again. Nobody waits for the answer. */
+  readonly woken: object;
 }
 
 /** An attempt waits for something that is not its own work. The slot repeats this, and sends null at the end. */
@@ -57,6 +59,7 @@ export interface Answers {
   readonly pass: AttemptPass;
   readonly appPass: AttemptPass;
   readonly wait: null;
+  readonly woken: null;
   readonly uncacheable: null;
 }
 

@@ -43,6 +43,16 @@ test("the silence timeout stands still until an attempt waits for neither a chil
   expect(expired).toEqual(["silence_timeout"]);
 });
 
+test("an attempt that has lingered through a sleep gets its entire run timeout again", () => {
+  const { clock, expired, timers, entry } = running(3_000, 0);
+  clock.pass(2_999);
+  timers.restart(entry);
+  clock.pass(2_999);
+  expect(expired).toEqual([]);
+  clock.pass(2);
+  expect(expired).toEqual(["run_timeout"]);
+});
+
 test("the run timeout goes on while an attempt sleeps", () => {
   const { clock, expired, timers, entry } = running(3_000, 1_000);
   timers.waiting(entry, "child", true);

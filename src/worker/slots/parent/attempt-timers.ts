@@ -92,6 +92,11 @@ export class AttemptTimers {
     this.#arm();
   }
 
+  /** An attempt that has lingered through a sleep gets as much time as a new one would (Q5). */
+  restart(entry: SentAttempt): void {
+    if (this.#entry === entry && this.#phase === phase.run) this.running(entry, phase.run, 0);
+  }
+
   ended(entry: SentAttempt): void {
     if (this.#entry === entry) this.stop();
   }

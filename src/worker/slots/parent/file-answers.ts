@@ -37,6 +37,7 @@ export interface AnswerHandlers {
   /** Called when an attempt starts or stops waiting for answers. */
   readonly onWaiting: (entry: SentAttempt, isWaiting: boolean) => void;
   readonly onStall?: (entry: SentAttempt, stall: Stall | null) => void;
+  readonly onWoken?: (entry: SentAttempt) => void;
 }
 
 type HeldInputs = Map<string, Promise<LocalInput>>;
@@ -71,13 +72,14 @@ export class FileAnswers {
   /** Never rejects. */
   async answer(entry: SentAttempt | undefined, { id, question }: SlotQuestion): Promise<void> {
     if (typeof id !== "number") return;
-    const { send, abort, onStall } = this.#handlers;
+    const { send, abort, onStall, onWoken } = this.#handlers;
     try {
       if (question.kind === "appPass")
         return send({ kind: "answer", id, value: await this.#appPass() });
       if (!entry || entry.done) throw new Error("the attempt has ended");
       if (question.kind === "wait" && question.stall !== undefined)
         return onStall?.(entry, question.stall);
+      if (question.kind === "woken") return onWoken?.(entry);
       if (question.kind === "pass")
         return send({ kind: "answer", id, value: await this.#pass(entry) });
       send({ kind: "answer", id, value: await this.#whileWaiting(entry, question) });
@@ -149,7 +151,7 @@ export class FileAnswers {
 
   async #whileWaiting(
     entry: SentAttempt,
-    question: Exclude<Question, { kind: "appPass" | "pass" }>,
+    question: Exclude<Question, { kind: "appPass" | "pass" | "woken" }>,
   ): Promise<Answers[keyof Answers]> {
     const held = this.#hold(entry);
     const { onUncacheable } = this.#handlers;

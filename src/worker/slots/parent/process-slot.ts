@@ -83,6 +83,7 @@ export class ProcessSlot implements Slot {
       onExit: (exit) => void this.#onExit(exit),
       abort: (entry, verdict) => this.#killer.abort(entry, verdict),
       onWaiting: (entry, isWaiting) => this.#timers.waiting(entry, "data", isWaiting),
+      onWoken: (entry) => this.#timers.restart(entry),
       onStalled: (entry, forMs) => this.#timers.stalled(entry, forMs),
     });
     this.#killer = new SlotKiller(this.#process, this.#queue, job, support);

@@ -68,6 +68,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       onStored: (item) => handlers.onOutcomes([item]),
       abort: (entry, verdict) => this.#abort(entry, verdict),
       onWaiting: (entry, isWaiting) => this.#timeouts.waiting(entry, "data", isWaiting),
+      onWoken: (entry) => this.#timeouts.restart(entry),
       onStalled: (entry, forMs) => this.#timeouts.stalled(entry, forMs),
       giveUp: ({ seq }, itemOf) => {
         const entry = this.#end(seq);

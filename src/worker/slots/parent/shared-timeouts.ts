@@ -98,6 +98,10 @@ export class SharedTimeouts {
     this.#timers.get(entry)?.stalled(entry, forMs);
   }
 
+  restart(entry: SentAttempt): void {
+    this.#timers.get(entry)?.restart(entry);
+  }
+
   ended(entry: SentAttempt): void {
     if (this.#timers.size === 0) return;
     this.#timers.get(entry)?.stop();

@@ -48,6 +48,8 @@ export class StepLog {
   /** What counts toward the limits: the steps and waits, and the size of their inline values. */
   used = 0;
   bytes = 0;
+  /** The leader's latest advice: a sleep ends soon, and nothing waits for what the attempt holds. */
+  mayLinger = false;
 
   constructor(port: StepPort, isCurrent: boolean) {
     this.#port = port;
@@ -67,9 +69,9 @@ export class StepLog {
     return (this.#opening ??= this.#exchange({}).then(() => (this.inherited = this.count)));
   }
 
-  /** Resolves when there are new records, or after a while. */
+  /** Resolves when there are new records, when the attempt may no longer linger, or after a while. */
   poll(): Promise<unknown> {
-    return this.#exchange({ wait: pollMs });
+    return this.#exchange({ wait: pollMs, ...(this.mayLinger && { mayLinger: true }) });
   }
 
   /** The end of a wait is found as `over sleep`, `over wait` or `over child`, and a skip as `skipped missed`. */
@@ -177,6 +179,7 @@ export class StepLog {
     const answer = await this.#port.exchange({ after, ...request, ...this.#version });
     // A poll and a write may both bring a record.
     for (const record of answer.records.slice(this.count - after)) this.#learn(record);
+    if (after + answer.records.length >= this.count) this.mayLinger = answer.mayLinger === true;
     return answer;
   }
 

@@ -13,11 +13,13 @@ export interface StepRequest {
   readonly add?: StepAsk[];
   readonly wait?: number;
   readonly version?: 2;
+  readonly mayLinger?: true;
 }
 
 export interface StepAnswer {
   readonly records: readonly StepRecord[];
   readonly holdsUp: boolean;
+  readonly mayLinger?: true | undefined;
 }
 
 /** The arguments of `ctx.invoke`, or with `isMany` those of `ctx.invokeAll`. */
@@ -98,6 +100,8 @@ export interface StepHost {
   readonly onDoubt?: (name: string) => void;
   /** Returns a function that lets the timeouts continue. */
   readonly pauseTimeouts?: (why: string) => () => void;
+  /** Pauses the timeouts during a short sleep. Returns a function that restarts them, as a new attempt would. */
+  readonly suspendTimeouts?: () => () => void;
   /** Writes a line to the attempt's log. */
   readonly warn: (text: string) => void;
   /** Called when a step has finished or a wait has ended, which gives the task all its attempts again. */

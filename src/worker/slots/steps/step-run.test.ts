@@ -16,6 +16,7 @@ function attempt(
   records: StepRecord[] = [],
   { lingerMs = hour, refusal = undefined as Error | undefined, code = "v1" } = {},
 ) {
+  const leader = { mayLinger: undefined as true | undefined, restarts: 0 };
   const requests: StepRequest[] = [];
   let wake = () => {};
   let onHalt: (halt: Halt) => void = () => {};
@@ -30,7 +31,7 @@ function attempt(
       }
       if (request.wait && records.length === request.after)
         await new Promise<void>((resolve) => (wake = resolve));
-      return { records: records.slice(request.after), holdsUp: false };
+      return { records: records.slice(request.after), holdsUp: false, mayLinger: leader.mayLinger };
     },
     store: async (json) => json,
     load: async (line) => line,
@@ -39,14 +40,15 @@ function attempt(
   };
   const codec = { encode: JSON.stringify, decode: (json: string) => decodeValue(json, String) };
   const tries = { finalErrors: [], attemptsMax: 3, isLast: () => false, onProgress() {} };
-  const rest = { code, quietMs: hour, warn() {}, onLate() {}, onFail() {} };
+  const suspendTimeouts = () => () => void leader.restarts++;
+  const rest = { suspendTimeouts, code, quietMs: hour, warn() {}, onLate() {}, onFail() {} };
   const run = new StepRun({ port, ...codec, ...tries, ...rest, lingerMs: () => lingerMs, onHalt });
-  const happen = async (record: StepRecord) => {
+  const happen = async (...news: StepRecord[]) => {
     await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
-    records.push(record);
+    records.push(...news);
     wake();
   };
-  return { run, requests, halted, happen };
+  return { run, requests, halted, happen, leader };
 }
 
 const invocation = { name: "c", task: {}, input: 1, options: {}, isMany: false };
@@ -62,6 +64,29 @@ test("a lone wait suspends at once, says what it has seen, and settles nothing a
   note(run.finish({ value: 1 }));
   await new Promise(setImmediate);
   expect([settled, requests.length]).toEqual([0, 2]);
+});
+
+test("a short sleep ends in its attempt, whose timeouts then start again", async () => {
+  const { run, happen, leader, requests } = attempt();
+  leader.mayLinger = true;
+  const slept = run.wait("sleep", "s", 10);
+  await happen({ type: "over", name: "s", value: "sleep" });
+  await slept;
+  expect([run.isHalted, leader.restarts, requests.at(-1)?.mayLinger]).toEqual([false, 1, true]);
+});
+
+test("a short sleep is suspended as soon as its place is awaited, and handed over in a drain", async () => {
+  const [awaited, drained] = [attempt(), attempt()];
+  for (const { run, leader, requests } of [awaited, drained]) {
+    leader.mayLinger = true;
+    void run.wait("sleep", "s", 4_000);
+    await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
+  }
+  awaited.leader.mayLinger = undefined;
+  await awaited.happen();
+  drained.run.setDrain({ isUrgent: () => false });
+  expect((await awaited.halted).code).toBe(endReasons.suspended.code);
+  expect((await drained.halted).code).not.toBe(endReasons.suspended.code);
 });
 
 test("parallel steps share one request, and a wait does not suspend while one runs", async () => {

@@ -451,9 +451,13 @@ export class StepRun {
     const mustWait = this.#patience.mustWait() || calls.some(({ state }) => state === "held");
     if (unreached.length > 0 || (mustWait && !this.#isQuiet))
       return this.#awaitReads([...unreached, ...this.#patience.lateNames]);
-    if (this.#isQuiet || isBlocked(calls, this.#settled)) return this.#suspend();
+    const isIdle = this.#isQuiet || isBlocked(calls, this.#settled);
+    if (isIdle && !this.#log.mayLinger) return this.#suspend();
     this.#poll();
-    this.#turns.setTimeout(this.#host.lingerMs(), () => this.#suspend());
+    // The leader ends a short sleep, so that timeout expires only if it has stopped responding.
+    const suspend = () => this.#suspend();
+    if (isIdle) this.#turns.setTimeout(limits.stepLingerMs, suspend, this.#host.suspendTimeouts);
+    else this.#turns.setTimeout(this.#host.lingerMs(), suspend);
   }
 
   /** Waits `quietMs` for the function's reads to finish, and then skips the calls that it still has not reached. */
@@ -465,7 +469,8 @@ export class StepRun {
       this.#turns.soon();
     };
     this.#poll();
-    this.#turns.setTimeout(this.#host.quietMs, giveUp, texts.awaitedText(names));
+    const pause = () => this.#host.pauseTimeouts?.(texts.awaitedText(names));
+    this.#turns.setTimeout(this.#host.quietMs, giveUp, pause);
   }
 
   /** Records that these calls are ordered after the outcome at `position`. Nothing settles until that is durable. */

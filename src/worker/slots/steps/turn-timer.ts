@@ -2,17 +2,15 @@
 
 import { nodeTimers, type StepHost, type StepTimers } from "./step-port.ts";
 
-type TimerHost = Pick<StepHost, "timers" | "pauseTimeouts">;
+type TimerHost = Pick<StepHost, "timers">;
 
 export class TurnTimer {
-  readonly #host: TimerHost;
   readonly #timers: StepTimers;
   readonly #turn: () => void;
   #cancel: (() => void) | undefined;
   isDue = false;
 
   constructor(host: TimerHost, turn: () => void) {
-    this.#host = host;
     this.#timers = host.timers ?? nodeTimers;
     this.#turn = turn;
   }
@@ -28,10 +26,10 @@ export class TurnTimer {
     });
   }
 
-  /** Calls `fire` unless a new turn is scheduled first. With `why`, the attempt's timeouts are paused meanwhile. */
-  setTimeout(ms: number, fire: () => void, why?: string): void {
+  /** Calls `fire` unless a new turn is scheduled first. `pause` pauses the attempt's timeouts meanwhile. */
+  setTimeout(ms: number, fire: () => void, pause?: () => (() => void) | undefined): void {
     if (this.#cancel) return;
-    const resume = why === undefined ? undefined : this.#host.pauseTimeouts?.(why);
+    const resume = pause?.();
     const cancel = this.#timers.after(ms, () => {
       this.cancelTimeout();
       fire();

@@ -1,0 +1,57 @@
+// Which backlogs wait for the room of a running attempt, and when that attempt may linger through a sleep.
+
+import { expect, test } from "vitest";
+import { protocolVersion } from "../../protocol/messages.ts";
+import type { GivenOptions } from "../../protocol/model/apps.ts";
+import { appWorker, enqueue } from "../apps/apps.fixture.ts";
+import { HostedCluster, hostedInfo, shop } from "../hosted/hosted.fixture.ts";
+import { mayLinger } from "../steps/lingering.ts";
+import { isRoomAwaited } from "./awaited-room.ts";
+
+/** One job of `send` runs on a worker with two places for mail, and one for the default queue. */
+function running(given: GivenOptions = {}, protocol: number = protocolVersion) {
+  const cluster = new HostedCluster();
+  const info = { ...hostedInfo({ queues: { mail: 2, default: 1 } }), protocol };
+  const worker = appWorker(cluster, "shop-1", shop, info);
+  const job = enqueue(cluster, "send", given);
+  const { state } = cluster;
+  return {
+    cluster,
+    isAwaited: () => isRoomAwaited(state, job, cluster.workerOf(worker)),
+    lingers(ms = 10, type: "sleep" | "wait" = "sleep") {
+      expect(cluster.record(job, { type, name: "nap", ms }).ok).toBe(true);
+      return mayLinger(state, { job: job.number, task: 0, attempt: 1 }, 1);
+    },
+  };
+}
+
+const keyed = (key: string) => ({ concurrency: { key, limit: 1 } });
+const paced = { concurrency: { key: "api", limit: 9, rate: { count: 1, perMs: 3_600_000 } } };
+
+test.each<[string, boolean, string, GivenOptions]>([
+  ["its places", true, "digest", {}],
+  ["its key", true, "resize", keyed("own")],
+  ["other places", false, "resize", {}],
+  ["another key", false, "send", keyed("other")],
+  ["a rate", false, "send", paced],
+])("a backlog that waits for %s awaits an attempt's room: %s", (_, expected, task, given) => {
+  const { cluster, isAwaited, lingers } = running(keyed("own"));
+  cluster.enqueue(task, 5, given);
+  expect([isAwaited(), lingers()]).toEqual([expected, !expected]);
+});
+
+test("only a short sleep lingers", () => {
+  const lingering = [
+    running().lingers(4_999),
+    running().lingers(5_000),
+    running().lingers(9, "wait"),
+  ];
+  expect(lingering).toEqual([true, false, false]);
+});
+
+test("no sleep lingers under a rate, on an older worker, or while an older master may lead", () => {
+  const held = running();
+  held.cluster.state.featureLevel = 9;
+  const lingering = [running(paced), running({}, 6), held].map(({ lingers }) => lingers());
+  expect(lingering).toEqual([false, false, false]);
+});

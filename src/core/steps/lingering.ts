@@ -1,0 +1,40 @@
+// Decides whether an attempt may wait for the end of a short sleep in its process (Q5). After a suspension, the next
+// attempt replays all records, so a loop that sleeps would take quadratic time.
+//
+// This is only advice to the attempt, and nothing about it is journaled.
+
+import { limits } from "../../protocol/limits.ts";
+import { workerOf } from "../columns.ts";
+import type { AttemptName } from "../flows/flow.ts";
+import { tenthLevel } from "../masters/feature-level.ts";
+import { isRoomAwaited } from "../placement/awaited-room.ts";
+import { keyPaceOf } from "../rates/rates.ts";
+import type { Job, State } from "../state.ts";
+import { stepsOf } from "./steps.ts";
+
+/** The first version of the session protocol whose workers can restart an attempt's timeouts. */
+const lingerProtocol = 7;
+
+/** `count` is the number of records that the attempt will have read. */
+export function mayLinger(state: State, attempt: AttemptName, count: number): boolean {
+  const job = state.jobs.get(attempt.job);
+  const steps = job && stepsOf(job, attempt.task);
+  // An attempt repeats this advice in its next poll, which an older leader would reject.
+  if (!job || !steps || state.featureLevel < tenthLevel) return false;
+  const endsSoon =
+    steps.lastEnd > count ||
+    steps.waits.some(
+      ({ type, time }) => type === "sleep" && time - state.time < limits.stepLingerMs,
+    );
+  const worker = endsSoon ? state.workers.get(workerOf(job.tasks, attempt.task)) : undefined;
+  if (worker?.state !== "active" || worker.info.protocol < lingerProtocol) return false;
+  return !areStartsLimited(state, job) && !isRoomAwaited(state, job, worker);
+}
+
+/** Pauses and rates apply to a task that wakes, and lingering must not evade them. */
+function areStartsLimited(state: State, job: Job): boolean {
+  const { queue: name, concurrency } = job.spec;
+  const queue = state.queues.get(name);
+  if (queue?.paused || queue?.pace || keyPaceOf(state, job)) return true;
+  return concurrency !== null && state.keyPauses.has(concurrency.key);
+}
