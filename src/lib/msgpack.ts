@@ -42,6 +42,9 @@ interface DecoderInside extends Cursor, Pick<Decoder, "decode"> {
   decodeBinary(byteLength: number, headerOffset: number): Uint8Array;
   doDecodeSync(): unknown;
   setBuffer(bytes: Uint8Array): void;
+  pushArrayState(size: number): void;
+  pushMapState(size: number): void;
+  mapKeyConverter: (key: unknown) => unknown;
 }
 
 // The casts name the private members. The tests fail if the library renames one.
@@ -96,6 +99,45 @@ export class ExactDecoder extends OpenDecoder {
     // A byte order mark begins with this byte.
     if (this.bytes[from] !== 0xef && !text.includes("\ufffd")) return text;
     return fromWtf8(Buffer.from(this.bytes.buffer, this.bytes.byteOffset + from, byteLength));
+  }
+}
+
+/** Upper bounds on the heap. The largest item is an empty `Buffer`, and the key "1000" allocates an array. */
+const itemBytes = 128;
+const indexKeyBytes = 12 * 1024;
+
+/**
+ * Decodes one message from an untrusted sender. The library allocates whatever a header announces, so five bytes could
+ * take 256 MiB. This calls `onExceeded`, which must throw, before the message would take more than `heapBytesMax`.
+ */
+export class BoundedDecoder extends ExactDecoder {
+  readonly #onExceeded: () => never;
+  #bytesLeft: number;
+
+  constructor(heapBytesMax: number, onExceeded: () => never) {
+    super();
+    this.#bytesLeft = heapBytesMax;
+    this.#onExceeded = onExceeded;
+    const convert = this.mapKeyConverter;
+    this.mapKeyConverter = (key) => {
+      if (typeof key === "number" || (typeof key === "string" && /^\d{1,4}$/.test(key)))
+        this.#spend(indexKeyBytes);
+      return convert(key);
+    };
+  }
+
+  override pushArrayState(size: number): void {
+    this.#spend((size + 1) * itemBytes);
+    super.pushArrayState(size);
+  }
+
+  override pushMapState(size: number): void {
+    this.#spend((2 * size + 1) * itemBytes);
+    super.pushMapState(size);
+  }
+
+  #spend(bytes: number): void {
+    if ((this.#bytesLeft -= bytes) < 0) this.#onExceeded();
   }
 }
 

@@ -103,6 +103,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     journalEnd,
     requests: new TokenRequests(master, clock, passes, derived),
     open: new OpenRequests(),
+    memory: { budget: master.memory, bodyBytes: 0, parsedBytes: 0 },
     poisoned: new PoisonedBodies(clock),
     idLocks: new IdLocks(),
     receipts: new Receipts(clock),

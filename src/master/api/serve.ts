@@ -69,8 +69,9 @@ function watchUse(server: Server): () => number {
 
 export function socketsOf(master: Master, { links }: Api): Record<string, ServeSocket> {
   const { sessions, copies, peers, log, tls, nearest, clock } = master;
+  const { parsedBytesMax } = master.memory;
   const isBlob = (hash: string) => master.blobs.isBlob(hash);
-  const options = { sessions, clock, log, copies, isBlob };
+  const options = { sessions, clock, log, copies, isBlob, parsedBytesMax };
   // A leader that is cut off from the journal cannot learn that another master has replaced it.
   const mayBeDeposed = () => master.leadership.newsAgeMs() > limits.suspectAfterMs;
   const isIsolated = () =>

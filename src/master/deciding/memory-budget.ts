@@ -1,5 +1,5 @@
-// Knows the memory of this master and its standbys, against which the core admits work (P7). It also guards the two
-// other large uses of memory: the write buffers, and the copy of the state that a snapshot needs.
+// Knows the memory of this master and its standbys, against which the core admits work (P7). It also guards the
+// other large uses of memory: requests, the write buffers, and the copy of the state that a snapshot needs.
 
 import { fitsTwice, type MasterMemory } from "../../core/footprint.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
@@ -15,6 +15,8 @@ export interface MemoryBudgetOptions {
 }
 
 const dispatchRetryMs = 50;
+/** The state may take about as much (`stateHeapShare`), and the rest is for code and garbage. */
+const parsedHeapShare = 0.4;
 
 export class MemoryBudget {
   readonly own: MasterMemory;
@@ -27,6 +29,19 @@ export class MemoryBudget {
     this.own = options.own;
     this.#options = options;
     this.#bufferBytesMax = options.own.bytes * limits.writeBufferShare;
+  }
+
+  /** The memory for the bodies of all requests. The largest one must fit on any master. */
+  get bodyBytesMax(): number {
+    return Math.max(this.own.bytes * limits.bodiesShare, 2 * limits.enqueueBytesMax);
+  }
+
+  /** The heap that one request may take once it is parsed. */
+  get parsedBytesMax(): number {
+    const { bytes, heapBytes } = this.own;
+    // No master runs in less than its reserve, whatever it was told.
+    const share = Math.max(bytes, limits.masterReserveBytes) * limits.parsedShare;
+    return Math.floor(Math.min(share, heapBytes * parsedHeapShare));
   }
 
   heard(standby: MasterMemory): void {

@@ -46,7 +46,13 @@ beforeEach(async () => {
     areSecure: (hashes: readonly string[]) => hashes.every((hash) => secured.has(hash)),
     secure: () => new Promise<void>((resolve) => void securing.push(resolve)),
   };
-  const serve = serveSessions({ sessions, clock: systemClock, log: silentLog, copies });
+  const serve = serveSessions({
+    sessions,
+    clock: systemClock,
+    log: silentLog,
+    copies,
+    parsedBytesMax: 2 ** 27,
+  });
   stop = serveUpgrades({ server, checkAuth, paths: { [sessionPath]: serve } });
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -105,6 +111,16 @@ test("what is malformed is refused as such", async () => {
   say({ kind: "report", n: -1, blocks: [], returned: [] });
   await once(worker, "close");
   expect(told).toMatchObject([{ kind: "refuse", code: "bad_request" }]);
+});
+
+test.each([
+  ["announces a huge array", Buffer.from([0xdd, 1, 0xff, 0xff, 0xff])],
+  ["has millions of empty maps", Buffer.from(`\xdd\0\x40\0\0${"\x80".repeat(2 ** 22)}`, "latin1")],
+  ["has maps with numbers as keys", encode(Array(20_000).fill({ 1000: 0 }))],
+])("a frame that %s is refused before it is decoded", async (_, frame) => {
+  worker.send(frame);
+  await once(worker, "close");
+  expect(told).toMatchObject([{ kind: "refuse", message: expect.stringMatching(/many values/) }]);
 });
 
 test("words that are too long are cut, and cut no session", async () => {

@@ -28,6 +28,7 @@ export interface SessionServerOptions {
   readonly sessions: WorkerSessions;
   readonly clock: Clock;
   readonly log: Log;
+  readonly parsedBytesMax: number;
   /** A result that is a stored payload waits until enough masters have it. */
   readonly copies: Pick<PayloadCopies, "areSecure" | "secure">;
   /** A blob does not wait here, because its worker has waited for the copies (B3). */
@@ -49,7 +50,7 @@ export function serveSessions(options: SessionServerOptions): ServeSocket {
     act: "run tasks",
     serve(socket, request) {
       const messages = new WorkerMessages();
-      const wire = wireOf(socket, request, options.clock, (raw) => messages.check(raw));
+      const wire = wireOf(socket, request, options, (raw) => messages.check(raw));
       const { nearest } = options;
       const isLocal = nearest && !("encrypted" in request.socket);
       serve({ socket, request, wire, connection: isLocal ? local(wire, nearest) : wire }, options);
@@ -70,7 +71,7 @@ export function servePublicSessions(options: SessionServerOptions, lead: Lead): 
     refusal: lead.refusal,
     serve(socket, request) {
       const messages = new WorkerMessages();
-      const wire = wireOf(socket, request, options.clock, (raw) =>
+      const wire = wireOf(socket, request, options, (raw) =>
         messages.check(raw).map(fromPublicWorker),
       );
       const connection: WorkerConnection = {
@@ -92,10 +93,10 @@ type SessionWire = Wire<SentMessage, WorkerMessage>;
 function wireOf(
   socket: WebSocket,
   request: IncomingMessage,
-  clock: Clock,
+  { clock, parsedBytesMax }: SessionServerOptions,
   check: WorkerMessages["check"],
 ): SessionWire {
-  return new Wire(socket, { remote: remoteOf(request), check, weight, clock });
+  return new Wire(socket, { remote: remoteOf(request), check, weight, clock, parsedBytesMax });
 }
 
 interface Accepted {

@@ -64,7 +64,8 @@ export function parseWith(json: string, readNumber: ReadNumber): unknown {
       outer.push(items);
       items = [];
     } else if (token === "]" || token === "}") {
-      const value = token === "]" ? items : objectInOrder(pairsOf(items));
+      // The copy has no spare room, which would triple the size of a short array.
+      const value = token === "]" ? items.slice() : objectInOrder(pairsOf(items));
       items = outer.pop() ?? [];
       items.push(value);
     } else {
@@ -82,22 +83,30 @@ function pairsOf(items: readonly unknown[]): [string, unknown][] {
 
 /** Like Object.fromEntries, which would sort keys such as "2025" and put them first. */
 export function objectInOrder(pairs: readonly (readonly [string, unknown])[]): object {
-  const object = Object.fromEntries(pairs);
-  if (!pairs.some(([key]) => isWhole(key))) return object;
+  if (!pairs.some(([key]) => isWhole(key))) return Object.fromEntries(pairs);
   const keys = [...new Set(pairs.map(([key]) => key))];
+  // The highest index makes V8 use a hash table. Otherwise the key "1000" would allocate an array of 12 kB.
+  const object = Object.fromEntries([[indexMax, null], ...pairs]);
+  if (!keys.includes(indexMax)) delete object[indexMax];
   return new Proxy(object, { ownKeys: () => keys });
 }
+
+const indexMax = "4294967294";
+/** Each piece of a string that grows by `+=` would take 32 bytes more. */
+const piecesPerChunk = 4_096;
 
 /** Like JSON.stringify for what `parseExact` and `parseWith` return, at any depth. */
 export function stringifyExact(value: unknown): string {
   let json = "";
-  // What is still to be written, in reverse order.
-  const pending = [textOrContainer(value)];
-  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
-    if (typeof next === "string") json += next;
-    else for (const piece of piecesOf(next).toReversed()) pending.push(piece);
+  const pieces: string[] = [];
+  const open: Iterator<string | object, undefined>[] = [[textOrContainer(value)].values()];
+  for (let inner = open.at(-1); inner; inner = open.at(-1)) {
+    const next = inner.next().value;
+    if (next === undefined) open.pop();
+    else if (typeof next !== "string") open.push(piecesOf(next));
+    else if (pieces.push(next) === piecesPerChunk) json += pieces.splice(0).join("");
   }
-  return json;
+  return json + pieces.join("");
 }
 
 function textOrContainer(value: unknown): string | object {
@@ -106,17 +115,17 @@ function textOrContainer(value: unknown): string | object {
   return value instanceof JsonNumber ? value.text : value;
 }
 
-function piecesOf(container: object): (string | object)[] {
-  const pieces: (string | object)[] = [];
-  const add = (label: string, part: unknown) =>
-    pieces.push(pieces.length > 0 ? `,${label}` : label, textOrContainer(part));
-  if (Array.isArray(container)) {
-    for (const item of container) add("", item);
-    return ["[", ...pieces, "]"];
+function* piecesOf(container: object): Generator<string | object, undefined> {
+  const isList = Array.isArray(container);
+  let comma = "";
+  yield isList ? "[" : "{";
+  for (const [key, part] of isList ? container.entries() : Object.entries(container)) {
+    if (!isList && part === undefined) continue;
+    yield isList ? comma : `${comma}${JSON.stringify(key)}:`;
+    yield textOrContainer(part);
+    comma = ",";
   }
-  for (const [key, part] of Object.entries(container))
-    if (part !== undefined) add(`${JSON.stringify(key)}:`, part);
-  return ["{", ...pieces, "}"];
+  yield isList ? "]" : "}";
 }
 
 /** JSON.stringify is recursive, and overflows the stack not far beyond this depth. */
@@ -161,7 +170,7 @@ export function eachToken(json: string, visit: (token: string, at: number) => vo
 }
 
 /** A regular expression for a whole string would overflow its stack on a long one. */
-function stringEnd(json: string, start: number): number {
+export function stringEnd(json: string, start: number): number {
   for (let at = json.indexOf('"', start + 1); at >= 0; at = json.indexOf('"', at + 1)) {
     let backslashes = 0;
     while (json[at - backslashes - 1] === "\\") backslashes++;

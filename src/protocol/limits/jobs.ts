@@ -180,6 +180,18 @@ export const jobLimits = {
    */
   writeBufferShare: 0.05,
   /**
+   * Fraction of a master's memory for the bodies of the requests in progress. Bodies of up to 64 KiB do not count.
+   * @reached `overloaded`; retry in 1 s.
+   */
+  bodiesShare: 0.1,
+  /**
+   * Fraction of a master's memory that requests may take once they are parsed, by an estimate from their bytes. It is
+   * also at most 40% of V8's heap limit. With 512 MiB, that is about 1.5 million empty objects.
+   * @reached `too_large`, or `overloaded` if the request would fit alone. Send fewer values, or give the masters more memory.
+   * @user
+   */
+  parsedShare: 0.25,
+  /**
    * Maximum number of unused job specs that the state caches for later jobs. Journal replay depends on this value.
    * @reached The oldest is evicted, and is journaled again when a job needs it.
    */

@@ -4,8 +4,9 @@
 import { Encoder } from "@msgpack/msgpack";
 import { WebSocket } from "ws";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
-import { ExactDecoder } from "../../../lib/msgpack.ts";
+import { BoundedDecoder } from "../../../lib/msgpack.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { MessageError } from "./message-fields.ts";
 
 export interface WireOptions<Sent, Received> {
   readonly remote: string;
@@ -14,6 +15,8 @@ export interface WireOptions<Sent, Received> {
   /** Estimates a message's size in bytes. Only large messages need a good estimate. */
   readonly weight?: (message: Sent) => number;
   readonly clock?: Clock;
+  /** The heap that one incoming frame may take once it is decoded (P7). */
+  readonly parsedBytesMax?: number | undefined;
 }
 
 /** With more than this unsent, the other side is not reading and is disconnected. */
@@ -96,7 +99,8 @@ export class Wire<Sent, Received> {
   }
 
   read(data: Uint8Array): readonly Received[] {
-    const frame = new ExactDecoder().decode(data);
+    const { parsedBytesMax = Infinity } = this.#options;
+    const frame = new BoundedDecoder(parsedBytesMax, refuseFrame).decode(data);
     if (!Array.isArray(frame) || typeof frame[0] !== "number" || !Array.isArray(frame[2])) {
       throw new TypeError("a frame must be [n, ack, messages]");
     }
@@ -136,6 +140,10 @@ export class Wire<Sent, Received> {
     // The socket may keep the bytes, so it gets a copy.
     this.#socket.send(Buffer.from(encoder.encodeSharedRef([this.#sent, this.#received, messages])));
   }
+}
+
+function refuseFrame(): never {
+  throw new MessageError("the frame has too many values for the master's memory");
 }
 
 export interface WireEvents<Received> {

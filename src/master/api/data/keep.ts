@@ -15,6 +15,7 @@ import type { Master } from "../../wiring/parts.ts";
 import { asLeader } from "../http/final-answers.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
+import type { MemoryClaim } from "../http/request-memory.ts";
 import { UploadBody } from "../http/upload-body.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { requireKnown, securePayloads } from "../jobs/named-payloads.ts";
@@ -84,7 +85,7 @@ function timeOf(text: string | undefined): number {
   });
 }
 
-type ValueCall = Pick<Call<"save">, "bearer" | "query" | "request">;
+type ValueCall = Pick<Call<"save">, "bearer" | "query" | "request" | "claim">;
 
 /** Reads and stores a request's value. A body that is not JSON becomes a file called `name`. */
 export async function takeValue(master: Master, call: ValueCall, body: UploadBody, name: string) {
@@ -108,9 +109,9 @@ async function lineOf(
     appPayloads.note(call.bearer.scope, [stored.hash]);
     return JSON.stringify(fileTag({ ...stored, encoding: "bytes", name }));
   }
-  const bytes = await whole(body);
-  if (isLine && isReferenceLine(bytes)) return `@${jsonLine(bytes.subarray(1))}`;
-  const json = Buffer.from(jsonLine(bytes));
+  const bytes = await whole(body, call.claim);
+  if (isLine && isReferenceLine(bytes)) return `@${jsonLine(bytes.subarray(1), call.claim)}`;
+  const json = Buffer.from(jsonLine(bytes, call.claim));
   if (json.length <= limits.inlineBytesMax) return json.toString();
   const stored = await relay.uploads.store(Readable.from([json]), { size: json.length });
   appPayloads.note(call.bearer.scope, [stored.hash]);
@@ -118,7 +119,7 @@ async function lineOf(
   return `@${JSON.stringify({ stored, ...(files.length > 0 && { files }) })}`;
 }
 
-async function whole(body: UploadBody): Promise<Buffer> {
+async function whole(body: UploadBody, claim: MemoryClaim): Promise<Buffer> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
   for await (const piece of body) {
@@ -128,6 +129,7 @@ async function whole(body: UploadBody): Promise<Buffer> {
         hint: "To store it as a file, use a different Content-Type. The SDK can store larger values.",
       });
     }
+    claim.holdBody(bytes);
     pieces.push(piece);
   }
   return Buffer.concat(pieces);

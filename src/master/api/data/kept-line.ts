@@ -11,6 +11,7 @@ import { isFileName, type FileRef } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hash } from "../../../protocol/fields.ts";
 import { filesIn, isReferenceLine } from "../../../protocol/lines.ts";
+import type { MemoryClaim } from "../http/request-memory.ts";
 import { parseJson, schemaError } from "../http/validation.ts";
 
 export interface KeptLine {
@@ -45,14 +46,14 @@ export function payloadsOf({ stored, files }: KeptLine): string[] {
 }
 
 /** Checks JSON from a client and puts it on one line. It is not rewritten, so long numbers keep their digits. */
-export function jsonLine(bytes: Buffer): string {
+export function jsonLine(bytes: Buffer, claim: MemoryClaim): string {
   const text = bytes.toString().trim();
   if (!isUtf8(bytes) || text === "") {
     throw new SkeinError("bad_request", "The body is not valid JSON.", {
       hint: "To store it as a file, use a different Content-Type.",
     });
   }
-  parseJson(Buffer.from(text));
+  parseJson(Buffer.from(text), claim);
   const bad = filesIn(bytes).find(({ name }) => !isFileName(name));
   if (bad) {
     throw new SkeinError("invalid", `${JSON.stringify(bad.name)} is not a valid file name.`, {

@@ -20,6 +20,8 @@ import { acts, recordingRoutes, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, GuardedCall, Handler, Handlers } from "./handler.ts";
 import { askedMoment, looksBack } from "./reads.ts";
+import { readBody } from "./request-body.ts";
+import { MemoryClaim } from "./request-memory.ts";
 import { parseBody, parseJson, schemaError } from "./validation.ts";
 
 /** The body limit for all routes that have none of their own. */
@@ -113,7 +115,7 @@ export function bindRoutes(
   handlers: Handlers,
   { router, submitBytesMax, answerMs }: BindOptions,
 ): void {
-  addParsers(app);
+  addParsers(app, context);
   app.addHook("onSend", (request, reply, _payload, done) => {
     reply.headers(context.reads.headers()).header(receiptsHeader, "1");
     if (linkedRoutes.has(request.url)) reply.header(linkHeader, "1");
@@ -156,12 +158,10 @@ export function bodyBytesMax(name: Exclude<RouteName, "submit">): number {
 }
 
 /** Keeps bodies as bytes, so that each route can parse its own. */
-function addParsers(app: FastifyInstance): void {
+function addParsers(app: FastifyInstance, { memory }: ApiContext): void {
   app.removeAllContentTypeParsers();
   for (const type of ["application/json", "application/x-ndjson"]) {
-    app.addContentTypeParser(type, { parseAs: "buffer" }, (_request, body, done) =>
-      done(null, body),
-    );
+    app.addContentTypeParser(type, (request, _stream, done) => readBody(memory, request, done));
   }
   app.addContentTypeParser("application/octet-stream", (_request, _stream, done) =>
     done(null, undefined),
@@ -189,16 +189,29 @@ function checkType(route: Route) {
   };
 }
 
-async function handle(
+function handle(
   context: ApiContext,
   handlers: Handlers,
   name: RouteName,
   request: FastifyRequest,
   reply: FastifyReply,
 ): Promise<unknown> {
+  const claim = new MemoryClaim(context.memory);
+  return serveRoute(context, handlers, name, { request, reply, claim }).finally(() =>
+    claim.release(),
+  );
+}
+
+async function serveRoute(
+  context: ApiContext,
+  handlers: Handlers,
+  name: RouteName,
+  { request, reply, claim }: Pick<Call<RouteName>, "request" | "reply" | "claim">,
+): Promise<unknown> {
   const route: Route = routes[name];
   const moment = askedMoment(name, request, reply);
   const bytes = request.body instanceof Uint8Array ? request.body : new Uint8Array(0);
+  claim.holdBody(bytes.length);
   const checking = context.reads.checkSeen(request, bytes.length);
   if (checking) await checking;
   if (route.method === "GET") {
@@ -213,8 +226,9 @@ async function handle(
     bearer: bearerOf(request.raw),
     params: parse(route.params, request.params, "The address"),
     query,
-    body: isRaw || !route.body ? undefined : parseBody(route.body, parseJson(bytes)),
+    body: isRaw || !route.body ? undefined : parseBody(route.body, parseJson(bytes, claim)),
     bytes,
+    claim,
     request,
     reply,
   };

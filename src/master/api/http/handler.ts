@@ -19,6 +19,7 @@ import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";
 import type { BareRequest } from "./problems.ts";
 import type { AskedMoment, Reads } from "./reads.ts";
+import type { MemoryClaim, RequestMemory } from "./request-memory.ts";
 import type { TokenRequests } from "./token-requests.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
 
@@ -38,6 +39,7 @@ export interface ApiContext {
   };
   /** The streams and long polls that must end when the master stops. */
   readonly open: OpenRequests;
+  readonly memory: RequestMemory;
   readonly poisoned: PoisonedBodies;
   readonly idLocks: IdLocks;
   readonly receipts: Receipts;
@@ -62,6 +64,8 @@ export interface Call<Name extends RouteName> {
   readonly body: Name extends RawRoute ? undefined : Parsed<Name, "body">;
   /** The raw body. Empty if there is none or if it is streamed. */
   readonly bytes: Uint8Array;
+  /** A handler that reads or parses the body itself claims the memory here first. */
+  readonly claim: MemoryClaim;
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
 }

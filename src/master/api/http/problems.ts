@@ -178,8 +178,6 @@ function toSkeinError(error: unknown, request: FastifyRequest): SkeinError | und
   if (error === request.raw.errored)
     return new SkeinError("bad_request", "The connection closed before the request was complete.");
   const { code, statusCode } = error as Error & { code?: string; statusCode?: number };
-  if (code === "FST_ERR_CTP_BODY_TOO_LARGE")
-    return bodyTooLarge(request.routeOptions.bodyLimit, request.routeOptions.url);
   if (code === "FST_ERR_CTP_INVALID_MEDIA_TYPE") {
     return new SkeinError("unsupported_media", "The request's content type is not supported.");
   }

@@ -1,9 +1,11 @@
 // Parses JSON bodies, and turns schema violations into sentences: "retry.attempts must be at least 1".
 
-import type { z } from "zod";
+import { z } from "zod";
+import { asError } from "../../../lib/as-error.ts";
 import { mayRound, parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { MemoryClaim } from "./request-memory.ts";
 
 type Issue = z.core.$ZodIssue;
 
@@ -73,6 +75,7 @@ export function schemaError(code: ErrorCode, what: string, error: z.ZodError): S
 
 /** Checks a body against its schema. @throws SkeinError `invalid` */
 export function parseBody<Body>(schema: z.ZodType<Body>, value: unknown): Body {
+  if (hasMoreValues(value, explainedValuesMax)) checkLargeBody(schema, value);
   const parsed = schema.safeParse(value);
   if (!parsed.success) throw schemaError("invalid", "The body", parsed.error);
   if (!lacksProto(value, parsed.data)) return parsed.data;
@@ -81,10 +84,38 @@ export function parseBody<Body>(schema: z.ZodType<Body>, value: unknown): Body {
   });
 }
 
+/** zod describes every wrong value, with up to 2 kB each. */
+const explainedValuesMax = 20_000;
+
+function hasMoreValues(value: unknown, max: number): boolean {
+  const all = [value];
+  for (const one of all) {
+    if (typeof one !== "object" || one === null) continue;
+    for (const part of Array.isArray(one) ? one : Object.values(one))
+      if (all.push(part) > max) return true;
+  }
+  return false;
+}
+
+/**
+ * A compiled schema stops at the first wrong value, and does not say which it is. `z.validate` would then run the
+ * interpreter for any schema with a refinement, so this calls the compiled function itself. A test notices if it moves.
+ */
+function checkLargeBody(schema: z.ZodType, value: unknown): void {
+  const { validator } = z.compile(schema)._zod.bag;
+  if (typeof validator !== "function" || validator(value) !== z.INVALID) return;
+  throw new SkeinError("invalid", "The body is not valid, and has too many values to say why.", {
+    hint: "Send a smaller one to see the reason. GET /v1/reference describes each route's body.",
+  });
+}
+
 /** zod drops this key from a record without an error. */
 function lacksProto(given: unknown, kept: unknown): boolean {
   if (given === kept || !(given instanceof Object) || !(kept instanceof Object)) return false;
   if (Object.hasOwn(given, "__proto__")) return true;
+  // `for in` would create a string for every index.
+  if (Array.isArray(given) && Array.isArray(kept))
+    return given.some((one, i) => lacksProto(one, kept[i]));
   const [all, some] = [given, kept] as [Record<string, unknown>, Record<string, unknown>];
   for (const key in all) if (lacksProto(all[key], some[key])) return true;
   return false;
@@ -101,9 +132,11 @@ function escaped(step: string): string {
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
-/** Parses a JSON body. Returns undefined for an empty one. */
-export function parseJson(bytes: Uint8Array): unknown {
-  const { value } = decodeJson(bytes);
+/** Parses a JSON body. Returns undefined for an empty one. Only JSON that is small and is not kept needs no claim. */
+export function parseJson(bytes: Uint8Array, claim?: MemoryClaim): unknown {
+  const text = textOf(bytes);
+  claim?.holdJson(text);
+  const value = parseText(text);
   if (!isDeeper(value, limits.nestingMax)) return value;
   throw new SkeinError(
     "bad_request",
@@ -111,13 +144,20 @@ export function parseJson(bytes: Uint8Array): unknown {
   );
 }
 
-/** Like `parseJson`, for a caller that checks the depth itself. */
-export function decodeJson(bytes: Uint8Array): { readonly text: string; readonly value: unknown } {
+export function textOf(bytes: Uint8Array): string {
   try {
-    const text = utf8.decode(bytes);
-    return { text, value: bytes.length === 0 ? undefined : JSON.parse(text) };
+    return utf8.decode(bytes);
+  } catch {
+    throw new SkeinError("bad_request", "The body is not valid JSON: it is not UTF-8");
+  }
+}
+
+/** Like `parseJson`, for a caller that claims the memory and checks the depth itself. */
+export function parseText(text: string): unknown {
+  try {
+    return text === "" ? undefined : JSON.parse(text);
   } catch (error) {
-    const why = error instanceof SyntaxError ? error.message : "it is not UTF-8";
+    const why = asError(error).message;
     // V8 quotes the text around some mistakes, and that may be a secret.
     const said = why.endsWith("is not valid JSON") ? "it has an unexpected character" : why;
     throw new SkeinError("bad_request", `The body is not valid JSON: ${said}`);

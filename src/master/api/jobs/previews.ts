@@ -9,6 +9,7 @@ import { isReferenceLine } from "../../../protocol/lines.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { fitsHeap } from "../http/request-memory.ts";
 import { outcomeError, storedOf } from "./outcome-json.ts";
 import { hooksQueue } from "../../../protocol/model/hooks.ts";
 import { referredPayloads } from "./app-scope.ts";
@@ -47,6 +48,7 @@ export function previewOf(line: Uint8Array): string | undefined {
 
 /** This bounds the values that are read and discarded when a page ends early. */
 const valuesAtOnce = 16;
+const parsedAtOnceBytesMax = 1_024;
 /** A page reads no further large input after this long, so that a slow store cannot make its call time out. */
 const largeInputsMs = 1_000;
 
@@ -58,12 +60,12 @@ export async function withValues(master: Master, jobs: readonly JobView[]): Prom
   for (let from = 0; from < jobs.length; from += valuesAtOnce) {
     const some = jobs.slice(from, from + valuesAtOnce).map(async (job) => {
       if (job.tasks !== 1) return job;
-      return { ...withProgress(master, job), values: await valuesOf(master.archive, job) };
+      return { ...withProgress(master, job), values: await valuesOf(master, job) };
     });
     for (const job of await Promise.all(some)) {
       if (job.app !== undefined && job.values?.omitted?.includes("input")) {
         if (page.length > 0 && master.clock.now() > deadline) return page;
-        job.values = withInput(job.values, await readLargeInput(master, job));
+        job.values = withInput(master, job.values, await readLargeInput(master, job));
       }
       bytes += Buffer.byteLength(JSON.stringify(job));
       if (bytes > limits.valuesPageBytesMax && page.length > 0) return page;
@@ -82,14 +84,15 @@ export function withProgress({ sessions }: Master, job: JobView): JobView {
 type Values = NonNullable<JobView["values"]>;
 
 /** The archive may be ahead of the view, whose state therefore decides which values apply. */
-async function valuesOf(archive: Archive, { number, state, ended }: JobView): Promise<Values> {
+async function valuesOf(master: Master, { number, state, ended }: JobView): Promise<Values> {
+  const { archive } = master;
   const [{ bytes: line }, { outcome, attempts }] = await Promise.all([
     archive.inputs(number, 0, 1),
     archive.task(number, 0),
   ]);
   const values: Values = {};
   const add = (name: "input" | "result", json: Uint8Array | undefined) => {
-    values[name] = json && plainOf(json);
+    values[name] = json && deferredPlainOf(master, json);
     if (values[name] === undefined) (values.omitted ??= []).push(name);
   };
   add("input", line.length === 0 || isReferenceLine(line) ? undefined : line);
@@ -123,10 +126,17 @@ export async function readLargeInput(master: Master, job: JobView): Promise<Buff
   }
 }
 
-function withInput(values: Values, json: Uint8Array | undefined): Values {
-  const input = json && plainOf(json);
+function withInput(master: Master, values: Values, json: Uint8Array | undefined): Values {
+  const input = json && deferredPlainOf(master, json);
   if (input === undefined) return values;
   return { ...values, input, omitted: values.omitted?.includes("result") ? ["result"] : undefined };
+}
+
+/** Parsed JSON can take twenty times the memory of its text, so a page keeps the text until it is serialized. */
+function deferredPlainOf({ memory }: Master, json: Uint8Array): unknown {
+  if (json.length <= parsedAtOnceBytesMax) return plainOf(json);
+  if (!fitsHeap(memory, Buffer.from(json).toString())) return undefined;
+  return plainOf(json) === undefined ? undefined : { toJSON: () => plainOf(json) };
 }
 
 function plainOf(json: Uint8Array): unknown {

@@ -60,6 +60,14 @@ async function open(opener = web) {
   return { socket, send, read, closed: once(socket, "close").then(([code]) => code) };
 }
 
+test("JSON that would not fit the heap is refused before it is parsed, and the link stays open", async () => {
+  vi.spyOn(world.master.memory, "parsedBytesMax", "get").mockReturnValue(2 ** 20);
+  const { send } = await open();
+  const input = Array(50_000).fill({});
+  expect((await send({ jobs: [{ task: "order", input }] })).json["code"]).toBe("too_large");
+  expect((await send({ jobs: [{ task: "order", input: 1 }] })).status).toBe(200);
+});
+
 const order = (id: string) => ({ jobs: [{ task: "order", id }] });
 const created = () =>
   world.master.loop.peek(({ jobs }) => [...jobs.values()].map(({ callerId }) => callerId));

@@ -14,6 +14,7 @@ import type { LineSink } from "../http/body-stream.ts";
 import { answered, type ApiContext, type Handlers } from "../http/handler.ts";
 import { bodyTooLarge, explainFailure, problemOf, problemType } from "../http/problems.ts";
 import { retryAfterOf, type BareRequest } from "../http/problems.ts";
+import { MemoryClaim } from "../http/request-memory.ts";
 import { parseBody, parseJson } from "../http/validation.ts";
 import { isPublic } from "../http/proxied.ts";
 import { pulseHeaders, whenDeposed } from "../http/stream-response.ts";
@@ -75,17 +76,26 @@ export async function serveRequest(
     cancel();
     cancel = timeOutAfter(answerMs + ms);
   };
+  const claim = new MemoryClaim(context.memory);
   try {
     if (turn.refusal) throw turn.refusal;
     if (linked.body.length > bodyBytesMax(name)) throw bodyTooLarge(bodyBytesMax(name));
+    claim.holdBody(linked.body.length);
     const bearer = bearerOf(raw);
     const checking = context.reads.checkSeen(request, linked.body.length);
     if (checking) await checking;
-    const answer = await handle(options, turn, { request, bearer, cancelTimeout, extendTimeout });
+    const answer = await handle(options, turn, {
+      request,
+      bearer,
+      claim,
+      cancelTimeout,
+      extendTimeout,
+    });
     endWithJson(context, response, answer);
   } catch (thrown) {
     fail(thrown);
   } finally {
+    claim.release();
     cancelTimeout();
   }
 }
@@ -100,6 +110,7 @@ function requestOf(raw: IncomingMessage, linked: LinkedRequest, id: string): Bar
 interface Admitted {
   readonly request: BareRequest;
   readonly bearer: Bearer;
+  readonly claim: MemoryClaim;
   readonly cancelTimeout: () => void;
   readonly extendTimeout: (ms: number) => void;
 }
@@ -107,7 +118,7 @@ interface Admitted {
 function handle(
   { context, handlers }: RequestsOptions,
   { linked: { name, query: queryText, body: bytes }, response, onQueued }: Turn,
-  { request, bearer, cancelTimeout, extendTimeout }: Admitted,
+  { request, bearer, claim, cancelTimeout, extendTimeout }: Admitted,
 ): Promise<unknown> {
   const params = undefined;
   const respond = (answer: unknown) => endWithJson(context, response, answer);
@@ -122,24 +133,24 @@ function handle(
   switch (name) {
     case "enqueue": {
       const [query, body] = [undefined, undefined];
-      const call = { bearer, params, query, body, bytes, request, onQueued, respond };
+      const call = { bearer, params, query, body, bytes, claim, request, onQueued, respond };
       return runHandler(context, handlers, name, call, () => handlers[name](context, call));
     }
     case "attemptSteps": {
-      const body = parseBody(stepsBody, parseJson(bytes));
+      const body = parseBody(stepsBody, parseJson(bytes, claim));
       const query = queryText === undefined ? {} : beginWait(name);
       if (query.wait) extendTimeout(query.wait);
-      const call = { bearer, params, query, body, bytes, request, respond, poll: response };
+      const call = { bearer, params, query, body, bytes, claim, request, respond, poll: response };
       return runHandler(context, handlers, name, call, () => handlers[name](context, call));
     }
     case "waitJobs": {
       const query = beginWait(name);
-      const body = parseBody(waitBody, parseJson(bytes));
+      const body = parseBody(waitBody, parseJson(bytes, claim));
       const streamLines = (produce: Produce) => {
         cancelTimeout();
         return endWithLines(context, response, produce);
       };
-      const call = { bearer, params, query, body, bytes, request, streamLines };
+      const call = { bearer, params, query, body, bytes, claim, request, streamLines };
       return runHandler(context, handlers, name, call, () => handlers[name](context, call));
     }
   }

@@ -68,7 +68,7 @@ export async function handleEnqueue(
   const { master, clock } = context;
   checkCapacity(master, call.bearer);
   context.poisoned.check(call.bytes);
-  const all = readMembers(call.bytes, Math.floor(clock.wall()));
+  const all = readMembers(call.bytes, Math.floor(clock.wall()), context.memory);
   const { scope } = call.bearer;
   const checked = scope ? all.map((one) => inScope(context, scope, one)) : all;
   const members = checked.every(isChecked)

@@ -20,9 +20,12 @@ import { withOlderNames } from "../../../protocol/policy/older-names.ts";
 import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
 import { checkNames, checkFitsNamed, givenSpec } from "../../../protocol/policy/policy-spec.ts";
 import { parseDelay, type Duration } from "../../../protocol/data/duration.ts";
-import { decodeJson, isDeeper, isObject, parseBody, refuseTags } from "../http/validation.ts";
+import { MemoryClaim, type RequestMemory } from "../http/request-memory.ts";
+import { isDeeper, isObject, parseBody, parseText } from "../http/validation.ts";
+import { refuseTags, textOf } from "../http/validation.ts";
 import { toLargeInput, type LargeInput } from "./large-inputs.ts";
 import { withSqlValues } from "./row-options.ts";
+import { splitBody } from "./split-body.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -61,26 +64,66 @@ const ownNames = new Set<string>(ownOptionNames);
 const optionsSchema = z.compile(givenSchema);
 const noOptions: GivenOptions = {};
 
+/** A longer body is parsed job by job, which is slower for small jobs. */
+const wholeBodyCharsMax = 512 * 1024;
+
 /** @throws SkeinError if the body as a whole is wrong. The error of a member takes its place. */
-export function readMembers(bytes: Uint8Array, wall: number): (Member | SkeinError)[] {
-  const { text, value } = decodeJson(bytes);
+export function readMembers(
+  bytes: Uint8Array,
+  wall: number,
+  memory: RequestMemory,
+): (Member | SkeinError)[] {
+  const text = textOf(bytes);
+  const { outline = text, parts = [] } = text.length > wholeBodyCharsMax ? splitBody(text) : {};
+  const body = parseTwice(outline, memory);
   // A bad member must fail by itself, so `parseBody` does not get to see the members.
-  const { jobs } = parseBody(bodySchema, withoutMembers(value));
-  const given = (value as { readonly jobs: readonly unknown[] }).jobs; // the schema has checked this
-  const exact = losesDigits(text) ? (parseExact(text) as { readonly jobs: unknown[] }).jobs : given;
-  const policies = new Map<string, GivenOptions>();
-  return jobs.map((_, i) => {
+  parseBody(bodySchema, withoutMembers(body.given));
+  // The schema has checked this.
+  const { given, exact } = body as Parsed<{ readonly jobs: readonly unknown[] }>;
+  const reading = { wall, policies: new Map<string, GivenOptions>() };
+  return given.jobs.map((job, i) => {
     try {
-      return readMember(given[i], exact[i], { wall, policies });
+      const part = Array.isArray(job) ? parts[Number(job[0])] : undefined;
+      const member = part ? parseTwice(part, memory) : { given: job, exact: exact.jobs[i] };
+      return readMember(member.given, member.exact, reading);
     } catch (error) {
-      if (error instanceof SkeinError) return error;
+      if (error instanceof SkeinError && !isOfRequest(error)) return error;
       throw error;
     }
   });
 }
 
-/** The table's types guarantee that `input` is JSON, and that `options` is. */
-export function readRow(row: OutboxRow, reading: Reading): Member | SkeinError {
+interface Parsed<Value = unknown> {
+  readonly given: Value;
+  /** The same with all digits of its numbers. */
+  readonly exact: Value;
+}
+
+/** A member keeps only bytes, so the claim need not outlast the parsing. */
+function parseTwice(json: string, memory: RequestMemory): Parsed {
+  const isLossy = losesDigits(json);
+  checkRoomFor(json, memory, isLossy);
+  const given = parseText(json);
+  return { given, exact: isLossy ? parseExact(json) : given };
+}
+
+function checkRoomFor(json: string, memory: RequestMemory, isLossy: boolean): void {
+  const claim = new MemoryClaim(memory);
+  claim.holdJson(json, () => isLossy);
+  claim.release();
+}
+
+/** No later member may overtake one that only has to wait for memory. */
+function isOfRequest({ code }: SkeinError): boolean {
+  return code === "bad_request" || code === "overloaded";
+}
+
+/** The table's types guarantee that `input` is JSON, and that `options` is. @throws SkeinError `overloaded` */
+export function readRow(
+  row: OutboxRow,
+  reading: Reading,
+  memory: RequestMemory,
+): Member | SkeinError {
   const options: unknown = JSON.parse(row.options);
   if (!isObject(options) || ["task", "id", "input"].some((name) => name in options)) {
     const hint = "Pass those three as function arguments.";
@@ -89,15 +132,18 @@ export function readRow(row: OutboxRow, reading: Reading): Member | SkeinError {
   try {
     const exact = losesDigits(row.options) ? (parseExact(row.options) as Fields) : options; // the same object
     const given = withSqlValues(options, exact, reading.wall);
+    const isLossy = losesDigits(`[${row.input}`);
+    checkRoomFor(row.input, memory, isLossy);
     const member = { ...given, task: row.task, id: row.id, input: JSON.parse(row.input) };
     // PostgreSQL takes JSON that is too deep for the exact parser.
-    const isPlain = !losesDigits(`[${row.input}`) || isDeeper(member, limits.nestingMax + 1);
+    const isPlain = !isLossy || isDeeper(member, limits.nestingMax + 1);
     return readMember(
       member,
       isPlain ? member : { ...member, input: parseExact(row.input) },
       reading,
     );
   } catch (error) {
+    if (error instanceof SkeinError && error.code === "overloaded") throw error;
     if (error instanceof SkeinError) return error;
     // A request would get 500. A row would come back in each round, and block all others.
     return invalid("The options are invalid.", "See GET /v1/reference for the valid values.");
@@ -106,7 +152,7 @@ export function readRow(row: OutboxRow, reading: Reading): Member | SkeinError {
 
 function withoutMembers(body: unknown): unknown {
   if (!isObject(body) || !Array.isArray(body["jobs"])) return body;
-  return { ...body, jobs: body["jobs"].map(() => null) };
+  return { ...body, jobs: body["jobs"].slice(0, limits.enqueueJobsMax + 1).map(() => null) };
 }
 
 /** `mayRound` would also take many a UUID for a number, and the exact parser is slow. */

@@ -41,8 +41,8 @@ async function enqueueRows(
   const policies = new Map();
   const read = rows.map((row) => {
     // A delay counts from the call. The database measures the row's age, so its clock need not agree with ours.
-    const member = readRow(row, { wall: Math.floor(clock.wall()) - row.ageMs, policies });
-    return { row, member };
+    const wall = Math.floor(clock.wall()) - row.ageMs;
+    return { row, member: readRow(row, { wall, policies }, context.memory) };
   });
   const lastPlace = master.loop.peek((state) => lastHeldPlace(state, read));
   const ids = rows.map(({ row }) => row);

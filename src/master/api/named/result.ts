@@ -9,6 +9,8 @@ import { timeoutSignal } from "../../../lib/deadline.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { fitsStack } from "../../../protocol/data/exact-json.ts";
+import { mayHaveTags } from "../../../protocol/data/values.ts";
+import { checkParseCost } from "../http/request-memory.ts";
 import { unusableResult } from "../../../protocol/data/unusable.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { NamedResult, NamedWait } from "../../../protocol/job-lines.ts";
@@ -196,6 +198,7 @@ async function resultJson(
   const value = stored ? await read?.(stored) : Buffer.from(outcome.value);
   if (!value) return "null";
   const written = value.length === 0 ? "null" : value.toString();
+  if (plain && mayHaveTags(written)) checkParseCost(master.memory, written);
   return `{"jobId":"${jobId}","state":"${state}","result":${plain ? toPlain(written) : written}}`;
 }
 

@@ -1,11 +1,13 @@
 import { expect, test } from "vitest";
 import { readRow } from "./members.ts";
 
+const budget = { bodyBytesMax: 0, parsedBytesMax: 2 ** 27 };
+const memory = { budget, bodyBytes: 0, parsedBytes: 0 };
 const wall = Date.parse("2027-01-31T12:00:00Z");
 
 function read(options: string) {
   const row = { row: "1", place: 1, task: "ship", id: "7", input: "null", options, ageMs: 0 };
-  return readRow(row, { wall, policies: new Map() });
+  return readRow(row, { wall, policies: new Map() }, memory);
 }
 
 test("numbers and booleans from SQL columns become names with all their digits", () => {
@@ -45,3 +47,12 @@ test.for([
 ])("the options %s are still rejected", (options) =>
   expect(read(options)).toMatchObject({ code: expect.any(String) }),
 );
+
+test("a row whose input would not fit the heap is refused, and one that must wait fails its round", () => {
+  const input = JSON.stringify(Array(50_000).fill({}));
+  const row = { row: "r", place: 1, task: "t", id: "1", input, options: "{}", ageMs: 0 };
+  const reading = { wall: 0, policies: new Map() };
+  const small = { ...memory, budget: { ...budget, parsedBytesMax: 2 ** 20 } };
+  expect(readRow(row, reading, small)).toMatchObject({ code: "too_large" });
+  expect(() => readRow(row, reading, { ...memory, parsedBytes: 2 ** 28 })).toThrow("Other large");
+});

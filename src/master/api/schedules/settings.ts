@@ -46,12 +46,10 @@ export function toSettings(
     throw new SkeinError("too_large", message, { hint: "Put large values in its input." });
   }
   const { spec, given, payloads } = resolve(readSubmit(Buffer.from(first), true, by).head);
+  if (lines.length > limits.partBytesMax) throw tooManyInputs();
   const stored = lines.split("\n").flatMap(storedIn);
   const [input, more] = toParts(Buffer.from(lines), [...new Set([...payloads, ...stored])]);
-  if (!input || more) {
-    const message = `A schedule's inputs can have at most ${limits.partBytesMax} bytes.`;
-    throw new SkeinError("too_large", message, { hint: "Schedule a task that submits them." });
-  }
+  if (!input || more) throw tooManyInputs();
   checkSpec(spec, overlap, input.count);
   // A deploy changes the spec of a task by name, but not its schedule.
   const what = given ? [spec.task, given, by] : spec;
@@ -124,6 +122,7 @@ function linesOf({ inputs, lines }: Body, bytes: Uint8Array) {
   if (inputs === undefined) return { lines: lines ?? "null\n", large };
   if (lines !== undefined)
     throw invalid("A schedule cannot have both inputs and lines.", "Omit one of them.");
+  if (inputs.length > limits.partBytesMax / 2) throw tooManyInputs();
   const shortened = inputLines(inputs, bytes)
     .split("\n")
     .map((json) => {
@@ -166,6 +165,11 @@ function checkSpec(spec: JobSpec, overlap: Body["overlap"], tasks: number): void
     const message = `A schedule can have at most ${limits.labelsMax - 2} labels, because each run adds two.`;
     throw invalid(message, "Remove some labels.");
   }
+}
+
+function tooManyInputs(): SkeinError {
+  const message = `A schedule's inputs can have at most ${limits.partBytesMax} bytes.`;
+  return new SkeinError("too_large", message, { hint: "Schedule a task that submits them." });
 }
 
 function invalid(message: string, hint: string): SkeinError {

@@ -15,6 +15,7 @@ import {
 } from "../../storage/archive/ended-attempts.ts";
 import { heldDevices } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { fitsHeap } from "../http/request-memory.ts";
 import { isObject } from "../http/validation.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import {
@@ -48,7 +49,8 @@ export async function handleTask(context: ApiContext, call: Call<"task">): Promi
   const view = await readTask(context, job, call.params.task);
   if (!isObject(view.input) || !("stored" in view.input)) return view;
   const json = await readLargeInput(context.master, await seeJob(context, job, jobView, viewOfRow));
-  return json ? { ...view, input: parsed(json) } : view;
+  const isShown = json && fitsHeap(context.master.memory, json.toString());
+  return isShown ? { ...view, input: parsed(json) } : view;
 }
 
 export async function readTask(
