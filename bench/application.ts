@@ -84,7 +84,7 @@ export async function runSteps(
   return sum;
 }
 
-const ordinaryMs = 20;
+export const ordinaryMs = 20;
 /** Starts are written in batches, so that noting them adds next to nothing to the cost of a job. */
 export const startsFlushMs = 500;
 const starts: string[] = [];

@@ -1,6 +1,7 @@
 /**
  * `npm run bench`: Skein's goals, beside its peers (goals.ts).
  * `npm run bench -- published …`: every figure in the README and the manual (published/main.ts).
+ * `npm run bench -- production …`: twelve quiet instances on PostgreSQL, beside the peers and the last release (production/main.ts).
  * `npm run bench -- day …`: single jobs at low rates, beside the peers and the last release (day/main.ts).
  * `npm run bench -- lone …`: the goals for a lone job or workflow, beside BullMQ, DBOS and the last release (day/lone.ts).
  * `npm run bench -- waiting …`: a million delayed or suspended jobs, beside the last release (waiting/main.ts).
@@ -22,6 +23,8 @@
  * `npm run bench -- dashboard …`: responses, viewers and pages of a large cluster (dashboard/main.ts).
  * `npm run bench -- commands …`: command times, compared with an empty Node process (commands/main.ts).
  */
+import { spawnSync } from "node:child_process";
+import { findNode } from "../test/tools/find-node.ts";
 import { runApps } from "./apps/main.ts";
 import { runBatch } from "./batch/main.ts";
 import { runCalls } from "./calls/main.ts";
@@ -41,12 +44,22 @@ import { runJobs } from "./jobs/main.ts";
 import { runReplay } from "./replay/main.ts";
 import { runRestore } from "./restore/main.ts";
 import { runPast } from "./past/main.ts";
+import { runProduction } from "./production/main.ts";
 import { runPublished } from "./published/main.ts";
 import { runWaiting } from "./waiting/main.ts";
 import { runWork } from "./work/main.ts";
 
+// pg-boss needs the newest Node of all peers. The suites that include it run every system on that version.
+const bossNode = 22;
+const hasBoss = ["published", "production", "day", "cloud"].includes(process.argv[2] ?? "");
+if (hasBoss && Number.parseInt(process.versions.node) < bossNode) {
+  const args = [...process.execArgv, ...process.argv.slice(1)];
+  process.exit(spawnSync(findNode(bossNode), args, { stdio: "inherit" }).status ?? 1);
+}
+
 const suite = new Map([
   ["published", runPublished],
+  ["production", runProduction],
   ["day", runDay],
   ["lone", runLone],
   ["waiting", runWaiting],

@@ -66,22 +66,25 @@ function bytesWrittenBy(pid: number): number {
   return Number(new RegExp(`^${counter}: (\\d+)`, "m").exec(readProc(`${pid}/io`))?.[1] ?? 0);
 }
 
-/**
- * The share of one core that idle processes and their descendants use. Ticks are too coarse for that, so this
- * reads each thread's nanoseconds. It misses a thread that ends meanwhile.
- */
+/** The share of one core that idle processes and their descendants use. */
 export async function idleShareOf(pids: readonly number[], ms: number): Promise<number> {
+  const began = performance.now();
+  return (await cpuMsDuring(pids, () => sleep(ms))) / (performance.now() - began);
+}
+
+/** Ticks are too coarse for small amounts, so this reads each thread's nanoseconds. It misses a thread that ends meanwhile. */
+export async function cpuMsDuring(pids: readonly number[], run: () => Promise<unknown>) {
   const nanosOf = (thread: string) => Number(readProc(`${thread}/schedstat`).split(" ")[0]);
   const look = () => {
     const threads = pids.flatMap(descendantsOf).flatMap(threadsOf);
     return new Map(threads.map((thread) => [thread, nanosOf(thread)]));
   };
-  const [before, began] = [look(), performance.now()];
-  await sleep(ms);
+  const before = look();
+  await run();
   const spent = [...look()].map(([thread, nanos]) =>
     Math.max(0, nanos - (before.get(thread) ?? 0)),
   );
-  return total(spent) / 1e6 / (performance.now() - began);
+  return total(spent) / 1e6;
 }
 
 function threadsOf(pid: number): string[] {

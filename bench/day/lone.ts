@@ -7,12 +7,11 @@
  */
 import { Closer } from "../../src/lib/closer.ts";
 import { workflowEntrant, startDatabase } from "../cloud/rates.ts";
-import { entrantOf, inTurns, ratesOf, ratioOf, type Plan } from "../jobs/compare.ts";
+import { entrantOf, inTurns, ratesOf, ratioRows, type Plan } from "../jobs/compare.ts";
 import type { Shape } from "../jobs/shapes.ts";
 import { lastRelease } from "../machine.ts";
 import { installForBench } from "../release.ts";
-import { figure, medianOf, type Measured, type Row } from "../rows.ts";
-import { median } from "../statistics.ts";
+import type { Measured, Row } from "../rows.ts";
 import { runSuite } from "../suite.ts";
 import { openWanted } from "./entries.ts";
 import { runRounds } from "./parts.ts";
@@ -96,21 +95,4 @@ async function manyCallers(plan: Plan): Promise<Row[]> {
   const [own = [], old = []] = (await inTurns(entrants, shape, plan)).map(ratesOf);
   const samples = { Skein: own, [lastRelease]: old };
   return ratioRows({ what, unit: "/s", samples }, { [lastRelease]: { atLeast: 0.95 } });
-}
-
-/** Returns Skein's ratio to each other system. */
-function ratioRows({ what, unit, samples }: Measured, goals: Record<string, Row["goal"]>): Row[] {
-  const { Skein: own = [], ...others } = samples;
-  const textOf = (rounds: readonly number[]) => `${figure(median(rounds))} ${unit}`;
-  return Object.entries(others).map(([name, other]) => {
-    const ratio = medianOf(ratioOf(own, other).samples);
-    const goal = goals[name];
-    return {
-      what: `${what} ÷ ${name}`,
-      unit: "×",
-      ...ratio,
-      note: `${ratio.note}; ${textOf(own)} and ${textOf(other)}`,
-      ...(goal && { goal }),
-    };
-  });
 }

@@ -1,7 +1,7 @@
 /** Runs one shape on all systems in turns, so that the machine's other load falls on all alike. */
 import { Closer } from "../../src/lib/closer.ts";
 import { plural } from "../../src/protocol/text.ts";
-import { figure, medianOf, type Row } from "../rows.ts";
+import { figure, medianOf, type Measured, type Row } from "../rows.ts";
 import { median } from "../statistics.ts";
 import { startBullmq } from "./bullmq.ts";
 import { startDbos } from "./dbos.ts";
@@ -112,6 +112,26 @@ export function ratesOf(result: Turn[] | Absent): number[] {
 export function ratioOf(own: readonly number[], other: readonly number[]) {
   const samples = own.map((one, round) => one / (other[round] ?? Number.NaN));
   return { value: median(samples), unit: "×", samples };
+}
+
+/** Returns Skein's ratio to each other system. */
+export function ratioRows(
+  { what, unit, samples }: Measured,
+  goals: Record<string, Row["goal"]>,
+): Row[] {
+  const { Skein: own = [], ...others } = samples;
+  const textOf = (rounds: readonly number[]) => `${figure(median(rounds))} ${unit}`;
+  return Object.entries(others).map(([name, other]) => {
+    const ratio = medianOf(ratioOf(own, other).samples);
+    const goal = goals[name];
+    return {
+      what: `${what} ÷ ${name}`,
+      unit: "×",
+      ...ratio,
+      note: `${ratio.note}; ${textOf(own)} and ${textOf(other)}`,
+      ...(goal && { goal }),
+    };
+  });
 }
 
 export function durationOf(results: readonly (Turn[] | Absent)[]): string {

@@ -2,7 +2,7 @@
 import type { Closer } from "../../src/lib/closer.ts";
 import * as app from "../application.ts";
 import { openSql } from "../peers/graphile-api.ts";
-import { openBoss, queue, type BossSettings } from "../peers/pg-boss-api.ts";
+import { idOf, openBoss, queue, type BossSettings } from "../peers/pg-boss-api.ts";
 import { startWorkerProgram } from "./peer-worker.ts";
 import { newSchema, type Absent, type Caller, type Servers, type Setup } from "./system.ts";
 
@@ -34,8 +34,7 @@ export async function openBossCaller(settings: BossSettings, { work }: Setup): P
   const boss = await openBoss(settings);
   return {
     async send(n) {
-      // A caller's id must be a UUID.
-      const id = `00000000-0000-4000-8000-${String(n).padStart(12, "0")}`;
+      const id = idOf(n);
       await boss.send(queue, { name: app.pick(app.names, n), ...app.dataOf(n, work) }, { id });
       return id;
     },

@@ -55,7 +55,7 @@ const methods = {
     const batchSize = 500;
     const poll = async () => {
       for (;;) {
-        const jobs = await boss.fetch(queue, { batchSize, priority: false });
+        const jobs = await boss.fetch(queue, { batchSize });
         const ids = jobs.map(({ id }) => id);
         if (work === "ordinary") await Promise.all(jobs.map(({ data }) => app.runOrdinary(data)));
         if (ids.length > 0) await boss.complete(queue, ids);

@@ -26,6 +26,7 @@ export interface BullmqJob<Data = Indexed> {
   readonly name: string;
   readonly data: Data;
   readonly returnvalue: unknown;
+  updateData(data: Data): Promise<void>;
   log(line: string): Promise<unknown>;
   getChildrenValues(): Promise<Readonly<Record<string, number>>>;
   waitUntilFinished(events: BullmqEvents, ttlMs: number): Promise<unknown>;
@@ -87,7 +88,7 @@ interface Bullmq {
   readonly Worker: new <Data>(
     name: string,
     run: (job: BullmqJob<Data>) => Promise<number>,
-    options: WithConnection & { readonly concurrency: number },
+    options: WithConnection & { readonly concurrency: number; readonly limiter?: object },
     backend?: unknown,
   ) => BullmqWorker;
   readonly createPostgresBackend: unknown;

@@ -7,6 +7,8 @@ export interface DbosSettings {
   readonly url: string;
   readonly schema: string;
   readonly queue: string;
+  /** Each process that runs workflows needs its own. */
+  readonly executorID?: string;
 }
 
 type Workflow = (input: Input) => Promise<number>;
@@ -20,7 +22,7 @@ interface Dbos {
   launch(): Promise<void>;
   registerWorkflow(run: Workflow, options: { name: string }): Workflow;
   registerQueue(name: string, options: object): Promise<unknown>;
-  startWorkflow(run: Workflow, options: { workflowID: string }): (input: Input) => Promise<Handle>;
+  startWorkflow(run: Workflow, options: object): (input: Input) => Promise<Handle>;
   runStep(run: () => Promise<number>, options: { name: string }): Promise<number>;
 }
 
@@ -43,7 +45,8 @@ const loadSdk = () => loadPeer<Sdk>("@dbos-inc/dbos-sdk", ["DBOS", "DBOSClient"]
 export async function launchDbos(settings: DbosSettings, runOf: (dbos: Dbos) => Workflow) {
   const { DBOS: dbos } = await loadSdk();
   const workflow = dbos.registerWorkflow(runOf(dbos), { name: workflowName });
-  dbos.setConfig({ ...databaseOf(settings), name: applicationName, logLevel: "error" });
+  const { executorID } = settings;
+  dbos.setConfig({ ...databaseOf(settings), executorID, name: applicationName, logLevel: "error" });
   await dbos.launch();
   return { dbos, workflow };
 }

@@ -1,4 +1,4 @@
-/** Local types for the parts of pg-boss that the benchmark uses. Its version 10 is the last for Node 20. */
+/** Local types for the parts of pg-boss that the benchmark uses. */
 import type { Input } from "../application.ts";
 import { TUNED } from "./graphile-variants.ts";
 import { loadPeer } from "./install.ts";
@@ -6,11 +6,14 @@ import { loadPeer } from "./install.ts";
 export interface BossSettings {
   readonly connectionString: string;
   readonly schema: string;
+  readonly useListenNotify?: boolean;
 }
 
 interface Boss {
   start(): Promise<unknown>;
-  createQueue(queue: string): Promise<void>;
+  createQueue(queue: string, options?: object): Promise<void>;
+  insert(queue: string, jobs: { data: object }[]): Promise<unknown>;
+  work(queue: string, options: object, run: (jobs: { data: Input }[]) => unknown): Promise<string>;
   send(queue: string, data: object, options: { id: string }): Promise<string | null>;
   fetch(queue: string, options: object): Promise<{ id: string; data: Input }[]>;
   complete(queue: string, ids: string[]): Promise<unknown>;
@@ -19,9 +22,12 @@ interface Boss {
 /** One queue for all twenty names gives the largest batches. */
 export const queue = "jobs";
 
+/** A caller's id must be a UUID. */
+export const idOf = (n: number): string => `00000000-0000-4000-8000-${String(n).padStart(12, "0")}`;
+
 export async function openBoss(settings: BossSettings): Promise<Boss> {
-  const loaded = await loadPeer<{ default: new (options: object) => Boss }>("pg-boss", ["default"]);
-  const boss = new loaded.default({ ...settings, max: TUNED.maxPoolSize, schedule: false });
+  const loaded = await loadPeer<{ PgBoss: new (options: object) => Boss }>("pg-boss", ["PgBoss"]);
+  const boss = new loaded.PgBoss({ ...settings, max: TUNED.maxPoolSize, schedule: false });
   await boss.start();
   return boss;
 }

@@ -9,19 +9,28 @@ import { describeStorage } from "../peers/servers.ts";
 import type { Conditions } from "./results.ts";
 
 export function requireConditions(): Conditions {
-  if (describeStorage() !== "") throw new Error(`Commits must reach a disk${describeStorage()}.`);
-  requireLastRelease();
+  const onPostgres = productionConditions();
   const programs = [findPeer("GNU parallel"), findPeer("Dask")];
   if (programs.includes(undefined)) throw new Error("Install the missing peers as shown above.");
+  const peers = [
+    onPostgres.peers,
+    `graphile-worker ${peerVersion("graphile-worker")}`,
+    `Redis ${serverVersion("redis-server", "redis-server")}`,
+    ...programs,
+  ].join(", ");
+  return { ...onPostgres, peers };
+}
+
+/** A production day needs only PostgreSQL and packages from npm. */
+export function productionConditions(): Conditions {
+  if (describeStorage() !== "") throw new Error(`Commits must reach a disk${describeStorage()}.`);
+  requireLastRelease();
   ensurePeersInstalled(console.error);
   const peers = [
     `BullMQ ${peerVersion("bullmq")}`,
     `pg-boss ${peerVersion("pg-boss")}`,
-    `graphile-worker ${peerVersion("graphile-worker")}`,
     `DBOS ${peerVersion("@dbos-inc/dbos-sdk")}`,
-    `Redis ${serverVersion("redis-server", "redis-server")}`,
     `PostgreSQL ${serverVersion("postgres", "postgresql")}`,
-    ...programs,
   ].join(", ");
   return { version: skeinVersion(), machine: describeMachine(), lastRelease, peers };
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { withFigures, withSpeed } from "./pages.ts";
+import { withFigures, withProductionDay, withSpeed } from "./pages.ts";
 import { partNames, pendingParts, tables, type Part, type Results } from "./results.ts";
 
 const page = readFileSync(new URL("../../docs/performance.md", import.meta.url), "utf8");
@@ -15,6 +15,14 @@ test("the tables show medians, and name their version and machine", () => {
   const text = withFigures(page, complete);
   expect(text).toContain("version 2.0.0, measured on 2030-01-02. Machine: a laptop.");
   expect(text).toContain("| Skein | 1.0.0 |\n| --- | ---: | ---: |\n| jobs | 1,230/s | 1,230/s |");
+});
+
+test("a production day names its own conditions, and survives a rewrite of the other tables", () => {
+  const day = { what: "CPU", unit: "ms", samples: { Skein: [1, 2, 9], DBOS: [3] } };
+  const own = { ...conditions, version: "3.0.0" };
+  const text = withFigures(withProductionDay(page, own, [day]), complete);
+  expect(text).toContain("| Skein | DBOS |\n| --- | ---: | ---: |\n| CPU | 2 ms | 3 ms |");
+  expect(text).toContain("Version 3.0.0, measured on");
 });
 
 test.each<[string, Partial<Part>]>([

@@ -1,7 +1,13 @@
 /** Fills the tables of docs/performance.md and README.md, so that no figure is copied manually. */
 import { figure, type Measured } from "../rows.ts";
 import { median } from "../statistics.ts";
-import { commonConditions, tables, type PartName, type Results } from "./results.ts";
+import {
+  commonConditions,
+  tables,
+  type Conditions,
+  type PartName,
+  type Results,
+} from "./results.ts";
 
 /** The README's rows, including those that Skein loses. Each is a line of a part, beside some peers. */
 const headlines: readonly (readonly [string, PartName, RegExp, ...peers: string[]])[] = [
@@ -30,6 +36,19 @@ export function withFigures(page: string, results: Results): string {
     text = withSection(text, name, tableOf(["what", ...titles], rows));
   }
   return text;
+}
+
+/** A production day is measured by its own command, so its table states its own conditions. */
+export function withProductionDay(
+  page: string,
+  of: Conditions,
+  lines: readonly Measured[],
+): string {
+  const columns = Object.keys(lines[0]?.samples ?? {});
+  const rows = lines.map((line) => [line.what, ...columns.map((one) => cellOf(line, one))]);
+  const when = new Date().toISOString().slice(0, 10);
+  const origin = `Version ${of.version}, measured on ${when}. Machine: ${of.machine}.\nPeers: ${of.peers}.`;
+  return withSection(page, "production", `${tableOf(["what", ...columns], rows)}\n\n${origin}`);
 }
 
 export function withSpeed(readme: string, results: Results): string {
