@@ -10,7 +10,7 @@ import { jobNumbered } from "../invariants.ts";
 import { tenthLevel } from "../masters/feature-level.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
-import type { Child, Family, Parent } from "./flow.ts";
+import type { AttemptName, Child, Family, Parent } from "./flow.ts";
 
 export interface Match {
   readonly record: Child;
@@ -106,6 +106,17 @@ export function stepBody(name: string): string {
 
 export function isInvoke({ body }: Pick<Child, "body">): boolean {
   return body.startsWith(stepPrefix);
+}
+
+/**
+ * Whether earlier attempts have left children from unknown steps, and this one has claimed none of them. From level 10,
+ * a claim supplies the step, so those that the attempt has already passed are inside finished steps.
+ */
+export function skipsChildren(state: State, job: Job, { task, attempt }: AttemptName): boolean {
+  const family = attempt > 1 && state.featureLevel >= tenthLevel && job.flow?.families.get(task);
+  if (!family) return false;
+  const unplaced = [...family.children.values()].filter((one) => !one.step && !isInvoke(one));
+  return unplaced.length > 0 && unplaced.every((one) => one.attempt < attempt);
 }
 
 /** The record by which the task has, or has claimed, this job. */

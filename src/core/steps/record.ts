@@ -14,7 +14,7 @@ import {
 import { count } from "../../protocol/text.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
 import { attemptOver, isHeldUpBy, runningJob } from "../flows/children.ts";
-import { stepBody } from "../flows/claims.ts";
+import { skipsChildren, stepBody } from "../flows/claims.ts";
 import type { AttemptName } from "../flows/flow.ts";
 import { lendFor } from "../flows/wait.ts";
 import { present } from "../invariants.ts";
@@ -68,7 +68,9 @@ export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<Ste
   if (records.length > 0) {
     const full = checkRoom(steps, records) ?? checkWaits(turn, records);
     if (full) return full;
-    addRecords(turn, { ...request, records });
+    // Only an attempt's first calls show how far its replay got. A request for its input may precede them.
+    const skips = request.request <= 2 && skipsChildren(state, job, request);
+    addRecords(turn, { ...request, records: skips ? records.map(asSkipping) : records });
     releaseChildren(turn, job, task, records);
   }
   let holdsUp = false;
@@ -79,6 +81,10 @@ export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<Ste
     else lendFor(turn, job, request, child.number);
   }
   return { ok: true, count: stepsOf(job, task)?.count ?? 0, records, holdsUp };
+}
+
+function asSkipping(record: StepRecord): StepRecord {
+  return record.call ? { ...record, call: { ...record.call, skipsChildren: true } } : record;
 }
 
 /** The job of an attempt that only records values, and whose task has ended or is about to. */

@@ -94,7 +94,8 @@ export function jobNumbered(number: number, more: Partial<Member> = {}): Member 
   const id = String(number);
   const traits = { isUndo: false, isInvoked: false, isNamed: false, isRetried: false };
   const progress = { state: "failed", hasChildren: false, hasSuccess: false } as const;
-  return { id, number, seed: id, above: undefined, retryOf: null, ...traits, ...progress, ...more };
+  const links = { seed: id, above: undefined, retryOf: null };
+  return { id, number, createdWall: number, ...links, ...traits, ...progress, ...more };
 }
 
 /** The last run of the job's undo. */

@@ -15,6 +15,7 @@ export interface Member extends Findings {
   readonly id: string;
   /** Every link leads to a lower number. */
   readonly number: number;
+  readonly createdWall: number;
   /** Null until the job has ended. */
   readonly state: EndState | null;
   /** The task that submitted this job, or that this job undoes. The manual retry of a child has none. */

@@ -92,6 +92,7 @@ export function memberOf(job: JobJson): Member {
   return {
     id,
     number,
+    createdWall: Date.parse(job.created),
     state: isEndState(state) ? state : null,
     above: spec.childOf ?? spec.undoOf,
     retryOf: spec.retryOf,

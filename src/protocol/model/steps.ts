@@ -126,6 +126,8 @@ export interface CallFacts {
   readonly versionRank?: number | undefined;
   /** The length of a wait that was given as a duration. The leader adds it, and a retry waits no longer (Q9). */
   readonly waitMs?: number | undefined;
+  /** The attempt has made this call without claiming any child whose step is unknown. The leader adds it (F2). */
+  readonly skipsChildren?: true | undefined;
   /** With `invoked`: what identifies a submitted child. Only masters know it. */
   readonly submit?: SubmitFacts | undefined;
 }
@@ -240,8 +242,10 @@ export function withoutMasterFacts(record: StepRecord): StepRecord {
   // An attempt only counts these records, and every worker knows this type.
   if (record.type === "invoked" || record.type === "passed")
     return { type: "invoked", name: record.name, value: record.value };
-  if (record.call?.versionRank === undefined && record.call?.waitMs === undefined) return record;
-  const { versionRank: _rank, waitMs: _ms, ...call } = record.call;
+  const facts = record.call;
+  if (!facts || (facts.versionRank ?? facts.waitMs ?? facts.skipsChildren) === undefined)
+    return record;
+  const { versionRank: _rank, waitMs: _ms, skipsChildren: _skips, ...call } = facts;
   return { ...record, call };
 }
 

@@ -1,9 +1,9 @@
 // Loads the lineage of a job that may be retried, with what the verdict needs to know besides the jobs' rows.
 
 import { overtakerOf } from "../../../../core/settling/retried-undos.ts";
+import { isFinished } from "../../../../core/steps/append.ts";
 import { knownSubmitsIn } from "../../../../core/steps/copy.ts";
 import { checkRetry, checkUndone } from "../../../../core/undos/retries.ts";
-import type { StepRecord } from "../../../../protocol/model/steps.ts";
 import { readState } from "../../../deciding/loop/propose.ts";
 import {
   ancestorsOf,
@@ -24,6 +24,7 @@ import {
   type LoadedLineage,
 } from "../../../lineage/load.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
+import type { ArchivedStep } from "../../../storage/archive/step-records.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { undoOfTask } from "../../records/undo-views.ts";
 import { failedTasks } from "./plan.ts";
@@ -118,10 +119,27 @@ async function findForgotten({ archive }: Master, lineage: Lineage): Promise<voi
   }
 }
 
-/** A retry cannot claim a child from before level 10, or one that an older worker may have submitted in a step (F2). */
-function markForgotten(children: readonly Member[], records: readonly StepRecord[]): void {
+/**
+ * A retry cannot claim a child from before level 10, or one that an older worker may have submitted in a step (F2).
+ * That is harmless if a replay has passed the child without claiming it, because the retry then skips it too.
+ */
+function markForgotten(children: readonly Member[], records: readonly ArchivedStep[]): void {
   // An undone task has no success left to repeat.
   if (records.some(({ type }) => type === "undo")) return;
   const known = new Set(knownSubmitsIn(records));
-  for (const child of children) child.isForgotten = !known.has(child.id);
+  const passedWall = lastReplayedStep(records)?.wall ?? 0;
+  for (const child of children)
+    child.isForgotten = !known.has(child.id) && child.createdWall >= passedWall;
+}
+
+/**
+ * The last finished step that a replay is known to have passed while it skipped children. A new call alone does not
+ * show that, because a deploy may have inserted it anywhere. So the call must have been caused by an earlier record.
+ */
+function lastReplayedStep(records: readonly ArchivedStep[]): ArchivedStep | undefined {
+  const calls = records.filter(({ call }) => call?.skipsChildren);
+  const causes = new Set(calls.flatMap(({ call }) => call?.cause || []));
+  const firstCall = calls[0]?.n ?? 0;
+  const lastCause = records.findLast(({ n, name }) => n < firstCall && causes.has(name))?.n ?? 0;
+  return records.findLast((record) => record.n <= lastCause && isFinished(record));
 }
