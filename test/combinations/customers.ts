@@ -4,7 +4,7 @@
 import type { NamedJobOptions } from "../../src/client/named/types.ts";
 import type { Overlap } from "../../src/protocol/model.ts";
 import type { Random } from "../simulator/random.ts";
-import type { Feature } from "./pairs.ts";
+import { earlySubmits, type Feature } from "./pairs.ts";
 import { drawingOf, drawingNames, type DrawingName } from "./schemas.ts";
 
 /** This is also the input of the customer's jobs. */
@@ -33,7 +33,7 @@ export interface Round {
   readonly name: string;
   readonly way: "run" | "submit" | "map";
   readonly friends: readonly string[];
-  readonly when: "beforeSleep" | "afterSleep";
+  readonly when: "beforeSteps" | "beforeSleep" | "afterSleep";
   readonly isInStep: boolean;
   readonly isTolerant: boolean;
 }
@@ -104,6 +104,11 @@ function withGifts(customer: Customer, random: Random, without: readonly string[
       isTolerant: isTolerant(i),
     };
   });
+  const mayBeEarly = has(customer, "drawnInput") && !without.includes(earlySubmits);
+  const [first] = rounds;
+  // Only the submit can then record what the schema has drawn.
+  if (mayBeEarly && first && !first.isInStep && random.fork(earlySubmits).chance(0.6))
+    rounds[0] = { ...first, when: "beforeSteps" };
   return {
     ...customer,
     features: [...customer.features, "submits", ...chosen],

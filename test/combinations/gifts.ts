@@ -40,8 +40,13 @@ export function giftTasks(connect: Connect) {
 }
 
 /** Plays the rounds before the order's sleep, and returns a function that plays the rest. */
-export async function beginGifts(sender: Sender): Promise<() => Promise<PackingList>> {
+export async function beginGifts(
+  sender: Sender,
+  first?: Played,
+): Promise<() => Promise<PackingList>> {
   const early = await sendGifts(sender, "beforeSleep");
+  early.known.push(...(first?.known ?? []));
+  early.pending.push(...(first?.pending ?? []));
   const now = String(early.known.flatMap(({ sent }) => sent ?? []).toSorted());
   const noted = sender.order.customer.gifts?.areNoted
     ? { first: await sender.ctx.step("note", () => now), now }
@@ -54,8 +59,13 @@ export async function beginGifts(sender: Sender): Promise<() => Promise<PackingL
   };
 }
 
-/** `known` has the outcomes that it has waited for. */
-async function sendGifts(sender: Sender, when: Round["when"]) {
+interface Played {
+  /** The outcomes that the order has waited for. */
+  readonly known: Receipt[];
+  readonly pending: Collect[];
+}
+
+export async function sendGifts(sender: Sender, when: Round["when"]): Promise<Played> {
   const { rounds = [], areParallel } = sender.order.customer.gifts ?? {};
   const known: Receipt[] = [];
   const pending: Collect[] = [];

@@ -48,6 +48,9 @@ export type Feature = (typeof features)[number];
 export type Operation = (typeof operations)[number];
 export type Pair = `${Feature} × ${Operation}`;
 
+/** A variant of "submits" with "drawnInput". It can be left out like a feature, but is too rare to meet every operation. */
+export const earlySubmits = "earlySubmits";
+
 /** Without these, a seed plays exactly as it did before they were added. */
 export const addedAfter090: readonly (Feature | Operation)[] = [
   "drawnInput",

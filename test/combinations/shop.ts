@@ -5,7 +5,7 @@ import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
 import { has, orderOf, type Customer, type Order } from "./customers.ts";
-import { beginGifts, giftTasks, type Sender } from "./gifts.ts";
+import { beginGifts, giftTasks, sendGifts, type Sender } from "./gifts.ts";
 import type { Caller, Connect, Providers } from "./providers.ts";
 import { drawingOf, schemaOf, textOf } from "./schemas.ts";
 
@@ -79,6 +79,11 @@ async function book(shop: Shop, { drawn, ...customer }: Customer, ctx: Context):
       ? ctx.invoke(name, has(customer, "undo") ? shop.charge : shop.finalCharge, order)
       : step(name, (key) => providers.charge(key));
 
+  const isEarly = customer.gifts?.rounds[0]?.when === "beforeSteps";
+  // A wish precedes the submit that records the input, so it does not report one.
+  const firstGifts = isEarly
+    ? await sendGifts({ ...sender, providers: shop.connect(order, ctx) }, "beforeSteps")
+    : undefined;
   const terms = hasSteps ? await ctx.step("terms", () => shop.version) : 1;
   const isPrepaid = shop.version > 1 && terms > 1;
   const payments: string[] = [];
@@ -89,7 +94,7 @@ async function book(shop: Shop, { drawn, ...customer }: Customer, ctx: Context):
     if (!deposit) throw Object.assign(new Error("no deposit was paid"), { final: true });
     payments.push(deposit);
   }
-  const finishGifts = customer.gifts && (await beginGifts(sender));
+  const finishGifts = customer.gifts && (await beginGifts(sender, firstGifts));
   if (hasSteps && customer.sleepMs > 0) await ctx.sleep("review", `${customer.sleepMs}ms`);
   if (!isPrepaid) payments.push(await pay("pay"));
   const list = finishGifts && (await finishGifts());

@@ -29,9 +29,9 @@ export function planTask(all: readonly StepRecord[], mode: RetryMode): Answer<Ta
   const undo = all.findLast(({ type }) => type === "undo");
   if (undo && mode.kind !== "resume" && mode.kind !== "from") return afterUndo;
   if (mode.kind === "fromStart") {
-    // New children would have new keys.
+    // New children would have new keys, and another input could make them new.
     const isKept = ({ type, call }: StepRecord) =>
-      type === "event" || (mode.keepsKeys && call?.submit);
+      type === "event" || (mode.keepsKeys && (call?.submit || type === "defaults"));
     return { ok: true, records: all.filter(isKept), renew: [] };
   }
   if (undo) {

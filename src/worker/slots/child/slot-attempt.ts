@@ -62,6 +62,8 @@ export interface RunnerAttempt {
   steps?: StepRun;
   /** Set if the task has a schema. */
   parsedInput?: ParsedInput;
+  /** Set until the steps exist, if a submit needs them to record or check that input. */
+  openSteps?: (() => StepRun) | undefined;
   /** Set for an undo. It has what its task recorded about the input. */
   undone?: { readonly inputRecord: string | undefined };
   /** The function has been called, and has not returned its promise yet. */
@@ -162,6 +164,11 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     stalls: stallsOf(host, attempt),
     mayBeRetry: mayBeRetry(attempt),
     steps: () => attempt.steps,
+    beforeSubmit() {
+      // A `wrap` does not get the input, and must be able to submit after a halt.
+      if (!attempt.parsedInput || isWrapOf(attempt) || !host.isRunning(attempt)) return undefined;
+      return (attempt.steps ?? attempt.openSteps?.())?.beforeSubmit();
+    },
     successor() {
       if (!isLeftBehind(host, attempt)) return skeinOf(host, attempt);
       attempt.abandoned?.acted();

@@ -209,6 +209,8 @@ export class FunctionRunner {
     const input = new ParsedInput(source, validated.issues ? { issues } : validated);
     const context = this.#contextOf(attempt);
     attempt.parsedInput = input;
+    if (attempt.job.stepsVersion === 2 && (!input.isPredictable || mayHaveRecords(attempt)))
+      attempt.openSteps = () => SlotTaskContext.stepsOf(context);
     const callWith = (own: string | undefined) => {
       const restored = input.restore(own, attempt.undone?.inputRecord);
       if ("value" in restored) return this.#call(attempt, restored.value, context);
@@ -316,16 +318,19 @@ export class FunctionRunner {
 
 /**
  * A job without steps must not pay for a read, which would also keep its result out of the cache. So a predictable or
- * cached input is checked only at the first call. If that check fails, the attempt ends uncharged, which a gang's
+ * cached input is checked only at the first call or submit. If that check fails, the attempt ends uncharged, which a gang's
  * member cannot do. The next attempt then counts as resumed, and must always read, or the task would restart forever.
  */
 function mustReadRecord(attempt: RunnerAttempt, input: ParsedInput): boolean {
   const { job, failures, round } = attempt;
   if (job.stepsVersion !== 2) return false;
   const isResumed = attempt.attempt > failures + 1;
-  const mayHaveRecords = attempt.attempt > 1 || mayBeRetry(attempt);
   const canCheckLater = round === undefined && (input.isPredictable || job.isCached === true);
-  return isResumed || (mayHaveRecords && !canCheckLater);
+  return isResumed || (mayHaveRecords(attempt) && !canCheckLater);
+}
+
+function mayHaveRecords(attempt: RunnerAttempt): boolean {
+  return attempt.attempt > 1 || mayBeRetry(attempt);
 }
 
 function runTask(

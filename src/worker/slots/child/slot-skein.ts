@@ -71,6 +71,8 @@ export interface SlotSkeinOptions {
   readonly mayBeRetry?: boolean;
   /** The attempt's steps, once it has used any. */
   readonly steps?: () => Steps | undefined;
+  /** Records the parsed input, if a submit must wait for that (Q21). Resolves to false if the attempt restarts instead. */
+  readonly beforeSubmit?: () => Promise<boolean> | undefined;
   /** After a suspension, returns the connection that takes this one's place, if the caller may continue. */
   readonly successor?: () => SlotSkein | undefined;
 }
@@ -323,8 +325,12 @@ export class SlotSkein {
 
   #submit<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
     const passing = this.#pass();
-    const submit = (skein: Skein) => this.track(Promise.resolve(passing)).then(() => act(skein));
-    return passing ? this.#use(submit) : this.#use(act);
+    const recording = this.#o.beforeSubmit?.();
+    if (!passing && !recording) return this.#use(act);
+    return this.#use(async (skein) => {
+      const [maySubmit = true] = await this.track(Promise.all([recording, passing]));
+      return maySubmit ? await act(skein) : never();
+    });
   }
 
   #stalled<T>(wait: Promise<T>, what: string, isRecording = false): Promise<T> {

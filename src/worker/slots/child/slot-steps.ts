@@ -78,6 +78,8 @@ export function beginSteps(
   });
   if (attempt.abort) steps.abort(abortError(attempt.abort));
   attempt.steps = steps;
+  // It refers to the context, which a suspension must be able to release.
+  attempt.openSteps = undefined;
   if (host.drain) drainSteps(attempt, host.drain);
   return steps;
 }

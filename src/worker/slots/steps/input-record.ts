@@ -30,7 +30,7 @@ export interface RecordedInput extends Partial<Omit<Header, "changes">> {
   rebuild(given: unknown): { readonly value: unknown } | undefined;
 }
 
-/** Call it before the function can change its input. Only a job with steps calls `write`. */
+/** Call it before the function can change its input. Only a job with steps or children calls `write`. */
 export function draftRecord(given: unknown, parsed: unknown) {
   const { found, isComplete } = changesBetween(given, parsed);
   const entries = found.map(({ change, origin }) => ({ origin, json: entryOf(change) }));

@@ -1,6 +1,6 @@
 // Decides which input an attempt gets if its task has a schema (Q21). The schema runs in every attempt, and may draw
-// random values, read the clock or change with a deploy. So the parsed input is recorded before the first step, and
-// later attempts and the undo get it back. What could not be recorded is verified, and a difference is reported.
+// random values, read the clock or change with a deploy. So the parsed input is recorded before the first step or
+// submit, and later attempts and the undo get it back. What could not be recorded is verified, and a difference is reported.
 
 import { listed } from "../../../protocol/text.ts";
 import { isSameCode } from "./code-digest.ts";

@@ -49,6 +49,11 @@ export class StepRun {
   #marking: Promise<unknown> | undefined;
   #settled = 0;
   #hasCheckedInput = false;
+  /** The attempt has halted because it began with another input than the recorded one. */
+  #isRestarting = false;
+  #beforeSubmit: Promise<boolean> | undefined;
+  /** False while these steps have served only to read or record the input. */
+  #hasCalls = false;
   #isSettling = false;
   #isPolling = false;
   #drain: Drain | undefined;
@@ -108,6 +113,21 @@ export class StepRun {
     return { json: inputRecordIn(this.#log.records), doom: this.#doom };
   }
 
+  /**
+   * A child is found by its input, which may contain a value that the schema has drawn. So a submit must wait for the
+   * input's record, as a step does. Resolves to false if the attempt restarts instead.
+   */
+  beforeSubmit(): Promise<boolean> {
+    if (this.#beforeSubmit) return this.#beforeSubmit;
+    const recording = this.#log.open().then(async () => {
+      if (!this.#hasCheckedInput) this.#checkInput();
+      if (!this.isHalted) await this.#work.recordInput();
+      return !this.#isRestarting;
+    });
+    void this.#whileBusy(() => recording);
+    return (this.#beforeSubmit = recording);
+  }
+
   /** Call this before the attempt's signal aborts, so that no `catch` can begin a step. */
   abort(error: unknown): void {
     this.#isAborted = true;
@@ -130,13 +150,16 @@ export class StepRun {
     }
     const interruption = "value" in end && this.#host.interruption?.();
     if (interruption) this.#condemn(interruption);
+    if (interruption && !this.#hasCalls) this.#host.warn(texts.interruptedResult(interruption));
     this.#checkEnd(end);
     if ("value" in end) this.#markErrors();
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
       this.#turns.soon();
     });
-    if (this.#doom) throw this.#doom.error;
+    // Without a call, an abort that the function could not see has interrupted nothing (K14).
+    const isSpared = this.#isAborted && !this.#hasCalls && !interruption;
+    if (this.#doom && !isSpared) throw this.#doom.error;
     if ("value" in end) return end.value;
     throw this.#errors.failureOf(end.error);
   }
@@ -156,6 +179,7 @@ export class StepRun {
 
   #call(request: CallRequest): Promise<unknown> {
     const { type, name } = request;
+    this.#hasCalls = true;
     const isOfWrap = this.#host.isWrap?.() === true;
     if (this.isHalted && !isOfWrap) return this.#late(type === "stop" ? "" : name);
     const mayRefuse = !isOfWrap && (this.#doom ?? this.#onIdle) !== undefined;
@@ -222,8 +246,9 @@ export class StepRun {
   /** No call has begun or settled yet, and the next attempt reads the record before it calls the function. */
   #checkInput(): void {
     this.#hasCheckedInput = true;
-    if (!this.#doom && this.#host.input?.isStale(inputRecordIn(this.#log.records)))
-      this.#halt(handedOver("it was restarted with its recorded input"));
+    if (this.#doom || !this.#host.input?.isStale(inputRecordIn(this.#log.records))) return;
+    this.#halt(handedOver("it was restarted with its recorded input"));
+    this.#isRestarting = this.isHalted;
   }
 
   #openCalls(): Call[] {

@@ -75,7 +75,7 @@ export async function planRetry(
   const lostEvents = new Set<string>();
   const planOf = async (task: number): Promise<TaskRetry> => {
     const found = await recordsIn(master, source, task, mode);
-    const all = hasSteps ? found : found.filter(isOfSubmit);
+    const all = hasSteps ? found : found.filter(findsChildren);
     const plan = isInDoubt || undoing.has(task) ? afterUndo : planTask(all, mode);
     if (!plan.ok) throw toError(plan);
     for (const { type, name } of plan.isUndone ? all : [])
@@ -111,6 +111,11 @@ export async function planRetry(
     recordsOf: (task) =>
       stepped.has(task) ? planOf(task).then(({ records }) => records) : undefined,
   };
+}
+
+/** A gang repeats its steps. It needs its parsed input to submit the same children again. */
+function findsChildren(record: StepRecord): boolean {
+  return isOfSubmit(record) || record.type === "defaults";
 }
 
 /** The new run of a submitted child waits for the undos that are still owed, and any other retry is refused. */
