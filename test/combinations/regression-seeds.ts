@@ -1,7 +1,7 @@
 // The seeds that have found a fault. A new feature or operation changes what a seed plays, so each group leaves out
 // those that were added after it was recorded.
 
-import { addedAfter090 } from "./pairs.ts";
+import { addedAfter090, earlySubmits } from "./pairs.ts";
 
 const groups = [
   {
@@ -16,12 +16,14 @@ const groups = [
     ],
   },
   {
-    without: [],
+    without: [earlySubmits],
     seeds: [
       // A child ran again beside its failed undo, because the run between them had been cancelled for that undo.
       900_702,
       // A recovery refused an order whose undo had succeeded and had been removed by retention.
       900_810,
+      // A retry of an order that was being deleted missed its child, and advised starting over.
+      920_666,
     ],
   },
 ];

@@ -83,6 +83,12 @@ export function storedJob(context: ApiContext, number: number): Promise<JobJson>
   return seeJob<JobJson>(context, number, fromState, ({ json }) => decodeJob(json));
 }
 
+/** A deleted job stays in the state while something holds it. Its children and its steps may be gone by then. */
+export async function checkNotDeleted(context: ApiContext, number: number): Promise<void> {
+  const isDeleting = (_job: Job, { deleting }: State) => deleting.has(number);
+  if (await seeJob(context, number, isDeleting, () => false)) throw jobIsGone();
+}
+
 export function isNotFound(error: unknown): boolean {
   return error instanceof SkeinError && error.code === "not_found";
 }

@@ -24,7 +24,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { fromCommand, replayedBy } from "../records/replay-advice.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
-import { checkArchived, jobIsGone, seeJob, storedJob } from "./lookup.ts";
+import { checkArchived, checkNotDeleted, jobIsGone, seeJob, storedJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { checkCapacity, newJobId } from "./submit.ts";
@@ -222,7 +222,21 @@ interface RetryChecks extends Pick<RetryRequest, "again" | "unlessSuperseded" | 
   readonly actor?: Bearer;
 }
 
+/** Whatever a job lacks because it was deleted, before or during the checks, no other kind of retry would help. */
 async function checkedPlan(
+  context: ApiContext,
+  source: JobJson,
+  request: RetryChecks,
+): Promise<Retried> {
+  try {
+    return await planAndCheck(context, source, request);
+  } catch (error) {
+    await checkNotDeleted(context, source.number);
+    throw error;
+  }
+}
+
+async function planAndCheck(
   context: ApiContext,
   source: JobJson,
   request: RetryChecks,

@@ -8,7 +8,7 @@ import { propose, readState, toError, type Accepted } from "../../../deciding/lo
 import type { Master } from "../../../wiring/parts.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { requestSubmit, resolveAfter } from "../dependencies.ts";
-import { jobIsGone, seeJob } from "../lookup.ts";
+import { checkNotDeleted } from "../lookup.ts";
 import { securePayloads } from "../named-payloads.ts";
 import { piecesOf } from "../submit-body.ts";
 import { partsOf, type RetryPart } from "./parts.ts";
@@ -47,13 +47,7 @@ export async function submitRetry(
   const { after, archived } = await resolveAfter(context, whole, "leave out");
   for (const part of first.items) await secure(master, plan, part);
   // The core does not know a job that has gone meanwhile. Its retry would lack the steps, and keep deleted data.
-  const isDeleted = await seeJob(
-    context,
-    source.number,
-    (_job, { deleting }) => deleting.has(source.number),
-    () => false,
-  );
-  if (isDeleted) throw jobIsGone();
+  await checkNotDeleted(context, source.number);
   // If this master fails between two parts, the retry must not succeed without the rest.
   const ifClientGone = first.done ? request.spec.ifClientGone : "cancel";
   const spec = { ...plannedSpec(request.spec, plan), after, ifClientGone };
