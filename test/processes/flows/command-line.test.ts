@@ -50,6 +50,29 @@ test("the next attempt of a command finds the child that it waited for when it w
   expect(await jobs("task:found")).toMatchObject([{ queue: "night", priority: 7 }]);
 });
 
+test.each([
+  ["a range", "skein map --input 1..3"],
+  // The pause would put the inputs into other parts if those depended on time.
+  ["stdin", "(echo 1; sleep 0.$((SKEIN_ATTEMPT % 2 * 3)); echo 2; echo 3) | skein map --input -"],
+])(
+  "a command that runs again repeats only the failed tasks of its map over %s",
+  async (name, map) => {
+    const ledger = join(folder, `ledger of ${name}`);
+    // The second task fails twice. Output on stderr makes the map read the logs of the earlier runs.
+    const task = `echo $0 >> "${ledger}"; [ $0 = 2 ] && [ $(grep -c 2 "${ledger}") -lt 3 ] && exit 1
+    echo out $0; echo note $0 >&2; echo file $0 > $SKEIN_OUT/$0`;
+    const parent = start(
+      "run --attempts 4 --backoff 1ms",
+      `${map} --out saved -- sh -c '${task}' > out 2> notes || exit 1
+     cat out saved/*; grep note notes; [ $SKEIN_ATTEMPT = 4 ]`,
+    );
+    expect(await parent.code, parent.said.stderr).toBe(0);
+    const lines = ["out", "file", "note"].flatMap((what) => [1, 2, 3].map((n) => `${what} ${n}\n`));
+    expect(parent.said.stdout).toBe(lines.join("").repeat(2));
+    expect(readFileSync(ledger, "utf8")).toBe("1\n2\n3\n2\n2\n");
+  },
+);
+
 test("a command waits for several children at once, and a detached job outlives its failure", async () => {
   const parent = start(
     "run",

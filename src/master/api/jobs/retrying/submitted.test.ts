@@ -1,10 +1,11 @@
 // What the submits of a parent get when it runs again, in another attempt or a manual retry. The tests play the worker w1.
 
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
 import { present } from "../../../../core/invariants.ts";
 import { taskOrigin } from "../../../../core/steps/origin.ts";
 import { stepKey } from "../../../../lib/step-key.ts";
+import { SkeinError } from "../../../../protocol/errors.ts";
 import { endReasons, stepsLabel } from "../../../../protocol/model.ts";
 import { childName, outsideSteps, type StepAsk } from "../../../../protocol/model/steps.ts";
 import { propose } from "../../../deciding/loop/propose.ts";
@@ -55,6 +56,13 @@ class Attempt {
     const path = step === null ? "/v1/jobs" : `/v1/jobs?step=${step}`;
     const body = { spec: { task: "pay", code, ...spec }, inputs, open };
     return String((await this.post(path, body))["id"]);
+  }
+
+  /** Each call of the returned function is a try of the same submit. */
+  resending(inputs: unknown[]) {
+    const headers = { ...this.#pass.headers, "idempotency-key": `skein:test:${++requests}` };
+    const body = { spec: { task: "pay", code }, inputs };
+    return async () => (await world.post(`/v1/jobs?step=${outsideSteps}`, body, { headers })).json;
   }
 
   /** Submits the first input with the job, and the second in a part. Returns the job and any refusal. */
@@ -128,6 +136,26 @@ async function partlyFailed(attempt: Attempt, spec = {}): Promise<string> {
   const result = (task: number) => ({ task, value: Buffer.from(`"r${task}"`) });
   await world.report(w1, child, [result(0), result(2)]);
   await fail(world, child, 1);
+  return child;
+}
+
+const asGang = { spec: { gang: true } };
+
+/** A gang starts only on a worker with an address, and w1 has no session. */
+function giveWorkerAnAddress(): void {
+  vi.spyOn(world.master.sessions, "remoteOf").mockReturnValue("127.0.0.1:1");
+  vi.spyOn(world.master.sessions, "isConnected").mockReturnValue(true);
+}
+
+/** Its first member has finished a step and has returned, and its second has failed. */
+async function failedGang(attempt: Attempt): Promise<string> {
+  giveWorkerAnAddress();
+  const child = await attempt.submit(["a", "b"], asGang);
+  const add = { after: 0, request: ++requests, add: [value("reserve")], version: 2 };
+  await world.post("/v1/attempt/steps", add, await running(world, child, 0));
+  await succeed(world, child, 0);
+  await fail(world, child, 1);
+  expect(await viewOf(world, child)).toMatchObject({ state: "failed" });
   return child;
 }
 
@@ -255,6 +283,25 @@ describe.each(Object.entries(ways))("%s", (_name, again) => {
     await expect.poll(() => tasksOf(run.id)).toEqual(refusal ? [] : [1]);
   });
 
+  test("runs all members of a failed gang again, with their keys and without their steps", async () => {
+    const first = await parent();
+    const child = await failedGang(first);
+    const run = await (await again(first)).submit(["a", "b"], asGang);
+    await expect.poll(() => tasksOf(run)).toEqual([0, 1]);
+    expect([keyOf(run, 0), keyOf(run, 1)]).toEqual([keyOf(child, 0), keyOf(child, 1)]);
+    expect((await world.get(`/v1/jobs/${run}/steps?task=0`)).json).toMatchObject({ items: [] });
+    await world.work(w1, run);
+    expect(await resultsOf(run)).toEqual(["a", "b"]);
+  });
+
+  test("gets the manual retry of a gang that has succeeded", async () => {
+    const first = await parent();
+    const manual = String((await retry(await failedGang(first)))["id"]);
+    await running(world, manual, 1);
+    await world.work(w1, manual);
+    expect(await (await again(first)).submit(["a", "b"], asGang)).toBe(manual);
+  });
+
   test("continues the children of a command", async () => {
     const first = await Attempt.of(await world.submit([null], {}, retrying));
     const child = await partlyFailed(first, commandSpec);
@@ -277,6 +324,64 @@ test("a child runs again and again with its first keys, across attempts and retr
       ["r0", undefined, "r2"],
     ]);
   }
+});
+
+describe("a failover while a child's results are copied", () => {
+  /** The new run has one of the two results, and the parent has no response to its submit. */
+  async function interrupted() {
+    const first = await parent();
+    const child = await first.submit(["a", "b", "c"]);
+    for (const task of [0, 2]) await succeed(world, child, task);
+    await fail(world, child, 1);
+    const second = await first.next();
+    const blocks = world.archive.blocks.bind(world.archive);
+    const spy = vi
+      .spyOn(world.archive, "blocks")
+      .mockImplementationOnce((job, after) => blocks(job, after, 1))
+      .mockRejectedValueOnce(new SkeinError("not_leading", "Another master leads."));
+    const send = second.resending(["a", "b", "c"]);
+    expect(await send()).toMatchObject({ code: "not_leading" });
+    spy.mockRestore();
+    await world.restartApi();
+    const run = String((await viewOf(world, child)).retriedBy);
+    expect(await viewOf(world, run)).toMatchObject({ counts: { succeeded: 1, waiting: 2 } });
+    return { second, child, run, send };
+  }
+
+  async function expectOnlyFailureToRun(run: string, child: string): Promise<void> {
+    await expect.poll(() => tasksOf(run)).toEqual([1]);
+    expect(keyOf(run, 1)).toBe(keyOf(child, 1));
+    await world.work(w1, run);
+    expect(await resultsOf(run)).toEqual([1, "b", 1]);
+  }
+
+  test("is finished by the resent submit", async () => {
+    const { child, run, send } = await interrupted();
+    expect(await send()).toMatchObject({ id: run });
+    await expectOnlyFailureToRun(run, child);
+  });
+
+  test.each(Object.entries(ways))("is finished by %s", async (_name, again) => {
+    const { second, child } = await interrupted();
+    await expectOnlyFailureToRun(await (await again(second)).submit(["a", "b", "c"]), child);
+  });
+
+  test("repeats no success if the parent is away until the new run is given up", async () => {
+    const { second, child, run } = await interrupted();
+    const job = (await viewOf(world, run)).number;
+    await propose(world.master, { kind: "cancelJob", job, reason: "clientGone" });
+    await expectOnlyFailureToRun(await (await second.next()).submit(["a", "b", "c"]), child);
+  });
+
+  test("repeats no success if the new leader's archive lacks it", async () => {
+    const { run, send } = await interrupted();
+    const blocks = world.archive.blocks.bind(world.archive);
+    vi.spyOn(world.archive, "blocks")
+      .mockImplementationOnce((job, after) => blocks(job, after, 1))
+      .mockResolvedValueOnce([]);
+    expect(await send()).toMatchObject({ code: "archive_gone" });
+    expect(tasksOf(run)).toEqual([]);
+  });
 });
 
 test("a parent that resumes after a wait sees a failure that it has not read yet", async () => {
@@ -360,6 +465,21 @@ test("an undone task waits for its undo, and gets new keys", async () => {
 });
 
 describe("a manual retry", () => {
+  test("of a gang gives a member its children and its parsed input", async () => {
+    giveWorkerAnAddress();
+    const id = await world.submit([null, null], {}, { task: "order", code, gang: true });
+    const first = await Attempt.of(id);
+    const defaults = { type: "defaults", name: "input", value: "[]" } as const;
+    await first.record(defaults);
+    const child = await first.submit(["a"]);
+    await succeed(world, child);
+    await succeed(world, id, 1);
+    const next = await first.retried();
+    const { records } = await next.post("/v1/attempt/steps", { after: 0, version: 2 });
+    expect(records).toContainEqual(defaults);
+    expect(await next.submit(["a"])).toBe(child);
+  });
+
   test("from the start has new children", async () => {
     const first = await parent();
     const child = await first.submit(["a"]);
@@ -395,5 +515,63 @@ describe("a manual retry", () => {
     const { id, warnings } = await retry(first.id);
     expect(warnings).toEqual([expect.stringContaining(child)]);
     expect(await (await Attempt.of(String(id))).submit(["a"])).not.toBe(child);
+  });
+
+  test.each([
+    ["has replayed that step", { cause: "go" }, false],
+    ["has failed in a step that a deploy has put first", { cause: "" }, true],
+    ["has failed after a read, which may be anywhere", {}, true],
+  ])("after an attempt that %s, warns of such a child: %j %s", async (_name, facts, warns) => {
+    const first = await parent();
+    await succeed(world, await first.submit(["a"], { step: null }));
+    await world.pass(10);
+    await first.record(value("bill"));
+    const resumed = await first.resumed();
+    expect(await warningsAfterFailure(resumed, facts)).toHaveLength(warns ? 1 : 0);
+  });
+
+  test("warns of such a child that was submitted after the last step that a replay has passed", async () => {
+    const first = await parent();
+    await first.record(value("open"));
+    await world.pass(10);
+    await succeed(world, await first.submit(["a"], { step: null }));
+    await world.pass(10);
+    const second = await first.next();
+    const add = [{ ...value("inserted"), call: { ...call, cause: "open" } }];
+    await second.post("/v1/attempt/steps", { after: 0, request: 1, add, version: 2 });
+    expect(await warningsAfterFailure(second, { cause: "inserted" }, 2)).toHaveLength(1);
+  });
+
+  test("warns of such a child if an older worker's replay has claimed it", async () => {
+    const first = await parent();
+    await succeed(world, await first.submit(["a"], { step: null }));
+    await world.pass(10);
+    await first.record(value("bill"));
+    const resumed = await first.resumed();
+    await resumed.submit(["a"], { step: null });
+    expect(await warningsAfterFailure(resumed, { cause: "go" })).toHaveLength(1);
+  });
+
+  /** The attempt fails in a new step. */
+  async function warningsAfterFailure(attempt: Attempt, facts: object, request = 1) {
+    const add = [{ type: "exhausted", name: "report", value: "{}", call: { ...call, ...facts } }];
+    await attempt.post("/v1/attempt/steps", { after: 0, request, add, version: 2 });
+    const end = { attempt: attempt.number, code: endReasons.finalError.code };
+    await world.report(w1, attempt.id, [end]);
+    return (await retry(attempt.id))["warnings"] ?? [];
+  }
+
+  test("of a job that is being deleted is refused as not found, although its child is gone", async () => {
+    const first = await parent();
+    const child = await first.submit(["a"]);
+    await succeed(world, child);
+    // The job stays in the state until its worker has released the attempt.
+    await world.call("DELETE", `/v1/jobs/${first.id}`);
+    await expect.poll(async () => (await world.get(`/v1/jobs/${child}`)).status).toBe(404);
+    expect(await viewOf(world, first.id)).toMatchObject({ state: "cancelled" });
+    for (const body of [{}, { from: "bill" }, { fromStart: true }]) {
+      const { json } = await world.post(`/v1/jobs/${first.id}/retry`, body);
+      expect(json).toMatchObject({ code: "not_found" });
+    }
   });
 });

@@ -216,10 +216,12 @@ async function* resultsOf(master: Master, runs: readonly PlacedRun[]): Slices {
         ([one]) => one,
       ),
     );
+    let missing = run.counts.succeeded;
     for await (const block of blocksOf(master, run)) {
       const results = block
         .filter(({ code }) => outcomeReason(code).state === "succeeded")
         .map((one) => ({ ...one, task: places[one.task] ?? 0 }));
+      missing -= results.length;
       if (results.length === 0) continue;
       const named = results.flatMap((one) => storedOf(one)?.hash ?? withFiles([], one.value));
       const inner = results.some(storedOf) ? unnamed.splice(0, limits.sliceTasksMax) : [];
@@ -227,6 +229,8 @@ async function* resultsOf(master: Master, runs: readonly PlacedRun[]): Slices {
       const bytes = results.reduce((sum, { value }) => sum + value.length + 8, 0);
       yield { results, steps: [], payloads, bytes: bytes + payloads.length * 140 };
     }
+    // After a failover, the archive may have a gap. The tasks whose results it lacks would run again.
+    if (missing > 0) throw progressIsGone(run);
   }
 }
 
@@ -243,11 +247,15 @@ async function* blocksOf({ archive }: Master, { number }: Run) {
 }
 
 /** The submit's own client would try to upload a missing payload, which only the earlier run had. */
-async function secure(master: Master, { id, spec }: Run, { payloads, steps }: Progress) {
+async function secure(master: Master, run: Run, { payloads, steps }: Progress) {
   const hashes = [...payloads, ...steps.flatMap((copy) => copy.payloads)];
-  await securePayloads(master, hashes, { scratch: spec.scratch }).catch((cause: unknown) => {
+  await securePayloads(master, hashes, { scratch: run.spec.scratch }).catch((cause: unknown) => {
     if (!(cause instanceof SkeinError && cause.code === "payload_missing")) throw cause;
-    const message = `A result or a step's value of job ${id}, a child of this task, is no longer stored.`;
-    throw new SkeinError("archive_gone", message, { hint: fromStartHint, cause });
+    throw progressIsGone(run, cause);
   });
+}
+
+function progressIsGone({ id }: Run, cause?: SkeinError): SkeinError {
+  const message = `A result or a step's value of job ${id}, a child of this task, is no longer stored.`;
+  return new SkeinError("archive_gone", message, { hint: fromStartHint, cause });
 }
