@@ -88,6 +88,16 @@ describe("a result with a file that is gone", () => {
     expect(cluster.useOf(1)).toBeUndefined();
   });
 
+  it("shares that limit with lost values, whose hashes may differ", () => {
+    const cluster = dataCluster();
+    const job = cluster.submit();
+    for (let n = 0; n < limits.resultLossesMax; n++) {
+      expect(job.ended).toBe("");
+      cluster.end(job, 0, n === 1 ? { files: [n], gone: [n] } : { makes: n, gone: [n] });
+    }
+    expect(job.tasks.run?.reason[0]).toBe(endReasons.payloadGone.code);
+  });
+
   it("does not affect the other results in the block of an older worker", () => {
     const cluster = dataCluster(1, 2);
     const job = cluster.submit({ tasks: 2 });

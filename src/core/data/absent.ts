@@ -25,7 +25,8 @@ export interface Gone {
   readonly isAlone: boolean;
 }
 
-const noValue = new Uint8Array(0);
+/** Lost results are counted under this hash, because each run of a task may return other bytes. */
+const anyResult = "0".repeat(64);
 
 /** Returns the item as it must be judged. A success whose bytes are missing does not count. */
 export function checkData(blobs: BlobFacts, job: Job, item: OutcomeItem, gone: Gone): CheckedItem {
@@ -34,15 +35,12 @@ export function checkData(blobs: BlobFacts, job: Job, item: OutcomeItem, gone: G
     const isGone = lacked !== "" && blobs.awayMs(lacked) >= limits.inputGoneMs;
     return isGone ? { ...item, code: endReasons.payloadGone.code } : { ...item, lacked };
   }
-  if ((item.code & storedBit) !== 0 && gone.all.has(decodeStored(item.value).hash)) {
-    return { ...item, code: endReasons.resultLost.code, value: noValue };
-  }
-  const lacked = goneFileOf(item, gone);
-  if (lacked === undefined) return item;
-  // A task that only passes on a file cannot make it again, however often it runs.
-  const isUnrecoverable = timesLacked(job, item.task, lacked) >= limits.resultLossesMax;
-  const { code } = isUnrecoverable ? endReasons.payloadGone : endReasons.resultLost;
-  return { ...item, code, value: goneFileError(lacked), lacked };
+  const isValueGone = (item.code & storedBit) !== 0 && gone.all.has(decodeStored(item.value).hash);
+  const file = isValueGone ? undefined : goneFileOf(item, gone);
+  if (!isValueGone && file === undefined) return item;
+  const isHopeless = timesLacked(job, item.task, anyResult) >= limits.resultLossesMax;
+  const { code } = isHopeless ? endReasons.payloadGone : endReasons.resultLost;
+  return { ...item, code, value: lostResultError(file), lacked: anyResult };
 }
 
 /** Workers of 0.2.0 put several results with files into one block. A stored value may name any of the files. */
@@ -52,8 +50,11 @@ function goneFileOf({ code, value }: OutcomeItem, { files, isAlone }: Gone): str
   return hashesIn(value).find((hash) => files.includes(hash));
 }
 
-function goneFileError(hash: string): Uint8Array {
-  const message = `The result contains a file that is no longer stored: ${hash}`;
+function lostResultError(file: string | undefined): Uint8Array {
+  const message =
+    file === undefined
+      ? "The task succeeded, but its result was lost before the leader had stored it."
+      : `The result contains a file that is no longer stored: ${file}`;
   const json = JSON.stringify({ name: endReasons.payloadGone.name, message });
   return Uint8Array.from(json, (letter) => letter.charCodeAt(0));
 }

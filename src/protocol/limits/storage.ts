@@ -141,8 +141,8 @@ export const storageLimits = {
    */
   inputGoneMs: 600_000,
   /**
-   * Maximum number of times that a task's result can reference the same missing file. A task that only forwards a
-   * lost file cannot recreate it.
+   * Maximum number of times in a row that a task's result, or a file in it, can be lost before it is recorded. Each
+   * loss runs the task again without using an attempt.
    * @reached The task fails with `payload_gone`.
    */
   resultLossesMax: 5,
