@@ -101,7 +101,7 @@ export interface Ran {
 }
 
 export function problem(code: ErrorCode, detail: string): object {
-  return { code, detail, hint: errorKinds[code].hint };
+  return { type: `urn:skein:error:${code}`, code, detail, hint: errorKinds[code].hint };
 }
 
 export async function fakeCluster(routes: FakeRoutes): Promise<FakeCluster> {
@@ -118,6 +118,7 @@ export async function fakeCluster(routes: FakeRoutes): Promise<FakeCluster> {
         token: incoming.headers.authorization ?? "",
       };
       requests.push(request);
+      response.setHeader("skein-index", "0");
       const unknown = () => problem("not_found", `There is no ${request.route} here.`);
       const answer = (routes[request.route] ?? unknown)(request);
       if (typeof answer === "string" || answer instanceof Uint8Array) return response.end(answer);

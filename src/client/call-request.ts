@@ -26,7 +26,7 @@ export interface CallRequest {
   readonly order?: RequestOrder | undefined;
   /** The response is a stream, so the master is watched for as long as the stream is read. */
   readonly streams?: boolean;
-  /** Sees each response first, whatever its status. A SkeinError that it throws ends the call. */
+  /** Sees each response of a master first, whatever its status. A SkeinError that it throws ends the call. */
   readonly inspect?: (master: string, response: TransportResponse) => void;
 }
 
@@ -101,7 +101,7 @@ export function isLongPoll({ path }: CallRequest): boolean {
   return /[?&]wait=[1-9]/.test(path);
 }
 
-/** A proxy may pass only the routes that it knows. After `not_found`, the callers of these use older ones. */
+/** After `not_found`, the callers of these routes use older ones. */
 export function hasFallback({ path }: CallRequest): boolean {
   return [addresses.waitJobs, addresses.submitJobs].some(([, route]) => path.startsWith(route));
 }

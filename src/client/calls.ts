@@ -4,6 +4,7 @@
 // - A `not_leading` that names the leader redirects there. Any other `not_leading`, a failed connection, or
 //   `stalled` moves on to the next master immediately. After a full round, and on any other retryable error,
 //   the call waits for Retry-After or a jittered backoff.
+// - A response that is not a master's counts as a failed connection (protocol/responses.ts).
 // - An address that must not get the token is skipped. The call fails immediately only if that is true of all.
 // - No try starts after `retryMs`. The last error is then thrown, with the time spent. The time starts again
 //   when a master has held a long poll, so separate outages do not add up.
@@ -42,11 +43,12 @@ import type { ErrorCode } from "../protocol/errors.ts";
 import { positionHeader, seenHeader } from "../protocol/headers/own-headers.ts";
 import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
 import { pulseHeader, receiptsHeader } from "../protocol/headers/own-headers.ts";
+import { asBlockedRoute, ForeignResponse, foreignResponseHint } from "../protocol/responses.ts";
+import { isSuccess, refusalIn } from "../protocol/responses.ts";
 import { idleMs } from "../protocol/routes/link.ts";
 import {
   asRefusal,
   isSilence,
-  readProblem,
   slowMasterHint,
   type Transport,
   type TransportResponse,
@@ -104,7 +106,6 @@ export class Caller {
   readonly #patience: OutageTolerance | undefined;
   readonly #waitsForRoom: boolean;
   readonly #onRefused: CallerOptions["onRefused"];
-  readonly #isForProxy: boolean;
   readonly #masters: MasterList;
   readonly #transport: Transport;
   readonly #headers: Readonly<Record<string, string>>;
@@ -127,8 +128,7 @@ export class Caller {
     this.#lifetime = lifetime;
     this.#patience = options.patience;
     this.#onRefused = onRefused;
-    this.#isForProxy = isForProxy(token, masters);
-    this.#masters = new MasterList(masters, this.#isForProxy ? () => false : accepts);
+    this.#masters = new MasterList(masters, isForProxy(token, masters) ? () => false : accepts);
     this.#transport = transport;
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     this.#retryMs = retryMs ?? retryMsDefault;
@@ -285,7 +285,8 @@ export class Caller {
         return await this.#receive(master, request, await this.#transport(sent));
       } catch (error) {
         signal.throwIfAborted();
-        return this.#failed(master, error);
+        const blocked = hasFallback(request) && asBlockedRoute(error);
+        return blocked ? { ok: false as const, error: blocked } : this.#failed(master, error);
       }
     };
     const origins = () => this.#masters.all;
@@ -304,14 +305,13 @@ export class Caller {
     request: CallRequest,
     response: TransportResponse,
   ): Promise<Tried<Begun>> {
+    const refusal = isSuccess(response)
+      ? undefined
+      : refusalIn(response, await response.text(), request.path);
     this.#see(response);
     if (response.header(receiptsHeader)) this.#hasReceipts.set(from, true);
     request.inspect?.(from, response);
-    if (response.status >= 300) {
-      // Some routers respond with 404 while they have no instance.
-      const mayBeDown = this.#isForProxy && response.status === 404 && !hasFallback(request);
-      return this.#refused(from, await readProblem(response, mayBeDown || this.#masters.size > 1));
-    }
+    if (refusal) return this.#refused(from, refusal);
     if (!request.isText || Number(response.header("content-length")) > duplicateBytesMax)
       return { ok: true, value: { from, response } };
     // A connection may die after the headers, so a small response has won only when it is complete.
@@ -359,7 +359,7 @@ export class Caller {
     const url = master + addresses.version[1];
     const request = { method: "GET", url, headers: this.#headers, body: undefined, fresh: true };
     const response = await aside({ ...request, signal, silenceMs: silenceMsDefault });
-    if (response.status < 300)
+    if (isSuccess(response))
       this.#hasReceipts.set(master, response.header(receiptsHeader) !== undefined);
     await response.text();
   }
@@ -453,6 +453,7 @@ function outageText({ code, message, cause }: SkeinError): string {
 /** Overrides the default hint, which assumes that no master is running. */
 function hintFor(error: unknown): { hint: string } | undefined {
   if (isSilence(error)) return { hint: slowMasterHint };
+  if (error instanceof ForeignResponse) return { hint: foreignResponseHint };
   if (!(error instanceof ProbeMissed)) return undefined;
   return { hint: "The master may be overloaded or down. Check its machine, and retry." };
 }

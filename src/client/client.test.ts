@@ -118,12 +118,6 @@ describe("a call", () => {
     expect(master.seen).toHaveLength(1);
   });
 
-  it("knows an answer that is not from a master by its status", async () => {
-    const { master, client } = await started();
-    master.hooks.push((_, response) => Boolean(response.writeHead(404).end("<html>")));
-    await expect(client.status()).rejects.toMatchObject({ code: "not_found" });
-  });
-
   it("ends with the signal's reason, while it waits for an answer or for the next try", async () => {
     const { master, client } = await started();
     master.hooks.push(() => true);

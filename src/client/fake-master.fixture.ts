@@ -88,6 +88,7 @@ export class FakeMaster {
       body: Buffer.concat(chunks),
     };
     this.seen.push(seen);
+    response.setHeader("skein-index", "0");
     if (request.headers.authorization !== "Bearer secret") {
       return problem(response, new SkeinError("unauthorized", "No token."));
     }

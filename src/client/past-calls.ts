@@ -150,7 +150,7 @@ function mostTelling(refusals: ReadonlyMap<string, SkeinError>): SkeinError | un
 
 function isAboutNow(response: TransportResponse): boolean {
   if (response.header(atHeader) !== undefined) return false;
-  // An error without a batch's index comes from a proxy or from the door, and keeps its own meaning.
+  // An error without a batch's index comes from a proxy's limit or from the auth check, and keeps its own meaning.
   const isMasters = response.header("skein-index") !== undefined;
   return response.status < 300 || (isMasters && answeringStatuses.has(response.status));
 }

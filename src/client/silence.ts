@@ -149,6 +149,7 @@ export class Race<T extends Outcome> implements Alarm {
     forget();
     if (!outcome || (outcome.error && isRetryable(outcome.error))) {
       unlink();
+      if (outcome?.error) plan.order?.onDuplicateFailed?.(outcome.error);
       return outcome?.error;
     }
     // A slow master responds to both at about the same time. Before 0.9.0, only the first response is accurate.

@@ -1,19 +1,14 @@
 // The interface for sending one HTTP request, so that Node can use its sockets, browsers fetch, and tests a fake.
 //
-// - A transport sends a request once. Retrying is up to the caller (calls.ts).
+// - A transport sends a request once. Retrying is up to the caller (calls.ts). It follows no redirect.
 // - It rejects if there is no response, and the body throws if the response is cut off.
 // - It gives up after `silenceMs` without data, both before and during the response.
 // - If an address must not get the token, it sends nothing and rejects with a refusal (see `asRefusal`).
 
 import { parseToken } from "../protocol/access/token.ts";
-import {
-  fromProblem,
-  isErrorCode,
-  proxyBodyLimit,
-  SkeinError,
-  type ErrorCode,
-  type Problem,
-} from "../protocol/errors.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { withFetchHeaders } from "../protocol/headers/user-agent.ts";
+import { isSuccess, refusalIn } from "../protocol/responses.ts";
 
 export interface TransportRequest {
   readonly method: string;
@@ -50,6 +45,8 @@ export interface RequestOrder {
   readonly onSent: (id: number) => void;
   /** Returns the body for a duplicate, which may take effect even if the first try is rejected. */
   readonly nextBody?: () => string;
+  /** Called with the error of each duplicate that has failed without deciding the request. */
+  readonly onDuplicateFailed?: (error: SkeinError) => void;
 }
 
 export interface TransportResponse {
@@ -133,7 +130,8 @@ async function sendByFetch(
   try {
     const response = await fetch(url, {
       method,
-      headers,
+      headers: withFetchHeaders(headers),
+      redirect: "manual",
       // Copy the bytes, because fetch does not accept shared memory.
       body: typeof request.body === "string" ? request.body : (request.body?.slice() ?? null),
       ...(request.stream && streamedBody(request.stream, watch)),
@@ -231,47 +229,14 @@ export async function collect(body: AsyncIterable<Uint8Array>): Promise<Uint8Arr
   return all;
 }
 
-/** Reads an error response. With `retriesForeign`, one that is not Skein's counts as a failed connection. */
-export async function readProblem(
-  response: TransportResponse,
-  retriesForeign: boolean,
-): Promise<SkeinError> {
+/**
+ * For a transport that wraps another, and must know whether a master was reached. Only the `text` of a refusal can be
+ * read, but more than once.
+ * @throws ForeignResponse
+ */
+export async function onlyFromMaster(response: TransportResponse): Promise<TransportResponse> {
+  if (isSuccess(response)) return response;
   const text = await response.text();
-  const seconds = Number(response.header("retry-after"));
-  const retryAfter = Number.isFinite(seconds) && seconds > 0 ? seconds : undefined;
-  const problem = parseProblem(text);
-  // A router's error may be JSON too, with a code of its own.
-  const isOurs =
-    String(problem?.type).startsWith("urn:skein:") || isErrorCode(String(problem?.code));
-  if (problem && isOurs) return fromProblem(problem, retryAfter);
-  // This came from a proxy or another program on that port. The other addresses may still be masters.
-  const { status } = response;
-  if (status === 413) return fromProblem({ code: "too_large", ...proxyBodyLimit });
-  const said = /<title>([^<]*)/i.exec(text)?.[1] ?? text;
-  const detail = `status ${status}${said === "" ? "" : `: ${said.slice(0, 200)}`}`;
-  const code = retriesForeign ? "unreachable" : codeOfStatus(status);
-  // A router cannot know when a master will be back.
-  return fromProblem({ code, detail }, status < 500 ? retryAfter : undefined);
-}
-
-function parseProblem(text: string): Partial<Problem> | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    // The fields are checked where they are used: an unknown code becomes "internal".
-    return typeof value === "object" && value !== null ? (value as Partial<Problem>) : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-function codeOfStatus(status: number): ErrorCode {
-  const codes: Record<number, ErrorCode> = {
-    401: "unauthorized",
-    404: "not_found",
-    421: "wrong_host",
-    429: "overloaded",
-  };
-  // Besides 502 to 504, routers have statuses of their own for an instance that does not respond.
-  if (status >= 502) return "unreachable";
-  return codes[status] ?? (status < 500 ? "bad_request" : "internal");
+  refusalIn(response, text);
+  return { ...response, text: async () => text };
 }

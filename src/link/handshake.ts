@@ -4,6 +4,7 @@
 // Node's modules are not imported, because a bundler may choose Node's entry point for a runtime that lacks them.
 
 import type { Socket } from "node:net";
+import { userAgent } from "../protocol/headers/user-agent.ts";
 import { linkHeader, linkPath } from "../protocol/routes/link.ts";
 
 /** Opens a connection to an address. It is responsible for TLS, and for the pin of a token. */
@@ -44,6 +45,7 @@ export async function handshake(
   process.getBuiltinModule("node:stream").addAbortSignal(signal, socket);
   socket.write(
     `GET ${linkPath} HTTP/1.1\r\nhost: ${target.host}\r\nauthorization: ${bearer}\r\n` +
+      `user-agent: ${userAgent}\r\naccept-encoding: identity\r\n` +
       "connection: upgrade\r\nupgrade: websocket\r\n" +
       `sec-websocket-version: 13\r\nsec-websocket-key: ${key}\r\n${connect.head ?? ""}\r\n`,
   );

@@ -3,6 +3,7 @@
 import type { Transport, TransportResponse } from "../client/transport.ts";
 import { HttpPool } from "../lib/http/pool.ts";
 import type { HttpResponse } from "../lib/http/exchange.ts";
+import { headOf } from "../lib/http/response-head.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { idleMs } from "../protocol/routes/link.ts";
@@ -29,13 +30,11 @@ export function httpTransportBy(dialer: Dialer, connectionsMax?: number): HttpTr
 /** For the cluster's own token, and masters on this machine. */
 export const httpTransport: Transport = httpTransportBy(new Dialer());
 
-export function transportResponse({ statusCode, headers, body }: HttpResponse): TransportResponse {
+export function transportResponse(response: HttpResponse): TransportResponse {
+  const [{ status, header }, { body }] = [headOf(response), response];
   return {
-    status: statusCode,
-    header: (name) => {
-      const value = headers[name];
-      return Array.isArray(value) ? value[0] : value;
-    },
+    status,
+    header,
     body,
     text: () => body.text(),
     bytes: () => body.bytes().then(ownBytes),

@@ -8,7 +8,9 @@ import { Dialer } from "../lib/tls/dialer.ts";
 import { nodeTransport } from "./node-transport.ts";
 
 async function serve(answer: (response: ServerResponse) => unknown, dialer = new Dialer()) {
-  const server = createServer((_request, response) => void answer(response));
+  const server = createServer(
+    (_request, response) => void answer(response.setHeader("skein-index", "0")),
+  );
   await once(server.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   const { transport, close } = nodeTransport(dialer);

@@ -14,9 +14,12 @@ import { Race, type Sending } from "../client/silence.ts";
 import { streamSilenceMs } from "../client/task-stream.ts";
 import { jobLineParser, type OnLines, type OpenWait } from "../client/wait-stream.ts";
 import { atLimit, onAbort } from "../client/wait.ts";
-import { fromProblem, SkeinError, type ErrorCode } from "../protocol/errors.ts";
+import { SkeinError } from "../protocol/errors.ts";
 import { pulsedLinesType, pulseHeader } from "../protocol/headers/own-headers.ts";
 import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
+import { withFetchHeaders } from "../protocol/headers/user-agent.ts";
+import { asBlockedRoute, ForeignResponse, foreignResponseHint } from "../protocol/responses.ts";
+import { isSuccess, refusalIn } from "../protocol/responses.ts";
 import { idleMs } from "../protocol/routes/link.ts";
 import { isPlainLoopback, type ClusterAddress } from "./place.ts";
 
@@ -107,10 +110,11 @@ export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
         try {
           const sent = body ? { ...request, body } : request;
           const response = await exchange(to, sent, headers, own, sending);
-          return await read(to, response, onLines);
+          return await read(to, request.path, response);
         } catch (thrown) {
           own.throwIfAborted();
-          return { origin: to, error: failed(to, thrown) };
+          // A wait then falls back to long polls.
+          return { origin: to, error: (onLines && asBlockedRoute(thrown)) ?? failed(to, thrown) };
         }
       },
     });
@@ -161,7 +165,7 @@ function indexIn(witness = ""): number {
 }
 
 export const byFetch: Exchange = (origin, { method, path, body = null }, headers, signal) =>
-  fetch(origin + path, { method, headers, body, signal, ...always });
+  fetch(origin + path, { method, headers: withFetchHeaders(headers), body, signal, ...always });
 
 function headersOf(token: string, { body, key }: NamedRequest) {
   const headers: Record<string, string> = { authorization: `Bearer ${token}` };
@@ -170,33 +174,16 @@ function headersOf(token: string, { body, key }: NamedRequest) {
   return headers;
 }
 
-async function read(
-  origin: string,
-  response: Received,
-  onLines: OnLines | undefined,
-): Promise<Tried> {
-  const { status } = response;
-  // In a browser, a redirect has status 0, and no type.
-  const ok = status < 300;
-  const type = response.headers.get("content-type") ?? "";
-  if (ok && /ndjson|event-stream/.test(type)) return { origin, stream: response };
-  const text = await response.text();
-  const json = /json/.test(type) ? JSON.parse(text) : undefined;
-  if (ok && json !== undefined) return { origin, value: json };
-  const retryAfter = Number(response.headers.get("retry-after")) || undefined;
-  if (String(json?.type).startsWith("urn:skein:")) {
-    throw fromProblem({ ...json, hint: hints[json.code] ?? json.hint }, retryAfter);
+async function read(origin: string, path: string, response: Received): Promise<Tried> {
+  const head = { status: response.status, header: (name: string) => response.headers.get(name) };
+  if (!isSuccess(head)) {
+    const error = refusalIn(head, await response.text(), path);
+    const { code, message, details } = error;
+    throw new SkeinError(code, message, { ...details, hint: hints[code] ?? error.hint });
   }
-  // This came from a proxy, or from another program on that port.
-  const detail = `${origin} responded with status ${status}, and the response did not come from a Skein master.`;
-  // A proxy may allow only the routes that it knows. The waits then fall back to long polls.
-  const isBlocked = onLines && [403, 404, 405].includes(status);
-  const code = isBlocked ? "not_found" : (proxyCodes[status] ?? "unreachable");
-  // A router cannot know when a master will be back.
-  throw fromProblem(
-    { code, detail, hint: "Check SKEIN_URL and any proxy." },
-    status < 500 ? retryAfter : undefined,
-  );
+  if (/ndjson|event-stream/.test(head.header("content-type") ?? ""))
+    return { origin, stream: response };
+  return { origin, value: JSON.parse(await response.text()) };
 }
 
 /** Reads only when the consumer asks, so a slow one buffers nothing. */
@@ -218,8 +205,6 @@ async function* chunksOf({ headers, body }: Received, abort: () => void, signal?
   }
 }
 
-const proxyCodes: Readonly<Record<number, ErrorCode>> = { 413: "too_large", 429: "overloaded" };
-
 /** The usual advice for these errors is meant for the command line. */
 const hints: Readonly<Record<string, string>> = {
   not_leading: "List every master in SKEIN_URL, or point the proxy at the masters' --proxy-port.",
@@ -233,6 +218,8 @@ function unreachable(origin: string, cause: unknown): SkeinError {
   const why = inner instanceof Error ? inner.message || inner.name : String(inner);
   const hint = /CERT|LEAF_SIGNATURE/.test(Object(inner).code)
     ? "fetch needs a trusted certificate for this host name. Start the master with --cert, or use a proxy that terminates TLS. For a private CA, set NODE_EXTRA_CA_CERTS."
-    : "Check SKEIN_URL, and that a master is running there.";
+    : cause instanceof ForeignResponse
+      ? foreignResponseHint
+      : "Check SKEIN_URL, and that a master is running there.";
   return new SkeinError("unreachable", `${origin} did not respond: ${why}.`, { cause, hint });
 }

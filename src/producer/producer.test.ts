@@ -6,6 +6,7 @@ import { formatToken, newToken } from "../protocol/access/token.ts";
 import { SkeinError, toProblem, type ErrorCode, type ErrorDetails } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { createProducer, type ProducerOptions } from "./index.ts";
+import { masterHeaders, served } from "../protocol/responses.fixture.ts";
 
 interface Sent {
   readonly origin: string;
@@ -28,14 +29,14 @@ const refusing = (code: ErrorCode, details?: ErrorDetails) => () => {
   return Response.json(problem, { status: problem.status });
 };
 const made = ({ id }: { id: string }) => ({ id, jobId: `j${id}`, created: true, state: "waiting" });
-const accept: Answer = ({ jobs }) => Response.json({ items: jobs.map(made) });
+const accept: Answer = ({ jobs }) => served({ items: jobs.map(made) });
 const silent: Answer = ({ signal }) =>
   new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
 const broken: Answer = () =>
   Promise.reject(new TypeError("fetch failed", { cause: new Error("reset") }));
 /** Masters of 0.7.0 reject a wait by name, so that `result` falls back to long polls. */
 const older = refusing("forbidden");
-const json = (value: unknown) => () => Response.json(value);
+const json = (value: unknown) => () => served(value);
 
 /** The last answer repeats. */
 function producer(answers: Answer[], options: ProducerOptions = {}) {
@@ -253,7 +254,7 @@ describe("enqueues", () => {
 
   test("whose answer is lost are sent again with the same random id, and count as created", async () => {
     const known: Answer = ({ jobs }) =>
-      Response.json({ items: jobs.map((job) => ({ ...made(job), created: false })) });
+      served({ items: jobs.map((job) => ({ ...made(job), created: false })) });
     const job = await ended(producer([broken, known]).enqueue("t"));
     expect(job).toMatchObject({ created: true, id: sent[0]?.jobs[0]?.id });
     expect(sent[1]?.body).toBe(sent[0]?.body);
@@ -277,7 +278,7 @@ describe("enqueues", () => {
 
   test("that a full queue refuses until the end say so, and hold up no other", async () => {
     const full: Answer = ({ jobs }) =>
-      Response.json({
+      served({
         items: jobs.map((job) =>
           job.id === "1" ? { problem: problemOf("queue_full") } : made(job),
         ),
@@ -326,7 +327,7 @@ describe("the leader", () => {
   test("is not mistaken for a page that answers everything with 200", async () => {
     const error = await ended(producer([() => new Response("<html>")]).enqueue("t"));
     expect(error).toMatchObject({
-      message: expect.stringContaining("did not come from a Skein master"),
+      message: expect.stringContaining("a proxy or another program sent status 200"),
     });
   });
 });
@@ -412,7 +413,7 @@ describe("waits for results", () => {
     return { kind: "result", job, item: { jobId: "j", state: "succeeded", result } };
   };
   const ndjson = (body: string | ReadableStream) =>
-    new Response(body, { headers: { "content-type": "application/x-ndjson" } });
+    new Response(body, { headers: { ...masterHeaders, "content-type": "application/x-ndjson" } });
   const textOf = (...lines: object[]) => lines.map((line) => `${JSON.stringify(line)}\n`).join("");
   const all: Answer = ({ jobs }) => ndjson(textOf(opened, ...jobs.map((j) => lineOf(j, j.id))));
   function results(answers: Answer[], ids: string[], options: ProducerOptions = {}) {

@@ -9,6 +9,7 @@ import { newToken } from "../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../protocol/errors.ts";
 import { pulseHeader, pulseMs, receiptsHeader } from "../protocol/headers/own-headers.ts";
 import { createProducer, type Producer } from "./index.ts";
+import { masterHeaders, served } from "../protocol/responses.fixture.ts";
 
 const token = newToken(undefined);
 const [a, b, c] = ["https://a.test", "https://b.test", "https://c.test"] as const;
@@ -34,10 +35,10 @@ function network(delayOf: (origin: string, n: number) => number, leader = (): st
       const error = new SkeinError("not_leading", "A standby.", { leader: leader() });
       return Response.json(toProblem(error), { status: 503 });
     }
-    if (pathname !== "/v1/jobs:wait") return Response.json({ items: [{ created: n === 1 }] });
+    if (pathname !== "/v1/jobs:wait") return served({ items: [{ created: n === 1 }] });
     const [job] = JSON.parse(init.body).jobs;
     const line = { kind: "result", job, item: { state: "succeeded", result: 4 } };
-    const headers = { "content-type": "application/x-ndjson" };
+    const headers = { ...masterHeaders, "content-type": "application/x-ndjson" };
     return new Response(`{"kind":"opened","stream":"s"}\n${JSON.stringify(line)}\n`, { headers });
   });
   return seen;
@@ -128,7 +129,9 @@ describe.each<[string, (masters: string[]) => Pick<Producer, "enqueue" | "job">]
             signal.addEventListener("abort", () => out.error(signal.reason));
           },
         });
-        return new Response(body, { headers: { "content-type": type, ...headers } });
+        return new Response(body, {
+          headers: { ...masterHeaders, "content-type": type, ...headers },
+        });
       });
       const [job, stop] = [jobsOf([a]).job("t", "7"), new AbortController()];
       const { signal } = stop;
@@ -184,7 +187,7 @@ test.each<[string, number, Call, firstMs: number, hasReceipts: boolean]>([
   let requests = 0;
   vi.stubGlobal("fetch", async (url: string, { signal }: { signal: AbortSignal }) => {
     if (!url.endsWith("/v1/version") && ++requests === 1) await pause(firstMs, signal);
-    return Response.json({}, { headers: hasReceipts ? { [receiptsHeader]: "1" } : {} });
+    return served({}, hasReceipts ? { [receiptsHeader]: "1" } : {});
   });
   await ended(call(clientOf([a])));
   expect(requests).toBe(expected);

@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import { pause } from "../client/wait.ts";
 import { newToken } from "../protocol/access/token.ts";
 import { createProducer, type Producer } from "./index.ts";
+import { served } from "../protocol/responses.fixture.ts";
 
 const callTimeout = 30_000;
 
@@ -59,7 +60,7 @@ async function callSlowMaster<T>(
   vi.stubGlobal("fetch", async (_: string, init: { body?: string; signal: AbortSignal }) => {
     const json = init.body ? handle(JSON.parse(init.body)) : {};
     await pause(delayMs, init.signal);
-    return Response.json(json);
+    return served(json);
   });
   try {
     const jobs = createProducer({ url: "https://a.test", token: newToken(undefined), callTimeout });

@@ -71,7 +71,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   no_room:
     "Files and large values are stored on workers, and each must fit on a single worker. A worker's capacity is its free disk space minus a reserve, or the space remaining under --data-max.",
   unreachable:
-    "No address is configured, or none of the known addresses responds. The masters are stopped, or a network problem or firewall is blocking the connection.",
+    "No address is configured, or none of the known addresses responds. The masters are stopped, a network problem or firewall is blocking the connection, or a router is responding in their place.",
   other_cluster:
     "A token contains the fingerprint of its cluster's key, and is sent only to the owner of that key. This address belongs to another cluster or server, a proxy decrypts the connection, or the cluster has a new key.",
   not_yet:

@@ -509,6 +509,8 @@ export interface Problem {
   readonly code: ErrorCode;
   readonly hint: string;
   readonly retryable: boolean;
+  /** In seconds. The refusal of one job in a batch has no header to carry it. */
+  readonly retryAfter?: number;
   readonly instance?: string;
   readonly errors?: readonly { readonly pointer: string; readonly detail: string }[];
   readonly leader?: string;
@@ -534,6 +536,7 @@ export function toProblem(error: SkeinError): Problem {
     code: error.code,
     hint: error.hint,
     retryable: error.kind.retryable,
+    ...(error.details.retryAfter !== undefined && { retryAfter: error.details.retryAfter }),
     ...(error.details.instance === undefined ? {} : { instance: error.details.instance }),
     ...(error.details.fields === undefined ? {} : { errors: error.details.fields }),
     ...(error.details.leader === undefined ? {} : { leader: error.details.leader }),
@@ -551,13 +554,16 @@ export function toProblem(error: SkeinError): Problem {
   };
 }
 
-export function fromProblem(problem: Partial<Problem>, retryAfter?: number): SkeinError {
+export function fromProblem(
+  problem: Partial<Problem>,
+  retryAfter = problem.retryAfter,
+): SkeinError {
   const code = problem.code !== undefined && isErrorCode(problem.code) ? problem.code : "internal";
   return new SkeinError(code, problem.detail ?? problem.title ?? "The master gave no reason", {
     ...(problem.hint !== undefined && { hint: problem.hint }),
     ...(problem.instance !== undefined && { instance: problem.instance }),
     ...(problem.errors !== undefined && { fields: problem.errors }),
-    ...(retryAfter !== undefined && { retryAfter }),
+    ...(typeof retryAfter === "number" && { retryAfter }),
     ...(typeof problem.leader === "string" && { leader: problem.leader }),
     ...(typeof problem.job === "string" && { job: problem.job }),
     ...(typeof problem.bundle === "string" && { bundle: problem.bundle }),
@@ -572,12 +578,6 @@ export function fromProblem(problem: Partial<Problem>, retryAfter?: number): Ske
     ...(Array.isArray(problem.laterSteps) && { laterSteps: problem.laterSteps }),
   });
 }
-
-/** Explains a 413 that is not a master's. */
-export const proxyBodyLimit = {
-  detail: "A proxy in front of the master rejected the request body as too large (status 413).",
-  hint: "Raise the proxy's body limit to 20 MB. In nginx, that is client_max_body_size.",
-};
 
 /** Rebuilds an error that was thrown in another process. */
 export function errorOf({ name, message, stack }: Thrown): Error {

@@ -100,6 +100,14 @@ export function lacksRoute(error: unknown): boolean {
   return error instanceof SkeinError && error.message.startsWith(noRouteText);
 }
 
+/** Masters quote the first 200 characters of the path that has reached them. */
+export function wasPathDecoded(error: SkeinError, path: string): boolean {
+  const hasEncodedSlash = (text: string) => /^[^?]*%2F/i.test(text);
+  return (
+    lacksRoute(error) && hasEncodedSlash(path.slice(0, 200)) && !hasEncodedSlash(error.message)
+  );
+}
+
 /** Whether a version of a service failed to start because its program kept ending. */
 export function keptEnding({ details, message }: SkeinError): boolean {
   if (details.failure !== undefined) return details.failure === "ended";

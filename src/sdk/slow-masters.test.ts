@@ -15,7 +15,9 @@ async function startMasters() {
   });
   onTestFinished(() => void vi.useRealTimers());
   const slow = createServer();
-  const other = createServer((_request, response) => response.end('{"items":[]}'));
+  const other = createServer((_request, response) =>
+    response.setHeader("skein-index", "0").end('{"items":[]}'),
+  );
   const urls: string[] = [];
   for (const server of [slow, other]) {
     onTestFinished(() => server.close().closeAllConnections());

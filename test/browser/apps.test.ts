@@ -37,7 +37,11 @@ const jobsOf = async (filter: string) => (await dashboard.client.jobs({ filter }
 
 /** The master handles the next such request. The page gets an error that its client does not retry. */
 async function loseResponse(page: Page, url: string): Promise<void> {
-  const problem = { code: "outcome_unknown", detail: "The response was lost." };
+  const problem = {
+    type: "urn:skein:error",
+    code: "outcome_unknown",
+    detail: "The response was lost.",
+  };
   await page.route(
     url,
     async (route) => {

@@ -13,6 +13,7 @@ import {
   violations,
   type Look,
 } from "./dashboard.fixture.ts";
+import { masterHeaders } from "../../src/protocol/responses.fixture.ts";
 
 const assets = fileURLToPath(new URL("../../dist/dashboard/assets", import.meta.url));
 
@@ -156,7 +157,9 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
   test("a job says why it has more attempts than its chart", async () => {
     const page = await dashboard.page();
     const job = { ...(await dashboard.client.job(printed)), attempts: 6 };
-    await page.route(`**/v1/jobs/${printed}`, (route) => route.fulfill({ json: job }));
+    await page.route(`**/v1/jobs/${printed}`, (route) =>
+      route.fulfill({ json: job, headers: masterHeaders }),
+    );
     await page.goto(at(`/jobs/${printed}`));
     await page.getByText(/5 attempts ran .* 1 more was assigned, but did not start/).waitFor();
   });
@@ -308,7 +311,10 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const told = new TextEncoder().encode("1,234 bytes were never copied.");
     const said = encodeLogRecord("stdout", new TextEncoder().encode("after\n"));
     await page.route("**/v1/jobs/*/tasks/0/logs?*", (route) =>
-      route.fulfill({ body: Buffer.concat([encodeLogMissing(1_234, told), said]) }),
+      route.fulfill({
+        headers: masterHeaders,
+        body: Buffer.concat([encodeLogMissing(1_234, told), said]),
+      }),
     );
     await page.goto(at(`/jobs/${printed}/0`));
     await page.getByRole("note").filter({ hasText: "never copied" }).waitFor();
@@ -341,7 +347,10 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.getByText("licence server is down").waitFor();
     const [queue] = (await dashboard.client.queues()).items;
     expect(queue).toMatchObject({ paused: true, pausedReason: "licence server is down" });
-    const refusal = { status: 409, json: { code: "conflict", detail: "Not today." } };
+    const refusal = {
+      status: 409,
+      json: { type: "urn:skein:error", code: "conflict", detail: "Not today." },
+    };
     await page.route("**/v1/queues/default", (route) => route.fulfill(refusal), { times: 1 });
     await page.getByRole("button", { name: "Resume default" }).click();
     await page.getByRole("alert").filter({ hasText: "Not today." }).waitFor();

@@ -90,7 +90,12 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
   test("a file is downloaded whole, and a download that fails says why", async () => {
     await open(`${job}/2`);
     expect(await download("sub/a.png")).toEqual(["a.png", frame.toString("base64")]);
-    const json = { status: 404, code: "not_found", detail: "It is not stored." };
+    const json = {
+      type: "urn:skein:error",
+      status: 404,
+      code: "not_found",
+      detail: "It is not stored.",
+    };
     await page.route(/\/payloads\/|\/4\/image/, (route) =>
       route.fulfill({ status: 404, json, contentType: "application/problem+json" }),
     );
@@ -102,7 +107,12 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
   });
 
   test("an image that cannot be read now is marked, and shows once it can", async () => {
-    const json = { status: 503, code: "unavailable", detail: "Its worker is away." };
+    const json = {
+      type: "urn:skein:error",
+      status: 503,
+      code: "worker_away",
+      detail: "Its worker is away.",
+    };
     await page.route(/\/4\/image/, (route) =>
       route.fulfill({ status: 503, json, contentType: "application/problem+json" }),
     );

@@ -13,6 +13,7 @@ import {
   type Look,
 } from "./dashboard.fixture.ts";
 import { passNight, type Night } from "./past.fixture.ts";
+import { masterHeaders } from "../../src/protocol/responses.fixture.ts";
 
 let dashboard: Dashboard;
 let night: Night;
@@ -208,7 +209,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     // An old master ignores the moment.
     const { client } = dashboard;
     await page.route("**/v1/status?*", async (route) =>
-      route.fulfill({ json: await client.status() }),
+      route.fulfill({ json: await client.status(), headers: masterHeaders }),
     );
     await go(page, then("/workers"));
     await alert.getByText("Upgrade it").waitFor();

@@ -14,6 +14,8 @@ export interface Scene {
   tries: number;
   /** Delays all that the master sends, except to the session of a worker. */
   latencyMs: number;
+  /** While it is set, the relay sends this in response to every HTTP request, including upgrades. */
+  page?: { readonly text: string; served: number } | undefined;
 }
 
 export type Fault = {
@@ -55,6 +57,11 @@ export const faults: readonly Fault[] = [
 
   { name: "one outage", at: "response", strike: (_, { relay }) => outage(relay, 1_000) },
   { name: "separate outages", at: "request", calls: ["result", "stream"], strike: separateOutages },
+
+  { name: "redirect", at: "request", strike: maintenance("302 Found\r\nlocation: /maintenance.html", "") },
+  { name: "page", at: "response", strike: maintenance("200 OK\r\ncontent-type: text/html", "<html>Back soon.</html>") },
+  { name: "JSON page", at: "request", strike: maintenance("200 OK\r\ncontent-type: application/json", '{"items":[{}]}') },
+  { name: "login gate", at: "response", strike: maintenance("401 Unauthorized\r\ncontent-type: application/problem+json", '{"code":"unauthorized"}') },
 ];
 
 function delayAfter(share: number, ms: number): Strike {
@@ -98,6 +105,18 @@ async function outage(relay: Relay, ms: number): Promise<void> {
   relay.cutAll();
   await sleep(ms);
   relay.greet = () => "accept";
+}
+
+/** Links and sessions are cut, so that every caller meets the page. */
+function maintenance(head: string, body: string): Strike {
+  const text = `HTTP/1.1 ${head}\r\ncontent-length: ${body.length}\r\nconnection: close\r\n\r\n${body}`;
+  return async (_, scene) => {
+    const page = (scene.page = { text, served: 0 });
+    scene.relay.cutAll();
+    await until(() => page.served > 0);
+    await sleep(1_000);
+    scene.page = undefined;
+  };
 }
 
 /** Each outage is much shorter than the call's time, but their sum is longer. */

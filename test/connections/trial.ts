@@ -100,6 +100,10 @@ export class Trial implements AsyncDisposable {
   async #carry(chunk: Chunk, scene: Scene): Promise<void> {
     const [{ caller, fault }, { kind, from }] = [this.#case, chunk];
     if (kind === "upgrade" && caller.link === "rejected") return chunk.connection.rejectUpgrade();
+    if (scene.page && from === "client") {
+      scene.page.served++;
+      return chunk.connection.respond(scene.page.text);
+    }
     this.#disguise(chunk.bytes);
     this.#isLinked ||= kind === "message";
     const part = this.#partOf(chunk);

@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { fakeIo } from "../../src/cli/fakes.fixture.ts";
 import { runCli } from "../../src/cli/program.ts";
 import { cli, ProcessCluster } from "./process-cluster.ts";
+import { problemText } from "../../src/protocol/responses.fixture.ts";
 
 const sdk = new URL("../../dist/sdk/index.js", import.meta.url).href;
 const folder = mkdtempSync(join(tmpdir(), "skein-inside-"));
@@ -73,7 +74,7 @@ describe("the pass of a command", () => {
     const heard = new Set<string | undefined>();
     await using other = createServer(({ headers }, response) => {
       heard.add(headers.authorization);
-      response.writeHead(401).end();
+      response.writeHead(401).end(problemText("unauthorized"));
     });
     await once(other.listen(0, "127.0.0.1"), "listening");
     const url = `http://127.0.0.1:${(other.address() as AddressInfo).port}`;

@@ -106,7 +106,12 @@ export class Connection {
 
   /** Responds as a proxy without WebSockets does. */
   rejectUpgrade(): void {
-    this.#sockets.client.write("HTTP/1.1 404 Not Found\r\n\r\n");
+    this.respond("HTTP/1.1 404 Not Found\r\n\r\n");
+  }
+
+  /** Responds in the master's place, as a router does. */
+  respond(response: string): void {
+    this.#sockets.client.write(response);
     this.cut();
   }
 

@@ -3,6 +3,8 @@
 
 import { createClient, pageTransport, SkeinError } from "../../../src/client/index.ts";
 import type { Transport } from "../../../src/client/index.ts";
+import { onlyFromMaster } from "../../../src/client/transport.ts";
+import { errorIn } from "../../../src/protocol/responses.ts";
 import { noteDate } from "./clock.ts";
 import { freshness } from "./freshness.ts";
 import { noteLoggedOut } from "./logged-out.ts";
@@ -10,22 +12,12 @@ import { isSecure, mayUse, sessionHeader } from "./roaming.ts";
 
 const send: Transport = async (request) => {
   const header = await sessionHeader(request.url);
-  const response = await pageTransport(() => header)(request);
-  if (response.status !== 401) return response;
-  const text = await response.text();
-  noteRefusal(text);
-  return { ...response, text: async () => text };
+  const response = await onlyFromMaster(await pageTransport(() => header)(request));
+  // The client takes a 401 from a master that it has learned for a wrong address, and would not report it.
+  const refusal = response.status === 401 ? errorIn(response, await response.text()) : undefined;
+  if (refusal?.details.ended) noteLoggedOut(refusal.message);
+  return response;
 };
-
-/** The client takes a 401 from a master that it has learned for a wrong address, and would not report it. */
-function noteRefusal(text: string): void {
-  try {
-    const { ended, detail } = JSON.parse(text) as { ended?: boolean; detail?: string };
-    if (ended) noteLoggedOut(detail);
-  } catch {
-    // This is a proxy's response, which the client reports.
-  }
-}
 
 /** A transport that records which master responds and what time its clock shows. */
 const watched: Transport = async (request) => {

@@ -6,7 +6,7 @@
 //   A master gives that key only to a page at its advertised address, so a page behind a proxy stays there.
 // - The roaming key is never stored. A page that can be loaded again can also ask for it again.
 
-import { pageKey } from "./session.ts";
+import { keyIn, pageKey } from "./session.ts";
 
 export const isSecure = location.protocol === "https:";
 const answerMs = 10_000;
@@ -35,7 +35,7 @@ async function askForKey(key: string): Promise<void> {
       headers: { "skein-page": key },
       signal: AbortSignal.timeout(answerMs),
     });
-    if (answer.status === 200) roamingKey = ((await answer.json()) as { key: string }).key;
+    if (answer.status === 200) roamingKey = await keyIn(answer);
   } catch (error) {
     asked = undefined;
     throw error;

@@ -3,6 +3,7 @@
 
 import type { WhoamiView } from "../../../src/protocol/access/token-views.ts";
 import { parseToken } from "../../../src/protocol/access/token.ts";
+import { isSuccess, refusalIn, type Head } from "../../../src/protocol/responses.ts";
 
 const keyName = "skein-page-key";
 const resendsMax = 30;
@@ -16,7 +17,19 @@ export function pageKey(): string | undefined {
 export async function logIn(code: string): Promise<void> {
   const headers = { "content-type": "application/json" };
   const request = { method: "POST", headers, body: JSON.stringify({ code }) };
-  localStorage.setItem(keyName, (await ask<{ key: string }>("/v1/login", request)).key);
+  localStorage.setItem(keyName, await keyIn(await send("/v1/login", request)));
+}
+
+/** The routes of a login precede the auth check, so their responses have no Skein-Index, and only the key identifies them. */
+export async function keyIn(answer: Response): Promise<string> {
+  const { key }: { key?: unknown } = Object(
+    await answer
+      .clone()
+      .json()
+      .catch(() => undefined),
+  );
+  if (answer.ok && typeof key === "string") return key;
+  throw await failureIn(answer);
 }
 
 /** Exchanges a token for a code, as `skein ui` does, and redeems that. The token is not stored. */
@@ -42,9 +55,9 @@ export async function logInWithToken(pasted: string): Promise<void> {
 async function checkMayCrossProxy(token: string): Promise<void> {
   const parts = parseToken(token);
   if (parts && parts.pin === undefined) return;
-  const { ok, status, headers } = await send("/login", { method: "HEAD", cache: "no-store" });
-  if (!ok) throw new Error(`The master responded with status ${status}.`);
-  if (!headers.has("skein-proxied")) return;
+  const answer = await send("/login", { method: "HEAD", cache: "no-store" });
+  if (!answer.headers.has("skein-login")) throw await failureIn(answer);
+  if (!answer.headers.has("skein-proxied")) return;
   throw new Error(
     `A proxy could read this token, so it was not sent. Use one from “skein token create NAME --via ${location.origin}”.`,
   );
@@ -60,7 +73,7 @@ export async function takesTokens(): Promise<boolean> {
 /** A router may choose a standby that cannot reach the leader, which then asks for a resend. */
 async function send(path: string, request: RequestInit): Promise<Response> {
   for (let resends = 0; ; resends++) {
-    const answer = await fetch(path, request).catch((cause: unknown) => {
+    const answer = await fetch(path, { ...request, redirect: "manual" }).catch((cause: unknown) => {
       throw new Error(`${location.host} is not responding. Try again in a moment.`, { cause });
     });
     if (!answer.headers.has("skein-resend") || resends === resendsMax) return answer;
@@ -70,10 +83,21 @@ async function send(path: string, request: RequestInit): Promise<Response> {
 
 async function ask<Answer>(path: string, request: RequestInit): Promise<Answer> {
   const answer = await send(path, request);
-  // A proxy's error page is not JSON.
-  const said = (await answer.json().catch(() => null)) as (Answer & { detail?: string }) | null;
-  if (answer.ok && said) return said;
-  throw new Error(said?.detail ?? `The master responded with status ${answer.status}.`);
+  if (isSuccess(headOf(answer))) return answer.json();
+  throw await failureIn(answer);
+}
+
+async function failureIn(answer: Response): Promise<Error> {
+  try {
+    return refusalIn(headOf(answer), await answer.text());
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    return new Error(`${location.host} did not respond: ${why}`, { cause });
+  }
+}
+
+function headOf({ status, headers }: Response): Head {
+  return { status, header: (name) => headers.get(name) };
 }
 
 /** Loads the page again after a login, at the screen that the user wanted. */

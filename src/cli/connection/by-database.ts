@@ -2,6 +2,7 @@
 // expires, so a command that keeps running follows the masters. It reads the database at no other time.
 
 import { addresses } from "../../client/paths.ts";
+import { onlyFromMaster } from "../../client/transport.ts";
 import type { Transport, TransportRequest, TransportResponse } from "../../client/transport.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
@@ -82,11 +83,9 @@ export class Follower {
     const response = await this.#sendOnce(request);
     const needsRegistration = response.status === 403 && used.isPending;
     if (response.status !== 401 && !needsRegistration) return response;
-    const text = await response.text();
     if (needsRegistration) await this.#lookUp(registerMs);
     else if (used === this.#access) await this.#lookUpOnce().catch(retriedIfTransient);
-    if (!needsRegistration && used.token === this.#access.token)
-      return { ...response, text: async () => text };
+    if (!needsRegistration && used.token === this.#access.token) return response;
     // Only the caller can open the body again.
     if (request.stream) throw new Error("the token was renewed");
     return this.#sendOnce(request);
@@ -103,10 +102,7 @@ export class Follower {
     const origin = this.#originFor(wanted);
     const headers = { ...request.headers, ...this.#credentials(request, path) };
     try {
-      const response = await this.#send({ ...request, url: origin + path, headers });
-      // The router has no master any more.
-      if (response.status === 502 || response.status === 504) await this.refresh();
-      return response;
+      return await onlyFromMaster(await this.#send({ ...request, url: origin + path, headers }));
     } catch (cause) {
       if (request.signal?.aborted) throw cause;
       this.#failed.add(origin);

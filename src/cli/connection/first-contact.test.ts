@@ -21,7 +21,9 @@ test("a submit whose master dies before its first answer waits for that master",
   await expect.poll(() => io.text.stderr).not.toBe("");
   expect(io.text.stderr).toContain("retrying for 30 s");
 
-  const back = createServer((_, response) => response.end(JSON.stringify(fakeJob())));
+  const back = createServer((_, response) =>
+    response.setHeader("skein-index", "0").end(JSON.stringify(fakeJob())),
+  );
   back.listen(port, "127.0.0.1");
   expect(await exit).toBe(0);
   back.closeAllConnections();
@@ -44,8 +46,8 @@ test("a frozen master is reported while its response is still awaited", async ()
   expect(io.text.stderr).toContain("is not responding");
   vi.useRealTimers();
   const job = JSON.stringify(fakeJob());
-  frozen.on("request", (_, later) => later.end(job));
-  response.end(job);
+  frozen.on("request", (_, later) => later.setHeader("skein-index", "0").end(job));
+  response.setHeader("skein-index", "0").end(job);
   expect(await exit).toBe(0);
 });
 

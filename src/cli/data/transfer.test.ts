@@ -65,7 +65,10 @@ class Store {
 async function start(kind = "SDK") {
   const store = new Store();
   // Uploads that break off are part of the tests.
-  const server = createServer((...call) => void store.serve(...call).catch(() => {}));
+  const server = createServer(
+    (request, response) =>
+      void store.serve(request, response.setHeader("skein-index", "0")).catch(() => {}),
+  );
   await once(server.listen(0, "127.0.0.1"), "listening");
   const node = nodeTransport(new Dialer());
   onTestFinished(async () => {

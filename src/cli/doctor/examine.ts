@@ -12,6 +12,7 @@ import { journalFile } from "../../lib/journal-file.ts";
 import { version } from "../../lib/version.ts";
 import { isWindows } from "../../lib/platform.ts";
 import { httpTransport } from "../../link/http-transport.ts";
+import { isFromMaster } from "../../protocol/responses.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { clientProtocol } from "../../protocol/messages.ts";
@@ -132,7 +133,7 @@ async function examineHere(
   ];
 }
 
-/** Recognizes a master by the error code it returns for a request without a token. */
+/** Recognizes a master by its refusal of a request without a token. */
 async function portOwner(machine: MachineProbe): Promise<"nobody" | "skein" | "another"> {
   if ((await machine.probePort("127.0.0.1", portDefault)) !== undefined) return "nobody";
   try {
@@ -144,8 +145,7 @@ async function portOwner(machine: MachineProbe): Promise<"nobody" | "skein" | "a
       signal: undefined,
       silenceMs: askMs,
     });
-    const { code } = JSON.parse(await response.text()) as { readonly code?: unknown };
-    return code === "unauthorized" ? "skein" : "another";
+    return isFromMaster(response, await response.text()) ? "skein" : "another";
   } catch {
     return "another";
   }

@@ -5,6 +5,7 @@ import { isSilence, slowMasterHint } from "../../client/transport.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
 import { httpTransportBy } from "../../link/http-transport.ts";
 import { limits } from "../../protocol/limits.ts";
+import { isSuccess } from "../../protocol/responses.ts";
 import type { Cluster } from "../connection/connection.ts";
 import { networkReason } from "../connection/network-reason.ts";
 import type { Io } from "../process/io.ts";
@@ -63,7 +64,7 @@ export async function carry(
   cluster: Cluster,
   io: Io,
 ): Promise<Carried | undefined> {
-  const statusOf = async (sentBytes: number, answerBytes: number) => {
+  const isServed = async (sentBytes: number, answerBytes: number) => {
     const body = JSON.stringify({ padding: "x".repeat(sentBytes), answerBytes });
     const send = senderTo(address, cluster, io);
     // The first response on a connection shares its packet with the end of the TLS handshake.
@@ -71,14 +72,14 @@ export async function carry(
       .then(() => send("probe", body))
       .catch(() => undefined);
     io.signal.throwIfAborted();
-    return response?.status;
+    return response && isSuccess(response);
   };
   const [small, out, back] = await Promise.all([
-    statusOf(smallBytes, smallBytes),
-    statusOf(limits.probeBytesMax, 0),
-    statusOf(0, limits.probeBytesMax),
+    isServed(smallBytes, smallBytes),
+    isServed(limits.probeBytesMax, 0),
+    isServed(0, limits.probeBytesMax),
   ]);
-  if ([small, out, back].some((status) => status !== undefined && status !== 200)) return undefined;
+  if ([small, out, back].includes(false)) return undefined;
   return { address, small: small !== undefined, out: out !== undefined, back: back !== undefined };
 }
 

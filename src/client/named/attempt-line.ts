@@ -96,13 +96,17 @@ function lineDuring(attempt: CallingAttempt, line: Line): Line {
 
 /** The `callTimeout` limits only how long other refusals, such as `queue_full`, are retried. */
 function pausedInOutages(attempt: CallingAttempt, limit: Limit): Limit {
-  let isRefused = false;
+  let refusedSince = Infinity;
   return {
     ...limit,
-    isPaused: () => !isRefused && !attempt.over.aborted,
+    isPaused: () => refusedSince === Infinity && !attempt.over.aborted,
+    runsSince: () => refusedSince,
     retries(error) {
-      isRefused = !mayPass(error);
-      if (isRefused) return isRetryable(error);
+      if (!mayPass(error)) {
+        refusedSince = Math.min(refusedSince, performance.now());
+        return isRetryable(error);
+      }
+      refusedSince = Infinity;
       attempt.patience.failed(error.message);
       return true;
     },

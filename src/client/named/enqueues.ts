@@ -7,15 +7,18 @@
 // - Every job has an id, and with `reuseId` also the key of its call, so resending it is safe.
 // - A job that may exist is resent with the idempotency key of its first request, by which the leader recognizes it
 //   (K16). So it shares a batch only with jobs of that request.
+// - Jobs that are refused together pause together (refusals.ts). A job that no try may have created fails with
+//   its refusal.
 // - The end of one call does not affect the rest of its batch. A request is aborted when nobody waits for it.
 // - A request that is rejected entirely, as by a proxy's size limit, is resent in halves. So no caller gets an
 //   error for the job of another.
 
 import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts";
 import { producerPaths } from "../paths.ts";
-import { backoffMs } from "../retry.ts";
+import { backoffMs, failsOver, namedRetries, retryDelayMs } from "../retry.ts";
 import type { RequestOrder } from "../transport.ts";
 import { abortReason, atLimit, pause } from "../wait.ts";
+import { isOutOfCapacity, refusedPauseMs, resendableMs } from "./refusals.ts";
 import { isRetried, newKey, whyOver, type Limit, type Send } from "./tries.ts";
 import type { Enqueued } from "./types.ts";
 
@@ -32,11 +35,14 @@ export interface EncodedJob {
 interface Member {
   readonly job: EncodedJob;
   readonly limit: Limit;
+  readonly began: number;
   /** It is undefined once the job's call has a result for it. */
   done: ((answer: Enqueued | Error) => void) | undefined;
   /** The tries that may have created the job. */
   doubts: number;
   tries: number;
+  /** The tries that were refused for lack of capacity. */
+  refusals: number;
   /** The idempotency key of its last request. */
   key?: string;
   last?: SkeinError;
@@ -66,6 +72,7 @@ export const requestJobsMax = 1_000;
 /** This is below the default limit of common proxies. */
 const requestBytesMax = 1_000_000;
 const envelopeBytes = 16;
+const failoverDrawsMax = 8;
 
 /** How many of the jobs fit into one request. That is at least one, which the master may then refuse. */
 export function fitting(jobs: readonly Pick<EncodedJob, "bytes">[]): number {
@@ -98,6 +105,7 @@ export class EnqueueSender {
     return new Promise((resolve) => {
       const answers: (Enqueued | Error)[] = [];
       let open = jobs.length;
+      const began = performance.now();
       const members = jobs.map((job, index): Member => {
         const done = (answer: Enqueued | Error) => {
           answers[index] = answer;
@@ -105,7 +113,7 @@ export class EnqueueSender {
           forget();
           resolve(answers);
         };
-        return { job, limit, done, doubts: 0, tries: 0, most: requestJobsMax };
+        return { job, limit, began, done, doubts: 0, tries: 0, refusals: 0, most: requestJobsMax };
       });
       const end = () => {
         for (const one of members) {
@@ -131,7 +139,10 @@ export class EnqueueSender {
     if (this.#isScheduled || !this.#maySend()) return;
     this.#isScheduled = true;
     queueMicrotask(() => {
-      while (this.#maySend()) void this.#try(this.#takeBatch());
+      while (this.#maySend()) {
+        const batch = this.#takeBatch();
+        if (batch.length > 0) void this.#try(batch);
+      }
       this.#isScheduled = false;
     });
   }
@@ -145,6 +156,12 @@ export class EnqueueSender {
     const batch: Member[] = [];
     let bytes = envelopeBytes;
     for (const one of this.#queue) {
+      const refusal = this.#refusalOf(one);
+      if (refusal && resendableMs(one.limit, startOf(one)) < 0) {
+        this.#queue.delete(one);
+        settle(one, refusal);
+        continue;
+      }
       bytes += one.job.bytes + 1;
       const first = batch[0];
       if (
@@ -180,7 +197,10 @@ export class EnqueueSender {
       }
       return `{"jobs":[${batch.map(({ job }) => job.json).join()}]}`;
     };
-    const order = { after, onSent, nextBody };
+    const onDuplicateFailed = (error: SkeinError) => {
+      if (isOutOfCapacity(error)) for (const one of members) one.doubts--;
+    };
+    const order = { after, onSent, nextBody, onDuplicateFailed };
     const stop = this.#spare ?? new AbortController();
     this.#spare = undefined;
     const flight: Flight = { members, after, order, stop };
@@ -197,10 +217,10 @@ export class EnqueueSender {
         order,
       };
       const { items }: { items?: readonly Item[] } = Object(await this.#send(request, signal));
-      const batch = batches.find(({ length }) => length === items?.length) ?? notSkein();
+      const batch = batches.find(({ length }) => length === items?.length) ?? wrongLength();
       this.#last = undefined;
       this.#respondedAt = performance.now();
-      for (const [index, one] of batch.entries()) this.#answered(one, items?.[index], batch);
+      this.#pause(batch.filter((one, index) => isResent(one, items?.[index])));
     } catch (error) {
       if (!signal.aborted)
         flight.failure = error instanceof Error ? error : new Error(String(error));
@@ -221,39 +241,41 @@ export class EnqueueSender {
     this.#sendSoon();
   }
 
-  #answered(member: Member, item: Item | undefined, batch: readonly Member[]): void {
-    if (!item || !member.done) return;
-    if (!("problem" in item)) {
-      // A master before 0.9.0 does not recognize a resend.
-      const isResent = member.job.isOwn && !item.created && !item.skipped;
-      return settle(member, isResent ? { ...item, created: true } : item);
+  /** Jobs with the same pause are resent together, because a random pause for each would shuffle them. */
+  #pause(refused: readonly Member[]): void {
+    if (refused.length === 0) return;
+    const tries = Math.min(...refused.map((one) => one.tries - 1));
+    const jitterMs = retryDelayMs(tries, namedRetries.backoffMsMax);
+    const groups = new Map<number, Member[]>();
+    for (const member of refused) {
+      const ms = Math.max(jitterMs, leastPauseMs(member));
+      const group = groups.get(ms) ?? [];
+      groups.set(ms, group);
+      group.push(member);
+      // Each job has a timer, so that none outlasts the calls. The first one resends the group.
+      member.timer = setTimeout(() => {
+        for (const one of group) {
+          clearTimeout(one.timer);
+          if (one.done) this.#queue.add(one);
+        }
+        this.#sendSoon();
+      }, ms);
     }
-    const error = fromProblem(item.problem);
-    if (!isRetried(error, member.limit)) return settle(member, error);
-    // The first timer resends all refused jobs of the batch, because their random backoffs would shuffle them.
-    const resend = () => {
-      for (const one of batch) {
-        clearTimeout(one.timer);
-        if (one.done) this.#queue.add(one);
-      }
-      this.#sendSoon();
-    };
-    member.timer = setTimeout(resend, noteFailure(member, error));
   }
 
   async #failed({ members, after, stop, failure: error }: Flight): Promise<void> {
     if (after) {
       // It may have failed only because of the request before it, so its next try decides.
-      if (createdNothing(error)) for (const one of members) one.doubts--;
+      if (isOutOfCapacity(error)) for (const one of members) one.doubts--;
       return this.#requeue(members);
     }
     // The newest call decides, so that none gives up before its time.
     if (isRetried(error, members.at(-1)?.limit)) {
       this.#last = error;
-      const waitMs = Math.min(...members.map((one) => noteFailure(one, error)));
+      for (const one of members) noteFailure(one, error);
       this.#requeue(members);
       // An abort only ends the pause.
-      return pause(waitMs, stop.signal).catch(() => {});
+      return pause(batchPauseMs(members, error), stop.signal).catch(() => {});
     }
     const isOfBody = error instanceof SkeinError && [400, 413, 422].includes(error.kind.status);
     if (isOfBody && members.length > 1) {
@@ -270,10 +292,16 @@ export class EnqueueSender {
     this.#queue = new Set([...members.filter(({ done }) => done), ...this.#queue]);
   }
 
-  #unanswered({ job, doubts, last }: Member, limit: Limit): Error {
+  /** Returns why a job is known not to exist. One that has not been sent shares the refusal that it waits behind. */
+  #refusalOf({ doubts, last = this.#last }: Member): SkeinError | undefined {
+    return doubts === 0 && isOutOfCapacity(last) ? last : undefined;
+  }
+
+  #unanswered(member: Member, limit: Limit): Error {
+    const { job, doubts, last: cause = this.#last } = member;
     if (doubts === 0 && limit.signal?.aborted) return abortReason(limit.signal);
-    if (doubts === 0 && last) return last;
-    const cause = last ?? this.#last;
+    const refusal = this.#refusalOf(member);
+    if (refusal) return refusal;
     const what = `It is unknown whether job ${JSON.stringify(job.id)} of task ${job.task} was enqueued`;
     const { callKey } = job;
     const same = callKey === undefined ? "id" : `id and the callKey "${callKey}"`;
@@ -292,10 +320,23 @@ function keptKey(member: Member | undefined): string | undefined {
 
 type Item = Enqueued | { readonly problem: Problem };
 
-function notSkein(): never {
-  throw new SkeinError("unreachable", "The response did not come from a Skein master.", {
-    hint: "Check SKEIN_URL.",
-  });
+function wrongLength(): never {
+  throw new SkeinError("unreachable", "The response does not have one item for each job.");
+}
+
+/** Settles the job, unless its item asks for a resend. */
+function isResent(member: Member, item: Item | undefined): boolean {
+  if (!item || !member.done) return false;
+  if ("problem" in item) {
+    const error = fromProblem(item.problem);
+    if (isRetried(error, member.limit)) noteFailure(member, error);
+    else settle(member, error);
+    return member.done !== undefined;
+  }
+  // A master before 0.9.0 does not recognize a resend.
+  const wasCreated = member.job.isOwn && !item.created && !item.skipped;
+  settle(member, wasCreated ? { ...item, created: true } : item);
+  return false;
 }
 
 function settle(member: Member, answer: Enqueued | Error): void {
@@ -305,14 +346,31 @@ function settle(member: Member, answer: Enqueued | Error): void {
   done?.(answer);
 }
 
-/** Returns how long to wait before the next try. */
-function noteFailure(member: Member, error: SkeinError): number {
-  if (createdNothing(error)) member.doubts--;
+function noteFailure(member: Member, error: SkeinError): void {
   member.last = error;
-  return backoffMs(error, member.tries++);
+  member.tries++;
+  if (!isOutOfCapacity(error)) return;
+  member.doubts--;
+  member.refusals++;
 }
 
-/** A leader that is out of capacity has created nothing. After any other failure it may have. */
-function createdNothing(error: unknown): boolean {
-  return error instanceof SkeinError && [429, 507].includes(error.kind.status);
+/** When the time of its call began. */
+function startOf({ began, turnAt = began }: Member): number {
+  return Math.max(began, turnAt);
+}
+
+function leastPauseMs(member: Member): number {
+  const { last, refusals, limit } = member;
+  if (last && isOutOfCapacity(last)) return refusedPauseMs(last, refusals, limit, startOf(member));
+  return (last?.details.retryAfter ?? 0) * 1_000;
+}
+
+/** The pause after a request has failed as a whole. */
+function batchPauseMs(members: readonly Member[], error: SkeinError): number {
+  const draw = () => backoffMs(error, (members.at(-1)?.tries ?? 1) - 1);
+  // A new leader is awaited more eagerly if several calls wait for it.
+  if (failsOver(error.code)) return Math.min(...members.slice(0, failoverDrawsMax).map(draw));
+  if (!isOutOfCapacity(error)) return draw();
+  const jitterMs = retryDelayMs(0);
+  return Math.max(jitterMs, ...members.filter(({ done }) => done).map(leastPauseMs));
 }

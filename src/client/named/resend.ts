@@ -1,8 +1,9 @@
 // Sends a request again and again, until it gets a response or its call ends.
 
 import { SkeinError } from "../../protocol/errors.ts";
-import { backoffMs } from "../retry.ts";
+import { backoffMs, retryDelayMs } from "../retry.ts";
 import { abortReason, atLimit, pause } from "../wait.ts";
+import { isOutOfCapacity, refusedPauseMs, resendableMs } from "./refusals.ts";
 import { isRetried, whyOver, withoutWait } from "./tries.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
 
@@ -18,10 +19,13 @@ export async function resend<T>(
   const over = new AbortController();
   const stop = () => over.abort();
   let forget = atLimit({ ...limit, ms: limit.ms + (request.waitMs ?? 0) }, stop);
+  let began = performance.now();
   let last: SkeinError | undefined;
+  let [tries, refusals] = [0, 0];
   try {
-    for (let tries = 0; ; tries++) {
+    for (;;) {
       try {
+        tries++;
         // Responses are trusted and not validated.
         return (await send({ ...request, callMs: limit.ms }, over.signal)) as T;
       } catch (error) {
@@ -32,12 +36,18 @@ export async function resend<T>(
         // A leader may die at the end of a long wait, so the time to find the next begins only now.
         forget();
         forget = atLimit(limit, stop);
+        began = performance.now();
         request = withoutWait(request);
       }
-      await pause(backoffMs(last, tries), over.signal);
+      const ms = isOutOfCapacity(last)
+        ? Math.max(retryDelayMs(0), refusedPauseMs(last, ++refusals, limit, began))
+        : backoffMs(last, tries - 1);
+      await pause(ms, over.signal);
+      if (refusals === tries && resendableMs(limit, began) < 0) throw last;
     }
   } catch (error) {
     if (!over.signal.aborted) throw error;
+    if (last && refusals === tries) throw limit.signal?.aborted ? abortReason(limit.signal) : last;
     throw unanswered(request.method, limit, last, subject);
   } finally {
     forget();

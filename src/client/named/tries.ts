@@ -39,6 +39,8 @@ export type SendNamed = (
 export interface Limit extends TimeLimit {
   /** Decides whether the call is retried after an error. By default, every retryable error is. */
   readonly retries?: (error: SkeinError) => boolean;
+  /** With `isPaused`: when its time last began to pass, or infinity during a pause. */
+  readonly runsSince?: () => number;
 }
 
 /** @throws SkeinError `invalid`, or the reason of a signal that is aborted already */

@@ -34,6 +34,8 @@ export const proxiedHeader = "skein-proxied";
 /** No server would accept the request. The message never quotes a header's value, which may be a token. */
 export class InvalidRequest extends Error {}
 
+/** Common firewalls block a request without one. A bundle cannot read package.json, so a test compares the versions. */
+const userAgent = "skein/0.10.0";
 const word = /^[!#$%&'*+.^_`|~\w-]+$/;
 const target = /^\/[\x21-\xff]*$/;
 const fieldValue = /^[\t\x20-\x7e\x80-\xff]*$/;
@@ -46,6 +48,9 @@ export function encodeHead(request: HttpRequest, host: string): string {
     throw new InvalidRequest("the request's method or path contains an invalid character");
   let head = `${method} ${path} HTTP/1.1\r\n`;
   if (headers["host"] === undefined) head += `host: ${host}\r\n`;
+  if (headers["user-agent"] === undefined) head += `user-agent: ${userAgent}\r\n`;
+  // Without this, a router may compress the response.
+  if (headers["accept-encoding"] === undefined) head += "accept-encoding: identity\r\n";
   for (const [name, value] of Object.entries(headers)) {
     if (value === undefined || /^(content-length|transfer-encoding)$/i.test(name)) continue;
     for (const one of Array.isArray(value) ? value : [value]) {

@@ -9,6 +9,7 @@ import type { WebSocket } from "ws";
 import type { Dialer } from "../tls/dialer.ts";
 import { InstalledWebSocket } from "./installed-ws.ts";
 import { requestOnce } from "./pool.ts";
+import { errorCharsMax } from "./response-head.ts";
 
 interface WebSocketRequest {
   readonly origin: string;
@@ -29,7 +30,6 @@ interface Unconnected extends WebSocket {
 }
 
 const acceptSuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-const rejectionCharsMax = 65_536;
 /** `ws` applies these defaults only in its own handshake. */
 const defaults = {
   allowSynchronousEvents: true,
@@ -53,7 +53,7 @@ export async function openWebSocket(dialer: Dialer, request: WebSocketRequest): 
   };
   const response = await requestOnce(dialer, { origin, method: "GET", path, headers, signal });
   const { statusCode: status, socket: tcp, body } = response;
-  if (!tcp) return { kind: "rejected", status, text: await body.excerpt(rejectionCharsMax) };
+  if (!tcp) return { kind: "rejected", status, text: await body.excerpt(errorCharsMax) };
   if (response.headers["sec-websocket-accept"] !== hash("sha1", key + acceptSuffix, "base64")) {
     tcp.destroy();
     throw new Error("the response is not that of a WebSocket server");

@@ -1,6 +1,5 @@
 // `skein.call`: runs a function at a replica of its service, without a job.
 
-import { readProblem } from "../../client/transport.ts";
 import type { TransportResponse } from "../../client/index.ts";
 import { abortReason, onAbort } from "../../client/wait.ts";
 import { asError } from "../../lib/as-error.ts";
@@ -14,6 +13,7 @@ import { checkNames } from "../../protocol/policy/policy-spec.ts";
 import { parseDuration, type Duration } from "../../protocol/policy/units.ts";
 import type { GatewayCalls } from "./gateway-calls.ts";
 import { timeSpan } from "../../protocol/text.ts";
+import { readFailure } from "./failure.ts";
 
 /** The options of `call`. */
 export interface FunctionCallOptions {
@@ -132,5 +132,5 @@ export function limitOf(
 
 async function resultOf(response: TransportResponse): Promise<string> {
   if (response.status < 300) return response.text();
-  throw await readProblem(response, false);
+  throw await readFailure(response);
 }

@@ -57,6 +57,7 @@ async function connected(gateways: readonly { listed: Listed }[], isOwnCluster =
   const master = { items: gateways.map(({ listed }) => listed), asked: 0 };
   const server = createServer(({ url = "" }, response) => {
     master.asked++;
+    response.setHeader("skein-index", "0");
     const isList = url.startsWith("/v1/gateways");
     response.end(JSON.stringify(isList ? { key: "the key", items: master.items } : { items: [] }));
   });

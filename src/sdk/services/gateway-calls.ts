@@ -5,7 +5,6 @@
 //   and only once, as gateways do with replicas (G5).
 // - After `service_down` one other gateway is asked, because the first may lack a table or be cut off.
 
-import { readProblem } from "../../client/transport.ts";
 import type { Client, TransportResponse } from "../../client/index.ts";
 import { abortReason, pause } from "../../client/wait.ts";
 import { unlessAborted } from "../../lib/abort.ts";
@@ -16,6 +15,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { callHeaders } from "../../protocol/services/calls.ts";
 import { GatewayList, type Link } from "./gateway-list.ts";
+import { readFailure } from "./failure.ts";
 
 export interface GatewayCall<T> {
   /** The name of the service or the function. */
@@ -94,7 +94,7 @@ export class GatewayCalls {
     const response = transportResponse(received);
     if (response.header(callHeaders.error) === undefined)
       return call.read(response, received.headers);
-    throw await readProblem(response, false);
+    throw await readFailure(response);
   }
 
   /** Returns if the call may go to another gateway, and throws otherwise. */

@@ -6,14 +6,13 @@
 // Behind a router, all requests bypass the tunnel, because a router chooses the service by the Host header.
 
 import { asRefusal } from "../../client/transport.ts";
-import type { Transport, TransportRequest, TransportResponse } from "../../client/transport.ts";
+import type { Transport, TransportRequest } from "../../client/transport.ts";
 import { Dialer, type DatabaseBinding } from "../../lib/tls/dialer.ts";
 import { linkedTransport, type LinkedTransport } from "../../link/linked-transport.ts";
 import { linklessTransport } from "../../link/node-transport.ts";
 import { formatToken, parseToken } from "../../protocol/access/token.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { LeaderAddress } from "./thread-wire.ts";
-import { routerStatuses, verdictOn } from "./watched-transport.ts";
 
 export class AttemptTransports {
   /** These two are by pin. HTTP outlasts a leader, because the tunnel does. */
@@ -47,8 +46,7 @@ export class AttemptTransports {
       if (router === undefined) return this.#transportFor(parts?.pin)(request).catch(retryStranger);
       const url = request.url.replace(/^http:\/\/[^/]+/, router);
       const headers = parts?.pin === undefined ? request.headers : withoutPin(request.headers);
-      const sent = this.#transportFor(undefined)({ ...request, url, headers }).catch(retryStranger);
-      return request.method === "HEAD" ? sent : sent.then(retryRouterError);
+      return this.#transportFor(undefined)({ ...request, url, headers }).catch(retryStranger);
     };
   }
 
@@ -80,15 +78,6 @@ export class AttemptTransports {
 function retryStranger(cause: unknown): never {
   const isStranger = asRefusal(cause)?.code === "other_cluster";
   throw isStranger ? new Error("the leader has moved", { cause }) : cause;
-}
-
-/** Some routers respond with 404 while they have no instance. */
-async function retryRouterError(response: TransportResponse): Promise<TransportResponse> {
-  const { status } = response;
-  if (status < 400 || routerStatuses.has(status)) return response;
-  const text = await response.text();
-  if (verdictOn(text) === "failed") throw new Error(`the router responded with status ${status}`);
-  return { ...response, text: async () => text };
 }
 
 /** A pass needs no more protection than the token of the worker that has signed it. */

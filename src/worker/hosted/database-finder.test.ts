@@ -104,7 +104,8 @@ async function serve(status: number, body: object | string) {
   master.http = ({ method, headers }, response) => {
     if (method === "POST") keys.add(headers["idempotency-key"]);
     const isPage = typeof body === "string";
-    response.writeHead(status, { "content-type": isPage ? "text/html" : "application/json" });
+    if (isPage) response.removeHeader("skein-index");
+    response.writeHead(status);
     response.end(isPage ? body : JSON.stringify(body));
   };
   return { url: master.url, keys };
@@ -123,6 +124,7 @@ const accepted = { journalId: "1", items: [{ id: "7", created: true }] };
 test.each([
   ["a router without an instance", 404, "Not found"],
   ["a placeholder page", 200, "Coming soon"],
+  ["another service's JSON", 200, '{"items":[{}]}'],
   ["another cluster", 401, toProblem(new SkeinError("unauthorized", "Unknown token."))],
 ])("an enqueue that meets %s follows the master, and keeps its key", async (_, status, body) => {
   const [old, next] = [await serve(status, body), await serve(200, accepted)];

@@ -11,7 +11,8 @@ import type { Transport, TransportRequest, TransportResponse } from "../../clien
 import { atLimit } from "../../client/wait.ts";
 import { backoffMs, upperHalf } from "../../lib/backoff.ts";
 import type { NodeTransport } from "../../link/node-transport.ts";
-import type { Problem } from "../../protocol/errors.ts";
+import type { SkeinError } from "../../protocol/errors.ts";
+import { isSuccess, refusalIn } from "../../protocol/responses.ts";
 import type { ClusterAccess } from "./thread-wire.ts";
 
 type OnAllFailed = (isTokenUnknown: boolean) => Promise<unknown>;
@@ -22,8 +23,6 @@ const probeMs = 2_000;
 const unavailableMsMax = 3_000;
 /** The pause after a check grows while the checks find a master that is merely slow. */
 const checkBackoff = { firstMs: 500, maxMs: 4_000 };
-/** With these, a router refuses one request, and the client knows what to do. */
-export const routerStatuses: ReadonlySet<number> = new Set([413, 429]);
 
 export class WatchedTransport {
   readonly send: Transport;
@@ -55,13 +54,12 @@ export class WatchedTransport {
     if (!request.alarm) void this.#check(this.#falseAlarms);
     try {
       const response = await this.#inner.transport(request);
-      const { status } = response;
-      if (status === 503) this.#unavailable();
+      const text = isSuccess(response) ? undefined : await response.text();
+      if (text !== undefined && verdictOn(refusalIn(response, text)) !== "ours")
+        throw new Error(`status ${response.status} came from no master that knows this token`);
+      if (response.status === 503) this.#unavailable();
       else if (request.method !== "GET") this.#unavailableSince = undefined;
-      if (routerStatuses.has(status) || (status < 300 && !isPage(response))) return response;
-      const text = await response.text();
-      if (verdictOn(text) === "ours") return { ...response, text: async () => text };
-      throw new Error(`status ${status} came from no master that knows this token`);
+      return text === undefined ? response : { ...response, text: async () => text };
     } catch (error) {
       if (!request.signal?.aborted) void this.#check(0);
       const refusal = asRefusal(error);
@@ -102,7 +100,8 @@ export class WatchedTransport {
         silenceMs: probeMs,
         fresh: true,
       });
-      return verdictOn(await response.text());
+      const text = await response.text();
+      return isSuccess(response) ? "ours" : verdictOn(refusalIn(response, text));
     } catch {
       return "failed"; // The calls report their own errors.
     } finally {
@@ -111,20 +110,8 @@ export class WatchedTransport {
   }
 }
 
-/** A platform may serve a placeholder at the address of a service that is gone. */
-function isPage(response: TransportResponse): boolean {
-  return /^text\/(html|plain)/.test(response.header("content-type") ?? "");
-}
-
-/** Judges the body of an error, or of the response to a probe. */
-export function verdictOn(text: string): Verdict {
-  let body: Partial<Problem> & { readonly journalId?: string };
-  try {
-    body = Object(JSON.parse(text));
-  } catch {
-    return "failed"; // It is a router's page.
-  }
-  if (body.journalId !== undefined) return "ours";
-  if (!String(body.type).startsWith("urn:skein:") || body.code === "wrong_host") return "failed";
-  return body.code === "unauthorized" && !body.ended ? "tokenUnknown" : "ours";
+/** A master of another cluster may have taken the address. */
+function verdictOn({ code, details }: SkeinError): Verdict {
+  if (code === "wrong_host") return "failed";
+  return code === "unauthorized" && !details.ended ? "tokenUnknown" : "ours";
 }

@@ -3,10 +3,10 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { Dialer } from "../../lib/tls/dialer.ts";
-import { proxyBodyLimit } from "../../protocol/errors.ts";
+import { problemText } from "../../protocol/responses.fixture.ts";
 import { LogPush } from "./log-push.ts";
 
-const [ofMaster, ofRouter] = ["application/problem+json", "application/json"];
+const [ofMaster, ofRouter] = [problemText("invalid"), "{}"];
 const later = (afterMs: number) => ({ kind: "later", afterMs });
 const refused = (text: string) => ({ kind: "refused", message: expect.stringContaining(text) });
 
@@ -15,12 +15,13 @@ test.for([
   ["a router's 404 does not delay logs", 404, ofRouter, later(0)],
   ["a master's Retry-After delays logs", 503, ofMaster, later(7_000)],
   ["a router's Retry-After does not delay logs", 503, ofRouter, later(0)],
-  ["a master's 400 is final", 400, ofMaster, refused("{}")],
+  ["a master's 400 is final", 400, ofMaster, refused("It is invalid.")],
+  ["a router's 200 stores no logs", 200, ofRouter, later(0)],
   ["a router's 400 drops no logs", 400, ofRouter, later(0)],
-  ["a router's 413 is final, and names its limit", 413, ofRouter, refused(proxyBodyLimit.hint)],
-] as const)("%s", async ([, status, type, expected]) => {
+  ["a router's 413 is final, and names its limit", 413, ofRouter, refused("client_max_body_size")],
+] as const)("%s", async ([, status, body, expected]) => {
   const server = createServer((_, response) =>
-    response.writeHead(status, { "content-type": type, "retry-after": "7" }).end("{}"),
+    response.writeHead(status, { "retry-after": "7" }).end(body),
   );
   onTestFinished(() => server.close().closeAllConnections());
   await once(server.listen(0, "127.0.0.1"), "listening");

@@ -3,8 +3,9 @@
 // It uses separate connections so that task output never delays a result.
 
 import { HttpPool } from "../../lib/http/pool.ts";
+import { errorCharsMax, headOf } from "../../lib/http/response-head.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
-import { proxyBodyLimit } from "../../protocol/errors.ts";
+import { isSuccess, refusalIn } from "../../protocol/responses.ts";
 import { idleMs } from "../../protocol/routes/link.ts";
 
 export type Pushed =
@@ -32,11 +33,7 @@ export class LogPush implements AsyncDisposable {
   async push(url: string, body: Uint8Array): Promise<Pushed> {
     const token = this.#token();
     try {
-      const {
-        statusCode,
-        headers,
-        body: answer,
-      } = await this.#http.request({
+      const response = await this.#http.request({
         origin: url,
         path: "/v1/worker-logs",
         method: "POST",
@@ -49,21 +46,15 @@ export class LogPush implements AsyncDisposable {
         // The retries at a slow master then share one connection.
         fresh: true,
       });
-      const text = (await answer.text()).slice(0, 500);
-      if (statusCode < 300) return { kind: "stored", afterMs: afterMsOf(text) };
-      // A router cannot know when a master will be back, or which routes it has.
-      const isFromProxy = !headers["content-type"]?.includes("problem+json");
-      if (isFromProxy && statusCode !== 413) return { kind: "later", afterMs: 0 };
-      if (isFromProxy)
-        return { kind: "refused", message: `${proxyBodyLimit.detail} ${proxyBodyLimit.hint}` };
-      const seconds = Number(headers["retry-after"] ?? 0);
-      if (statusCode === 404) return { kind: "later", afterMs: unknownMs };
-      if (statusCode === 413 || statusCode === 422 || statusCode === 400) {
-        return { kind: "refused", message: text };
-      }
-      return { kind: "later", afterMs: seconds * 1_000 };
+      const [head, text] = [headOf(response), await response.body.excerpt(errorCharsMax)];
+      if (isSuccess(head)) return { kind: "stored", afterMs: afterMsOf(text) };
+      const { message, hint, details } = refusalIn(head, text);
+      if (head.status === 404) return { kind: "later", afterMs: unknownMs };
+      if ([400, 413, 422].includes(head.status))
+        return { kind: "refused", message: `${message} ${hint}` };
+      return { kind: "later", afterMs: (details.retryAfter ?? 0) * 1_000 };
     } catch {
-      // The master is down or too slow. The caller retries here or with another master.
+      // The master is down or too slow, or a router has responded in its place. The caller retries here or with another master.
       return { kind: "later", afterMs: 0 };
     }
   }

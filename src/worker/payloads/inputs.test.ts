@@ -12,6 +12,7 @@ import { spliced } from "../sessions/splice.ts";
 import { Bundles } from "./bundles.ts";
 import { InputResolver, type ResolvedInput } from "./inputs.ts";
 import { MasterHttp } from "./master-http.ts";
+import { problemText } from "../../protocol/responses.fixture.ts";
 
 let master: FakeMaster;
 let http: MasterHttp;
@@ -42,7 +43,7 @@ function serve(answers: Record<string, string | number>): void {
     asked.push(request.url ?? "");
     const answer = answers[request.url ?? ""] ?? 404;
     if (typeof answer === "number")
-      response.writeHead(answer, { "content-type": "application/problem+json" }).end();
+      response.writeHead(answer).end(problemText(answer === 404 ? "not_found" : "conflict"));
     else response.end(answer);
   };
 }

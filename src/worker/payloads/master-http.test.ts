@@ -7,7 +7,9 @@ import { Dialer } from "../../lib/tls/dialer.ts";
 import { MasterHttp } from "./master-http.ts";
 
 async function serve(answer: RequestListener): Promise<string> {
-  const server = createServer(answer).listen(0, "127.0.0.1");
+  const server = createServer((request, response) =>
+    answer(request, response.setHeader("skein-index", "0")),
+  ).listen(0, "127.0.0.1");
   onTestFinished(() => server.close().closeAllConnections());
   await once(server, "listening");
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -31,14 +33,25 @@ test("a request that is still connecting to a dead leader goes to its successor"
   expect(answer).toEqual({ kind: "ok", value: "here" });
 });
 
-test("a router's empty 404 does not mean that an input is gone", async () => {
-  let requests = 0;
-  const url = await serve((_, response) => response.writeHead(requests++ ? 200 : 404).end());
-  const urls = { leader: () => url, all: () => [url] };
-  await using http = new MasterHttp({ urls, token: "token", dialer: new Dialer(), log });
-  const answer = await http.request({ method: "GET", path: "/" }, (body) => body.text());
-  expect(answer.kind).toBe("ok");
-});
+test.for([200, 204, 302, 400, 404])(
+  "a router's %i neither stores nor loses a payload",
+  async (status) => {
+    const seen: string[] = [];
+    const url = await serve(({ method = "" }, response) => {
+      if (seen.push(method) % 2 === 0) return void response.end("here");
+      response.removeHeader("skein-index");
+      response.writeHead(status).end("<html>");
+    });
+    const urls = { leader: () => url, all: () => [url] };
+    await using http = new MasterHttp({ urls, token: "token", dialer: new Dialer(), log });
+    for (const method of ["PUT", "GET"] as const) {
+      const answer = await http.request({ method, path: "/" }, (body) => body.text());
+      expect(answer).toEqual({ kind: "ok", value: "here" });
+    }
+    const head = await http.request({ method: "HEAD", path: "/" }, (body) => body.text());
+    expect([head.kind, seen]).toEqual(["gone", ["PUT", "PUT", "GET", "GET", "HEAD"]]);
+  },
+);
 
 test("requests advance with each part of a body, and not with failures", async () => {
   const responses: ServerResponse[] = [];

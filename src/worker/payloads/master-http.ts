@@ -2,7 +2,7 @@
 // unreachable for hours.
 //
 // The leader is tried first. Only its "not found" is final, since a standby may be behind. Transient failures
-// are retried: connection errors, 5xx, 429, and 401 during a token change.
+// are retried: connection errors, responses that are not a master's, 5xx, 429, and 401 during a token change.
 
 import { Readable } from "node:stream";
 import { delay, linkAbortController } from "../../lib/abort.ts";
@@ -10,9 +10,11 @@ import { backoffMs } from "../../lib/backoff.ts";
 import { HttpPool } from "../../lib/http/pool.ts";
 import type { HttpRequest } from "../../lib/http/request.ts";
 import type { ResponseBody } from "../../lib/http/response-body.ts";
+import { errorCharsMax, headOf } from "../../lib/http/response-head.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
-import { proxyBodyLimit, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { isSuccess, refusalIn } from "../../protocol/responses.ts";
 import { idleMs } from "../../protocol/routes/link.ts";
 
 export interface MasterUrls {
@@ -46,8 +48,7 @@ export interface MasterRequest {
 /** A 5xx response from the leader. */
 export interface LeaderFailure {
   readonly status: number;
-  /** The error code, if the response had one. */
-  readonly code: string | undefined;
+  readonly code: string;
   readonly detail: string;
 }
 
@@ -157,27 +158,20 @@ export class MasterHttp implements AsyncDisposable {
         silenceMs,
         body: this.#counted(body?.()),
       });
-      const status = response.statusCode;
-      if (status < 300) return { kind: "ok", value: await this.#read(response.body, read) };
-      const said = (await response.body.excerpt(2_000)).trim();
-      const message = `${url} responded with ${status}: ${said}`;
-      const isFromProxy = !response.headers["content-type"]?.includes("problem+json");
-      if (isFromProxy && status === 413)
-        return {
-          kind: "refused",
-          status,
-          message: `${proxyBodyLimit.detail} ${proxyBodyLimit.hint}`,
-        };
-      // A router without an instance is like a failed connection. Some respond with 404, which must not lose an input.
-      // After a HEAD, the worker merely uploads.
-      const isAbsent = status >= 502 || (status === 404 && method !== "HEAD");
-      if (isFromProxy && isAbsent) throw new Error(message);
-      if (status >= 500 || passing.has(status) || status < 400) {
-        if (leads && status >= 500) onFailed?.({ status, ...problemIn(said) });
+      const head = headOf(response);
+      if (isSuccess(head)) return { kind: "ok", value: await this.#read(response.body, read) };
+      const [{ status }, text] = [head, await response.body.excerpt(errorCharsMax)];
+      // Without a body, a master's error looks like a router's. The upload that follows tells them apart.
+      if (method === "HEAD" && status < 500) return { kind: "gone", message: `status ${status}` };
+      const { code, message: detail, hint } = refusalIn(head, text, path);
+      const message = `${url} responded with ${status}: ${detail} ${hint}`;
+      if (status >= 500 || passing.has(status)) {
+        if (leads && status >= 500) onFailed?.({ status, code, detail });
         log.warn("master did not respond to a request", { path, status, message });
         return undefined;
       }
-      if (status !== 404 && status !== 410) return { kind: "refused", status, message };
+      const isGone = code === "not_found" || status === 410;
+      if (!isGone) return { kind: "refused", status, message };
       return leads ? { kind: "gone", message } : undefined;
     } catch (error) {
       const isFinal = error instanceof GoneError || error instanceof SkeinError;
@@ -213,16 +207,4 @@ export class MasterHttp implements AsyncDisposable {
 
 function* chunksOf(bytes: Uint8Array): Iterable<Uint8Array> {
   for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes);
-}
-
-function problemIn(said: string): Pick<LeaderFailure, "code" | "detail"> {
-  try {
-    const { code, detail } = JSON.parse(said) as { code?: unknown; detail?: unknown };
-    return {
-      code: typeof code === "string" ? code : undefined,
-      detail: typeof detail === "string" ? detail : said,
-    };
-  } catch {
-    return { code: undefined, detail: said }; // not from a master, perhaps from a proxy
-  }
 }

@@ -8,6 +8,7 @@ import { Dialer } from "../../lib/tls/dialer.ts";
 import { FakeMaster } from "../sessions/master.fixture.ts";
 import { MasterHttp } from "./master-http.ts";
 import { findResults, Results } from "./results.ts";
+import { problemText } from "../../protocol/responses.fixture.ts";
 
 let master: FakeMaster;
 let http: MasterHttp;
@@ -38,8 +39,9 @@ beforeEach(async () => {
     request.on("data", (chunk: string) => void (body += chunk));
     request.on("end", () => {
       asked.push(`${request.method} ${hash.slice(0, 4)}`);
-      if (request.method === "PUT") response.writeHead(put(hash, body)).end("{}");
-      else response.writeHead(stored.has(hash) ? 200 : 404).end();
+      if (request.method === "PUT")
+        response.writeHead(put(hash, body)).end(problemText("internal"));
+      else response.writeHead(stored.has(hash) ? 200 : 404).end(problemText("not_found"));
     });
   };
   http = new MasterHttp({

@@ -11,6 +11,7 @@ import type {
   MasterWelcome,
   WorkerMessage,
 } from "../../protocol/messages.ts";
+import { problemText } from "../../protocol/responses.fixture.ts";
 
 export class FakeMaster implements AsyncDisposable {
   readonly server: Server;
@@ -25,11 +26,13 @@ export class FakeMaster implements AsyncDisposable {
   /** Called with every batch of messages. */
   answer: (messages: readonly WorkerMessage[], socket: WebSocket) => void = () => {};
   http: (request: IncomingMessage, response: ServerResponse) => void = (_request, response) => {
-    response.writeHead(404, { "content-type": "application/problem+json" }).end();
+    response.writeHead(404).end(problemText("not_found"));
   };
 
   private constructor() {
-    this.server = createServer((request, response) => this.http(request, response));
+    this.server = createServer((request, response) =>
+      this.http(request, response.setHeader("skein-index", "0")),
+    );
     const sockets = new WebSocketServer({ server: this.server });
     sockets.on("connection", (socket, request) => {
       this.sockets.push(socket);

@@ -550,7 +550,7 @@ test("a worker says once that an address has another key, sends it nothing, and 
 function answerUnauthorized({ server }: FakeMaster, problem: () => object): void {
   server.removeAllListeners("upgrade");
   server.on("upgrade", (_request, socket) => {
-    const body = JSON.stringify({ code: "unauthorized", ...problem() });
+    const body = JSON.stringify({ type: "urn:skein:error", code: "unauthorized", ...problem() });
     const head = "HTTP/1.1 401 Unauthorized\r\nConnection: close\r\n";
     socket.end(`${head}Content-Length: ${body.length}\r\n\r\n${body}`);
   });

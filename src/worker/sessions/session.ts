@@ -18,7 +18,7 @@ import { closeCodes } from "../../lib/http/close-codes.ts";
 import { openWebSocket, type Upgrade } from "../../lib/http/web-socket.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import { dialMs, DialRefused } from "../../lib/tls/opening.ts";
-import { fromProblem, type SkeinError } from "../../protocol/errors.ts";
+import type { SkeinError } from "../../protocol/errors.ts";
 import type { Incarnation, WorkerId } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import {
@@ -31,6 +31,7 @@ import {
   type WorkerMessage,
 } from "../../protocol/messages.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
+import { errorIn, ForeignResponse, isFromMaster } from "../../protocol/responses.ts";
 import { decodeFrame, encodeFrame, FrameError, messageBytes } from "./frames.ts";
 
 /** One connection to one master; a new connection has a new, higher number. */
@@ -254,13 +255,13 @@ export class MasterConnection {
 
   /** The master answered the upgrade with plain HTTP. */
   #rejected(status: number, body: string): void {
-    const isRefusal = refusalStatuses.has(status);
-    const { code, detail, ...more } = problemIn(body, isRefusal);
-    const message = detail ?? `the master or its proxy responded with ${status}`;
-    if (code === "not_found")
-      return this.#end(withoutSessions(this.#o.url, fromProblem(JSON.parse(body))));
-    if (!isRefusal) return this.#end({ kind: "lost", reason: message, code });
-    this.#end({ kind: "refused", code: code ?? "unauthorized", message, ...more });
+    const head = { status, header: () => undefined };
+    const error = isFromMaster(head, body) ? errorIn(head, body) : undefined;
+    if (!error) return this.#end(outcomeOf(new ForeignResponse(head, body)));
+    const { code, message, details } = error;
+    if (code === "not_found") return this.#end(withoutSessions(this.#o.url, error));
+    if (!refusalStatuses.has(status)) return this.#end({ kind: "lost", reason: message, code });
+    this.#end({ kind: "refused", code, message, ...(details.ended && { ended: true }) });
   }
 
   #check(stalledMs: number): void {
@@ -356,27 +357,6 @@ function refusalOf(
   }
   identity.journalId = journalId;
   return undefined;
-}
-
-function problemIn(
-  body: string,
-  isRefusal: boolean,
-): { code?: string; detail?: string; ended?: true } {
-  try {
-    const value: unknown = JSON.parse(body);
-    if (typeof value !== "object" || value === null) return {};
-    const { type, code, detail, ended } = value as Readonly<Record<string, unknown>>;
-    // A router's JSON may have a code too.
-    if (!isRefusal && !String(type).startsWith("urn:skein:")) return {};
-    return {
-      ...(typeof code === "string" ? { code } : {}),
-      ...(typeof detail === "string" ? { detail } : {}),
-      ...(ended === true ? { ended } : {}),
-    };
-  } catch {
-    // A proxy's page is not JSON; the status says enough.
-    return {};
-  }
 }
 
 function outcomeOfClose(code: number, text: string): ConnectionOutcome {

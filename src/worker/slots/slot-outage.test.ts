@@ -50,7 +50,9 @@ async function started(job: Partial<JobDescriptor>, clock = systemClock) {
     const respond = (body: string) => {
       const answer = leader.answer(request.url ?? "", body);
       const problem = answer instanceof SkeinError ? toProblem(answer) : undefined;
-      response.writeHead(problem?.status ?? 200).end(JSON.stringify(problem ?? answer));
+      response
+        .writeHead(problem?.status ?? 200, { "skein-index": "0" })
+        .end(JSON.stringify(problem ?? answer));
     };
     text(request).then(respond, () => response.destroy());
   });

@@ -236,6 +236,7 @@ const problemSchema: Json = {
     code: { type: "string", enum: Object.keys(errorKinds) },
     hint: { type: "string", description: "What to do" },
     retryable: { type: "boolean" },
+    retryAfter: { type: "number", description: "The seconds to wait before a retry" },
     instance: { type: "string", description: "The request's id, as in the master's log" },
     leader: { type: "string", description: "For not_leading: the leader's address" },
     job: { type: "string", description: "For key_reused: the job that the key belongs to" },

@@ -1,0 +1,122 @@
+// What callers make of a router that responds in the place of the real API.
+
+import { once } from "node:events";
+import { createServer, request as forward } from "node:http";
+import type { IncomingHttpHeaders, RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { createClient } from "../src/client/index.ts";
+import { manifestOf } from "../src/core/apps/apps.fixture.ts";
+import { version } from "../src/lib/version.ts";
+import { handshake } from "../src/link/handshake.ts";
+import { httpTransport } from "../src/link/http-transport.ts";
+import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
+import { holder } from "../src/master/api/tokens/holders.fixture.ts";
+import { createProducer } from "../src/producer/index.ts";
+
+let world: ApiWorld;
+let token: string;
+beforeAll(async () => {
+  world = await ApiWorld.open();
+  await world.register("w1", { cpu: 1_000 }, manifestOf(["echo"]));
+  token = (await holder(world, "admin", "ana")).text;
+});
+afterAll(async () => {
+  world.api.server.closeAllConnections();
+  await world[Symbol.asyncDispose]();
+});
+
+async function router(listener: RequestListener): Promise<string> {
+  const server = createServer(listener).listen(0, "127.0.0.1");
+  onTestFinished(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+const toMaster: RequestListener = (request, response) => {
+  const { method, url: path, headers } = request;
+  const onward = forward({ host: "127.0.0.1", port: world.port, method, path, headers }, (sent) =>
+    sent.pipe(response.writeHead(sent.statusCode ?? 502, sent.headers)),
+  );
+  request.pipe(onward.on("error", () => response.destroy()));
+};
+
+const json = { "content-type": "application/json" };
+const pages = [
+  ["a redirect", 302, { location: "/v1/version" }, ""],
+  ["a page", 200, { "content-type": "text/html" }, "<html>Back soon.</html>"],
+  ["a JSON page", 200, json, '{"items":[{"created":false}]}'],
+  ["an empty response", 204, {}, ""],
+  ["a login gate", 401, { "content-type": "application/problem+json" }, '{"code":"unauthorized"}'],
+  ["a missing instance", 404, json, '{"type":"about:blank","code":"not_found"}'],
+  ["a truncated error", 409, { ...json, "skein-index": "1" }, '{"type":"urn:skein:error:conf'],
+] as const;
+
+test.for(pages)("every kind of call outlasts %s", async ([name, status, headers, body]) => {
+  let requests = 0;
+  const url = await router((request, response) => {
+    if (requests++ % 2 === 0) response.writeHead(status, headers).end(body);
+    else toMaster(request, response);
+  });
+  const enqueued = await createProducer({ url, token }).enqueue("echo", 1, { id: name });
+  expect(enqueued).toMatchObject({ id: name, created: true });
+  for (const transport of [{}, { transport: httpTransport }]) {
+    const client = createClient({ masters: [url], token, ...transport });
+    expect(await client.job(enqueued.jobId)).toMatchObject({ callerId: name });
+    const bytes = Uint8Array.from(Buffer.from(name));
+    const { hash } = await client.upload({
+      size: bytes.length,
+      async *open() {
+        yield bytes;
+      },
+    });
+    expect(await client.payload(hash)).toEqual(bytes);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of client.payloadStream(hash)) chunks.push(chunk);
+    expect(Buffer.concat(chunks).toString()).toBe(name);
+  }
+});
+
+test("a page that stays is reported with its title, also for a read of the past", async () => {
+  const url = await router((_, response) => response.end("<title>Back soon</title>"));
+  const client = createClient({ masters: [url], token, retryMs: 0 });
+  for (const options of [{}, { at: new Date() }]) {
+    await expect(client.status(options)).rejects.toMatchObject({
+      code: "unreachable",
+      message: expect.stringContaining("status 200: Back soon"),
+      hint: expect.stringContaining("router"),
+    });
+  }
+});
+
+test("a proxy that decodes %2F is not mistaken for an older master", async () => {
+  const url = await router((request, response) => {
+    request.url = request.url?.replaceAll("%2F", "/");
+    toMaster(request, response);
+  });
+  const job = createProducer({ url, token }).job("echo", "a/b");
+  const client = createClient({ masters: [url], token });
+  const streams = [job.stream(), client.namedStream("echo", "a/b")];
+  for (const call of [() => job.view(), ...streams.map((stream) => () => stream.next())]) {
+    await expect(call()).rejects.toMatchObject({
+      code: "bad_request",
+      message: expect.stringContaining("decoded %2F"),
+    });
+  }
+});
+
+test("every transport sends the package's version, and asks for an uncompressed response", async () => {
+  const seen: IncomingHttpHeaders[] = [];
+  const url = await router(({ headers }, response) => {
+    seen.push(headers);
+    response.writeHead(413).end();
+  });
+  await Promise.allSettled([
+    createProducer({ url, token }).enqueue("echo"),
+    createClient({ masters: [url], token }).version(),
+    createClient({ masters: [url], token, transport: httpTransport }).version(),
+    handshake(url, `Bearer ${token}`, new AbortController().signal),
+  ]);
+  const expected = { "user-agent": `skein/${version}`, "accept-encoding": "identity" };
+  expect(seen).toMatchObject([expected, expected, expected, expected]);
+});
