@@ -1,7 +1,7 @@
 // Which backlogs wait for the room of a running attempt, and when that attempt may linger through a sleep.
 
 import { expect, test } from "vitest";
-import { protocolVersion } from "../../protocol/messages.ts";
+import { loansProtocol } from "../../protocol/apps/places.ts";
 import type { GivenOptions } from "../../protocol/model/apps.ts";
 import { appWorker, enqueue } from "../apps/apps.fixture.ts";
 import { HostedCluster, hostedInfo, shop } from "../hosted/hosted.fixture.ts";
@@ -9,7 +9,7 @@ import { mayLinger } from "../steps/lingering.ts";
 import { isRoomAwaited } from "./awaited-room.ts";
 
 /** One job of `send` runs on a worker with two places for mail, and one for the default queue. */
-function running(given: GivenOptions = {}, protocol: number = protocolVersion) {
+function running(given: GivenOptions = {}, protocol = loansProtocol) {
   const cluster = new HostedCluster();
   const info = { ...hostedInfo({ queues: { mail: 2, default: 1 } }), protocol };
   const worker = appWorker(cluster, "shop-1", shop, info);
