@@ -8,7 +8,7 @@ import { errorOf } from "../../../src/protocol/summary-text.ts";
 import { client } from "../api/client.ts";
 import { useNewestJob } from "../api/summaries.ts";
 import { Allowed } from "../ui/allowed.tsx";
-import { Dialog } from "../ui/dialog.tsx";
+import { Dialog, DialogFooter } from "../ui/dialog.tsx";
 import { messageOf } from "../ui/parts.tsx";
 
 const levelSigns = { ok: "✓", warn: "!", bad: "✕" } as const;
@@ -71,19 +71,11 @@ function Acknowledge({ batch }: { readonly batch: number }) {
         <p>
           This recovers nothing, and the loss is not reported again. Reconcile its time span first.
         </p>
-        {trouble === undefined ? null : (
-          <p className="tone-bad" role="alert">
-            {trouble}
-          </p>
-        )}
-        <footer>
-          <button type="button" onClick={() => setAsks(false)}>
-            Go back
-          </button>
+        <DialogFooter trouble={trouble} onClose={() => setAsks(false)}>
           <button type="button" className="primary" onClick={() => void send()}>
             It is reconciled
           </button>
-        </footer>
+        </DialogFooter>
       </Dialog>
     </span>
   );

@@ -8,7 +8,7 @@ import { client } from "../api/client.ts";
 import { useMasters, useStatus } from "../api/queries.ts";
 import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
-import { Dialog } from "../ui/dialog.tsx";
+import { Dialog, DialogFooter } from "../ui/dialog.tsx";
 import { Ago, Card, Fact, For, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
 import { State } from "../ui/states.tsx";
 
@@ -169,21 +169,13 @@ function StepDown(props: {
         onClose={() => setAsks(false)}
       >
         <p>Submissions pause briefly; running tasks are not affected.</p>
-        {trouble === undefined ? null : (
-          <p className="tone-bad" role="alert">
-            {trouble}
-          </p>
-        )}
-        <footer>
-          <button type="button" onClick={() => setAsks(false)}>
-            Go back
-          </button>
+        <DialogFooter trouble={trouble} onClose={() => setAsks(false)}>
           {ready.map(({ id }) => (
             <button key={id} type="button" className="primary" onClick={() => void send(id)}>
               To {id}
             </button>
           ))}
-        </footer>
+        </DialogFooter>
       </Dialog>
     </>
   );

@@ -47,3 +47,29 @@ export function Dialog(props: {
     </dialog>
   );
 }
+
+/** Ends a dialog with the error of its last request, a button that closes it, and its actions. */
+export function DialogFooter(props: {
+  readonly trouble?: string | undefined;
+  /** Closing the dialog no longer prevents its action. */
+  readonly hasBegun?: boolean;
+  readonly onClose: () => void;
+  readonly children: ReactNode;
+}) {
+  const { trouble, hasBegun, onClose, children } = props;
+  return (
+    <>
+      {trouble === undefined ? null : (
+        <p className="trouble" role="alert">
+          {trouble}
+        </p>
+      )}
+      <footer>
+        <button type="button" onClick={onClose}>
+          {hasBegun ? "Close" : "Go back"}
+        </button>
+        {children}
+      </footer>
+    </>
+  );
+}

@@ -6,7 +6,7 @@ import { useState, type ReactNode } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { count, plural, shortId } from "../../../../src/protocol/text.ts";
 import { client, untilDone } from "../../api/client.ts";
-import { Dialog } from "../../ui/dialog.tsx";
+import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 import { useActionDialog } from "../actions/action-dialog.tsx";
 import { Outcome } from "../actions/action-form.tsx";
@@ -142,10 +142,7 @@ function Confirmed(props: {
       <Dialog title={`${verb} this job`} open={asks} onClose={close}>
         <p>{children}</p>
         {trouble}
-        <footer>
-          <button type="button" onClick={close}>
-            Go back
-          </button>
+        <DialogFooter onClose={close}>
           <button
             type="button"
             className="danger"
@@ -154,7 +151,7 @@ function Confirmed(props: {
           >
             {verb} {what}
           </button>
-        </footer>
+        </DialogFooter>
       </Dialog>
     </>
   );

@@ -7,7 +7,7 @@ import { SkeinError, type BulkView } from "../../../../src/client/index.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
-import { Dialog } from "../../ui/dialog.tsx";
+import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 import { Remarks } from "./remarks.tsx";
 
@@ -40,15 +40,7 @@ export function CancelMatching(props: {
           </p>
         </>
       )}
-      {trouble === undefined ? null : (
-        <p className="trouble" role="alert">
-          {trouble}
-        </p>
-      )}
-      <footer>
-        <button type="button" onClick={close}>
-          {outcome ? "Close" : "Go back"}
-        </button>
+      <DialogFooter trouble={trouble} hasBegun={outcome !== undefined} onClose={close}>
         {outcome ? null : (
           <button
             type="button"
@@ -59,7 +51,7 @@ export function CancelMatching(props: {
             {bulk.isBusy ? "Working …" : `Cancel ${plural(matched ?? 0, "job")}`}
           </button>
         )}
-      </footer>
+      </DialogFooter>
     </Dialog>
   );
 }
@@ -75,7 +67,7 @@ function Outcome({ outcome }: { readonly outcome: BulkView }) {
       <p role="status">
         {count(outcome.done)} done, {count(failed.length)} failed. {outcome.note}
       </p>
-      <Remarks remarks={failed} />
+      <Remarks remarks={outcome.items} />
     </>
   );
 }

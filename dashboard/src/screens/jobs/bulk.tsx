@@ -6,7 +6,7 @@ import { useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
-import { Dialog } from "../../ui/dialog.tsx";
+import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 import { StateLegend } from "../../ui/states.tsx";
 import { CancelMatching, cancelQuestion, everything, reason } from "./bulk-filter.tsx";
@@ -149,16 +149,13 @@ function CancelChosen(props: Request & { readonly onClose: (begun: boolean) => v
         </>
       )}
       <Remarks remarks={outcomes ?? []} />
-      <footer>
-        <button type="button" onClick={close}>
-          {outcomes ? "Close" : "Go back"}
-        </button>
+      <DialogFooter hasBegun={outcomes !== undefined} onClose={close}>
         {outcomes ? null : (
           <button type="button" className="danger" disabled={isBusy} onClick={() => void run()}>
             {isBusy ? "Working …" : `Cancel ${plural(jobs.length, "job")}`}
           </button>
         )}
-      </footer>
+      </DialogFooter>
     </Dialog>
   );
 }

@@ -8,7 +8,7 @@ import type { Recovery, RecoveryChoices, Selection } from "../../../../src/clien
 import { plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { client, untilDone } from "../../api/client.ts";
-import { Dialog } from "../../ui/dialog.tsx";
+import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 import { Remarks, type Remark } from "./remarks.tsx";
 
@@ -49,15 +49,11 @@ export function RetryDialog(props: {
       ) : null}
       {shown?.note === undefined ? null : <p className="dim">{shown.note}</p>}
       {shown ? <Remarks remarks={remarksOf(shown)} /> : null}
-      {trouble === undefined ? null : (
-        <p className="trouble" role="alert">
-          {trouble}
-        </p>
-      )}
-      <footer>
-        <button type="button" onClick={close}>
-          {outcome || doing ? "Close" : "Go back"}
-        </button>
+      <DialogFooter
+        trouble={trouble}
+        hasBegun={outcome !== undefined || doing !== undefined}
+        onClose={close}
+      >
         {outcome ? null : (
           <button
             type="button"
@@ -68,7 +64,7 @@ export function RetryDialog(props: {
             {doing ? "Working …" : action ? `Retry ${action}` : "Retry"}
           </button>
         )}
-      </footer>
+      </DialogFooter>
     </Dialog>
   );
 }

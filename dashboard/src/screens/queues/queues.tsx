@@ -16,7 +16,7 @@ import { useQueues } from "../../api/queries.ts";
 import { useQueueActivity, type Span } from "../../api/summaries.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
-import { Dialog } from "../../ui/dialog.tsx";
+import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { wholePercents } from "../../ui/format.ts";
 import {
   Command,
@@ -228,14 +228,11 @@ function PauseSwitch({ queue }: { readonly queue: QueueView }) {
             />
           </label>
           {refusal}
-          <footer>
-            <button type="button" onClick={() => setAsks(false)}>
-              Go back
-            </button>
+          <DialogFooter onClose={() => setAsks(false)}>
             <button type="submit" className="primary">
               Pause
             </button>
-          </footer>
+          </DialogFooter>
         </form>
       </Dialog>
     </>

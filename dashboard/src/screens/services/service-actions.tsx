@@ -11,7 +11,7 @@ import { plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { serviceQueries } from "../../api/live.ts";
-import { Dialog } from "../../ui/dialog.tsx";
+import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 
 interface ServiceProps {
@@ -226,14 +226,11 @@ function Confirm(props: {
           {messageOf(trouble)} {trouble instanceof SkeinError ? trouble.hint : null}
         </p>
       )}
-      <footer>
-        <button type="button" onClick={onClose}>
-          Go back
-        </button>
+      <DialogFooter onClose={onClose}>
         <button type="submit" className={isFinal ? "danger" : "primary"} disabled={isBusy}>
           {isBusy ? "Working …" : verb}
         </button>
-      </footer>
+      </DialogFooter>
     </form>
   );
 }

@@ -4,7 +4,7 @@ import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
-import { Dialog } from "../../ui/dialog.tsx";
+import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 
 /** Retry needs no confirmation, because a task that fails again only asks again. */
@@ -47,14 +47,11 @@ export function Answers(props: {
       </button>
       <Dialog title={`Cancel ${which}`} open={confirms} onClose={() => setConfirms(false)}>
         <p>A cancelled task cannot be retried in this job, and the job can no longer succeed.</p>
-        <footer>
-          <button type="button" onClick={() => setConfirms(false)}>
-            Go back
-          </button>
+        <DialogFooter onClose={() => setConfirms(false)}>
           <button type="button" className="danger" disabled={isBusy} onClick={cancel}>
             Cancel {which}
           </button>
-        </footer>
+        </DialogFooter>
       </Dialog>
     </span>
   );

@@ -12,7 +12,7 @@ import { useIsPast } from "../../api/moment.ts";
 import { useWorker } from "../../api/queries.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
-import { Dialog } from "../../ui/dialog.tsx";
+import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import {
   Card,
   Empty,
@@ -249,32 +249,27 @@ function Actions({ worker }: { readonly worker: WorkerDetailView }) {
           It accepts no new tasks. {plural(worker.running, "running task")} may take up to an hour
           to finish, and then the worker exits.
         </p>
-        <Choice verb="Drain" onLeave={close} onGo={() => void send(() => client.drainWorker(id))} />
+        <DialogFooter onClose={close}>
+          <button
+            type="button"
+            className="primary"
+            onClick={() => void send(() => client.drainWorker(id))}
+          >
+            Drain
+          </button>
+        </DialogFooter>
       </Dialog>
       <Dialog title={`Remove ${id}`} open={asks === "forget"} onClose={close}>
         <p>
           It is {state}. It will be removed from all lists. If it reconnects, it joins as a new
           worker.
         </p>
-        <Choice verb="Remove" onLeave={close} onGo={() => void send(forget)} />
+        <DialogFooter onClose={close}>
+          <button type="button" className="primary" onClick={() => void send(forget)}>
+            Remove
+          </button>
+        </DialogFooter>
       </Dialog>
     </span>
-  );
-}
-
-function Choice(props: {
-  readonly verb: string;
-  readonly onLeave: () => void;
-  readonly onGo: () => void;
-}) {
-  return (
-    <footer>
-      <button type="button" onClick={props.onLeave}>
-        Go back
-      </button>
-      <button type="button" className="primary" onClick={props.onGo}>
-        {props.verb}
-      </button>
-    </footer>
   );
 }
