@@ -1,7 +1,7 @@
 // Decides which fields of an error may be stored, whether it was thrown, returned, logged or recorded for a replay.
 // Every viewer of the cluster can read them, so an error keeps what went wrong, and loses credentials and the data
-// that the failed call sent (Y3). `redact` is the walker for nested data. A replay's record must list what it lacks,
-// so it asks `mayKeep` and `redactText` for each field.
+// that the failed call sent (Y3). Every field that is stored passes through `redactField`, and `redact` applies it to
+// nested data.
 //
 // These rules recognize names and shapes, so they are best effort. Do not add a case for another library: a worker
 // masks known secrets by value (Y7), and a released `catch` may read whatever a new case would remove.
@@ -22,8 +22,31 @@ const requestParts = new Set(["request", "config", "headers", "_header", "rawHea
 /** These rules also match harmless data, so a reader must be able to see what was removed. */
 export const redacted = "[redacted]";
 
-/** Whether a field may be stored. Its owner is an error, or an object inside one. */
-export function mayKeep(owner: object, name: string, value: unknown): boolean {
+export interface RedactedField<Value> {
+  readonly name: string;
+  /** It is `redacted` if the field is not kept. An object is returned as it is, so its own fields must follow. */
+  readonly value: Value | string;
+  readonly isKept: boolean;
+}
+
+/** Returns what may be stored of a field. Its owner is an error, or an object inside one. */
+export function redactField<Value>(
+  owner: object,
+  name: string,
+  given: Value,
+  mask?: TextMask,
+): RedactedField<Value> {
+  const field = { name: masked(name, mask), value: redacted, isKept: mayKeep(owner, name, given) };
+  if (!field.isKept) return field;
+  if (typeof given !== "string") return { ...field, value: given };
+  return { ...field, value: masked(withoutParams(owner, name, given), mask) };
+}
+
+function masked(text: string, mask: TextMask | undefined): string {
+  return mask?.hide(text) ?? text;
+}
+
+function mayKeep(owner: object, name: string, value: unknown): boolean {
   if (value === null || value === undefined) return true;
   if (typeof value === "number" || typeof value === "boolean") return true;
   if (isSecretName(name) || wasSent(owner, name, value)) return false;
@@ -111,10 +134,10 @@ function isInstance(owner: object): boolean {
 
 /**
  * Drizzle repeats a statement's parameters in the message, and thus in the stack. Only that exact text is replaced,
- * because a `catch` may depend on the rest. Any other field is returned as it is.
+ * because a `catch` may depend on the rest.
  */
-export function redactText(owner: object, name: string, value: unknown): unknown {
-  if (typeof value !== "string" || !isErrorText(name) || !value.includes("params: ")) return value;
+function withoutParams(owner: object, name: string, value: string): string {
+  if (!isErrorText(name) || !value.includes("params: ")) return value;
   const params = ownValue(owner, "params");
   if (!Array.isArray(params) || params.length === 0 || !hasStatement(owner)) return value;
   return value.replaceAll(`params: ${params.join()}`, `params: ${redacted}`);
@@ -181,12 +204,13 @@ class Redactor {
     return copy;
   }
 
-  #text(text: string): string {
-    return this.#o.mask?.hide(text) ?? text;
+  #field(owner: object, name: string, part: unknown): [name: string, copy: unknown] {
+    const field = redactField(owner, name, part, this.#o.mask);
+    return [field.name, typeof field.value === "string" ? field.value : this.#copy(field.value)];
   }
 
   #copy(value: unknown): unknown {
-    if (typeof value === "string") return this.#text(value);
+    if (typeof value === "string") return masked(value, this.#o.mask);
     if (typeof value !== "object" || value === null) return value;
     if (this.#copies.has(value)) return this.#copies.get(value);
     const type = typeOf(value);
@@ -231,11 +255,8 @@ class Redactor {
     const copy = new Map<unknown, unknown>();
     return this.#fillLater(map, copy, () => {
       for (const [key, part] of map) {
-        const isKept = typeof key !== "string" || mayKeep(map, key, part);
-        copy.set(
-          typeof key === "string" ? this.#text(key) : key,
-          isKept ? this.#copy(part) : redacted,
-        );
+        if (typeof key === "string") copy.set(...this.#field(map, key, part));
+        else copy.set(key, this.#copy(part));
       }
     });
   }
@@ -248,8 +269,8 @@ class Redactor {
         if (part === undefined || typeof part === "function") continue;
         // What only an instance's `toJSON` reveals is internal too, such as the body of a request.
         const isHidden = isInstance(owner) && !Object.hasOwn(owner, name);
-        const isKept = !isHidden && mayKeep(owner, name, part);
-        copy[this.#text(name)] = isKept ? this.#copy(redactText(owner, name, part)) : redacted;
+        const [key, value] = this.#field(owner, name, isHidden ? redacted : part);
+        copy[key] = value;
       }
       Object.setPrototypeOf(copy, Object.prototype);
     });

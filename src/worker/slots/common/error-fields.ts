@@ -2,7 +2,7 @@
 // dropped, because those of HTTP clients hold credentials.
 
 import { orElse } from "../../../lib/untrusted.ts";
-import { mayKeep } from "../../../protocol/data/redact.ts";
+import { redactField } from "../../../protocol/data/redact.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import { processMask } from "./process-secrets.ts";
@@ -29,11 +29,12 @@ function ownFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> {
   const kept: [string, string | number | boolean][] = [];
   let bytes = 0;
   let cut = false;
-  for (const name of Object.keys(thrown)) {
+  for (const key of Object.keys(thrown)) {
     // A getter is not called, because it may throw.
-    const own: unknown = Object.getOwnPropertyDescriptor(thrown, name)?.value;
-    if (elsewhere.has(name) || !isPlain(own) || !mayKeep(thrown, name, own)) continue;
-    const value = typeof own === "string" ? processMask().hide(own) : own;
+    const own: unknown = Object.getOwnPropertyDescriptor(thrown, key)?.value;
+    if (elsewhere.has(key) || !isPlain(own)) continue;
+    const { name, value, isKept } = redactField(thrown, key, own, processMask());
+    if (!isKept) continue;
     const isShort = String(value).length <= limits.errorFieldCharsMax;
     const size = isShort ? Buffer.byteLength(JSON.stringify([name, value])) : Infinity;
     if (kept.length === limits.errorFieldsMax || bytes + size > bytesMax) cut = true;

@@ -3,7 +3,7 @@
 
 import { inspect } from "node:util";
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import { redact, redactText } from "../../../protocol/data/redact.ts";
+import { redact, redactField } from "../../../protocol/data/redact.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import { processMask } from "./process-secrets.ts";
@@ -109,8 +109,10 @@ const ownFrame =
   /^\s+at .*[\\/]worker[\\/](?:slots[\\/](?:child[\\/])?slot-[a-z]+\.m?[jt]s|replicas[\\/]replica-main\.mjs)/;
 
 function textOf(thrown: unknown, field: string): string | undefined {
-  const value = orElse(() => redactText(Object(thrown), field, fieldOf(thrown, field)), undefined);
-  return typeof value === "string" ? processMask().hide(value).slice(0, textCharsMax) : undefined;
+  const text = fieldOf(thrown, field);
+  if (typeof text !== "string") return undefined;
+  const read = () => redactField(Object(thrown), field, text, processMask()).value;
+  return orElse(read, undefined)?.slice(0, textCharsMax);
 }
 
 function shortInspect(value: unknown): string {

@@ -3,7 +3,7 @@
 
 import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import { redact, redactError, redactResponse, redactText } from "../../../protocol/data/redact.ts";
+import { redact, redactError, redactField, redactResponse } from "../../../protocol/data/redact.ts";
 import {
   hasToJson,
   ignoreFailure,
@@ -141,7 +141,7 @@ function resemblesError(value: object): boolean {
 /** An error that is itself a field of the line is written as its stack. */
 function errorData(error: Error, depth: number): unknown {
   const data = orElse(
-    () => (depth === 1 ? redactText(error, "stack", error.stack) : redactError(error)),
+    () => (depth === 1 ? redactField(error, "stack", error.stack).value : redactError(error)),
     undefined,
   );
   return data ?? toTaskError(error).message;

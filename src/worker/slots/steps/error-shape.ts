@@ -5,7 +5,7 @@
 // into a gap may take another branch than the first run did, so the rebuilt error reports that.
 
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import { mayKeep, redactText } from "../../../protocol/data/redact.ts";
+import { redactField } from "../../../protocol/data/redact.ts";
 import { ignoreFailure } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { processMask } from "../common/process-secrets.ts";
@@ -127,8 +127,8 @@ function copyObject(value: object, depth: number, room: ByteBudget): ObjectShape
     if (!isData && !getterRoom) return undefined;
     const given: unknown = isData ? field.value : Reflect.get(value, name);
     if (!isData) ignoreFailure(given);
-    if (!mayKeep(value, name, given)) return undefined;
-    const kept = redactText(value, name, given);
+    const { value: kept, isKept } = redactField(value, name, given);
+    if (!isKept) return undefined;
     const shape = (getterRoom ? copyGetter : copy)(kept, depth - 1, getterRoom ?? room);
     // A message that is too long for the shape is restored from the record.
     const isReadable = shape !== undefined || name === "message";
