@@ -208,6 +208,71 @@ describe("a recovery", () => {
     expect(await unfinished()).toEqual([]);
   });
 
+  test.each([
+    ["failed", fail],
+    ["succeeded", succeed],
+  ])(
+    "waits for an undo that is selected without its job, until it has %s",
+    async (outcome, end) => {
+      await owing();
+      let waits = 0;
+      const recovery = recover({ filter: "task:order/undo" }, {}, { onWait: () => waits++ });
+      await expect.poll(() => waits).toBeGreaterThan(2);
+      const again = await endUndo(end);
+      expect((await recovery).undos).toMatchObject([{ jobId: again, outcome }]);
+    },
+  );
+
+  test("skips a job whose retry has succeeded and is no longer retained", async () => {
+    const id = await world.submit([1]);
+    await fail(world, id);
+    const [{ job = "" } = {}] = (await recover(all, {})).jobs;
+    await succeed(world, job);
+    await world.call("DELETE", `/v1/jobs/${job}`);
+    expect((await recover(all, {})).jobs).toEqual([]);
+    const message = expect.stringContaining("no longer retained");
+    expect((await ask(all)).items).toMatchObject([{ id, ok: false, message }]);
+  });
+
+  test("revives a cancelled job with a failed task only if it is asked for", async () => {
+    const id = await submitted("mail", [1, 2]);
+    await fail(world, id, 0);
+    await world.post(`/v1/jobs/${id}/cancel`, {});
+    expect(await viewOf(world, id)).toMatchObject({ state: "failed" });
+    expect((await recover(all, {})).jobs).toMatchObject([{ id, ok: false, cancelled: true }]);
+    const asked = await planRecovery(ask, { filter: "state:failed,cancelled" }, {});
+    expect(asked.jobs).toMatchObject([{ id, ok: true }]);
+  });
+
+  test("does not revive a held job that is cancelled after the preview", async () => {
+    const id = await world.submit([1], {}, { onFailure: "ask" });
+    await fail(world, id);
+    const plan = await planRecovery(ask, all, {});
+    expect(plan.jobs).toMatchObject([{ id, ok: true }]);
+    await world.post(`/v1/jobs/${id}/cancel`, {});
+    expect((await runRecovery(ask, plan, {})).jobs).toMatchObject([{ ok: false, cancelled: true }]);
+  });
+
+  test("is resent after a transient error, so that no newer job gets ahead", async () => {
+    const ids = [await failed("mail", { queue: "small" }), await failed("mail")];
+    const body = JSON.stringify({ queuedMax: 1, paused: true });
+    await world.call("PATCH", "/v1/queues/small", { body });
+    const waiting = await enqueue("mail", { queue: "small" });
+    const { json } = await world.post("/v1/jobs:retry", { ids, recover: true });
+    expect(json).toMatchObject({ code: "queue_full" });
+    expect(await unfinished()).toEqual([waiting]);
+  });
+
+  test("reports that a job started over, although a new leader knows only the id of its retry", async () => {
+    await succeed(world, await undoOf(await failed("order")));
+    const afterFailover = async (body: object) => {
+      const view = await ask(body);
+      return { ...view, items: view.items.map(({ id, ok, job }) => ({ id, ok, job })) };
+    };
+    const { jobs } = await runRecovery(afterFailover, await planRecovery(ask, all, restart), {});
+    expect(jobs).toMatchObject([{ ok: true, undone: true }]);
+  });
+
   test("does not retry an undo that somebody has cancelled", async () => {
     const order = await failed("order");
     await world.post(`/v1/jobs/${await undoOf(order)}/cancel`, {});

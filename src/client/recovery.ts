@@ -45,7 +45,7 @@ export interface Recovery {
 }
 
 export interface RecoveryPlan extends Recovery {
-  readonly choices: RecoveryChoices;
+  readonly choices: RecoveryChoices & { readonly skipCancelled: boolean };
   /** The selected jobs and undos that need an undo to succeed. */
   readonly owing: readonly string[];
 }
@@ -58,6 +58,7 @@ export interface RecoveryWait {
   readonly onWait?: (undos: number) => void;
 }
 
+const namesCancelled = /(^|\s)state:\S*\bcancelled\b/;
 const notFinished = "It has not finished.";
 const usualTimeoutMs = 300_000;
 const firstPauseMs = 50;
@@ -69,7 +70,8 @@ export async function planRecovery(
   selection: Selection,
   { restartUndone, overtakenUndos }: RecoveryChoices,
 ): Promise<RecoveryPlan> {
-  const choices = { restartUndone, overtakenUndos };
+  const skipCancelled = "filter" in selection && !namesCancelled.test(selection.filter);
+  const choices = { restartUndone, overtakenUndos, skipCancelled };
   const ask = asking(send, { ...choices, dryRun: true });
   const { items, note } = await ("ids" in selection
     ? askAbout(ask, selection.ids)
@@ -93,7 +95,10 @@ export async function runRecovery(
     ask,
     plan.jobs.map(({ id }) => id),
   );
-  return { dryRun: false, undos, jobs: items, note: plan.note };
+  // After a failover, the response has only the ids of the retries that the former leader created.
+  const undone = new Set(plan.jobs.filter((job) => job.undone).map(({ id }) => id));
+  const jobs = items.map((job): BulkItem => (undone.has(job.id) ? { ...job, undone: true } : job));
+  return { dryRun: false, undos, jobs, note: plan.note };
 }
 
 /** An undo may itself need the undo of its child, so each round retries those that have become possible. */
@@ -198,8 +203,13 @@ function undosOf(items: readonly BulkItem[]): Map<string, OwedUndoView> {
   return new Map(items.flatMap(({ undos = [] }) => undos).map((undo) => [keyOf(undo), undo]));
 }
 
+/** A selected undo is also watched through its latest run, because retention may remove it once it has a retry. */
 function owingAmong(items: readonly BulkItem[]): string[] {
-  return items.filter(({ undos }) => undos).map(({ id }) => id);
+  const ids = items.flatMap(({ id, undos, isUndo }) => {
+    const latest = isUndo ? undos?.at(-1)?.job : undefined;
+    return undos ? [id, latest ?? id] : [];
+  });
+  return [...new Set(ids)];
 }
 
 /** It is the same for all retries of an undo. */

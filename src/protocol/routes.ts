@@ -79,7 +79,10 @@ const recoveryFields = {
   }),
   recover: z.boolean().optional().meta({
     description:
-      "Makes one round of a recovery. It skips jobs that have a retry, and reports the undos that a job still needs instead of waiting for them. Unless the filter asks for them, it skips cancelled jobs and children.",
+      "Makes one round of a recovery. It skips jobs that have a retry, and reports the undos that a job still needs instead of waiting for them. Unless the filter asks for them, it skips children.",
+  }),
+  skipCancelled: z.boolean().optional().meta({
+    description: "With `recover`: skips cancelled jobs, even if some of their tasks have failed.",
   }),
   restartUndone: z.boolean().optional().meta({
     description: "Starts the tasks that were undone over, with new keys. The others resume.",

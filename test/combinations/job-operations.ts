@@ -123,17 +123,22 @@ async function recoverWith(world: World, desk: Desk, request: QueueRecovery) {
   const known = new Set(desk.seen.keys());
   const result = await world.cluster.jobs.queue(desk.customer.name).recover(request);
   world.report.say(`recovered with ${JSON.stringify(request)}: ${JSON.stringify(result)}`);
-  await noteRetries(world, desk, known, false);
+  const jobs = await noteRetries(world, desk, known, false);
+  for (const { jobId, outcome } of result.undos) {
+    const undo = jobs.find(({ id }) => id === jobId);
+    if (undo && outcome === "succeeded" && undo.state !== "succeeded")
+      world.report.fault("false success", desk.describe(undo));
+  }
   return result;
 }
 
-/** Checks and notes the retries that a bulk call has added to the `known` jobs. */
+/** Checks and notes the retries that a bulk call has added to the `known` jobs, and returns all jobs. */
 async function noteRetries(
   { report }: World,
   desk: Desk,
   known: ReadonlySet<string>,
   fromStart: boolean,
-): Promise<void> {
+): Promise<readonly JobView[]> {
   const all = await desk.list();
   const retries = all.filter(({ id, retryOf }) => retryOf !== null && !known.has(id));
   for (const retry of retries) {
@@ -150,6 +155,7 @@ async function noteRetries(
     .map(({ retryOf }) => all.findIndex(({ id }) => id === retryOf));
   if (places.some((place, i) => place < (places[i - 1] ?? 0)))
     report.fault("retried out of order", "the queue did not start with its oldest job");
+  return all;
 }
 
 const erase: Act = async ({ cluster }, desk, job) => {

@@ -19,6 +19,7 @@ export type FaultKind =
   | "input changed"
   | "cancel ignored"
   | "not recovered"
+  | "false success"
   | "never ends"
   | "silent stall"
   | "avoidable stall"

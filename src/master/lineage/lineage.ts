@@ -59,6 +59,8 @@ interface Findings {
   restarts?: readonly { readonly task: string; readonly repeatsSuccess: boolean }[];
   /** The retry of its parent cannot find it, and may submit it again. */
   isForgotten?: boolean;
+  /** It is a command, and this retry of it is no longer retained. */
+  lostRetry?: string | undefined;
   /** The records of the lineage's job name this child, whose own parent may be gone. */
   isInherited?: boolean;
 }

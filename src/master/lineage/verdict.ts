@@ -120,7 +120,11 @@ function checkSuccessors(lineage: Lineage): Refusal | undefined {
 
 /** Finds a success that the retry would repeat under other step keys, so that no provider could detect it. */
 function checkSuccesses(lineage: Lineage): Refusal | undefined {
-  const { id } = lineage.job;
+  const { id, lostRetry } = lineage.job;
+  if (lostRetry !== undefined) {
+    const message = `Job ${id} has already run again as job ${lostRetry}, which is no longer retained. A retry may repeat what succeeded there.`;
+    return refuseInBulk(id, message);
+  }
   const ancestors = ancestorsOf(lineage).filter(({ isAboveUndo }) => !isAboveUndo);
   for (const job of [lineage.job, ...ancestors.map((one) => one.job)]) {
     const originals = originalsOf(lineage, job);

@@ -32,7 +32,7 @@ export const bulkSchema = z.object({
       warnings: z.array(z.string()).optional(),
       /** For a retry: a task of the job has an undo, so that task can only start over. */
       undone: z.literal(true).optional(),
-      /** For a retry: it is skipped because the job was cancelled after it had failed. */
+      /** For a retry: it is skipped because the job was cancelled after it had failed, or for `skipCancelled`. */
       cancelled: z.literal(true).optional(),
       /** With `recover`: the undos that must succeed before the job is retried. For an undo, they include its own latest run. */
       undos: z.array(owedUndoSchema).optional(),

@@ -1,14 +1,16 @@
 // Decides how a bulk request retries one job, and reports what a recovery needs to know about it (I21).
 
+import { saysCancelled } from "../../../core/explain/stopped.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { BulkItem, OwedUndoView } from "../../../protocol/routes/bulk-view.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { ancestorsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts";
+import { jobWithId } from "../../lineage/load.ts";
 import { verdict } from "../../lineage/verdict.ts";
 import { decodeJob } from "../../storage/archive/job-json.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { mayHaveUndos, openUndos, undoOfTask } from "../records/undo-views.ts";
+import { mayHaveUndos, openUndo, openUndos, undoOfTask } from "../records/undo-views.ts";
 import { tried } from "./bulk.ts";
 import type { Match } from "./list.ts";
 import { seeJob, storedJob } from "./lookup.ts";
@@ -35,17 +37,23 @@ export async function withFindings(
     return item.code === "conflict" ? { ...item, ...(await marksOf(context, await see())) } : item;
   }
   const job = await see();
-  const marks = await marksOf(context, job);
+  const isSkipped = body.skipCancelled && job.ended !== null && wasCancelled(job);
+  const marks = {
+    ...(await marksOf(context, job)),
+    ...(isSkipped && { cancelled: true as const }),
+  };
   const how = {
     fromStart,
     restartUndone: restartUndone && marks.undone,
     unlessSuperseded: !(job.undoOf && overtakenUndos && !marks.cancelled),
   };
   // The held tasks of an unfinished job are retried in place, whatever becomes of its undos.
-  if (!recover || job.ended === null) return { ...(await tried(match, () => act(how))), ...marks };
+  const isHeld = job.ended === null && !job.undoOf;
+  if (!recover || isHeld) return { ...(await tried(match, () => act(how))), ...marks };
   const lineage = await loadForRetry(context.master, await storedJob(context, job.number));
   const { own, needed } = await owedUndos(context, job, lineage);
   const item = await tried(match, async () => {
+    if (isSkipped) throw new SkeinError("conflict", `Job ${job.id} was cancelled.`);
     const mayResume = !marks.undone || restartUndone;
     if (needed.length === 0 && mayResume) return act(how);
     const warnings = checkAfterUndos(lineage, how);
@@ -61,6 +69,10 @@ export async function withFindings(
     ...(undos.length > 0 && { undos }),
     ...(job.undoOf && { isUndo: true, ...(isOvertaken && { overtaken: true }) }),
   };
+}
+
+function wasCancelled({ state, reason }: JobView): boolean {
+  return state === "cancelled" || saysCancelled(reason);
 }
 
 async function marksOf({ master }: ApiContext, job: JobView): Promise<Partial<BulkItem>> {
@@ -81,12 +93,11 @@ async function hasUndo(master: ApiContext["master"], job: number): Promise<boole
 /** `needed` must succeed before the job is retried. If the job is an undo, `own` has its latest run. */
 function owedUndos({ master }: ApiContext, { undoOf }: JobView, lineage: Lineage) {
   return readState(master, (state) => {
-    const undosOf = (of: string): OwedUndoView[] =>
-      openUndos(state, state.jobNumbers.get(of) ?? 0).items.map((undo) => ({ ...undo, of }));
-    return {
-      needed: sameWorkOf(lineage).flatMap(({ id }) => undosOf(id)),
-      own: undoOf ? undosOf(undoOf.job).filter(({ task }) => task === undoOf.task) : [],
-    };
+    const needed = sameWorkOf(lineage).flatMap(({ id, number }) =>
+      openUndos(state, number).items.map((undo) => ({ ...undo, of: id })),
+    );
+    const own = undoOf && openUndo(state, state.jobNumbers.get(undoOf.job) ?? 0, undoOf.task);
+    return { needed, own: own ? [{ ...own, of: undoOf.job }] : [] };
   });
 }
 
@@ -123,5 +134,7 @@ export async function hasRetry({ master }: ApiContext, { id }: Match): Promise<b
   const terms = [{ kind: "is", field: "retryOf", not: false, values: [id] }] as const;
   const [newest] = (await master.archive.jobs({ terms, order: "newest", limit: 1 })).items;
   // A retry that was interrupted before it had all its tasks does not stand for the others.
-  return newest !== undefined && !decodeJob(newest.json).incomplete;
+  if (newest) return !decodeJob(newest.json).incomplete;
+  // Retention or a cleanup may remove a successful retry before its failed original.
+  return (await jobWithId(master.archive, id))?.replacedBy !== undefined;
 }

@@ -42,6 +42,9 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
         return warnings.length > 0 ? { warnings } : {};
       }),
     );
+    // Without its undos, a job would seem to owe none.
+    const failure = body.recover && thisTry.failureIn(items);
+    if (failure) throw failure;
     return { ...planned([...refused, ...items]), note, upTo, next, after: start };
   }
   const { traceparent: trace } = request.headers;
@@ -78,15 +81,14 @@ interface Selected extends Pick<BulkView, "note" | "upTo" | "next" | "after"> {
 
 async function select(context: ApiContext, call: RetryCall, thisTry: BulkTry): Promise<Selected> {
   const { bearer, body } = call;
-  const { filter, ids, recover } = body;
+  const { filter, ids, recover, skipCancelled } = body;
   if (ids && filter === undefined) return selectByIds(context, call, ids, thisTry);
   if (ids || filter === undefined)
     throw invalid("Pass either filter or ids.", 'For example: {"filter": "state:failed"}.');
-  const names = (field: string, value?: string) => namesValue(context, filter, field, value);
-  const takesCancelled = !recover || names("state", "cancelled");
+  const names = (field: string) => namesValue(context, filter, field);
   const takesChildren = !recover || names("child") || names("parent");
   const ended: Eligible = {
-    states: takesCancelled ? ["failed", "cancelled"] : ["failed"],
+    states: skipCancelled ? ["failed"] : ["failed", "cancelled"],
     terms: takesChildren ? [] : [flagTerm("child", false)],
   };
   const narrow = (jobs: readonly Match[]) => withoutRetried(context, jobs, body);
@@ -107,19 +109,23 @@ async function selectByIds(
 ): Promise<Selected> {
   const refused: BulkItem[] = [];
   const found = new Map<number, Match>();
+  // A recovery follows an undo through its retries, so a dry run reports it in any state.
+  const watched = new Map<number, Match>();
   const find = async (ref: string) => {
     if (bearer.scope) await requireInScope(context, bearer.scope, ref);
     const number = await findOwnJob(context, { bearer, params: { job: ref } });
     const job = await seeJob(context, number, jobView, viewOfRow);
     const isRetriable = job.ended === null ? job.asks : job.state !== "succeeded";
-    return isRetriable ? found.set(number, matchOf(job)) : undefined;
+    if (job.undoOf && body.recover && body.dryRun) watched.set(number, matchOf(job));
+    else if (isRetriable) found.set(number, matchOf(job));
   };
   const refuse = (id: string) => (error: unknown) => {
     if (!(error instanceof SkeinError) || error.kind.retryable) throw error;
     refused.push({ id, ok: false, code: error.code, message: error.message });
   };
   await Promise.all(ids.map((id) => find(id).catch(refuse(id))));
-  const fitting = await withoutRetried(context, [...found.values()], body);
+  const open = await withoutRetried(context, [...found.values()], body);
+  const fitting = [...open, ...watched.values()];
   await thisTry.begin(fitting.length);
   const others = new Set(ids).size - refused.length - fitting.length;
   const note = `Skipped ${plural(others, "job")} with nothing to retry, or with a retry already.`;

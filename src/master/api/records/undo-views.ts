@@ -48,6 +48,12 @@ export function openUndos(state: State, number: number, limit = Infinity) {
   return { total: all.length, items };
 }
 
+export function openUndo(state: State, number: number, task: number): UndoView | undefined {
+  const job = state.jobs.get(number);
+  const undo = job && stepsOf(job, task)?.undo;
+  return undo && viewOf(state, job, task, undo);
+}
+
 function viewOf(state: State, job: Job, task: number, undo: UndoStatus): UndoView {
   if (undo.kind === "due")
     return { task, job: null, state: "pending", waitsFor: undoWaitText(state, job, task) };
@@ -59,11 +65,7 @@ export async function undoOfTask(
   master: Master,
   { job: number, task }: { readonly job: number; readonly task: number },
 ): Promise<UndoView | undefined> {
-  const open = await readState(master, (state) => {
-    const job = state.jobs.get(number);
-    const undo = job && stepsOf(job, task)?.undo;
-    return undo && viewOf(state, job, task, undo);
-  });
+  const open = await readState(master, (state) => openUndo(state, number, task));
   if (open || !(await mayHaveUndos(master, number))) return open;
   const records = await master.archive.steps(number, task, 0);
   const job = records.findLast(({ type }) => type === "undo")?.value;

@@ -13,6 +13,7 @@ import { RequestFacts } from "./request-facts.ts";
 interface BulkBody {
   readonly upTo?: number | undefined;
   readonly limit?: number | undefined;
+  readonly ids?: readonly string[] | undefined;
   readonly expectedCount?: number | undefined;
   readonly dryRun?: boolean;
 }
@@ -104,7 +105,13 @@ export class BulkTry {
 
   /** A part fails as a whole after a transient error, because its sender would otherwise continue with the next. */
   causesResend(error: unknown): error is SkeinError {
-    return this.#body.limit !== undefined && error instanceof SkeinError && error.kind.retryable;
+    const isPart = (this.#body.limit ?? this.#body.ids) !== undefined;
+    return isPart && error instanceof SkeinError && error.kind.retryable;
+  }
+
+  /** Returns the first error among the items that causes a resend. */
+  failureIn(items: BulkView["items"]): SkeinError | undefined {
+    return items.map(errorOf).find((error) => this.causesResend(error));
   }
 
   /** If this throws, the resend also reports the jobs that this try has changed. */
@@ -115,7 +122,7 @@ export class BulkTry {
     const earlierIds = new Set(earlier?.map((item) => item.id));
     const items = earlier?.concat(own.filter((item) => !earlierIds.has(item.id))) ?? own;
     const done = items.filter(({ ok }) => ok);
-    const failure = items.map(errorOf).find((error) => this.causesResend(error));
+    const failure = this.failureIn(items);
     if (!failure) return { matched: items.length, done: done.length, dryRun: false, items };
     if (id !== undefined) partlyDone.set(id, done, done.length * itemBytes);
     throw failure;

@@ -38,6 +38,7 @@ export async function loadForRetry(
 ): Promise<Lineage> {
   const lineage = await loadAbove(master.archive, job);
   await findAbove(master, lineage);
+  if (job.spec.code.kind === "command") lineage.job.lostRetry = await lostRetryOf(master, job);
   // An ended job with a pending undo is always among the predecessors.
   const mayOwe = master.loop.peek((state) => state.failedUndos.size + state.predecessors.size > 0);
   const linksOf = (one: Member): Links =>
@@ -81,6 +82,12 @@ async function findAbove(master: Master, lineage: LoadedLineage): Promise<void> 
     if (row && isAboveUndo) job.overtakenBy = await startedSuccessorOf(master, row);
     else if (row) job.successor = await successorOf(master, row);
   }
+}
+
+/** Only the archive marks a replaced job. */
+async function lostRetryOf({ archive }: Master, { id }: JobJson): Promise<string | undefined> {
+  const retry = (await jobWithId(archive, id))?.replacedBy;
+  return retry && (await jobWithId(archive, retry)) ? undefined : retry;
 }
 
 /** Once an original has expired, only the job's records lead to the children of that run. */
