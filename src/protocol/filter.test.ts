@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SkeinError } from "./errors.ts";
 import { filterFields, type FieldKind, type FilterResource } from "./filter-fields.ts";
-import { filterText, holds, parseFilter, type Term } from "./filter.ts";
+import { holds, parseFilter, type Term } from "./filter.ts";
 import { isTerm } from "./filter-fields.ts";
 import { limits } from "./limits.ts";
 import { nearest } from "./text.ts";
@@ -184,3 +184,14 @@ it("a word is taken for another only when they are near", () => {
     undefined,
   ]);
 });
+
+function filterText(terms: readonly Term[]): string {
+  return terms
+    .map((term) => {
+      const sign = term.not ? "!" : "";
+      if (term.kind === "is") return sign + isTerm(term.field, ...term.values);
+      const than = term.kind === "after" ? ">" : "<";
+      return `${sign}${term.field}${than}${new Date(term.at).toISOString()}`;
+    })
+    .join(" ");
+}

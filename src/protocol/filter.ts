@@ -18,7 +18,6 @@ import { SkeinError } from "./errors.ts";
 import {
   anyLabel,
   filterFields,
-  isTerm,
   labelPrefix,
   type FieldKind,
   type FilterResource,
@@ -236,17 +235,11 @@ function bad(why: string, hint: string): SkeinError {
   });
 }
 
-// ── writing and matching ─────────────────────────────────────────────────────────────────
+// ── building and matching ────────────────────────────────────────────────────────────────
 
-export function filterText(terms: readonly Term[]): string {
-  return terms
-    .map((term) => {
-      const sign = term.not ? "!" : "";
-      if (term.kind === "is") return sign + isTerm(term.field, ...term.values);
-      const than = term.kind === "after" ? ">" : "<";
-      return `${sign}${term.field}${than}${new Date(term.at).toISOString()}`;
-    })
-    .join(" ");
+/** The term that matches any of these values. */
+export function fieldIs(field: string, ...values: string[]): IsTerm {
+  return { kind: "is", field, not: false, values };
 }
 
 /** Times are in ms. Of several values, one must match. */

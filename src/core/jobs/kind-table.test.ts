@@ -6,7 +6,7 @@ import { createDigestMemory, digest, digestOf } from "../digest.ts";
 import { appsLevel } from "../masters/feature-level.ts";
 import { inputsOf } from "../parts.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
-import { ownFieldsOf, rareOf, specFrom, wholeSpec } from "./kinds.ts";
+import { labelsOf, rareOf, specFrom, wholeSpec } from "./kinds.ts";
 
 function newest(): Cluster {
   const cluster = new Cluster();
@@ -39,7 +39,8 @@ describe("kinds", () => {
     const stored = ownFields.flatMap((spec) => {
       const job = cluster.submit({ spec });
       expect(wholeSpec(job)).toEqual({ ...plainSpec, ...spec });
-      expect(specFrom(job.kind.spec, ownFieldsOf(job))).toEqual({ ...plainSpec, ...spec });
+      const own = { ...rareOf(job.spec), labels: labelsOf(job), delayMs: job.delayMs };
+      expect(specFrom(job.kind.spec, own)).toEqual({ ...plainSpec, ...spec });
       return cluster.entries.filter(({ kind }) => kind === "kindAdded");
     });
     expect(stored).toHaveLength(1);

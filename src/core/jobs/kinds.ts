@@ -69,14 +69,6 @@ export function labelsOf({ labels }: Pick<Job, "labels">): Labels {
   return JSON.parse(labels) as Labels; // `labelsText` wrote it
 }
 
-export function ownFieldsOf(job: Job): OwnFields {
-  return {
-    ...(job.spec !== job.kind.spec && rareOf(job.spec)),
-    ...(job.labels !== noLabels && { labels: labelsOf(job) }),
-    ...(job.delayMs > 0 && { delayMs: job.delayMs }),
-  };
-}
-
 /** Puts a kind's settings and a job's own fields together again. */
 export function specFrom(common: JobSettings, own: OwnFields): JobSpec {
   const { labels = {}, delayMs = 0, ...rare } = own;

@@ -1,6 +1,7 @@
 // Reads a lineage from the archive, as far as an action depends on it. A job's siblings never matter, so the cost for
 // one child does not grow with their number.
 
+import { fieldIs } from "../../protocol/filter.ts";
 import { isEndState } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
 import type { ArchiveReads, JobRow, JobsQuery } from "../storage/archive/archive.ts";
@@ -78,8 +79,7 @@ export async function loadBelow(
   };
   roots.forEach(add);
   for (let field; (field = links.findLast((link) => unasked[link].length > 0));) {
-    const values = unasked[field].splice(-idsAtOnce);
-    const terms = [{ kind: "is", field, not: false, values }] as const;
+    const terms = [fieldIs(field, ...unasked[field].splice(-idsAtOnce))];
     for await (const rows of pagesOf(archive, { terms }, Math.min(rowsAtOnce, jobsMax))) {
       for (const { id, json } of rows) add(members.get(id) ?? memberOf(decodeJob(json)));
       if (seen.size >= jobsMax) return;

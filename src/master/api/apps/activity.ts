@@ -7,6 +7,7 @@ import type { AppActivityView } from "../../../protocol/apps/task-activity.ts";
 import { totalOf } from "../../../protocol/apps/task-activity-text.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { fieldIs } from "../../../protocol/filter.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { count } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
@@ -60,7 +61,7 @@ async function withStillFailed(context: ApiContext, items: AppActivityView["item
   const counted = [...items];
   for (const [i, item] of items.slice(0, stillFailedMax).entries()) {
     const terms = [
-      { kind: "is", field: "task", not: false, values: [item.task] },
+      fieldIs("task", item.task),
       { kind: "after", field: "ended", not: false, at: from - 1 },
     ] as const;
     const stillFailed = await countStillFailed(context, terms, totalOf(item.failed));

@@ -2,6 +2,7 @@
 
 import { saysCancelled } from "../../../core/explain/stopped.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { fieldIs } from "../../../protocol/filter.ts";
 import type { BulkItem, OwedUndoView } from "../../../protocol/routes/bulk-view.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
@@ -131,7 +132,7 @@ function stillOwed({ id }: JobView, [first]: readonly OwedUndoView[]): SkeinErro
 
 /** A job that was submitted with its code may have any number of retries, but a recovery must be safe to repeat. */
 export async function hasRetry({ master }: ApiContext, { id }: Match): Promise<boolean> {
-  const terms = [{ kind: "is", field: "retryOf", not: false, values: [id] }] as const;
+  const terms = [fieldIs("retryOf", id)];
   const [newest] = (await master.archive.jobs({ terms, order: "newest", limit: 1 })).items;
   // A retry that was interrupted before it had all its tasks does not stand for the others.
   if (newest) return !decodeJob(newest.json).incomplete;

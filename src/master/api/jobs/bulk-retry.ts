@@ -2,13 +2,14 @@
 // With `recover`, it makes one round of a recovery, whose order is in src/client/recovery.ts (I21).
 
 import { invalid, SkeinError } from "../../../protocol/errors.ts";
+import { fieldIs } from "../../../protocol/filter.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
 import { plural } from "../../../protocol/text.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { requireInScope } from "./app-scope.ts";
 import { hasRetry, withFindings } from "./bulk-recovery.ts";
-import { changeAll, countOwn, fittingJobs, flagTerm, joined, namesValue } from "./bulk.ts";
+import { changeAll, countOwn, fittingJobs, joined, namesValue } from "./bulk.ts";
 import { planned, tried, type Eligible } from "./bulk.ts";
 import { liveStates, matchOf, type Match } from "./list.ts";
 import { seeJob } from "./lookup.ts";
@@ -20,7 +21,7 @@ import type { PlaceInOrder } from "./retrying/submit-retry.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 const checksAtOnce = 256;
-const held: Eligible = { states: liveStates, terms: [flagTerm("asks", true)] };
+const held: Eligible = { states: liveStates, terms: [fieldIs("asks", "true")] };
 
 type RetryCall = Call<"retryJobs">;
 
@@ -89,13 +90,13 @@ async function select(context: ApiContext, call: RetryCall, thisTry: BulkTry): P
   const takesChildren = !recover || names("child") || names("parent");
   const ended: Eligible = {
     states: skipCancelled ? ["failed"] : ["failed", "cancelled"],
-    terms: takesChildren ? [] : [flagTerm("child", false)],
+    terms: takesChildren ? [] : [fieldIs("child", "false")],
   };
   const narrow = (jobs: readonly Match[]) => withoutRetried(context, jobs, body);
   const candidates = { eligible: [held, ended], narrow };
   const selected = await fittingJobs(context, bearer, { ...body, filter }, candidates, thisTry);
   if (takesChildren || !body.dryRun) return { ...selected, refused: [] };
-  const terms = [flagTerm("child", true), flagTerm("replaced", false)];
+  const terms = [fieldIs("child", "true"), fieldIs("replaced", "false")];
   const children = await countOwn(context, bearer, filter, { ...ended, terms });
   const left = `${plural(children, "child", "children")} matched, and a child is left to the retry of its parent. To select children, add child:true.`;
   return { ...selected, refused: [], note: joined(selected.note, children > 0 ? left : undefined) };

@@ -7,7 +7,7 @@
 import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { parseFilter, type IsTerm, type Term } from "../../../protocol/filter.ts";
+import { fieldIs, parseFilter, type IsTerm, type Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import { plural } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
@@ -65,7 +65,7 @@ export async function handleCancelJobs(
   const { bearer: actor, body } = call;
   const thisTry = new BulkTry(context, call);
   const unfinished = [{ states: liveStates, terms: [] }];
-  const failed = { states: ["failed"], terms: [flagTerm("replaced", false)] } as const;
+  const failed = { states: ["failed"], terms: [fieldIs("replaced", "false")] } as const;
   // Released scripts expect any other filter to match only unfinished jobs.
   const takesFailed = namesValue(context, body.filter, "state", "failed");
   const eligible = takesFailed ? [...unfinished, failed] : unfinished;
@@ -157,12 +157,11 @@ export async function fittingJobs(
   return { ...range, note: joined(leftAlone(versions), leftToOwners(others)) };
 }
 
-const inServices = { kind: "is", field: "queue", not: false, values: [servicesQueue] } as const;
+const inServices = fieldIs("queue", servicesQueue);
 
 function ownTerms(bearer: Bearer): IsTerm[] {
   if (isAmong(bearer, may.operate)) return [];
-  const [field, value] = bearer.scope ? ["app", bearer.scope.app] : ["by", bearer.name];
-  return [{ kind: "is", field, not: false, values: [value] }];
+  return [bearer.scope ? fieldIs("app", bearer.scope.app) : fieldIs("by", bearer.name)];
 }
 
 /** Counts the jobs of a kind that the bearer's filter would match. */
@@ -174,10 +173,6 @@ export async function countOwn(
 ): Promise<number> {
   const all = [...terms, ...ownTerms(bearer), { ...inServices, not: true }];
   return (await listJobs(context, { filter, limit: 1 }, { states, terms: all })).total;
-}
-
-export function flagTerm(field: string, value: boolean): IsTerm {
-  return { kind: "is", field, not: false, values: [String(value)] };
 }
 
 /** Whether the filter asks for this value by name, or without `value` for any value of the field. */

@@ -10,13 +10,7 @@ import { isBeyond, type ScanOrder } from "../../../core/packing/job-table.ts";
 import { isChild, mayHaveLabel, mayHaveValue } from "../../../core/packing/scanned.ts";
 import { mayMention, wholeJob, type JobTest } from "../../../core/packing/scanned.ts";
 import type { JobSettings, Kind, ScannedJob, State } from "../../../core/state.ts";
-import {
-  holds,
-  labelOf,
-  type FieldValue,
-  type IsTerm,
-  type Term,
-} from "../../../protocol/filter.ts";
+import { fieldIs, holds, labelOf, type FieldValue, type Term } from "../../../protocol/filter.ts";
 import { labelPrefix, phaseWords } from "../../../protocol/filter-fields.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endStates, isEndState, jobPhases, jobStates } from "../../../protocol/model.ts";
@@ -169,7 +163,7 @@ export async function resolveTerms(context: ApiContext, terms: readonly Term[]):
       const values = await Promise.all(term.values.map((ref) => idOf(context, ref)));
       resolved.push({ ...term, values });
     } else if (["child", "retried", "replaced"].includes(term.field)) {
-      const isTrue: IsTerm = { kind: "is", field: term.field, not: false, values: ["true"] };
+      const isTrue = fieldIs(term.field, "true");
       if (!holds([term], () => "false")) resolved.push(isTrue);
       if (!holds([term], () => "true")) resolved.push({ ...isTrue, not: true });
     } else resolved.push(term);

@@ -5,7 +5,7 @@ import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { noPhaseCounts, phaseOf, workInQueue } from "../../../core/jobs/phases.ts";
 import type { ScannedJob, State } from "../../../core/state.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
-import { parseFilter, type Term } from "../../../protocol/filter.ts";
+import { fieldIs, parseFilter, type Term } from "../../../protocol/filter.ts";
 import { endStates, jobStates, type JobState, type PhaseCounts } from "../../../protocol/model.ts";
 import type { JobCountsView, JobErrorsView } from "../../../protocol/summary-views.ts";
 import type { QueueActivityView } from "../../../protocol/summary-views.ts";
@@ -54,7 +54,7 @@ export async function countStillFailed(
   failed: number,
 ): Promise<number> {
   if (failed === 0) return 0;
-  const replaced = { kind: "is", field: "replaced", not: true, values: ["true"] } as const;
+  const replaced = { ...fieldIs("replaced", "true"), not: true };
   const counts = await searches.run(() => master.archive.jobCounts([...terms, replaced]));
   return Math.min(failed, counts.failed);
 }
@@ -159,8 +159,7 @@ export async function handleQueueActivity(
   );
   const stillFailed: number[] = [];
   for (const { queue, totals } of found) {
-    const term = { kind: "is", field: "queue", not: false, values: [queue] } as const;
-    stillFailed.push(await countStillFailed(context, [term], totals.failed));
+    stillFailed.push(await countStillFailed(context, [fieldIs("queue", queue)], totals.failed));
   }
   // The current step may have no sample yet.
   const items = await readState(master, (state) =>

@@ -7,6 +7,7 @@ import type { Job, JobSettings, State } from "../../../core/state.ts";
 import { allSteps, stepsOf, type UndoStatus } from "../../../core/steps/steps.ts";
 import { owesUndo } from "../../../core/undos/status.ts";
 import { undoName } from "../../../protocol/apps/undos.ts";
+import { fieldIs } from "../../../protocol/filter.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -20,7 +21,7 @@ export async function undosOfJob(master: Master, view: JobView): Promise<Pick<Jo
   if (counts.failed + counts.cancelled === 0) return {};
   const open = await readState(master, (state) => openUndos(state, number, shownMax));
   if (open.total === 0 && !(await mayHaveUndos(master, number))) return {};
-  const terms = [{ kind: "is", field: "undoOf", not: false, values: [id] }] as const;
+  const terms = [fieldIs("undoOf", id)];
   const query = { terms, states: ["succeeded"], order: "oldest", limit: shownMax } as const;
   // The job is worth showing even if the archive is in trouble.
   const done = await master.archive.jobs(query).catch(() => ({ items: [], total: 0 }));

@@ -5,6 +5,7 @@ import type { JobSettings, State } from "../../../core/state.ts";
 import { advisedAmounts, measuredFromMs, type Used } from "../../../protocol/compute/advice.ts";
 import { sampleKey } from "../../../protocol/compute/slot-samples.ts";
 import type { JobUseView } from "../../../protocol/compute/use-view.ts";
+import { fieldIs } from "../../../protocol/filter.ts";
 import type { Amounts } from "../../../protocol/model.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { decodeJob, jobRecord, type JobRecord } from "../../storage/archive/job-json.ts";
@@ -103,7 +104,7 @@ async function namesakes({ master }: ApiContext, job: JobWithSpec): Promise<JobW
     limit: namesakesMax,
     order: "newest",
     states: ["succeeded", "failed"],
-    terms: [{ kind: "is", field: "task", values: [job.task], not: false }],
+    terms: [fieldIs("task", job.task)],
   });
   const others = items.filter(({ id }) => id !== job.id).map((row) => decodeJob(row.json));
   return [job, ...others.filter(isNamedAlone)].slice(0, namesakesMax);

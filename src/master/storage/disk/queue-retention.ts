@@ -2,7 +2,7 @@
 // finds, so all masters delete the same jobs, and their keys and stored values are freed with them.
 
 import { deletedAtOnce, type JobName } from "../../../core/deletion/delete.ts";
-import type { Term } from "../../../protocol/filter.ts";
+import { fieldIs, type Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
@@ -42,7 +42,7 @@ async function expireSome(parts: Parts, queue: string, isFailed: boolean, wall: 
   const ms = keptMs();
   if (ms === undefined) return 0;
   const terms: Term[] = [
-    { kind: "is", field: "queue", not: false, values: [queue] },
+    fieldIs("queue", queue),
     { kind: "before", field: "ended", not: false, at: wall - ms },
   ];
   const states: JobsQuery["states"] = isFailed ? ["failed"] : ["succeeded", "cancelled"];

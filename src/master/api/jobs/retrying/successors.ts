@@ -1,7 +1,7 @@
 // Searches the archive for a later job with a job's caller id or unique name (I14).
 
 import { areNamesakes } from "../../../../core/flows/unique.ts";
-import type { IsTerm } from "../../../../protocol/filter.ts";
+import { fieldIs, type IsTerm } from "../../../../protocol/filter.ts";
 import { jobWithId } from "../../../lineage/load.ts";
 import { decodeJob, type JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";
@@ -26,7 +26,7 @@ export async function startedSuccessorOf(
     started !== null || Boolean(master.loop.peek(({ jobs }) => jobs.get(number)?.startedWall));
   const namesake = await laterNamesake(master, job, hasStarted);
   if (namesake !== undefined || job.callerId === undefined) return namesake;
-  const terms = [is("callerId", job.callerId), is("task", job.spec.task)];
+  const terms = [fieldIs("callerId", job.callerId), fieldIs("task", job.spec.task)];
   return firstLater(master, job, terms, hasStarted);
 }
 
@@ -35,7 +35,10 @@ type JobTest = (later: JobJson) => boolean;
 async function laterNamesake(master: Master, job: JobJson, fits: JobTest) {
   const { unique, uniqueScope, task, by } = job.spec;
   if (unique === undefined) return undefined;
-  const terms = [is("unique", unique), uniqueScope === "task" ? is("task", task) : is("by", by)];
+  const terms = [
+    fieldIs("unique", unique),
+    uniqueScope === "task" ? fieldIs("task", task) : fieldIs("by", by),
+  ];
   return firstLater(
     master,
     job,
@@ -57,8 +60,4 @@ async function firstLater(
     beyond = items[rowsAtOnce - 1]?.number;
   }
   return undefined;
-}
-
-function is(field: string, value: string): IsTerm {
-  return { kind: "is", field, not: false, values: [value] };
 }
