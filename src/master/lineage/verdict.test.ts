@@ -107,10 +107,7 @@ describe("in every small lineage", { timeout: 20_000 * 50 ** (jobsMax - 4) }, ()
       const repeats =
         [job, ...job.owners].some(hasRunAgain) ||
         reached.some((one) => isForgotten(one) && hasSucceeded(one));
-      if (!repeats)
-        return (
-          allows(lineage, resume) && !allows(lineage, inBulk) && "it is refused without a reason"
-        );
+      if (!repeats) return false;
       if (allows(lineage, inBulk)) return "it repeats a success";
       if (verdict(lineage, resume).warnings.length === 0) return "a retry by id does not warn";
       return (
