@@ -97,8 +97,11 @@ describe("in every small lineage", { timeout: 20_000 * 50 ** (jobsMax - 4) }, ()
             !own.past.includes(one) &&
             one.member.seed !== own.member.seed,
         );
+      const resumed = [job, ...job.past.filter(({ member }) => member.seed === job.member.seed)];
       const isReached = ({ owners }: Fact) =>
-        owners.includes(job) && !owners.slice(0, owners.indexOf(job)).some(hasSucceeded);
+        resumed.some(
+          (run) => owners.includes(run) && !owners.slice(0, owners.indexOf(run)).some(hasSucceeded),
+        );
       const reached = history.filter(isReached);
       const isForgotten = (one: Fact) => (one.past.at(-1) ?? one).member.isForgotten;
       const isManual = ({ member }: Fact) => member.isInvoked && !member.above;
@@ -107,6 +110,10 @@ describe("in every small lineage", { timeout: 20_000 * 50 ** (jobsMax - 4) }, ()
       const repeats =
         [job, ...job.owners].some(hasRunAgain) ||
         reached.some((one) => isForgotten(one) && hasSucceeded(one));
+      // A forgotten child of a later run is a reason too.
+      const mayRepeat = repeats || history.some((one) => isForgotten(one) && hasSucceeded(one));
+      if (!mayRepeat && allows(lineage, resume) && !allows(lineage, inBulk))
+        return "it is refused without a reason";
       if (!repeats) return false;
       if (allows(lineage, inBulk)) return "it repeats a success";
       if (verdict(lineage, resume).warnings.length === 0) return "a retry by id does not warn";
