@@ -249,27 +249,29 @@ function Actions({ worker }: { readonly worker: WorkerDetailView }) {
           It accepts no new tasks. {plural(worker.running, "running task")} may take up to an hour
           to finish, and then the worker exits.
         </p>
-        <DialogFooter onClose={close}>
-          <button
-            type="button"
-            className="primary"
-            onClick={() => void send(() => client.drainWorker(id))}
-          >
-            Drain
-          </button>
-        </DialogFooter>
+        <Choice verb="Drain" onLeave={close} onGo={() => void send(() => client.drainWorker(id))} />
       </Dialog>
       <Dialog title={`Remove ${id}`} open={asks === "forget"} onClose={close}>
         <p>
           It is {state}. It will be removed from all lists. If it reconnects, it joins as a new
           worker.
         </p>
-        <DialogFooter onClose={close}>
-          <button type="button" className="primary" onClick={() => void send(forget)}>
-            Remove
-          </button>
-        </DialogFooter>
+        <Choice verb="Remove" onLeave={close} onGo={() => void send(forget)} />
       </Dialog>
     </span>
+  );
+}
+
+function Choice(props: {
+  readonly verb: string;
+  readonly onLeave: () => void;
+  readonly onGo: () => void;
+}) {
+  return (
+    <DialogFooter onClose={props.onLeave}>
+      <button type="button" className="primary" onClick={props.onGo}>
+        {props.verb}
+      </button>
+    </DialogFooter>
   );
 }
