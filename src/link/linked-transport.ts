@@ -24,7 +24,8 @@ export function linkedTransport(http: Transport, dialer: Dialer, leader?: string
   const connect: Connect = (target, signal) => {
     const id = dialer.database?.id;
     if (id !== undefined) connect.head = `${databaseHeader}: ${id}\r\n`;
-    return dialer.dial(target, signal);
+    // It is a background dial, because only a request may keep the process alive.
+    return dialer.dial(target, signal, true);
   };
   const linksTo = (origin: string, authorization = ""): Links => {
     const { pin, certificateFile } = dialer.trusted;

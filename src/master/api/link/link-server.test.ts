@@ -9,6 +9,7 @@ import { MemoryStore } from "../../../journal/memory.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { linkMessage, linkPath, type ResponseHead } from "../../../protocol/routes/link.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
+import { markProxied } from "../http/proxied.ts";
 import { running, succeed } from "../jobs/flow-world.fixture.ts";
 import { bearing, endName, holder, stall } from "../tokens/holders.fixture.ts";
 import { stranger, upgrade, waiting, type Holder } from "../tokens/holders.fixture.ts";
@@ -257,6 +258,20 @@ test("a web page gets no link, and neither does the client of a standby", async 
   expect((await upgrade(world, linkPath, page)).json).toMatchObject({ code: "forbidden_origin" });
   await using standby = await ApiWorld.open({}, "m2", store);
   expect((await upgrade(standby, linkPath, web)).json).toMatchObject({ code: "not_leading" });
+});
+
+test("behind a router, a leader without a lease opens no link, and defers its pongs", async () => {
+  world.api.server.prependListener("upgrade", (request) => markProxied(request, "proxy"));
+  const { socket, send } = await open();
+  const age = vi.spyOn(world.master.leadership, "newsAgeMs").mockReturnValue(limits.leaseMs + 1);
+  const onPong = vi.fn();
+  socket.on("pong", onPong).ping();
+  await send("{");
+  expect((await upgrade(world, linkPath, web)).json).toMatchObject({ code: "not_leading" });
+  expect(onPong).not.toHaveBeenCalled();
+  age.mockReturnValue(0);
+  world.clock.pass(1_000);
+  await expect.poll(() => onPong).toHaveBeenCalledOnce();
 });
 
 test("a master that stops responds to the requests that it has begun, and begins no others", async () => {
