@@ -6,6 +6,7 @@ import type { Request } from "../../../src/core/machine.ts";
 import { ownBearer, setBearer } from "../../../src/master/access/bearer.ts";
 import type { ApiContext } from "../../../src/master/api/http/handler.ts";
 import { IdLocks } from "../../../src/master/api/http/id-locks.ts";
+import { MemoryClaim } from "../../../src/master/api/http/request-memory.ts";
 import { Receipts } from "../../../src/master/api/resends/receipts.ts";
 import type { Archive } from "../../../src/master/storage/archive/archive.ts";
 import type { CallerRef } from "../../../src/protocol/apps/caller-id.ts";
@@ -24,6 +25,12 @@ export interface Serving {
 }
 
 const locks = new WeakMap<MasterLife, IdLocks>();
+/** Simulated requests are too small to be counted. */
+const memory = {
+  budget: { bodyBytesMax: 0, parsedBytesMax: 2 ** 27 },
+  bodyBytes: 0,
+  parsedBytes: 0,
+};
 
 export function serve(apps: SimApps, taker: Taker): Serving {
   const { life, leadership, watch, hub } = taker;
@@ -52,7 +59,7 @@ export function serve(apps: SimApps, taker: Taker): Serving {
   const { clock } = life.process;
   // Every try meets a leader without receipts, which is the harder case.
   const receipts = new Receipts(clock);
-  const parts = { master, clock, watch, idLocks, receipts, poisoned, reads: { ready } };
+  const parts = { master, clock, watch, idLocks, receipts, poisoned, memory, reads: { ready } };
   // A handler that reaches for another part throws, which fails the seed.
   return { context: parts as unknown as ApiContext, since: apps.world.store.head.index, asked };
 }
@@ -135,7 +142,8 @@ export function callOf(method: string, key?: string) {
   const request = { method, raw, headers: { "idempotency-key": key } } as unknown as FastifyRequest;
   // No handler here answers by itself.
   const reply = {} as never;
-  return { bearer: ownBearer, request, reply, query: undefined, bytes: new Uint8Array(0) };
+  const claim = new MemoryClaim(memory);
+  return { bearer: ownBearer, request, reply, query: undefined, bytes: new Uint8Array(0), claim };
 }
 
 function ignore(): void {}
