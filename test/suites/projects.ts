@@ -100,7 +100,7 @@ const patterns = {
   /** The sweep: files that use every core, and therefore run one at a time. */
   "sweep-serial": [
     "test/fleet/deploys/long-*.test.ts",
-    "test/processes/overload.test.ts",
+    "test/processes/{overload,hosted/starved-master}.test.ts",
     "test/versions/other-nodes.test.ts",
   ],
 

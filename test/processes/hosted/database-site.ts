@@ -46,10 +46,8 @@ export class DatabaseSite {
     return (await promisify(execFile)(process.execPath, args, this.#how)).stdout;
   }
 
-  /** Runs database-shop.mjs. */
-  startShop() {
-    const file = new URL("database-shop.mjs", import.meta.url);
-    const child = fork(file, { ...this.#how, execArgv: [] });
+  startShop(program = "database-shop.mjs") {
+    const child = fork(new URL(program, import.meta.url), { ...this.#how, execArgv: [] });
     const processes = () => (child.pid && !hasEnded(child) ? descendantsOf(child.pid) : []);
     onTestFinished(() => processes().forEach(tryKill));
     const notes = { steps: [] as string[], values: [] as string[], problems: [] as string[] };
