@@ -251,9 +251,9 @@ async function connect(dialer: Dials, ...dial: Parameters<Dials["dial"]>): Promi
   return new Connection(await dialer.dial(...dial), headBytesMax);
 }
 
-function dropIdle({ idle }: Origin, isDropped = (_: Connection) => true): void {
+function dropIdle({ idle }: Origin, isDropped?: (one: Connection) => boolean): void {
   for (const connection of idle.splice(0)) {
-    if (isDropped(connection)) connection.destroy();
+    if (!isDropped || isDropped(connection)) connection.destroy();
     else idle.push(connection);
   }
 }
