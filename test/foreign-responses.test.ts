@@ -79,9 +79,9 @@ test.for(pages)("every kind of call outlasts %s", async ([name, status, headers,
 
 test("a page that stays is reported with its title, also for a read of the past", async () => {
   const url = await router((_, response) => response.end("<title>Back soon</title>"));
-  const client = createClient({ masters: [url], token, retryMs: 0 });
-  for (const options of [{}, { at: new Date() }]) {
-    await expect(client.status(options)).rejects.toMatchObject({
+  for (const at of [undefined, new Date()]) {
+    const client = createClient({ masters: [url], token, retryMs: 0, at });
+    await expect(client.status()).rejects.toMatchObject({
       code: "unreachable",
       message: expect.stringContaining("status 200: Back soon"),
       hint: expect.stringContaining("router"),

@@ -113,7 +113,6 @@ export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
           return await read(to, request.path, response);
         } catch (thrown) {
           own.throwIfAborted();
-          // A wait then falls back to long polls.
           return { origin: to, error: (onLines && asBlockedRoute(thrown)) ?? failed(to, thrown) };
         }
       },
