@@ -22,6 +22,7 @@ import type { PostgresPlace } from "./url.ts";
 const callMs = 5_000;
 const bulkCallMs = 30_000;
 const warningCharsMax = 300;
+const ifServerWarns = "Skein's writes still succeed. See the server's log for details.";
 
 export function connect(logins: Logins<PostgresPlace>, clock: Clock): Database {
   const server = new Server(logins, clock);
@@ -48,14 +49,15 @@ export function connect(logins: Logins<PostgresPlace>, clock: Clock): Database {
     bulk: (statement) => bulk.call({ opening: reading(bulkCallMs), statement }),
     write: (statement) => bulk.call({ opening: writing, statement: sql`${lock}; ${statement}` }),
     append: (statement) => appends.call({ opening: limited(callMs), statement }),
-    callAppend: appendCaller(appends, server.schema),
+    callAppend: appendCaller(appends, server),
     async [Symbol.asyncDispose]() {
       for (const connection of [appends, reads, bulk]) connection.close();
     },
   };
 }
 
-function appendCaller(connection: Connection, schema: Sql): Database["callAppend"] {
+function appendCaller(connection: Connection, server: Server): Database["callAppend"] {
+  const { schema } = server;
   const name = sql`${schema}.append`;
   const direct = new WeakMap<Client, Predicate | undefined>();
   return (values) => {
@@ -73,10 +75,16 @@ function appendCaller(connection: Connection, schema: Sql): Database["callAppend
       const statement = sql`select where ${name}(${values})`;
       return (await send(client, schema, { opening: limited(callMs), statement }))?.length === 1;
     };
-    return connection.use(append).catch((error: unknown) => {
+    return connection.use(append).catch(async (error: unknown) => {
+      if (!isOnTrial || !(error instanceof DatabaseFailure)) throw error;
       // A failed trial has destroyed its connection before the batch was sent. The next one uses statements.
-      if (isOnTrial) return connection.use(append);
-      throw error;
+      const isAppended = await connection.use(append);
+      server.warn(
+        `A trial function call to PostgreSQL at ${server.address} failed`,
+        error.why,
+        "Commits take two round trips until the master reconnects. If this recurs, check any tracer in the master, and the version of `pg`.",
+      );
+      return isAppended;
     });
   };
 }
@@ -103,7 +111,7 @@ class Server {
   #accepted: Login<PostgresPlace>;
   /** New credentials that the server did not accept yet. They are tried last, so that they do not fail every login. */
   #premature: Login<PostgresPlace> | undefined;
-  #warned: { readonly message: string; readonly at: number } | undefined;
+  #warned: { readonly warning: EngineWarning; readonly at: number } | undefined;
 
   constructor(logins: Logins<PostgresPlace>, clock: Clock) {
     this.address = logins.first.place.address;
@@ -132,16 +140,15 @@ class Server {
     });
   }
 
-  warned(message: string): void {
-    this.#warned = { message: message.slice(0, warningCharsMax), at: systemClock.now() };
+  warn(what: string, why: string, todo: string): void {
+    const text = `${what}: ${why.slice(0, warningCharsMax).replace(/\.$/, "")}.`;
+    const warning = { kind: "file_full", topic: "server_warning", text, todo } as const;
+    this.#warned = { warning, at: systemClock.now() };
   }
 
   get warnings(): EngineWarning[] {
     const last = this.#warned;
-    if (!last || systemClock.now() - last.at >= warnMs) return [];
-    const text = `PostgreSQL at ${this.address} warns: ${last.message.replace(/\.$/, "")}.`;
-    const todo = "Skein's writes still succeed. See the server's log for details.";
-    return [{ kind: "file_full", topic: "server_warning", text, todo }];
+    return last && systemClock.now() - last.at < warnMs ? [last.warning] : [];
   }
 }
 
@@ -222,7 +229,7 @@ class Connection {
       // A cancelled wait for a synchronous standby reports success, with only a warning. That has no code of its
       // own, and its message may be translated. A warning that does not name its source file could be that one.
       if (file === undefined || file === "syncrep.c") this.#unreplicated = message;
-      else this.#server.warned(message);
+      else this.#server.warn(`PostgreSQL at ${this.#server.address} warns`, message, ifServerWarns);
     });
     client.on("error", () => {
       if (this.#client === client) this.#destroy();

@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import type { Client, CustomTypesConfig } from "pg";
 import type { Security } from "./database.ts";
-import { DatabaseFailure } from "./errors.ts";
+import { DatabaseFailure, failureKindOf } from "./errors.ts";
 import type { AuthMethod, Endpoint, PostgresPlace } from "./url.ts";
 
 export interface Dialed {
@@ -15,7 +15,7 @@ export interface Dialed {
 export interface DialOptions {
   /** Destroys the connection, also long after it was opened. */
   readonly signal: AbortSignal;
-  /** Called whenever the server responds to a login with an error. */
+  /** Called whenever the server refuses a login, but not if it is merely starting or has no free connection. */
   readonly onRefusal: () => void;
 }
 
@@ -83,7 +83,7 @@ async function attempt(place: Target, hasTls: boolean, { signal, onRefusal }: Di
     return { client, security: securityOf(place, hasTls) };
   } catch (error) {
     destroy();
-    if (error instanceof pg.DatabaseError) onRefusal();
+    if (error instanceof pg.DatabaseError && failureKindOf(error) === "refused") onRefusal();
     throw error;
   }
 }

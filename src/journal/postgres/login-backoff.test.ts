@@ -13,7 +13,7 @@ function serverWith(error: Error, refusals = 1) {
     backoff.run({ password }, async (onRefusal) => {
       if (password === "right") return "connected";
       for (let count = 0; count < refusals; count++) {
-        onRefusal();
+        if (error === refusal) onRefusal();
         failedAt.push(clock.now());
       }
       throw error;
@@ -44,11 +44,14 @@ test("a call during the wait gets the refusal, and changed credentials end the w
   expect(await logIn("right")).toBe("connected");
 });
 
-test("a server that is down causes no wait", async () => {
-  const { failedAt, poll } = serverWith(new Error("connect ECONNREFUSED"));
-  await poll(10);
-  expect(failedAt).toHaveLength(30);
-});
+test.for(["ECONNREFUSED", "53300", "57P03", "ERR_TLS_CERT_ALTNAME_INVALID"])(
+  "%s is not a refused login, and causes no wait",
+  async (code) => {
+    const { failedAt, poll } = serverWith(Object.assign(new Error(code), { code }));
+    await poll(10);
+    expect(failedAt).toHaveLength(30);
+  },
+);
 
 test("a login that hangs delays the next one by only a second", async () => {
   const { clock, backoff, logIn } = serverWith(refusal);

@@ -57,11 +57,12 @@ export class LoginBackoff {
     try {
       return await logIn(() => refusals++);
     } catch (error) {
-      if (failureKindOf(error) === "refused") {
+      // A failed check of the server's certificate has sent no login, and may end with a failover.
+      if (refusals > 0 && failureKindOf(error) === "refused") {
         const pauseMs = wait
           ? Math.min(wait.pauseMs * pauses.factor, pauses.maxMs)
           : pauses.firstMs;
-        const until = Math.max(this.#clock.now() + pauseMs, this.#count(Math.max(1, refusals)));
+        const until = Math.max(this.#clock.now() + pauseMs, this.#count(refusals));
         this.#wait = { credentials, error, pauseMs, until };
       }
       throw error;

@@ -77,16 +77,30 @@ test.for([
   ["verify-full", "ssl=false", "disable"],
   ["verify-full", "ssl=no-verify", "require"],
   ["unknown", "sslmode=require", "require"],
+  ["true", "", "prefer"],
 ])("PGSSLMODE=%s and the parameters %j give %s", ([PGSSLMODE, query, mode]) => {
   expect(parsePostgresUrl(`${base}?${query}`, { PGSSLMODE }).sslMode).toBe(mode);
 });
 
-test("PGSSLMODE cannot turn off the check of a given root certificate, and must be a mode", () => {
+test("PGSSLMODE cannot turn off the check of a given root certificate", () => {
   const env = { PGSSLMODE: "no-verify", SKEIN_JOURNAL_CA: "-----BEGIN CERTIFICATE-----" };
   expect(parsePostgresUrl(base, env).sslMode).toBe("verify-ca");
-  expect(() => parsePostgresUrl(base, { PGSSLMODE: "verify_full" })).toThrow(
-    /PGSSLMODE.*Use disable/,
-  );
+});
+
+test("PGSSLROOTCERT is read only if PGSSLMODE asks for a check, and no other root is given", () => {
+  const env = { PGSSLMODE: "verify-ca", PGSSLROOTCERT: import.meta.filename };
+  // This file contains the first line of a certificate.
+  const tls = { ca: expect.stringContaining("PGSSLROOTCERT") };
+  expect(parsePostgresUrl(base, env)).toMatchObject({ sslMode: "verify-ca", tls });
+  const SKEIN_JOURNAL_CA = "-----BEGIN CERTIFICATE-----";
+  expect(parsePostgresUrl(base, { ...env, SKEIN_JOURNAL_CA }).tls.ca).toBe(SKEIN_JOURNAL_CA);
+  const unused = [
+    parsePostgresUrl(`${base}?sslmode=verify-full`, env),
+    parsePostgresUrl(`${base}?sslrootcert=system`, env),
+    parsePostgresUrl(base, { ...env, PGSSLMODE: "require" }),
+    parsePostgresUrl(base, { ...env, PGSSLROOTCERT: "system" }),
+  ];
+  for (const place of unused) expect(place.tls.ca).toBeUndefined();
 });
 
 test.for<[string, RegExp]>([

@@ -205,18 +205,19 @@ function protection(given: Given, env: Environment) {
   }
   const hasSystemRoots = query.get("sslrootcert") === "system";
   const key = read("sslkey");
+  const { mode: named, rootFile } = requestedMode(given, env);
   const ca =
     // Some platforms have no line breaks in their variables.
     (env["SKEIN_JOURNAL_CA"]?.replaceAll("\\n", "\n") || undefined) ??
     read("SKEIN_JOURNAL_CA_FILE", env["SKEIN_JOURNAL_CA_FILE"]) ??
     (hasSystemRoots ? undefined : read("sslrootcert")) ??
     // To Prisma, `sslcert` names the root certificate.
-    (key === undefined ? read("sslcert") : undefined);
+    (key === undefined ? read("sslcert") : undefined) ??
+    (hasSystemRoots || rootFile === "system" ? undefined : read("PGSSLROOTCERT", rootFile));
   if (ca?.includes("-----BEGIN CERTIFICATE-----") === false) {
     const todo = "Put the PEM text in SKEIN_JOURNAL_CA, or its path in SKEIN_JOURNAL_CA_FILE";
     throw unusable(address, "the root certificate is not in PEM format", todo);
   }
-  const named = requestedMode(given, env);
   let sslMode: PostgresPlace["sslMode"] = named === "no-verify" ? "require" : named;
   // A given root certificate must be used, so the connection never falls back to plain text.
   if (ca !== undefined && /allow|prefer|require/.test(named)) sslMode = "verify-ca";
@@ -231,15 +232,22 @@ function protection(given: Given, env: Environment) {
   return { sslMode, bindsChannel: binding === "require", tls };
 }
 
-/** The URL's mode overrides PGSSLMODE, which can only strengthen the default. */
-function requestedMode(given: Given, env: Environment): (typeof modeNames)[number] {
+interface RequestedMode {
+  readonly mode: (typeof modeNames)[number];
+  /** PGSSLROOTCERT, if PGSSLMODE has asked for the check that needs it. */
+  readonly rootFile?: string | undefined;
+}
+
+/** The URL's mode overrides PGSSLMODE, which can only strengthen the default. Like node-postgres, this ignores an unknown one. */
+function requestedMode(given: Given, env: Environment): RequestedMode {
   const isRequired = choice(given, "requiressl", ["0", "1"]) === "1";
   const ssl = isRequired ? "1" : choice(given, "ssl", ["true", "1", "false", "0", ...modeNames]);
   const named = choice(given, "sslmode", modeNames) ?? modeNames.find((mode) => mode === ssl);
-  if (named) return named;
-  if (ssl === "false" || ssl === "0") return "disable";
-  const variables = new Map([["PGSSLMODE", env["PGSSLMODE"] || "prefer"]]);
-  const mode = choice({ ...given, query: variables }, "PGSSLMODE", modeNames);
-  if (mode === "verify-ca" || mode === "verify-full") return mode;
-  return ssl !== undefined || mode === "require" || mode === "no-verify" ? "require" : "prefer";
+  if (named) return { mode: named };
+  if (ssl === "false" || ssl === "0") return { mode: "disable" };
+  const mode = env["PGSSLMODE"];
+  if (mode === "verify-ca" || mode === "verify-full")
+    return { mode, rootFile: env["PGSSLROOTCERT"] };
+  const needsTls = ssl !== undefined || mode === "require" || mode === "no-verify";
+  return { mode: needsTls ? "require" : "prefer" };
 }

@@ -257,10 +257,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
   test.for<[string, (query: Query, client: Client, clock: HandClock) => void]>([
     ["throws", () => expect.unreachable()],
     ["sends the query's text instead", (query) => Reflect.deleteProperty(query, "submit")],
-    [
-      "never responds",
-      (query, _, clock) => Reflect.set(query, "submit", () => clock.pass(5_000)),
-    ],
+    ["never responds", (query, _, clock) => Reflect.set(query, "submit", () => clock.pass(5_000))],
   ])("if the driver %s at a function call, appends succeed as statements", async ([, change]) => {
     using relay = await appendRelay(postgres.port);
     const { journal, clock } = await opened({ port: relay.port });
@@ -270,6 +267,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     relay.sent.length = 0;
     expect(await journal.append(1, nextBatch(journal, head))).toEqual({ kind: "appended" });
     expect(relay.sent.join("")).toBe("Qdc");
+    expect(journal.warnings).toMatchObject([{ text: expect.stringContaining("function call") }]);
   });
 
   test.for([
