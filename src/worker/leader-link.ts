@@ -43,7 +43,7 @@ export class LeaderLink implements AsyncDisposable {
       clock: systemClock,
       onMessages: (session, messages) => whenReady(() => this.#receive(session, messages)),
       onOlderCopy: (reason) => {
-        if (this.leader !== undefined) return false;
+        if (this.#agent?.hasLeader) return false;
         options.onOlderCopy(reason);
         return true;
       },

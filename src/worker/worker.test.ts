@@ -99,6 +99,16 @@ const ends = (): string[] => endsIn(master.ofKind("report"));
 const recordAll = (): void =>
   tell({ kind: "recorded", term, n: Math.max(...master.ofKind("report").map(({ n }) => n)) });
 
+test("a worker starts anew at once if an older copy has replaced its silent leader", async () => {
+  master.greet = () => [master.welcome({ suspectAfterMs: 1_000 }), { kind: "lead", term }];
+  master.answer = () => {};
+  await using _worker = await start();
+  await master.until(() => master.ofKind("register").length > 0);
+  master.greet = () => [{ kind: "refuse", code: "older_copy", message: "It was restored." }];
+  const incarnations = () => new Set(master.ofKind("hello").map((one) => one.incarnation)).size;
+  await expect.poll(incarnations, { timeout: 15_000 }).toBeGreaterThan(1);
+}, 30_000);
+
 test("a worker that follows another leader disconnects from one that still assigns it tasks", async () => {
   await using other = await FakeMaster.start();
   other.greet = () => [other.welcome(), { kind: "lead", term: 2 }];

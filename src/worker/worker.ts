@@ -338,7 +338,7 @@ class WorkerProcess implements Life {
       onReload: ({ app: name, version }) => this.#o.onReload?.({ name, version }),
       onFailure: this.#o.onAppFailure,
       onProcessExit: () => this.agent.appProcessExited(),
-      hasLeader: () => this.agent.leader !== undefined,
+      hasLeader: () => this.agent.hasLeader,
       onVersion: () => this.#link.renew("its app has a new version"),
     });
   }

@@ -85,7 +85,7 @@ export async function carry(
 
 /** Asks exactly this address, on a connection of its own. A client would fail over to another master. */
 function senderTo(address: string, { token, dialer }: Cluster, { signal }: Io) {
-  const transport = httpTransportBy(dialer);
+  const transport = httpTransportBy(dialer.limitedTo(silenceMs));
   return async (route: "version" | "probe", body?: string) => {
     const [method, path] = addresses[route];
     const url = new URL(path, address).href;

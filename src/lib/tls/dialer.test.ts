@@ -37,6 +37,13 @@ async function say(dialer: Dialer, url: URL): Promise<string> {
   return text((await dialer.dial(url)).end("token"));
 }
 
+test("a dialer with a shorter limit gives up on a frozen process by then", async () => {
+  const url = await listen(createTcpServer((socket) => socket.on("error", () => {}).resume()));
+  await expect(new Dialer({ pin }).limitedTo(500).dial(url)).rejects.toMatchObject({
+    message: "no response within 0.5 s on an open connection",
+  });
+});
+
 test("a certificate is signed by its own key, has the fixed name, and is valid from 1970 to 2049", () => {
   const certificate = new X509Certificate(certificateFor(key));
   expect(certificate.verify(certificate.publicKey)).toBe(true);

@@ -28,6 +28,7 @@ export class Dialer {
   database?: DatabaseBinding | undefined;
   #trusted: Trusted;
   #tls: Promise<TlsDialer> | undefined;
+  #limitMs: number | undefined;
 
   constructor(trusted: Trusted = {}, database?: DatabaseBinding) {
     this.database = database;
@@ -39,6 +40,14 @@ export class Dialer {
     return { pin: this.#trusted.pin, certificateFile: this.#trusted.certificateFile };
   }
 
+  /** Returns a copy that waits less than `dialMs`, for a caller that will not dial the same address again at once. */
+  limitedTo(ms: number): Dialer {
+    const copy = new Dialer(this.#trusted, this.database);
+    copy.#tls = this.#tls;
+    copy.#limitMs = ms;
+    return copy;
+  }
+
   /** Applies to the connections that open from now on. */
   trust(trusted: Trusted): void {
     this.#trusted = trusted;
@@ -47,7 +56,7 @@ export class Dialer {
 
   /** @throws DialRefused if the other side must not get the token; otherwise the socket's own error */
   async dial(target: Target, signal?: AbortSignal, isBackground = false): Promise<Socket> {
-    const endpoint = { ...endpointOf(target, signal), isBackground };
+    const endpoint = { ...endpointOf(target, signal), limitMs: this.#limitMs, isBackground };
     const trusted = this.#trusted;
     if (!isSecure(target) && trusted.pin === undefined) return dialPlain(endpoint);
     // TLS is loaded on demand, so that a command on a cluster without it starts no slower.

@@ -8,6 +8,8 @@ export interface Endpoint {
   /** Host and port, for messages. */
   readonly name: string;
   readonly signal: AbortSignal | undefined;
+  /** Replaces `dialMs`. */
+  readonly limitMs?: number | undefined;
   /** The dial does not keep the process alive. */
   readonly isBackground?: boolean;
 }
@@ -82,7 +84,7 @@ export function unmocked<S extends Socket>(open: () => S): S {
 export function whenConnected<S extends Socket>(
   socket: S,
   event: "connect" | "secureConnect",
-  { signal, isBackground }: Endpoint,
+  { signal, limitMs = dialMs, isBackground }: Endpoint,
 ): Promise<S> {
   return new Promise((resolve, reject) => {
     const lastLooks: NodeJS.Immediate[] = [];
@@ -91,7 +93,7 @@ export function whenConnected<S extends Socket>(
       setTimeout(() => lastLooks.push(setImmediate(look)), ms).unref();
     const timers = [
       after(acceptMs, () => socket.connecting && socket.destroy(silenceError(acceptMs, false))),
-      after(dialMs, () => socket.destroy(silenceError(dialMs, true))),
+      after(limitMs, () => socket.destroy(silenceError(limitMs, !socket.connecting))),
     ];
     if (isBackground) socket.unref();
     const abort = () => {

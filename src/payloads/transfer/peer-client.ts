@@ -128,7 +128,8 @@ export class PeerClient implements Disposable {
       if (this.#pools.size < poolsMax) break;
       if (!pool.isBusy && this.#pools.delete(old)) pool.destroy();
     }
-    const pool = new HttpPool(master ? this.#masters : new Dialer({ pin }), { idleMs });
+    const dialer = master ? this.#masters : new Dialer({ pin }).limitedTo(limits.peerSilentMs);
+    const pool = new HttpPool(dialer, { idleMs });
     this.#pools.set(key, pool);
     return pool;
   }

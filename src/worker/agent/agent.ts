@@ -107,7 +107,7 @@ export class Agent {
         // A hosted worker has no disk, so all of its outcomes exist only here.
         keepsResults: this.#reports.namesPayloads || info.hosted !== undefined,
         keepsBlobs: ports.blobs?.delaysDrain ?? false,
-        hasLeader: this.#leader !== undefined && !ports.isSilent?.(this.#leader),
+        hasLeader: this.hasLeader,
         hasReplicas: this.#attempts.replicas.count > 0,
         owesFollowUps: ports.stepping?.owesFollowUps ?? false,
         isAppStopping: ports.stepping?.isAppStopping ?? false,
@@ -164,9 +164,11 @@ export class Agent {
     this.#leaving.check();
   }
 
-  /** Call this when the result of `AgentPorts.isSilent` has changed. A drain does not wait for a silent leader. */
+  /** Call this when the result of `AgentPorts.isSilent` has changed. */
   silenceChanged(): void {
-    if (!this.#ended) this.#leaving.check();
+    if (this.#ended) return;
+    this.#ports.blobs?.setLeaderSilent(this.#leader !== undefined && !this.hasLeader);
+    this.#leaving.check();
   }
 
   /** Handles the messages of one frame, in order. */
@@ -454,6 +456,11 @@ export class Agent {
   /** The session whose orders the agent obeys. */
   get leader(): SessionNumber | undefined {
     return this.#leader;
+  }
+
+  /** A silent leader does not count, although its session is still open. */
+  get hasLeader(): boolean {
+    return this.#leader !== undefined && !this.#ports.isSilent?.(this.#leader);
   }
 
   /** Sends the load soon, because a part of it has changed. */

@@ -153,6 +153,18 @@ describe("fetching", () => {
     expect(world.transfers.size).toBe(0);
   });
 
+  test("the time in which the leader is silent does not count either", () => {
+    const { world, blobs, done } = following();
+    blobs.need(blob(1), undefined, done);
+    blobs.setLeaderSilent(true);
+    world.pass(14);
+    blobs.setLeaderSilent(false);
+    world.pass(9);
+    expect(done).not.toHaveBeenCalled();
+    world.pass(1);
+    expect(done.mock.calls).toEqual([[{ kind: "away" }]]);
+  });
+
   test("an input waits for room for all of it, and running transfers keep theirs (B7)", () => {
     const { world, blobs, free, done } = following({ found: [blob(1)], bytesMax: 150 });
     blobs.need(blob(2), undefined, () => {});

@@ -64,6 +64,7 @@ export class Blobs {
   #lastClaim = 0;
   #traffic = { sentBytes: 0, receivedBytes: 0 };
   #hasVerdict = false;
+  #isLeaderSilent = false;
   /** What the last leader said. It holds while there is none. */
   #isOn: boolean | undefined;
   #isRelieved = false;
@@ -118,8 +119,15 @@ export class Blobs {
     this.fetches.seekAgain();
   }
 
+  /** A silent leader names no peers, so no transfer is given up meanwhile (B10). */
+  setLeaderSilent(isSilent: boolean): void {
+    if (this.#isLeaderSilent && !isSilent) this.fetches.seekAgain();
+    this.#isLeaderSilent = isSilent;
+  }
+
   end(): void {
     this.#session = undefined;
+    this.#isLeaderSilent = false;
     this.#seen = 0;
     this.#hasVerdict = false;
     this.#lastStock = "";
@@ -297,7 +305,7 @@ export class Blobs {
   tick({ disk, transfers, ...traffic }: Reading): void {
     this.#traffic = traffic;
     this.#disk = disk;
-    this.fetches.tick(transfers, this.#hasVerdict);
+    this.fetches.tick(transfers, this.#hasVerdict && !this.#isLeaderSilent);
     this.#makeRoom();
     this.#sayStock();
   }

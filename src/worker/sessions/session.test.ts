@@ -233,11 +233,21 @@ test("a silent session stays until its replacement is welcomed, which may take 2
   await using master = await FakeMaster.start();
   const { side, clock, old, next } = await silenced(master);
   clock.pass(19_500);
+  await master.until(() => master.ofKind("hello").length === 3);
   expect([side.closed, side.sessions.isCutOff]).toEqual([[], true]);
   master.send(next, master.welcome(), { kind: "lead", term: 1 });
   await once(old, "close");
   expect([side.closed, side.last, side.sessions.isCutOff]).toEqual([[1], 2, false]);
-  expect(master.sockets).toHaveLength(2);
+  expect(master.sockets).toHaveLength(3);
+});
+
+test("if the network swallows the replacement, another dial comes before the worker is lost", async () => {
+  await using master = await FakeMaster.start();
+  const { side, clock } = await silenced(master);
+  master.greet = () => [master.welcome(), { kind: "lead", term: 1 }];
+  clock.pass(8_500);
+  await expect.poll(() => side.last, { timeout: 4_000 }).toBe(3);
+  expect(side.closed).toEqual([1]);
 });
 
 test("a silent session sends nothing until it recovers, and its replacement is then dropped", async () => {

@@ -69,9 +69,11 @@ interface Master {
   isIsolated: boolean;
   session: SessionNumber;
   connection: MasterConnection | undefined;
-  /** The connections that await their welcome. Only an address behind a router has several. */
+  /** The connections that await their welcome. There are several only after a silent one. */
   readonly dials: Map<SessionNumber, MasterConnection>;
   lastDial: SessionNumber;
+  /** No second dial has joined a silent one since the session was last open. */
+  hasSpareDial: boolean;
   /** How often the session has recently fallen silent and recovered, and when it last did. */
   falseAlarms: number;
   recoveredAt: number;
@@ -276,6 +278,7 @@ export class MasterConnections {
       connection: undefined,
       dials: new Map(),
       lastDial: 0,
+      hasSpareDial: false,
       falseAlarms: 0,
       recoveredAt: -Infinity,
       welcome: undefined,
@@ -387,7 +390,19 @@ export class MasterConnections {
   #dialIsSilent(master: Master, session: SessionNumber): void {
     if (session !== master.lastDial) return;
     if (isBehindRouter(master)) this.#dialLater(master);
+    else this.#dialBeforeLoss(master, session);
     this.#setFailed(master, true);
+  }
+
+  /** If the network has swallowed the dial, this worker would be lost before it times out. So one more joins it. */
+  #dialBeforeLoss(master: Master, silent: SessionNumber): void {
+    if (!master.hasSpareDial || !master.welcome) return;
+    master.cancelWait();
+    master.cancelWait = this.#o.clock.after((master.welcome.lostAfterMs / 3) * upperHalf(), () => {
+      if (!master.dials.has(silent)) return;
+      master.hasSpareDial = false;
+      this.#dial(master);
+    });
   }
 
   #welcomed(
@@ -560,6 +575,7 @@ function setOpen(master: Master): void {
   master.state = "open";
   master.refused = undefined;
   master.hasFailed = master.isIsolated;
+  master.hasSpareDial = true;
   master.cancelWait();
   closeDials(master, "another connection has responded");
 }
