@@ -53,7 +53,10 @@ export function jsonLine(bytes: Buffer, claim: MemoryClaim): string {
       hint: "To store it as a file, use a different Content-Type.",
     });
   }
-  parseJson(Buffer.from(text), claim);
+  // The text itself is kept, so long numbers need no second parse.
+  claim.holdJson(text, () => false);
+  parseJson(Buffer.from(text));
+  claim.releaseJson();
   const bad = filesIn(bytes).find(({ name }) => !isFileName(name));
   if (bad) {
     throw new SkeinError("invalid", `${JSON.stringify(bad.name)} is not a valid file name.`, {

@@ -37,6 +37,7 @@ test.each([
   ["POST", "/v1/tasks/order/jobs/1/events/paid", `{"value":${objects(150_000)}}`],
   ["PUT", "/v1/schedules/s", `{"everyMs":9000,"task":"order","inputs":[${objects(150_000)}]}`],
   ["PUT", "/v1/data/big", objects(150_000)],
+  ["POST", "/v1/jobs", `{"spec":{},"inputs":[${objects(150_000)}]}`],
 ])(
   "%s %s refuses JSON that would not fit the heap, without parsing it (%#)",
   async (method, path, body) => {
@@ -52,6 +53,11 @@ test("each job of a large enqueue only has to fit alone, and keeps its digits", 
   const [created, refused] = [{ created: true }, { problem: { code: "too_large" } }];
   expect(json["items"]).toMatchObject([created, refused, created, created]);
   expect(Buffer.from((await world.archive.inputs(3, 0, 1)).bytes).toString()).toBe(`${long}\n`);
+});
+
+test("a named value is parsed only once, so a long number does not double its estimate", async () => {
+  const body = `[12345678901234567890,${objects(80_000)}]`;
+  expect((await world.call("PUT", "/v1/data/big", { body })).json["code"]).toBeUndefined();
 });
 
 test("a large enqueue with a syntax error in one job creates none", async () => {

@@ -56,10 +56,15 @@ export class MemoryClaim {
     this.#parsedBytes = bytes;
   }
 
-  release(): void {
-    this.#all.bodyBytes -= this.#bodyBytes;
+  releaseJson(): void {
     this.#all.parsedBytes -= this.#parsedBytes;
-    this.#bodyBytes = this.#parsedBytes = 0;
+    this.#parsedBytes = 0;
+  }
+
+  release(): void {
+    this.releaseJson();
+    this.#all.bodyBytes -= this.#bodyBytes;
+    this.#bodyBytes = 0;
   }
 }
 

@@ -20,6 +20,7 @@ import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { sharedNeeds } from "../../../protocol/sharing.ts";
 import { splitSpec } from "../../../protocol/own-fields.ts";
 import { ownOptionNames } from "../../../protocol/model/job-fields.ts";
+import type { MemoryClaim } from "../http/request-memory.ts";
 import { isObject, parseBody, parseJson } from "../http/validation.ts";
 import { namedSpecSchema } from "../../../protocol/apps/given-options.ts";
 import { computeNeeds, hashLayers } from "./environment.ts";
@@ -63,8 +64,14 @@ const commonsMax = 1_024;
  */
 const commons = new Map<string, Common>();
 
-export function readSubmit(bytes: Uint8Array, isLines: boolean, by: string): SubmitBody {
-  const { head, lines } = isLines ? fromLines(bytes) : fromJson(bytes);
+/** Only a body of at most 1 MiB may go without a claim. */
+export function readSubmit(
+  bytes: Uint8Array,
+  isLines: boolean,
+  by: string,
+  claim?: MemoryClaim,
+): SubmitBody {
+  const { head, lines } = isLines ? fromLines(bytes, claim) : fromJson(bytes, claim);
   return toSubmitBody(head, lines, by);
 }
 
@@ -96,16 +103,16 @@ function withLines(head: SubmitHead, lines: Uint8Array): SubmitBody {
   return body;
 }
 
-function fromLines(bytes: Uint8Array) {
+function fromLines(bytes: Uint8Array, claim: MemoryClaim | undefined) {
   const end = bytes.indexOf(newline);
   const line = end < 0 ? bytes : bytes.subarray(0, end);
   const lines = end < 0 ? new Uint8Array(0) : bytes.subarray(end + 1);
-  return { head: parseJson(line), lines };
+  return { head: parseJson(line, claim), lines };
 }
 
 /** Converts an array of inputs to lines, so that later code handles only one format. */
-function fromJson(bytes: Uint8Array) {
-  const body = parseJson(bytes);
+function fromJson(bytes: Uint8Array, claim: MemoryClaim | undefined) {
+  const body = parseJson(bytes, claim);
   if (!isObject(body)) {
     throw new SkeinError("invalid", "The body must be a JSON object with a spec.");
   }

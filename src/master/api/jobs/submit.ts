@@ -62,7 +62,10 @@ export type AcceptedJob = Accepted<Submitted>;
 export async function handleSubmit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
   const { bearer, bytes, request, query, reply } = call;
   const { "content-type": type, "idempotency-key": idempotencyKey, traceparent } = request.headers;
-  const { head, lines } = readSubmit(bytes, type?.includes("ndjson") ?? false, bearer.name);
+  const isLines = type?.includes("ndjson") ?? false;
+  const { head, lines } = readSubmit(bytes, isLines, bearer.name, call.claim);
+  // The inputs are lines again, and the request may wait for a long time.
+  call.claim.releaseJson();
   const { wait: ms = 0, ifClientGone, step } = query;
   const submission = {
     head,
