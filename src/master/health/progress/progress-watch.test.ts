@@ -250,6 +250,15 @@ describe("other stalls", () => {
     expect(cluster.run(20)).toEqual(["warn"]);
   });
 
+  test("its timeouts.run starts again after a short sleep", () => {
+    const { cluster, one } = shop();
+    const job = one("send", { timeouts: { runMs: 600_000 } });
+    cluster.run(500);
+    expect(cluster.record(job, { type: "sleep", name: "nap", ms: 0 }).ok).toBe(true);
+    expect(cluster.run(650)).toEqual([]);
+    expect(cluster.run(20)).toEqual(["warn"]);
+  });
+
   test("a slow task gets several times its usual duration", () => {
     const cluster = new ProgressCluster();
     cluster.host();

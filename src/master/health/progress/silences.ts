@@ -27,7 +27,7 @@ export interface AttemptSignals {
 
 export interface Silence {
   attempt: number;
-  /** For how long the current attempt has been seen, and for how much of that it was not queued. */
+  /** For how long the current attempt has been seen, and for how much of that its run timeout can have counted. */
   assignedMs: number;
   attemptMs: number;
   /** For how long it has run without progress, and how many attempts in a row have made none. */
@@ -39,6 +39,8 @@ export interface Silence {
   awaitedAgeMs: number;
   /** Changes with each recorded step or checkpoint, and with the outcome of a task that is still being stopped. */
   recorded: string;
+  /** Changes when a wait ends. The run timeout may then start again (Q5). */
+  lastEnd: number;
   activeAt: number | undefined;
   look: number;
 }
@@ -135,6 +137,7 @@ export class Silences {
     const attempt = attemptOf(job.tasks, task);
     const recorded = recordedBy(job, task);
     const activeAt = this.#signals.activeAt(worker.number, job.number, task);
+    const lastEnd = stepsOf(job, task)?.lastEnd ?? 0;
     const silence = this.#silenceOf(job.number, task);
     const isNew = silence.attempt === 0;
     const isReplaced = silence.attempt !== attempt;
@@ -143,7 +146,8 @@ export class Silences {
       Object.assign(silence, { attempt, assignedMs: 0, attemptMs: 0, awaited: [] });
     } else {
       silence.assignedMs += passedMs;
-      silence.attemptMs = isQueued ? 0 : silence.attemptMs + passedMs;
+      silence.attemptMs =
+        isQueued || lastEnd !== silence.lastEnd ? 0 : silence.attemptMs + passedMs;
     }
     const startsOver = isReplaced && silence.attempts <= freshAttemptsMax;
     silence.ms = startsOver || isQueued ? 0 : silence.ms + passedMs;
@@ -152,7 +156,7 @@ export class Silences {
       (activeAt !== undefined && activeAt !== silence.activeAt) ||
       silence.awaited.some((number) => state.jobs.peek(number)?.ended !== "");
     if (hasProgressed) reset(silence);
-    Object.assign(silence, { recorded, activeAt, look: this.#looks });
+    Object.assign(silence, { recorded, lastEnd, activeAt, look: this.#looks });
     const awaited = firstFew(this.#awaitedBy(job, task));
     silence.awaitedAgeMs = awaited.length > 0 ? 0 : silence.awaitedAgeMs + passedMs;
     // A wait that has timed out may be repeated, and otherwise the attempt needs time to continue.
@@ -187,7 +191,7 @@ export function firstFew<T>(items: Iterable<T>, fits: (item: T) => boolean = () 
 
 function newSilence(): Silence {
   const times = { assignedMs: 0, attemptMs: 0, ms: 0, awaitedAgeMs: 0 };
-  const signs = { recorded: "", activeAt: undefined, hasProgressed: false };
+  const signs = { recorded: "", lastEnd: 0, activeAt: undefined, hasProgressed: false };
   return { attempt: 0, attempts: 0, awaited: [], look: 0, ...times, ...signs };
 }
 

@@ -38,6 +38,8 @@ export interface RunnerAttempt {
   readonly pass?: AttemptPass | undefined;
   /** When the task's own code began, by performance.now(). */
   startedAt: number;
+  /** When its timeouts last started again, after a short sleep. */
+  wokenAt?: number;
   /** Set once the worker has asked to abort the attempt. */
   abort: SlotAbort | undefined;
   /** Its code has read `ctx.signal`, or has used something else that an abort ends (interruption.ts). */
@@ -201,6 +203,7 @@ export function suspendTimeouts(host: AttemptHost, attempt: RunnerAttempt): () =
   return () => {
     resume();
     if (!host.isRunning(attempt)) return;
+    attempt.wokenAt = performance.now();
     host.outbox.send({ kind: "question", id: 0, seq: attempt.seq, question: { kind: "woken" } });
   };
 }

@@ -85,8 +85,8 @@ export function beginSteps(
 }
 
 /** Lingering counts as run time, so an attempt that only waits must be suspended well before its timeout. */
-function lingerMsOf({ job, startedAt }: RunnerAttempt): number {
-  const leftMs = job.runMs ? startedAt + job.runMs - performance.now() : Infinity;
+function lingerMsOf({ job, startedAt, wokenAt = startedAt }: RunnerAttempt): number {
+  const leftMs = job.runMs ? wokenAt + job.runMs - performance.now() : Infinity;
   return Math.max(0, Math.min(limits.stepLingerMs, leftMs / 2));
 }
 
