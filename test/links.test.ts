@@ -1,6 +1,7 @@
 // Producers and attempts use links against the real API, through a relay that damages them.
 
 import { once } from "node:events";
+import { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Agent, getGlobalDispatcher, interceptors, Pool, setGlobalDispatcher } from "undici";
 import type { Dispatcher } from "undici";
@@ -250,6 +251,31 @@ test("closing one client fails only its own requests on the link", async () => {
   expect([(await poll).records.length, relay.seen.upgrades]).toEqual([1, 1]);
 });
 
+test("closing the last client leaves a producer its link", async () => {
+  const jobs = await linked(createProducer(place));
+  const { transport, close } = nodeTransport(new Dialer());
+  const client = createClient({ masters: [place.url], token: place.token, transport });
+  await namedJobsOf(client).enqueue("echo");
+  close();
+  await jobs.enqueue("echo");
+  expect([overHttp, relay.seen.upgrades]).toEqual([0, 1]);
+});
+
+test("revoking the token that opened a link fails only the calls with that token", async () => {
+  const revoked = await linked(createProducer(place));
+  const { text: token } = await holder(world, "producer", "api");
+  const other = createProducer({ ...place, token });
+  const { jobId } = await other.enqueue("echo", 1, { id: "a" });
+  const result = other.job("echo", "a").result();
+  await expect.poll(waitedFor, waiting).toBe(1);
+  await endName(world, "web");
+  await expect(revoked.enqueue("echo")).rejects.toMatchObject({ code: "unauthorized" });
+  await succeed(world, jobId);
+  expect(await result).toBe(1);
+  await linked(other);
+  await expect(revoked.enqueue("echo")).rejects.toMatchObject({ code: "unauthorized" });
+});
+
 test("an attempt skips its first read only just after a fresh order", async () => {
   const { jobId } = await createProducer(place).enqueue("echo");
   const token = (await running(world, jobId)).headers["authorization"]?.split(" ")[1] ?? "";
@@ -400,6 +426,37 @@ test("a paused master costs one connection, and its link stays in use", async ()
   expect([created().length, relay.seen.connections, overHttp]).toEqual([20, connections + 1, 0]);
 });
 
+test.for(Object.entries(senders))(
+  "a call of %s outlasts a link that dies while its dials back off",
+  async ([, create]) => {
+    const jobs = await linked(create());
+    vi.spyOn(Math, "random").mockReturnValue(0.99);
+    const [{ connections }, resume] = [relay.seen, relay.pause()];
+    const slow = jobs.enqueue("echo");
+    await expect.poll(() => relay.seen.connections, waiting).toBe(connections + 1);
+    resume();
+    await slow;
+    relay.silenceAll();
+    await jobs.enqueue("echo", 1, { id: "n0", callTimeout: "3s" });
+    expect([created(), overHttp]).toEqual([upTo(1), 0]);
+  },
+);
+
+test.for(Object.entries(senders))(
+  "%s gives up an unanswered connect that no call needs, which would delay the exit",
+  async ([, create]) => {
+    await create().enqueue("echo");
+    const connect = vi.spyOn(Socket.prototype, "connect");
+    const socket = await new Promise<Socket>((resolve) => {
+      connect.mockImplementation(function (this: Socket) {
+        resolve(Object.assign(this, { connecting: true }));
+        return this;
+      });
+    });
+    await expect.poll(() => socket.errored?.message, waiting).toMatch(/aborted|no longer needed/);
+  },
+);
+
 test("behind a router, a call outlasts a dead link and a dead replacement", async () => {
   vi.spyOn(world.api.links, "header").mockReturnValue(`${linkHeader}: proxied`);
   const jobs = await linked(createProducer(place));
@@ -537,7 +594,7 @@ test("over TLS, a link opens only to the owner of the pinned key", async () => {
   server.on("upgrade", () => upgrades++);
   const stateWith = async (pin: string | undefined) => {
     const dialer = new Dialer({ pin });
-    const connect = pin === undefined ? undefined : dialer.dial.bind(dialer);
+    const connect = pin === undefined ? undefined : (target: URL) => dialer.dial(target);
     const link = new Link(origin, `Bearer ${ownToken}`, connect);
     await vi.waitUntil(() => link.state !== "opening", waiting);
     const { state } = link;

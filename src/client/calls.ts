@@ -260,7 +260,7 @@ export class Caller {
   }
 
   #race(origin: string, request: CallRequest, options: CallOptions): Race<Tried<Begun>> {
-    const { method, body: first } = request;
+    const { method, body: first, callMs } = request;
     const { silenceMs, expectedMs, quietMs } = timingOf(
       request,
       first,
@@ -290,7 +290,7 @@ export class Caller {
       }
     };
     const origins = () => this.#masters.all;
-    return new Race({ origin, origins, expectedMs, quietMs, order: request.order, send });
+    return new Race({ origin, origins, expectedMs, quietMs, callMs, order: request.order, send });
   }
 
   async #mayRepeat(master: string, request: CallRequest, signal: AbortSignal): Promise<boolean> {

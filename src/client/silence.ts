@@ -32,6 +32,7 @@ interface Plan<T> {
   readonly expectedMs: number;
   /** The silence beyond that after which duplicates are sent. */
   readonly quietMs: number;
+  readonly callMs?: number | undefined;
   readonly order: RequestOrder | undefined;
   /** `body` replaces that of the request. */
   readonly send: (
@@ -52,6 +53,7 @@ let spare: AbortController | undefined;
 /** One try of a request, with its duplicates. */
 export class Race<T extends Outcome> implements Alarm {
   readonly ms: number;
+  readonly callMs: number | undefined;
   isShared = false;
   readonly outcome: Promise<T>;
   readonly #plan: Plan<T>;
@@ -66,6 +68,7 @@ export class Race<T extends Outcome> implements Alarm {
     spare = undefined;
     this.#plan = plan;
     this.ms = plan.expectedMs + plan.quietMs;
+    this.callMs = plan.callMs;
     this.outcome = new Promise((resolve) => (this.#resolve = resolve));
     const first = plan.send(plan.origin, this.#stop.signal, { order: plan.order, alarm: this });
     const lose = () => this.#decide(first);

@@ -32,6 +32,8 @@ export interface TransportRequest {
 /** Lets a transport that has one timer for all its requests spare the caller a timer for each. */
 export interface Alarm {
   readonly ms: number;
+  /** The `callTimeout` of the call, if it has one. */
+  readonly callMs?: number | undefined;
   /** A transport sets this before it returns, to promise that it calls `ring` after `ms` without a response. */
   isShared: boolean;
   ring(): void;

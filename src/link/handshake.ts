@@ -7,9 +7,15 @@ import type { Socket } from "node:net";
 import { userAgent } from "../protocol/headers/user-agent.ts";
 import { linkHeader, linkPath } from "../protocol/routes/link.ts";
 
+export interface Dial {
+  readonly signal: AbortSignal;
+  /** Called with each socket as soon as it exists. A `Connect` that waits for its socket must do that itself. */
+  readonly onSocket: (socket: Socket) => void;
+}
+
 /** Opens a connection to an address. It is responsible for TLS, and for the pin of a token. */
 export interface Connect {
-  (target: URL, signal: AbortSignal): Socket | Promise<Socket>;
+  (target: URL, dial: Dial): Socket | Promise<Socket>;
   /** Further header lines for the upgrade, each with its line break. */
   head?: string;
 }
@@ -30,7 +36,7 @@ const headCharsMax = 65_536;
 export async function handshake(
   origin: string,
   authorization: string,
-  signal: AbortSignal,
+  dial: Dial,
   connect: Connect = connectDirectly,
 ): Promise<Upgraded | number> {
   const { hash, randomBytes } = process.getBuiltinModule("node:crypto");
@@ -39,10 +45,11 @@ export async function handshake(
   // `fetch` trims a header's value. A line break that remained would begin another header.
   const bearer = authorization.trim();
   if (/[\r\n]/.test(bearer)) return 400;
-  const socket = await connect(target, signal);
+  const socket = await connect(target, dial);
+  dial.onSocket(socket);
   // The socket closes after an error, and its user listens for that.
   socket.unref().on("error", () => {});
-  process.getBuiltinModule("node:stream").addAbortSignal(signal, socket);
+  process.getBuiltinModule("node:stream").addAbortSignal(dial.signal, socket);
   socket.write(
     `GET ${linkPath} HTTP/1.1\r\nhost: ${target.host}\r\nauthorization: ${bearer}\r\n` +
       `user-agent: ${userAgent}\r\naccept-encoding: identity\r\n` +

@@ -60,6 +60,7 @@ interface Waiting {
 }
 
 const openMs = 20_000;
+const acceptMs = 1_000;
 const tickMs = 100;
 /** Routers commonly close a connection that is idle for 30 s or more. */
 export const heartbeatMs = 15_000;
@@ -87,10 +88,14 @@ export class Link {
   isRetryable = false;
   /** Its connection may be dead. Any byte from the master disproves that. */
   isSilent = false;
+  /** A call has spent half of its `callTimeout`, and nothing was heard since. */
+  isUrgent = false;
   /** The master has said that no proxy port lies between. */
   isDirect = false;
   readonly #onChange: () => void;
   readonly #opening = new AbortController();
+  /** The socket that the dial has created last. */
+  #dialed: Socket | undefined;
   #socket: Socket | undefined;
   #waiting = new Map<number, Waiting>();
   #isLasting = false;
@@ -112,7 +117,8 @@ export class Link {
   constructor(origin: string, authorization: string, connect?: Connect, onChange = () => {}) {
     this.#onChange = onChange;
     this.#schedule(tickMs);
-    handshake(origin, authorization, this.#opening.signal, connect).then(
+    const onSocket = (socket: Socket) => (this.#dialed = socket);
+    handshake(origin, authorization, { signal: this.#opening.signal, onSocket }, connect).then(
       (outcome) => {
         if (typeof outcome !== "number") return this.#listen(outcome);
         this.isRetryable = retryableStatuses.includes(outcome);
@@ -130,6 +136,11 @@ export class Link {
   get isStale(): boolean {
     const msMax = idleMs + (this.state === "opening" ? 0 : heartbeatMs);
     return this.#waiting.size === 0 && Date.now() - this.#tickedAt >= msMax;
+  }
+
+  /** The host has not accepted the connection in the time that it normally takes. */
+  get isUnaccepted(): boolean {
+    return this.#dialed?.connecting === true && this.#clockMs >= acceptMs;
   }
 
   get oldest(): LinkRequest | undefined {
@@ -240,6 +251,7 @@ export class Link {
     this.#heardAt = this.#clockMs;
     this.#pingedAt = undefined;
     this.#isHeardSinceSend = true;
+    this.isUrgent = false;
     if (!this.isSilent) return;
     this.isSilent = false;
     this.#onChange();
@@ -325,6 +337,7 @@ export class Link {
     if (unheardMs >= quietMs && this.#pingedAt !== undefined) this.isSilent = true;
     if (unheardMs >= quietMs / 2 && this.#pingedAt === undefined) this.#ping();
     const waitedMs = this.#clockMs - waiting.dueAt;
+    if (waitedMs + tickMs >= (alarm?.callMs ?? Infinity) / 2) this.isUrgent = true;
     waiting.isOverdue = waitedMs >= Math.min(alarmMs, silenceMs);
     if (waitedMs >= silenceMs) this.#abandon(id, timedOut());
     // The duplicates may find a new leader at another address.

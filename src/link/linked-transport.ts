@@ -21,11 +21,11 @@ export interface LinkedTransport extends Transport {
 export function linkedTransport(http: Transport, dialer: Dialer, leader?: string): LinkedTransport {
   const used = new Map<string, Links>();
   let isClosed = false;
-  const connect: Connect = (target, signal) => {
+  const connect: Connect = (target, { signal, onSocket }) => {
     const id = dialer.database?.id;
     if (id !== undefined) connect.head = `${databaseHeader}: ${id}\r\n`;
     // It is a background dial, because only a request may keep the process alive.
-    return dialer.dial(target, signal, true);
+    return dialer.dial(target, signal, true, onSocket);
   };
   const linksTo = (origin: string, authorization = ""): Links => {
     const { pin, certificateFile } = dialer.trusted;

@@ -6,6 +6,8 @@
 // - Requests wait for a link that is opening, and stay on one that is slow. A duplicate (I15) is held back while the
 //   link carries its first try.
 // - A silent link costs one dial. It stays in use until that works, and the dial is dropped if it responds first.
+//   Further dials then back off, but never for more than half of a waiting call's `callTimeout`.
+// - Node cannot exit during a TCP connect. So a dial that its host does not accept lasts only while a request needs it.
 // - A router may pass no frames, or may have chosen a frozen master for the dial. So where there may be one, duplicates
 //   use HTTP once the dial is silent too. If that works, all requests bypass the dial.
 
@@ -42,7 +44,7 @@ const steadyMs = 30_000;
 
 /** The successive links to one address. */
 export class Links {
-  /** The transports that must release it. */
+  /** The transports that must release it. It is infinite once a producer uses it, because that is never closed. */
   users = 0;
   readonly #origin: string;
   /** It includes the dials, and retired links that still await responses. */
@@ -172,7 +174,7 @@ export class Links {
   /** Dials beside the link or the dial that is silent. Once that has failed, HTTP makes the further attempts. */
   #replace(caller: Caller): void {
     if (this.#isBypassed || this.#dials.size > (this.#current ? 0 : 1)) return;
-    if (performance.now() >= this.#replaceAt) this.#dial(caller);
+    if (performance.now() >= this.#replaceAt || this.#current?.isUrgent) this.#dial(caller);
   }
 
   #dial({ headers: { authorization }, connect }: Caller): void {
@@ -201,7 +203,7 @@ export class Links {
       this.#dials.delete(link);
       this.#isBypassed = true;
       this.#backOff(link);
-    }
+    } else if (link.isUnaccepted && this.#held.size === 0 && !this.#current?.oldest) link.close();
     this.#sendHeld();
   }
 
@@ -229,6 +231,7 @@ export class Links {
 
   #lose(link: Link): void {
     this.#current = undefined;
+    this.#replaceAt = 0;
     const isSuspect = link.wasInterrupted && link.ageMs < youngMs;
     if (isSuspect && !link.hasWorked) return this.#backOff(link);
     this.#failures = this.#retryAt = 0;

@@ -36,7 +36,7 @@ export function sharedLinks(key: string, origin: string): Links {
   return links;
 }
 
-/** The last user closes the links. A producer does not count, because it is never closed. */
+/** The last user closes the links. */
 export function releaseLinks(key: string, links: Links): void {
   if (--links.users > 0) return;
   links.close();

@@ -105,6 +105,7 @@ export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
       // A stream begins immediately, however long it lasts.
       expectedMs: (onLines ? 0 : waitMs) + sendingMs(request.body),
       quietMs: quietMsOf(namedRetries, callMs),
+      callMs,
       order: request.order,
       async send(to, own, sending, body) {
         try {
@@ -127,11 +128,7 @@ export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
       const { stream } = tried;
       if (stream) {
         if (!onLines) return (own?: AbortSignal) => chunksOf(stream, abort, own);
-        const parse = jobLineParser();
-        for await (const chunk of chunksOf(stream, abort)) {
-          const lines = parse(chunk);
-          if (lines.length > 0) onLines(lines);
-        }
+        await readLines(chunksOf(stream, abort), onLines);
       }
       race.release();
       return tried.value;
@@ -183,6 +180,14 @@ async function read(origin: string, path: string, response: Received): Promise<T
   if (/ndjson|event-stream/.test(head.header("content-type") ?? ""))
     return { origin, stream: response };
   return { origin, value: JSON.parse(await response.text()) };
+}
+
+async function readLines(chunks: AsyncIterable<Uint8Array>, onLines: OnLines): Promise<void> {
+  const parse = jobLineParser();
+  for await (const chunk of chunks) {
+    const lines = parse(chunk);
+    if (lines.length > 0) onLines(lines);
+  }
 }
 
 /** Reads only when the consumer asks, so a slow one buffers nothing. */

@@ -28,6 +28,7 @@ const byLink: Exchange = async (origin, request, headers, signal, sending) => {
   const mayLink = sending.order?.after || isFetchDirect();
   const key = linkKey(origin, headers["authorization"] ?? "");
   const links = mayLink ? sharedLinks(key, origin) : undefined;
+  if (links) links.users = Infinity;
   const onLink = { path, headers, body, signal, ...sending };
   const sent = links?.send(onLink);
   const response = sent && (await sent);

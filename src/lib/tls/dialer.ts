@@ -55,8 +55,14 @@ export class Dialer {
   }
 
   /** @throws DialRefused if the other side must not get the token; otherwise the socket's own error */
-  async dial(target: Target, signal?: AbortSignal, isBackground = false): Promise<Socket> {
-    const endpoint = { ...endpointOf(target, signal), limitMs: this.#limitMs, isBackground };
+  async dial(
+    target: Target,
+    signal?: AbortSignal,
+    isBackground = false,
+    onSocket?: Endpoint["onSocket"],
+  ): Promise<Socket> {
+    const limitMs = this.#limitMs;
+    const endpoint = { ...endpointOf(target, signal), limitMs, isBackground, onSocket };
     const trusted = this.#trusted;
     if (!isSecure(target) && trusted.pin === undefined) return dialPlain(endpoint);
     // TLS is loaded on demand, so that a command on a cluster without it starts no slower.

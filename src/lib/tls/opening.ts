@@ -12,6 +12,8 @@ export interface Endpoint {
   readonly limitMs?: number | undefined;
   /** The dial does not keep the process alive. */
   readonly isBackground?: boolean;
+  /** Called with each socket before it has connected. */
+  readonly onSocket?: ((socket: Socket) => void) | undefined;
 }
 
 export type Target = Readonly<Pick<URL, "protocol" | "hostname" | "port">>;
@@ -84,7 +86,7 @@ export function unmocked<S extends Socket>(open: () => S): S {
 export function whenConnected<S extends Socket>(
   socket: S,
   event: "connect" | "secureConnect",
-  { signal, limitMs = dialMs, isBackground }: Endpoint,
+  { signal, limitMs = dialMs, isBackground, onSocket }: Endpoint,
 ): Promise<S> {
   return new Promise((resolve, reject) => {
     const lastLooks: NodeJS.Immediate[] = [];
@@ -96,6 +98,7 @@ export function whenConnected<S extends Socket>(
       after(limitMs, () => socket.destroy(silenceError(limitMs, !socket.connecting))),
     ];
     if (isBackground) socket.unref();
+    onSocket?.(socket);
     const abort = () => {
       const error = new Error("the connection is no longer needed");
       socket.destroy(Object.assign(error, { code: "ECONNABORTED" }));
