@@ -115,7 +115,7 @@ test("every transport sends the package's version, and asks for an uncompressed 
     createProducer({ url, token }).enqueue("echo"),
     createClient({ masters: [url], token }).version(),
     createClient({ masters: [url], token, transport: httpTransport }).version(),
-    handshake(url, `Bearer ${token}`, new AbortController().signal),
+    handshake(url, `Bearer ${token}`, { signal: new AbortController().signal, onSocket() {} }),
   ]);
   const expected = { "user-agent": `skein/${version}`, "accept-encoding": "identity" };
   expect(seen).toMatchObject([expected, expected, expected, expected]);
