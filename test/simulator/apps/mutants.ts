@@ -44,7 +44,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/steps/origin.ts",
     "seed: job.spec.origin?.seed ?? job.id,",
     "seed: `${job.id}+`,",
-    6_000_045,
+    6_000_006,
   ),
   one(
     "event: one that comes after its timeout is accepted",
@@ -157,7 +157,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/undos/status.ts",
     "return hasPendingUndo(job);",
     "return false;",
-    6_500_002,
+    6_500_009,
   ),
   one(
     "undo: a task that never started gets one",
@@ -193,6 +193,6 @@ export const appMutants: readonly Mutant[] = [
     "src/core/settling/successors.ts",
     "return isSuccessor ? undoingIn(state, upstream) : undefined;",
     "return undefined;",
-    6_600_008,
+    6_600_001,
   ),
 ];
