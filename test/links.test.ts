@@ -381,7 +381,7 @@ test.for(["rejects", "swallows"] as const)(
     const jobs = createProducer(place);
     vi.spyOn(performance, "now").mockReturnValue(performance.now());
     for (const id of upTo(20)) await jobs.enqueue("echo", 1, { id });
-    // The request that has waited for the link in vain was duplicated.
+    // One request waits for the stuck dial, and is therefore sent twice.
     const requests = mode === "swallows" ? 21 : 20;
     expect([created(), overHttp, relay.seen.upgrades]).toEqual([upTo(20), requests, 1]);
   },
