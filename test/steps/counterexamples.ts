@@ -17,6 +17,11 @@ export const counterexamples: [seed: number, symptom: string, known: string[]][]
   [104_238, warnedSwitch, [warning("nc won by 0"), wrongResult, extraRun("nc won by 1")]],
   [292_430, warnedSwitch, [warning("nba won by 1"), extraRun("nba won by 1")]],
   [123_624_018_414, warnedSwitch, [warning("nc won by 1"), extraRun("nc won by 1")]],
+  [
+    237_127_616_342,
+    warnedSwitch,
+    [warning("na won by 1"), warning("na won by 0"), extraRun("na won by 1")],
+  ],
   [501_390, warnedSwitch, [warning("n won by 0"), wrongResult, extraRun("n won by 1")]],
   [
     512_606,
