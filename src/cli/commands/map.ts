@@ -20,19 +20,21 @@ import {
   jsonOption,
 } from "../invocation/options.ts";
 
-interface MapOptions extends ClusterOptions, MapRunOptions, MapFlags {}
+interface MapOptions extends ClusterOptions, MapRunOptions, MapFlags {
+  readonly dryRun?: boolean;
+}
 
 const about = `Run a TypeScript task, or a command, once for each input.
 
 Prints a task's results as lines of JSON, or a command's output, in input order.
 
-A command runs without a shell and can use these placeholders. If it uses none, the input becomes its last argument.
+A command runs without a shell, unless it is given with --shell, and can use these placeholders. If it uses none, the input becomes its last argument.
   {}      the input           {.}   without its extension   {#}   its number
   {/}     its file name       {/.}  both                    {//}  its directory
-  {name}  a column of --rows, by name or by number: {2}
+  {name}  a column of --rows or --grid, by name or by number: {2}
   {out}   with --out, --cache or --send: the directory for the task's files
 
-With --out, --cache or --send, each file matched by --input is sent to its task. A TypeScript task gets a StoredFile, and --out saves the files in its result. With --cwd, inputs are passed as paths.`;
+With --out, --cache or --send, each file matched by --input is sent to its task. A TypeScript task gets a StoredFile, and --out saves the files in its result. With --cwd, inputs are passed as paths. An --in with placeholders, such as {r1} or {}.bai, sends each task its own files.`;
 
 export function defineMap(map: Command, cli: Cli): void {
   described(map, about, [
@@ -41,6 +43,8 @@ export function defineMap(map: Command, cli: Cli): void {
     "skein map --input 'photos/*.png' -- convert {} -resize 50% {.}.jpg",
     "skein map --input 'segs/*.mov' --out small -- ffmpeg -i {} {out}/{/.}.mp4",
     "skein map --rows people.csv -- echo 'Dear {name},'",
+    "skein map --rows samples.csv --in {r1} --in {r2} --shell 'cat {r1} {r2} | wc'",
+    "skein map --grid rate=0.1..0.5..0.1 --grid model=a,b -- fit {rate} {model}",
     "find . -name '*.log' -print0 | skein map -0 --input - --cwd . -- gzip",
   ]);
   map
@@ -53,6 +57,13 @@ export function defineMap(map: Command, cli: Cli): void {
       collected,
     )
     .option("--rows <file>", "each row of a CSV, TSV, JSON or NDJSON file; - for stdin", collected)
+    .option(
+      "--grid <name=values>",
+      "a list or range, crossed with all other inputs; may be repeated",
+      collected,
+    )
+    .option("--shell <line>", "run this line with sh, instead of a command after --")
+    .option("--dry-run", "print the commands and the files to send, and run nothing")
     .option("--text", "read lines as plain text, not JSON")
     .option("-0, --null", "inputs are NUL-terminated, as with find -print0")
     .option(...encodingFlag)
@@ -80,20 +91,25 @@ async function runMap(words: readonly string[], options: MapOptions, cli: Cli): 
     const message = `--stop cannot be combined with --on-failure ${options.onFailure}.`;
     throw usageError(message, "Specify only one of them: --stop means --on-failure stop.");
   }
-  const { task, inputs, shows } = await mapped(words, options, cli);
+  const { task, inputs, shows, sharedPaths } = await mapped(words, options, cli);
+  const { in: _, ...withoutPaths } = options;
+  const shared = { ...withoutPaths, ...(sharedPaths && { in: sharedPaths }) };
+  if (options.dryRun)
+    return (await import("../submit/dry-run.ts")).printDryRun(task, inputs, shared, cli);
   const cache = Boolean(options.cache ?? task.policy.cache);
   await checkEnvironment({ ...options, cache }, cli, task.policy.environment);
   const skein = new Skein(await cli.client(options), async () => {});
   await checkAmountNames(options, skein.client);
   // Most maps have no files, and do not load the code for them.
-  const sending = inputs.files?.length
-    ? (await import("../data/send-inputs.ts")).sendInputs(cli, skein.client, inputs, options)
-    : inputs;
+  const sending =
+    inputs.files?.length || inputs.hasOwnFiles
+      ? (await import("../data/send-inputs.ts")).sendInputs(cli, skein.client, inputs, shared)
+      : inputs;
   const out =
     options.out === undefined
       ? undefined
       : new (await import("../data/job-files.ts")).JobFiles(cli, skein.client, options.out);
-  const flags = { ...options, cache, ...(out && { out: out.root }) };
+  const flags = { ...shared, cache, ...(out && { out: out.root }) };
   const sent = withFiles(task, await commandFiles(cli, skein.client, flags, { shared: true }));
   await new MapRun(cli, skein, options, { shows, out }).run(sent, sending).catch(olderMaster);
 }

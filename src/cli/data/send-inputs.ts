@@ -6,9 +6,9 @@ import type { Client } from "../../client/index.ts";
 import { checkFileName } from "../../files/file-name.ts";
 import { quoted } from "../../lib/tar/format.ts";
 import { sentFileKey } from "../../protocol/data/command-input.ts";
-import { InputFile } from "../inputs/input-file.ts";
+import { filesIn, InputFile, replaceFiles } from "../inputs/input-file.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
-import { isRow } from "../inputs/placeholders.ts";
+import { isRow, iterate } from "../inputs/placeholders.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import type { FileFlags } from "./command-files.ts";
@@ -20,14 +20,14 @@ const uploadsAhead = 8;
 export function sendInputs(
   cli: Cli,
   client: Client,
-  { items, size, files = [] }: MapInputs,
+  { items, size, files = [], isLive }: MapInputs,
   flags: FileFlags,
 ): MapInputs {
-  for (const { path, name } of files) {
-    accessSync(path, constants.R_OK);
-    checkFileName(name);
+  for (const file of files) {
+    accessSync(file.path, constants.R_OK);
+    checkFileName(file.name);
+    comesWithJob(file, flags);
   }
-  const along = new Set(files.filter((file) => comesWithJob(file, flags)));
   const kept = files.find(({ name }) =>
     name.split("/").some((part) => flags.exclude?.includes(part)),
   );
@@ -45,22 +45,48 @@ export function sendInputs(
       const options = { name: file.name, without, ignoreMtimes, isQuiet };
       return transfer.file(await transfer.put({ path: file.path }, options));
     };
-    const ahead: Promise<unknown>[] = [];
-    for await (const item of items) {
-      const file = isRow(item) ? item[sentFileKey] : item;
-      if (!(file instanceof InputFile)) {
-        yield* [...ahead.splice(0), item];
-        continue;
-      }
-      const stored = isRow(item) && along.has(file) ? Promise.resolve(undefined) : put(file);
-      const input = stored.then((one) => (isRow(item) ? { ...item, [sentFileKey]: one } : one));
-      // A failure is thrown when its input has its turn.
-      input.catch(() => {});
-      if (ahead.push(input) === uploadsAhead) yield await ahead.shift();
-    }
-    yield* ahead;
+    // Many inputs may name one large file, which should be read only once.
+    const uploads = new Map<string, Promise<unknown>>();
+    const putOnce = (file: InputFile) => {
+      const key = `${file.name}\0${file.path}`;
+      const upload = uploads.get(key) ?? put(file);
+      uploads.set(key, upload);
+      return upload;
+    };
+    const store = async (item: unknown) => {
+      if (item instanceof InputFile) return put(item);
+      // A command knows its files only by their paths, whichever way they arrive.
+      const mayOmit = isRow(item) && sentFileKey in item;
+      const own = filesIn(item).filter((file) => !mayOmit || !comesWithJob(file, flags));
+      const stored = await Promise.all(own.map(putOnce));
+      return replaceFiles(item, (file) => stored[own.indexOf(file)]);
+    };
+    yield* storedInOrder(items, store, isLive);
   }
   return { items: sent(), size };
+}
+
+async function* storedInOrder(
+  items: MapInputs["items"],
+  store: (item: unknown) => Promise<unknown>,
+  isLive = false,
+): AsyncGenerator<unknown> {
+  const rest = iterate(items);
+  const ahead: Promise<unknown>[] = [];
+  for (;;) {
+    const next = rest.next();
+    // A silent pipe must not hold back the inputs that are ready.
+    for (let [first] = ahead; isLive && first; [first] = ahead) {
+      if (await Promise.race([next.then(() => true), first.then(() => false)])) break;
+      yield await ahead.shift();
+    }
+    const { done, value } = await next;
+    if (done) return yield* ahead;
+    const input = store(value);
+    // A failure is thrown when its input has its turn.
+    input.catch(() => {});
+    if (ahead.push(input) === uploadsAhead) yield await ahead.shift();
+  }
 }
 
 /** Whether --in or --dir brings this very file. Another one in its place is refused, because {} would name that. */

@@ -81,6 +81,14 @@ test("a pattern reports what it cannot examine, if that could match", async () =
   ]);
 });
 
+test("** reports the linked folders that it skips", async () => {
+  const notices: string[] = [];
+  await glob("**/linked/*", cwd, (text) => notices.push(text));
+  expect(notices).toEqual([]);
+  await glob("**/*.png", cwd, (text) => notices.push(text));
+  expect(notices).toEqual([expect.stringContaining('linked", because ** does not follow links')]);
+});
+
 test("a pattern finds the names that its wildcards describe, whatever else is in them", async () => {
   const folder = await mkdtemp(join(cwd, ".names-"));
   const letters = fc.constantFrom(..."ab.ü ()!+@^$|,\"'-}#~".split(""));

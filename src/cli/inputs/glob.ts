@@ -3,7 +3,7 @@
 
 import { isUtf8 } from "node:buffer";
 import { lstat, readdir, stat } from "node:fs/promises";
-import { join, parse, resolve, sep } from "node:path";
+import { dirname, join, parse, resolve, sep } from "node:path";
 import { withSlashes } from "../../lib/platform/paths.ts";
 import { quoted } from "../../lib/tar/format.ts";
 import { usageError } from "../text/errors.ts";
@@ -23,6 +23,7 @@ export async function glob(
 ): Promise<readonly string[]> {
   const found = new Set<string>();
   const skipped = new Set<string>();
+  const links = new Set<string>();
   const start = await fixedPart(pattern, cwd);
   for (const plain of expandBraces(start.rest)) {
     const { folder, rest } = await literalStart(start.folder, plain);
@@ -32,12 +33,21 @@ export async function glob(
     const path = Buffer.from(segments.length > 0 ? join(folder, sep) : folder);
     // "d/**/" selects the folders below d, and not d itself.
     const omitsStart = segments[0] === "**" && !found.has(folder);
-    await walk(path, segments, { wantsFolders, found, skipped });
+    await walk(path, segments, { wantsFolders, found, skipped, links });
     if (omitsStart) found.delete(folder);
   }
+  for (const link of unvisited(links, found))
+    skipped.add(`${quoted(link)}, because ** does not follow links to directories`);
   for (const what of [...skipped].toSorted().slice(0, noticesMax)) say(`--input: skipped ${what}.`);
   if (skipped.size > noticesMax) say(`--input: skipped ${skipped.size - noticesMax} more.`);
   return [...found].toSorted();
+}
+
+/** Another part of the pattern may have entered a link, as in `**` followed by the link's name. */
+function unvisited(links: Set<string>, found: ReadonlySet<string>): Iterable<string> {
+  for (const path of links.size > 0 ? found : [])
+    for (let at = path; at !== dirname(at); at = dirname(at)) links.delete(at);
+  return links;
 }
 
 /** Splits a pattern into the folder with which it begins, and the rest. */
@@ -134,6 +144,8 @@ interface Search {
   readonly found: Set<string>;
   /** Each path that could not be examined, with the reason. */
   readonly skipped: Set<string>;
+  /** The links to folders that ** has not followed. */
+  readonly links: Set<string>;
 }
 
 /** `path` is in bytes, because a name need not be UTF-8. It ends with a separator while segments remain. */
@@ -152,14 +164,20 @@ async function walk(path: Buffer, segments: readonly Segment[], search: Search):
   for (const entry of (await listing.catch((error) => skip(path, error, search))) ?? []) {
     const name = entry.name.toString();
     if (segment === "**") {
+      if (name.startsWith(".")) continue;
       // ** does not follow symbolic links, because they can form cycles.
-      if (entry.isDirectory() && !name.startsWith("."))
-        await walk(below(entry.name), segments, search);
+      if (entry.isDirectory()) await walk(below(entry.name), segments, search);
+      else if (entry.isSymbolicLink() && (await leadsToFolder(below(entry.name))))
+        search.links.add(resolve(below(entry.name).toString()));
     } else if (segment.test(name)) {
       if (!entry.isFile()) await walk(below(entry.name), rest, search);
       else if (rest.length === 0) collect(below(entry.name), false, search);
     }
   }
+}
+
+async function leadsToFolder(link: Buffer): Promise<boolean> {
+  return (await stat(link).catch(() => undefined))?.isDirectory() ?? false;
 }
 
 function collect(bytes: Buffer, isFolder: boolean, search: Search): void {

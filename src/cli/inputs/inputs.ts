@@ -10,9 +10,9 @@ import { withSlashes } from "../../lib/platform/paths.ts";
 import type { Io } from "../process/io.ts";
 import { usageError } from "../text/errors.ts";
 import { decoded, type TextSource } from "./decoded.ts";
-import { InputFile } from "./input-file.ts";
+import { InputFile, nameAmong } from "./input-file.ts";
 import { jsonValues } from "./json-values.ts";
-import { parseRange } from "./range.ts";
+import { parseDecimalRange, parseRange } from "./range.ts";
 import { rowsOf } from "./rows.ts";
 
 export interface MapInputs {
@@ -21,6 +21,10 @@ export interface MapInputs {
   readonly size: number | undefined;
   /** The files among the items that must be sent. */
   readonly files?: readonly InputFile[];
+  /** Whether the items have further files, which --in names with placeholders. */
+  readonly hasOwnFiles?: boolean;
+  /** Whether the items include lines of a pipe, whose writer may never finish. */
+  readonly isLive?: boolean;
 }
 
 interface ReadOptions {
@@ -69,7 +73,8 @@ export async function readRowFiles(
     if (!found || found.kind === "folder") {
       throw usageError(`--rows: there is no file "${name}".`, "Check the path.");
     }
-    parts.push({ items: rowsOf(found.source, { separator, header, isCommand }), size: undefined });
+    const rows = rowsOf(found.source, { separator, header, isCommand });
+    parts.push({ items: noticedIfEmpty(rows, found.source, "rows"), size: undefined });
   }
   return allOf(parts);
 }
@@ -82,6 +87,7 @@ export function allOf(parts: readonly MapInputs[]): MapInputs {
   return {
     items: joined(parts),
     files: parts.flatMap(({ files = [] }) => files),
+    isLive: parts.some(({ isLive }) => isLive),
     size: known ? sizes.reduce<number>((sum, size) => sum + (size ?? 0), 0) : undefined,
   };
 }
@@ -91,19 +97,24 @@ async function readOne(word: string, options: InputOptions): Promise<MapInputs> 
   const found = await find(word, "--input", options);
   // Without braces, "a..b" is more likely a mistyped name than a range of letters.
   const [, inBraces, bare] = /^\{(.*)\}$|^([-\d.]+)$/.exec(word) ?? [];
-  const range = found ? undefined : parseRange(inBraces ?? bare ?? "", isCommand);
-  if (!found) return range ?? (await matching(word, options));
-  if (/\.(ndjson|jsonl)$/i.test(word)) return linesOf(found.source, { ...options, null: false });
+  const ends = inBraces ?? bare ?? "";
+  if (!found) {
+    const range = parseRange(ends, isCommand) ?? parseDecimalRange(ends, isCommand, "--input");
+    return range ?? (await matching(word, options));
+  }
+  if (/\.(ndjson|jsonl)$/i.test(word)) return linesOf(found, { ...options, null: false });
   // The path of a pipe would be of no use to a task.
-  if (found.kind === "pipe") return linesOf(found.source, { ...options, text: text || isCommand });
-  if (text) return linesOf(found.source, options);
+  if (found.kind === "pipe") return linesOf(found, { ...options, text: text || isCommand });
+  if (text) return linesOf(found, options);
   mentionPlainFile(word, options);
   const paths = [resolve(options.cwd, word)];
   return options.sends ? toSend(paths, [options.cwd]) : { items: paths, size: 1 };
 }
 
 function toSend(paths: readonly string[], bases: readonly string[]): MapInputs {
-  const files = paths.map((path) => new InputFile(path, bases, statSync(path).isDirectory()));
+  const files = paths.map(
+    (path) => new InputFile(path, nameAmong(bases, path), statSync(path).isDirectory()),
+  );
   return { items: files, size: files.length, files };
 }
 
@@ -156,13 +167,25 @@ async function matching(word: string, { cwd, sends, say }: InputOptions): Promis
   );
 }
 
-function linesOf(source: TextSource, options: InputOptions): MapInputs {
+function linesOf({ source, kind }: InputSource, options: InputOptions): MapInputs {
   const { name, say } = source;
-  const end = options.null ? "\0" : "\n";
-  if (options.text || options.null) return { items: textLines(source, end), size: undefined };
   const hint = "Write one JSON value per line, or add --text to read lines as plain text.";
   const reading = { name, say, isCommand: options.isCommand };
-  return { items: jsonValues(decoded(source, "any"), reading, hint), size: undefined };
+  const items =
+    options.text || options.null
+      ? textLines(source, options.null ? "\0" : "\n")
+      : jsonValues(decoded(source, "any"), reading, hint);
+  const isLive = kind === "pipe";
+  return { items: noticedIfEmpty(items, source, "lines"), size: undefined, isLive };
+}
+
+async function* noticedIfEmpty(items: AsyncIterable<unknown>, source: TextSource, what: string) {
+  let isEmpty = true;
+  for await (const item of items) {
+    isEmpty = false;
+    yield item;
+  }
+  if (isEmpty) source.say(`${source.name} has no ${what}, so it adds no tasks.`);
 }
 
 async function* textLines(source: TextSource, end: "\n" | "\0"): AsyncGenerator<string> {

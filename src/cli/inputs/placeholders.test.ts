@@ -34,9 +34,44 @@ test("columns of rows are there by name and number, and in parts", async () => {
 });
 
 test("a word in braces that is no column of the rows is told", async () => {
-  const { notices } = await ran(["x", "{nmae}", "{name}", "{ a: 1 }"], [{ name: "Ann" }]);
-  expect(notices).toEqual(["{nmae} is left unchanged: the rows have no column of that name."]);
+  const { notices } = await ran(["x", "{city}", "{name}", "{ a: 1 }"], [{ name: "Ann" }]);
+  expect(notices).toEqual(["{city} is left unchanged: the rows have no column of that name."]);
   expect((await ran(["awk", "{print}", "{}"], ["a"])).notices).toEqual([]);
+});
+
+const sample = { sample: "a", fastq_1: "b", text: "c", Print: "d", x: "e", home: "f" };
+
+test.each([
+  ["{Sample}", "{sample}"],
+  ["out_{smaple}.txt", "{sample}"],
+  ["--id={samples}", "{sample}"],
+  ["cat {fastq1/.} | wc", "{fastq_1/.}"],
+  ["{X}", "{x}"],
+])("%s is refused, because it nearly names the column %s", async (word, meant) => {
+  await expect(ran(["x", "{text}", word], [sample])).rejects.toThrow(`Did you mean ${meant}?`);
+});
+
+test.each([
+  ["awk", "{print}"],
+  ["awk", "/^#/{next} {print x}"],
+  ["jq", "{Sample}"],
+  ["python3", "print(f'{samples}')"],
+  ["sh", "echo ${HOME} ${SAMPLE}"],
+  ["perl", "print $row{Sample}"],
+  ["curl", "%{samples}"],
+  ["docker", "{{Text}}"],
+  ["tiles", "{y}"],
+])("the braces in %s %s are left to that program", async (program, word) => {
+  const { all } = await ran([program, word, "{text}"], [sample]);
+  expect(all).toEqual([[program, word, "c"]]);
+});
+
+test("a command whose placeholders name no column at all is refused, unless it may read the row", async () => {
+  await expect(ran(["x", "{id}"], [sample])).rejects.toThrow("no column for {id}");
+  const sheet = [{ "[Header]": "Date" }];
+  await expect(ran(["x", "echo {Sample_ID}"], sheet)).rejects.toThrow("no column");
+  const { all } = await ran(["node", "const {argv} = process"], [{ n: 1 }]);
+  expect(all).toEqual([["node", "const {argv} = process", '{"n":1}']]);
 });
 
 test("a placeholder that may be a shell variable or a repetition is replaced with a warning", async () => {
@@ -83,7 +118,9 @@ test("a key that only the first row lacks is refused as well, however late it ap
     'Input 1 has no "b"',
   );
   const long = { a: "x".repeat(5 * 2 ** 20) };
-  await expect(ran(["rm", "{b}"], [long, { b: 3 }])).rejects.toThrow('Input 2 has the key "b"');
+  const late = ran(["mv", "{a}", "{b}"], [long, { a: "y", b: 3 }]);
+  await expect(late).rejects.toThrow('Input 2 has the key "b"');
+  await expect(ran(["rm", "{b}"], [long, { b: 3 }])).rejects.toThrow("no column for {b}");
 });
 
 test("a number means the same column in rows that order their keys differently", async () => {

@@ -2,18 +2,27 @@
 //
 //   {}     the input            {.}    without its extension      {#}   its number, from 1
 //   {/}    its file name        {/.}   the same, no extension     {//}  its folder
-//   {name} {2}                  a column of --rows, by name or number; {name/} {2.} and so on work too
+//   {name} {2}                  a column of --rows or --grid, by name or number; {name/} {2.} and so on work too
 //   {out}  the output folder, with --out or --send
 //
 // A worker only substitutes fields of an input (`fill` in protocol/model.ts). The values are computed here,
 // so that a retried task runs the same command even if a new job gives it another number.
 
 import { withSlashes } from "../../lib/platform/paths.ts";
-import { sentFileKey } from "../../protocol/data/command-input.ts";
+import { crossedInputKey, sentFileKey } from "../../protocol/data/command-input.ts";
 import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
 import { ambiguousPlaceholders } from "../../sdk/submit/ambiguous-placeholders.ts";
 import { usageError } from "../text/errors.ts";
 import { asArgument, InputFile } from "./input-file.ts";
+import { checkColumns, noColumn } from "./near-columns.ts";
+import { type FilledInput, ownFilesOf, type OwnPath, type PlaceholderValue } from "./own-files.ts";
+import {
+  changedScriptWarning,
+  nestedPlaceholders,
+  type ScriptPlaceholder,
+  scriptPlaceholders,
+  shellCommand,
+} from "./shell-line.ts";
 
 export interface FilledCommand {
   readonly argv: readonly [string, ...string[]];
@@ -24,6 +33,18 @@ export interface FilledCommand {
   readonly notices: readonly string[];
   /** Whether {out} was replaced by `outFolder`. */
   readonly usesOut: boolean;
+}
+
+export interface FillOptions {
+  readonly hasOut?: boolean;
+  readonly hasFiles?: boolean;
+  /** The placeholders to append to a command that has none. */
+  readonly appended?: readonly string[];
+  /** The values of --in that have placeholders. */
+  readonly ownPaths?: readonly OwnPath[];
+  readonly cwd?: string;
+  /** Gets the warnings that depend on an input. */
+  readonly warn?: (text: string) => void;
 }
 
 type Items = Iterable<unknown> | AsyncIterable<unknown>;
@@ -47,37 +68,65 @@ const parts: readonly (readonly [end: string, of: (path: string) => string])[] =
 /** How much is read ahead to find a column that the first rows lack. */
 const aheadChars = 4 * 2 ** 20;
 
-/** Prepares the command and its inputs. The first inputs determine which columns exist, and their order. */
+/**
+ * Prepares the command and its inputs. The first inputs determine which columns exist, and their order.
+ *
+ * @param typed a program and its arguments, or the line of --shell
+ */
 export async function fillCommand(
-  typed: readonly [string, ...string[]],
+  typed: readonly [string, ...string[]] | string,
   inputs: Items,
-  { hasOut = false, hasFiles = false } = {},
+  options: FillOptions = {},
 ): Promise<FilledCommand> {
+  const { hasOut = false, hasFiles = false, appended = [""], ownPaths = [] } = options;
+  const isLine = typeof typed === "string";
+  const words = isLine ? [typed] : typed;
   const items = iterate(inputs);
-  const asked = [
-    ...new Set(typed.flatMap((word) => [...word.matchAll(marks)].map(([, at]) => at ?? ""))),
-  ];
-  const { ahead, columns, unknown } = await readAhead(items, asked);
-  const known = asked.filter((mark) => !unknown.includes(mark));
-  const hasRows = isRow(ahead[0]);
-  const rows = again(ahead, items);
-  const all = hasRows && unknown.length > 0 ? checked(rows, unknown) : rows;
-  const usesOut = hasOut && unknown.includes("out") && typed.some((word) => word.match(outMarks));
+  const asked = marksIn(words);
+  const ofFiles = marksIn(ownPaths.map(({ template }) => template));
+  const { ahead, columns, unknown } = await readAhead(items, [...asked, ...ofFiles]);
+  const lacking = ofFiles.find((mark) => unknown.includes(mark));
+  if (lacking !== undefined && ahead.length > 0) throw noColumn(lacking, columns);
+  const used = asked.filter((mark) => !unknown.includes(mark));
+  const usesOut = hasOut && unknown.includes("out") && words.some((word) => word.match(outMarks));
   const left = unknown.filter((mark) => !usesOut || mark !== "out");
-  const notices = hasRows ? noticesOf(known, left, columns) : [];
-  for (const { field, warning } of ambiguousPlaceholders(typed))
-    if (known.includes(field)) notices.push(warning);
-  const [program = "", ...args] = usesOut
-    ? typed.map((word) => word.replace(outMarks, outFolder))
-    : typed;
-  if (known.length === 0) {
-    args.push("{}");
-    known.push("");
-  }
-  const command = { argv: [program, ...args] as const, notices, usesOut };
-  if (!hasFiles && known.every((mark) => mark === ""))
-    return { ...command, fill: undefined, items: all };
-  return { ...command, fill: "fields", items: filled(all, known, columns) };
+  const hasRows = isRow(ahead[0]);
+  const notices = hasRows ? checkColumns(words, { known: used, unknown: left, columns }) : [];
+  notices.push(...doubtsAbout(words, used, columns));
+  const known = used.length > 0 ? used : appended;
+  const [program = "", ...args] = [
+    ...(usesOut ? words.map((word) => word.replace(outMarks, outFolder)) : words),
+    ...(used.length > 0 ? [] : appended.map((mark) => `{${mark}}`)),
+  ];
+  const line = isLine ? joinedLine(program, args) : undefined;
+  const argv = line === undefined ? ([program, ...args] as const) : shellCommand(line, known);
+  const scripted =
+    line === undefined ? scriptPlaceholders(argv, known) : nestedPlaceholders(line, known);
+  // A worker replaces any name that a row has, which must never happen in the script of --shell.
+  const absent = isLine ? marksIn(argv.slice(2, 3)) : hasCells(ahead[0]) ? unknown : [];
+  const rows = again(ahead, items);
+  const all = absent.length > 0 ? checked(rows, absent) : rows;
+  const isPlain = !hasFiles && ownPaths.length === 0 && known.every((mark) => mark === "");
+  const command = { argv, notices, usesOut };
+  const watch = scriptWatch(scripted, options.warn);
+  if (isPlain) return { ...command, fill: undefined, items: watch ? watched(all, watch) : all };
+  const filling = { ...options, known, columns, watch };
+  return { ...command, fill: "fields", items: filled(all, filling) };
+}
+
+export function marksIn(words: readonly string[]): string[] {
+  const found = words.flatMap((word) => [...word.matchAll(marks)]);
+  return [...new Set(found.map(([, mark = ""]) => mark))];
+}
+
+function joinedLine(line: string, appended: readonly string[]): string {
+  if (appended.length === 0) return line;
+  // The value would be the name of a program.
+  if (!/(?:^|(?<!\\)[;&|])\s*$/.test(line)) return [line.trimEnd(), ...appended].join(" ");
+  throw usageError(
+    "--shell: the line has no placeholder, and does not end with a command that could take the input.",
+    "Write {} where the input belongs.",
+  );
 }
 
 async function readAhead(items: AsyncIterator<unknown>, asked: readonly string[]) {
@@ -102,7 +151,7 @@ async function* checked(items: AsyncIterable<unknown>, unknown: readonly string[
   let number = 0;
   for await (const item of items) {
     number++;
-    const late = isRow(item) ? unknown.find((mark) => valueOf(item, mark, [])) : undefined;
+    const late = hasCells(item) ? unknown.find((mark) => valueOf(item, mark, [])) : undefined;
     if (late === undefined) yield item;
     else
       throw usageError(
@@ -114,46 +163,96 @@ async function* checked(items: AsyncIterable<unknown>, unknown: readonly string[
 
 const lackHint = `Add that key to every row, for example with jq -c '{"KEY": null} + .'`;
 
-function noticesOf(
+function doubtsAbout(
+  words: readonly string[],
   known: readonly string[],
-  unknown: readonly string[],
   columns: readonly string[],
-) {
-  const isName = (mark: string) => /^[\p{L}\p{N}_][\p{L}\p{N}_ -]*[./]*$/u.test(mark);
-  const names = unknown.filter(isName).map((mark) => `{${mark}}`);
-  const left = `${names.join(", ")} is left unchanged: the rows have no column of that name.`;
-  const doubtful = known
+): string[] {
+  const numbered = known
     .map((mark) => mark.replace(/[./]+$/, ""))
     .filter((name) => columns.includes(name) && (nthOf(columns, name) ?? name) !== name)
     .map((name) => `{${name}} is the column named "${name}", not column number ${name}.`);
-  return [...(names.length > 0 ? [left] : []), ...new Set(doubtful)];
+  const ambiguous = ambiguousPlaceholders(words).filter(({ field }) => known.includes(field));
+  return [...new Set(numbered), ...ambiguous.map(({ warning }) => warning)];
 }
 
-async function* filled(
-  items: AsyncIterable<unknown>,
-  known: readonly string[],
-  columns: readonly string[],
-): AsyncGenerator<unknown> {
+type ScriptWatch = (input: number, textAt: (mark: string) => string) => void;
+
+/** Warns of the first value that would change a script. */
+function scriptWatch(
+  placeholders: readonly ScriptPlaceholder[],
+  warn: FillOptions["warn"],
+): ScriptWatch | undefined {
+  if (placeholders.length === 0 || !warn) return undefined;
+  let isTold = false;
+  return (input, textAt) => {
+    const found = !isTold && placeholders.find(({ mark, unsafe }) => unsafe.test(textAt(mark)));
+    if (!found) return;
+    isTold = true;
+    warn(changedScriptWarning(found.mark, textAt(found.mark), input));
+  };
+}
+
+async function* watched(items: AsyncIterable<unknown>, watch: ScriptWatch) {
   let number = 0;
   for await (const item of items) {
-    number++;
-    const order = orderOf(item, columns);
-    const file = item instanceof InputFile ? item : undefined;
-    // A worker links a very large folder, and tar, find and cp would stop at the link.
-    const inside = file?.isFolder ? "/." : "";
-    const fields = known.map((mark) => {
-      if (mark === "#") return [mark, number];
-      const value = mark === "" ? { text: textOf(item) + inside } : valueOf(item, mark, order);
-      if (value) return [mark, value.text];
-      const message = `Input ${number} has no "${mark}", which the command uses.`;
-      throw usageError(message, isRow(item) ? lackHint : undefined);
-    });
+    watch(++number, () => textOf(item));
+    yield item;
+  }
+}
+
+interface Filling extends FillOptions {
+  readonly known: readonly string[];
+  readonly columns: readonly string[];
+  readonly watch: ScriptWatch | undefined;
+}
+
+async function* filled(items: AsyncIterable<unknown>, filling: Filling): AsyncGenerator<unknown> {
+  const { known, columns, watch, ownPaths = [], cwd = process.cwd() } = filling;
+  let number = 0;
+  for await (const item of items) {
+    const input = filledInput(item, ++number, columns);
+    const own = ownPaths.length > 0 ? ownFilesOf(ownPaths, input, cwd) : undefined;
+    const textAt = (mark: string) => {
+      const { text, part } = input.valueOf(mark);
+      return part(own?.moved.get(text) ?? text);
+    };
+    watch?.(number, textAt);
+    const sent = own ? own.files : input.file;
     yield {
-      ...(isRow(item) ? item : {}),
-      ...Object.fromEntries(fields),
-      ...(file && { [sentFileKey]: file }),
+      ...knownBy(item, own !== undefined),
+      ...Object.fromEntries(known.map((mark) => [mark, mark === "#" ? number : textAt(mark)])),
+      ...(sent && { [sentFileKey]: sent }),
     };
   }
+}
+
+function filledInput(item: unknown, number: number, columns: readonly string[]): FilledInput {
+  const order = orderOf(item, columns);
+  const whole = wholeOf(item);
+  return {
+    number,
+    file: whole instanceof InputFile ? whole : undefined,
+    valueOf(mark) {
+      const value = valueOf(mark === "#" ? number : item, mark === "#" ? "" : mark, order);
+      if (value) return value;
+      const message = `Input ${number} has no "${mark}", which the command uses.`;
+      throw usageError(message, isRow(item) ? lackHint : undefined);
+    },
+  };
+}
+
+/** A task is known by its entire input, even if its command uses only a part (protocol/data/input-label.ts). */
+function knownBy(item: unknown, hasOwnFiles: boolean): Row {
+  if (Array.isArray(item)) return Object.fromEntries(item.map((cell, i) => [i + 1, cell]));
+  if (!isRow(item)) return item instanceof InputFile && !hasOwnFiles ? {} : { "": textOf(item) };
+  const whole = wholeOf(item);
+  return whole === item ? item : { ...item, [crossedInputKey]: textOf(whole) };
+}
+
+/** What `{}` stands for. */
+function wholeOf(item: unknown): unknown {
+  return isRow(item) && Object.hasOwn(item, crossedInputKey) ? item[crossedInputKey] : item;
 }
 
 /** Rows of JSON may list their keys in any order, or lack some. A table with other names has its own order. */
@@ -167,17 +266,21 @@ function valueOf(
   item: unknown,
   mark: string,
   columns: readonly string[],
-): { readonly text: string } | undefined {
+): PlaceholderValue | undefined {
   for (const [end, of] of parts) {
     if (!mark.endsWith(end)) continue;
     const found = columnOf(item, mark.slice(0, mark.length - end.length), columns);
-    if (found !== undefined) return { text: of(textOf(found)) };
+    if (found === undefined) continue;
+    const file = found instanceof InputFile ? found : undefined;
+    // A worker links a very large folder, and tar, find and cp would stop at the link.
+    const part = file?.isFolder && mark === "" ? (path: string) => `${path}/.` : of;
+    return { text: textOf(found), file, part };
   }
   return undefined;
 }
 
 function columnOf(item: unknown, name: string, columns: readonly string[]): unknown {
-  if (name === "") return item;
+  if (name === "") return wholeOf(item);
   if (Array.isArray(item)) return nthOf(item, name);
   // An input that is not a row counts as column 1.
   if (!isRow(item)) return nthOf([item], name);
@@ -187,6 +290,10 @@ function columnOf(item: unknown, name: string, columns: readonly string[]): unkn
 
 function nthOf<T>(list: readonly T[], name: string): T | undefined {
   return /^[1-9]\d*$/.test(name) ? list[Number(name) - 1] : undefined;
+}
+
+function hasCells(item: unknown): boolean {
+  return isRow(item) || Array.isArray(item);
 }
 
 export function isRow(item: unknown): item is Row {
@@ -220,12 +327,15 @@ function withoutExtension(path: string): string {
 
 // ── items ────────────────────────────────────────────────────────────────────────────────
 
-async function* iterate(items: Items): AsyncGenerator<unknown, undefined> {
+export async function* iterate(items: Items): AsyncGenerator<unknown, undefined> {
   yield* items;
   return undefined;
 }
 
-async function* again(ahead: unknown[], rest: AsyncIterable<unknown>): AsyncGenerator<unknown> {
+export async function* again(
+  ahead: unknown[],
+  rest: AsyncIterable<unknown>,
+): AsyncGenerator<unknown> {
   yield* ahead.splice(0);
   yield* rest;
 }

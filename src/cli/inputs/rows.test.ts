@@ -79,6 +79,26 @@ describe("rows of a table", () => {
     expect(told).toEqual([expect.stringContaining("Line 3 of gap.csv")]);
   });
 
+  test.each([
+    ["empty.csv", ""],
+    ["header.csv", "a,b\n"],
+    ["none.json", "[]"],
+  ])("are missing in %s, which is told", async (name, content) => {
+    expect(await saved(name, content)).toEqual([]);
+    expect(told).toEqual([`${name} has no rows, so it adds no tasks.`]);
+  });
+
+  test("end with empty cells if an editor has removed their last tabs, which is told", async () => {
+    expect(await saved("cut.tsv", "a\tb\tc\n1\n2\n3\tx,y\n")).toEqual([
+      { a: "1", b: "", c: "" },
+      { a: "2", b: "", c: "" },
+      { a: "3", b: "x,y", c: "" },
+    ]);
+    expect(told).toEqual([expect.stringContaining("Line 2 of cut.tsv has fewer cells")]);
+    for (const line of ["1 2 3", "#comment"])
+      await expect(saved("bad.tsv", `a\tb\tc\n${line}\n`)).rejects.toThrow("has 1 cell");
+  });
+
   test("may have one column, or no names", async () => {
     expect(await saved("one.csv", "url\nhttp://a/?x=1,2\nhttp://b/\n")).toEqual([
       { url: "http://a/?x=1,2" },

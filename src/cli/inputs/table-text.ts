@@ -72,6 +72,7 @@ export async function* tableRows(
   let names: readonly string[] | undefined;
   // R's write.table quotes the names of the rows, and leaves their column out of the header.
   let mayLackName = /^"[^\r\n]*"\r?\n"/.test(text);
+  const padded = paddingOf(delimiter, options);
   try {
     for await (const { record, info } of withoutEmpty(parser, options)) {
       if (!options.header) yield record;
@@ -80,7 +81,8 @@ export async function* tableRows(
         const hasOneMore = record.length === names.length + 1 && record.at(-1) !== "";
         if (mayLackName && hasOneMore && names.length > 1) names = checkNames(["", ...names], name);
         mayLackName = false;
-        yield row(names, record, `Line ${info.lines} of ${name}`);
+        const where = `Line ${info.lines} of ${name}`;
+        yield row(names, padded(record, names.length, where), where, delimiter);
       }
     }
   } catch (cause) {
@@ -160,7 +162,9 @@ function withTextQuotes(lines: string, delimiter: string): string {
 async function separatorOf(head: string, name: string): Promise<string> {
   // R separates by spaces, and quotes the names.
   if (/^"[^"]+"( "[^"]+")+[\r\n]/.test(head)) return " ";
-  if (hasOpenQuotes(head)) return "\t";
+  // The rows below a header with tabs may have fewer cells, or commas in them.
+  const header = head.trimStart().split(/[\r\n]/, 1)[0] ?? "";
+  if (hasOpenQuotes(head) || (header.trim().includes("\t") && !/[,;|"]/.test(header))) return "\t";
   const { parse } = await import("csv-parse/sync");
   const tried = Object.keys(separators).map((delimiter) => {
     const widths: number[] = [];
@@ -214,11 +218,32 @@ function checkNames(record: readonly string[], name: string): readonly string[] 
   return names;
 }
 
-function row(names: readonly string[], cells: readonly string[], where: string): object {
+/** Editors remove the tabs at the end of a line. A comment, or a row with spaces instead of tabs, stays too short. */
+function paddingOf(delimiter: string, { say }: TableOptions) {
+  let isTold = false;
+  return (cells: readonly string[], width: number, where: string): readonly string[] => {
+    const [first = ""] = cells;
+    if (delimiter !== "\t" || cells.length >= width) return cells;
+    if (first.startsWith("#") || (cells.length === 1 && /[\s,;]/.test(first))) return cells;
+    if (!isTold) say(`${where} has fewer cells than the header. Such rows end with empty cells.`);
+    isTold = true;
+    return Array.from({ length: width }, (_, i) => cells[i] ?? "");
+  };
+}
+
+function row(
+  names: readonly string[],
+  cells: readonly string[],
+  where: string,
+  delimiter: string,
+): object {
   const over = cells.slice(names.length).some((cell) => cell !== "");
   if (cells.length < names.length || over) {
     const count = `${plural(cells.length, "cell")}, but the header has ${names.length}`;
-    const hint = "Quote cells that contain the separator, and remove titles above the header.";
+    const hint =
+      delimiter === "\t" && !over
+        ? "Separate the cells with tabs, also before empty ones, and remove comments."
+        : "Quote cells that contain the separator, and remove titles above the header.";
     throw usageError(`${where} has ${count}.`, hint);
   }
   return objectInOrder(names.map((name, i) => [name, cells[i] ?? ""]));

@@ -4,16 +4,21 @@ import { existsSync } from "node:fs";
 import { plural } from "../../protocol/text.ts";
 import type { Task } from "../../sdk/task.ts";
 import { warnOnce } from "../../sdk/warn-once.ts";
+import { crossed, parseGrid } from "../inputs/grid.ts";
 import { allOf, type MapInputs, readInputs, readRowFiles } from "../inputs/inputs.ts";
-import { fillCommand } from "../inputs/placeholders.ts";
+import type { OwnPath } from "../inputs/own-files.ts";
+import { again, fillCommand, marksIn } from "../inputs/placeholders.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { type CommandFlags, commandTask } from "./command-options.ts";
 import { loadTask } from "./load-task.ts";
+import { checkNotShellLine } from "./one-argument.ts";
 
 export interface MapFlags extends CommandFlags {
   readonly input?: readonly string[];
   readonly rows?: readonly string[];
+  readonly grid?: readonly string[];
+  readonly shell?: string;
   readonly text?: boolean;
   readonly null?: boolean;
   readonly encoding?: string;
@@ -26,13 +31,25 @@ export interface Mapped {
   readonly task: Task<unknown, unknown>;
   readonly inputs: MapInputs;
   readonly shows: "results" | "output";
+  /** The values of --in that every task gets, if there are any. */
+  readonly sharedPaths?: readonly string[] | undefined;
 }
+
+/** How many inputs have their files checked before the job is created. */
+const checkedAheadMax = 100_000;
 
 export async function mapped(
   words: readonly string[],
   options: MapFlags,
   cli: Cli,
 ): Promise<Mapped> {
+  if (options.shell !== undefined) {
+    if (words.length === 0) return mappedCommand(options.shell, options, cli);
+    throw usageError(
+      `--shell cannot be combined with a task module or a command, but "${words[0]}" follows.`,
+      "Quote the entire line, and any pattern: --input '*.txt' --shell 'sort {} | uniq'",
+    );
+  }
   const behind = cli.flags.behindDashes?.length ?? 0;
   const before = words.slice(0, words.length - behind);
   const command = words.slice(words.length - behind);
@@ -51,19 +68,48 @@ export async function mapped(
     }
     // The cache would not notice that the file behind a path has changed.
     const cache = Boolean(options.cache ?? task.policy.cache);
-    return { task, inputs: await inputsOf({ ...options, cache }, false, cli), shows: "results" };
+    const sends = movesFiles({ ...options, cache });
+    const inputs = await inputsOf(options, { isCommand: false, sends }, cli);
+    checkSend(options, inputs);
+    return { task, inputs, shows: "results", sharedPaths: options.in };
   }
   const [program, ...args] = command;
   if (program === undefined) {
     const hint = "skein map ./square.ts --input 1..9, or skein map --input 1..9 -- echo {}";
-    throw usageError("Specify a task module, or a command after --.", hint);
+    throw usageError("Specify a task module, a command after --, or --shell LINE.", hint);
   }
-  const inputs = await inputsOf(options, true, cli);
-  const { argv, fill, items, notices, usesOut } = await fillCommand(
-    [program, ...args],
-    inputs.items,
-    { hasOut: movesFiles(options), hasFiles: Boolean(inputs.files?.length) },
-  );
+  const doubt = checkNotShellLine([program, ...args], (line) => `--shell ${line}`);
+  if (doubt) cli.say(`${cli.err.symbols.warn} ${doubt}`);
+  return mappedCommand([program, ...args], options, cli);
+}
+
+async function mappedCommand(
+  typed: readonly [string, ...string[]] | string,
+  options: MapFlags,
+  cli: Cli,
+): Promise<Mapped> {
+  // A file whose name has braces is meant literally.
+  const isOwn = (path: string) => marksIn([path]).length > 0 && !existsSync(path);
+  const templates = options.in?.filter(isOwn) ?? [];
+  const shared = options.in?.filter((path) => !templates.includes(path));
+  if (templates.length > 0 && options.cwd !== undefined) {
+    throw usageError(
+      "--cwd cannot be combined with --in, because that runs the command in a new directory.",
+      "On a shared disk, omit --in.",
+    );
+  }
+  const sends = movesFiles(options) || templates.length > 0;
+  const read = await inputsOf(options, { isCommand: true, sends }, cli);
+  const ownPaths = [...linesToSend(options, read, templates), ...templates.map(asOwnPath)];
+  const inputs = { ...read, hasOwnFiles: ownPaths.length > 0 };
+  checkSend(options, inputs);
+  const { argv, fill, items, notices, usesOut } = await fillCommand(typed, inputs.items, {
+    hasOut: sends,
+    hasFiles: Boolean(inputs.files?.length),
+    appended: appendedMarks(options),
+    ownPaths,
+    warn: (text) => cli.say(`${cli.err.symbols.warn} ${text}`),
+  });
   if (usesOut && options.cwd !== undefined) {
     throw usageError(
       "{out} cannot be combined with --cwd, because it is relative to the task's own directory.",
@@ -72,11 +118,55 @@ export async function mapped(
   }
   // The SDK would otherwise repeat those about ambiguous placeholders.
   for (const notice of notices) warnOnce(notice, (text) => cli.say(text));
+  const isChecked = inputs.hasOwnFiles && !inputs.isLive;
   return {
     task: commandTask(argv, options, { fill }),
-    inputs: { ...inputs, items },
+    inputs: { ...inputs, items: isChecked ? await readAhead(items) : items },
     shows: "output",
+    sharedPaths: shared?.length ? shared : undefined,
   };
+}
+
+function asOwnPath(template: string): OwnPath {
+  return { template };
+}
+
+/** With --send, lines are names of files. Beside other files of their tasks, they may be mere names, such as a sample's. */
+function linesToSend(
+  options: MapFlags,
+  inputs: MapInputs,
+  templates: readonly string[],
+): OwnPath[] {
+  const hasLines = inputs.size === undefined && options.rows === undefined;
+  if (!options.send || !hasLines || options.cwd !== undefined) return [];
+  // Lines beside files have always been passed as text.
+  return inputs.files?.length ? [] : [{ template: "{}", isOptional: templates.length > 0 }];
+}
+
+function checkSend({ send, cwd }: MapFlags, { files = [], hasOwnFiles }: MapInputs): void {
+  if (!send || files.length > 0 || hasOwnFiles) return;
+  const why =
+    cwd === undefined ? "--input does not refer to any files" : "--cwd passes inputs as paths";
+  const hint =
+    "Use --input 'photos/*.jpg' without --cwd. For a command, --in {NAME} sends the file that a column names.";
+  throw usageError(`--send has nothing to send, because ${why}.`, hint);
+}
+
+function appendedMarks({ input, rows, grid = [] }: MapFlags): string[] {
+  const names = grid.map((word) => word.slice(0, word.indexOf("=")));
+  return (input ?? rows) ? ["", ...names] : names;
+}
+
+/** A mistake in the last row of a sample sheet should not cancel a job that has begun. */
+async function readAhead(items: AsyncIterable<unknown>): Promise<AsyncIterable<unknown>> {
+  const rest = items[Symbol.asyncIterator]();
+  const ahead: unknown[] = [];
+  while (ahead.length < checkedAheadMax) {
+    const { done, value } = await rest.next();
+    if (done) break;
+    ahead.push(value);
+  }
+  return again(ahead, { [Symbol.asyncIterator]: () => rest });
 }
 
 /** The error for extra arguments, which often come from an unquoted pattern that the shell expanded. */
@@ -93,31 +183,33 @@ function tooMany(input: string | undefined, file = "", words: readonly string[] 
   );
 }
 
-async function inputsOf(options: MapFlags, isCommand: boolean, cli: Cli): Promise<MapInputs> {
-  const { input = [], rows = [], encoding, separator, header } = options;
-  if (input.length + rows.length === 0) {
+async function inputsOf(
+  options: MapFlags,
+  { isCommand, sends }: { readonly isCommand: boolean; readonly sends: boolean },
+  cli: Cli,
+): Promise<MapInputs> {
+  const { input = [], rows = [], grid = [], encoding, separator, header } = options;
+  if (input.length + rows.length + grid.length === 0) {
     throw usageError(
       "No inputs were specified.",
-      "Use --input 1..1000, --input 'photos/*.jpg', --input - for lines of stdin, or --rows FILE.",
+      "Use --input 1..1000, --input 'photos/*.jpg', --input - for lines of stdin, --rows FILE, or --grid NAME=a,b.",
     );
   }
+  const axes = parseGrid(grid, isCommand);
   const say = (notice: string) => cli.say(notice);
   const reading = { stdin: cli.io.stdin, cwd: process.cwd(), encoding, isCommand, say };
-  const lines = { ...reading, text: options.text ?? options.null ?? false, null: options.null };
-  const sends = movesFiles(options) && options.cwd === undefined;
-  const inputs = allOf([
-    ...(input.length > 0 ? [await readInputs(input, { ...lines, sends })] : []),
+  const lines = {
+    ...reading,
+    text: options.text ?? options.null ?? false,
+    null: options.null,
+    sends: sends && options.cwd === undefined,
+  };
+  const parts = [
+    ...(input.length > 0 ? [await readInputs(input, lines)] : []),
     ...(rows.length > 0 ? [await readRowFiles(rows, { ...reading, separator, header })] : []),
-  ]);
-  if (options.send && !inputs.files?.length) {
-    const why =
-      options.cwd === undefined
-        ? "--input does not refer to any files"
-        : "--cwd passes inputs as paths";
-    const hint = "Use --input 'photos/*.jpg' without --cwd. Lines and cells are passed as text.";
-    throw usageError(`--send has nothing to send, because ${why}.`, hint);
-  }
-  return inputs;
+  ];
+  if (axes.length === 0) return allOf(parts);
+  return crossed(parts.length > 0 ? allOf(parts) : undefined, axes, isCommand);
 }
 
 function movesFiles({ out, send = false, cache = false }: MapFlags): boolean {

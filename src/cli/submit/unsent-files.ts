@@ -1,13 +1,15 @@
 // Tells the user of a failed command that it could not see the local files that it names. Whoever comes from a
 // shell, xargs or GNU parallel expects a command to run in the current folder.
 
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, dirname, isAbsolute, join, normalize, resolve } from "node:path";
 import { withSlashes } from "../../lib/platform/paths.ts";
 import type { AnyView } from "../../client/index.ts";
 import { shellWord } from "../../protocol/command-line.ts";
-import { sentFileKey } from "../../protocol/data/command-input.ts";
-import { isRow, outFolder } from "../inputs/placeholders.ts";
+import { commandArguments, sentFileKey } from "../../protocol/data/command-input.ts";
+import { listed } from "../../protocol/text.ts";
+import { crossedField } from "../inputs/input-file.ts";
+import { isRow, marksIn, outFolder } from "../inputs/placeholders.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { failureOf, isOwnExit } from "../text/task-error.ts";
 import { linesOf, type Suggestion } from "../text/wrap.ts";
@@ -19,7 +21,7 @@ const shownMax = 3;
 /** `argv` has its placeholders filled in. */
 export function sayUnsent(
   argv: readonly string[],
-  flags: CommandFlags & { readonly out?: string },
+  flags: CommandFlags & { readonly out?: string; readonly shell?: string },
   cli: Cli,
   input?: unknown,
 ): void {
@@ -29,7 +31,8 @@ export function sayUnsent(
     // A file that is here may be an input, or the output of an earlier run.
     if (!argv.slice(1).some((word) => existsSync(word))) return;
   }
-  const advice = unsentAdvice(argv, flags, input);
+  const typed = flags.shell === undefined ? (cli.flags.behindDashes ?? []) : [flags.shell];
+  const advice = unsentAdvice(argv, flags, { input, typed });
   if (advice) cli.sayNext(advice.text, ...advice.steps);
 }
 
@@ -38,32 +41,110 @@ export function failureAdvice(task: AnyView<"task">, cli: Cli): string {
   const { error, reason } = failureOf(task);
   if (error?.hint) return linesOf(error.hint, cli.out);
   const { command, sent } = task;
+  const ofFunction = unreadPathAdvice(task);
+  if (ofFunction) return linesOf(ofFunction, cli.out);
   if (!isOwnExit(reason) || command === undefined || sent === undefined) return "";
   // The rest of the line is read like a script.
   const [program = "", ...rest] = command.split(" ");
-  const advice = unsentAdvice([program, rest.join(" ")], { in: sent }, task.input);
+  const advice = unsentAdvice([program, rest.join(" ")], { in: sent }, { input: task.input });
   return advice ? linesOf(advice.text, cli.out) + cli.steps(advice.steps) : "";
 }
 
-function unsentAdvice(argv: readonly string[], flags: CommandFlags, input: unknown) {
-  const file = isRow(input) ? input[sentFileKey] : undefined;
-  const had = [outFolder, ...(isRow(file) ? String(file.name).split("/", 1) : [])];
-  const paths = unsentIn(argv, flags, process.cwd()).filter((path) => !had.includes(path));
+/** For a TypeScript task whose error names the local path that it got as its input. */
+export function unreadPathAdvice(task: AnyView<"task">): string | undefined {
+  const { input, command } = task;
+  const path = isRow(input) ? input[crossedField] : input;
+  const message = failureOf(task).error?.message ?? "";
+  if (command !== undefined || typeof path !== "string" || !message.includes(path))
+    return undefined;
+  if (!/ENOENT|no such file|not found|missing|not exist/i.test(message) || !existsSync(path))
+    return undefined;
+  return `The worker does not have your ${shellWord(path)}. With --send, \`skein map\` uploads each file, and the task gets a StoredFile.`;
+}
+
+interface FailedInput {
+  readonly input: unknown;
+  /** The command with its placeholders, if it is known. */
+  readonly typed?: readonly string[];
+}
+
+function unsentAdvice(argv: readonly string[], flags: CommandFlags, failed: FailedInput) {
+  if (flags.cwd !== undefined) return undefined;
+  const here = process.cwd();
+  const sent = sentNames(failed.input);
+  const own = ownPaths(argv, failed).filter(
+    ({ path }) =>
+      !sent.some((name) => isWithin(path, name) || isWithin(name, path)) &&
+      (isAbsolute(path) || unsentIn(["", path], flags, here).length > 0),
+  );
+  const had = [outFolder, ...[...sent, ...own.map(({ path }) => path)].map(firstPartOf)];
+  const shared = unsentIn(argv, flags, here).filter((path) => !had.includes(path));
+  const fixed = absoluteIn(argv, here).filter((one) => !own.some(({ path }) => path === one));
+  const paths = [...new Set([...own.map(({ path }) => path), ...shared, ...fixed])];
   if (paths.length === 0) return undefined;
-  const shown = paths.slice(0, shownMax).map(shellWord);
-  const what = shown.join(", ") + (paths.length > shownMax ? " and more" : "");
+  const what = listed(paths.map(shellWord), shownMax);
+  const templates = new Set(own.flatMap(({ template }) => (template === "{}" ? [] : [template])));
+  // --in puts a path under its last part, which fits only the entries of this folder.
+  const fitting =
+    flags.dir !== undefined || shared.some((path) => path.includes("..")) ? [] : shared;
+  const options = [...templates, ...fitting.slice(0, shownMax)].map(
+    (one) => `--in ${shellWord(one)}`,
+  );
+  if (own.length > 0) options.unshift("--send");
+  const steps: Suggestion[] = options.length > 0 ? [["send", options.join(" ")]] : [];
+  if (fixed[0] !== undefined)
+    steps.push(["send under its base name", `--in ${shellWord(fixed[0])}`]);
+  if (paths.every((path) => isAbsolute(path)))
+    return { text: `A worker that does not share this disk cannot read your ${what}.`, steps };
   const place =
     flags.dir === undefined ? "an empty directory" : `a copy of ${shellWord(flags.dir)}`;
-  const text = `The command ran in ${place} on a worker, without your ${what}.`;
-  if (flags.dir !== undefined) return { text, steps: [] };
-  const steps: Suggestion[] = [
-    ["send this directory", "--dir ."],
-    ["use a shared disk", "--cwd ."],
-  ];
-  // --in puts a path under its last part, which fits only the entries of this folder.
-  if (!paths.some((path) => path.includes("..")))
-    steps.unshift(["send", shown.map((one) => `--in ${one}`).join(" ")]);
-  return { text, steps };
+  if (flags.dir === undefined)
+    steps.push(["send this directory", "--dir ."], ["use a shared disk", "--cwd ."]);
+  return { text: `The command ran in ${place} on a worker, without your ${what}.`, steps };
+}
+
+function sentNames(input: unknown): string[] {
+  const files = isRow(input) ? [input[sentFileKey]].flat() : [];
+  return files.flatMap((file) => (isRow(file) ? [String(file.name)] : []));
+}
+
+/** Returns the local paths that the command gets from its input, each with the value of --in that would send it. */
+function ownPaths(argv: readonly string[], { input, typed = [] }: FailedInput) {
+  if (input === undefined || input === null) return [];
+  const fields = isRow(input) ? input : { "": input };
+  const used = Object.entries(fields).flatMap(([name, value]) =>
+    typeof value === "string" && argv.some((word) => word.includes(value)) ? [`{${name}}`] : [],
+  );
+  const written = typed.flatMap(wordsOf).filter((word) => marksIn([word]).length > 0);
+  const templates = [...new Set([...written, ...used])];
+  const paths = commandArguments({ argv: templates, fill: "fields" }, JSON.stringify(fields));
+  const found = new Map<string, string>();
+  for (const [i, template] of templates.entries()) {
+    const path = paths[i] ?? "";
+    // Only a placeholder can lead out of the task's directory.
+    const isPlaceable = template.startsWith("{") || !(isAbsolute(path) || path.includes(".."));
+    if (path === template || !isPlaceable || /^[./]*$/.test(path) || !existsSync(path)) continue;
+    // Parts of the input, such as its directory, come with it.
+    if (!found.has(path)) found.set(path, /^\{[./]+\}$/.test(template) ? "{}" : template);
+  }
+  return [...found].map(([path, template]) => ({ path, template }));
+}
+
+/** Files outside the current directory are often installed on every worker. */
+function absoluteIn(argv: readonly string[], here: string): string[] {
+  const words = argv.slice(1).flatMap(wordsOf);
+  return words.filter(
+    (word) =>
+      isAbsolute(word) && isWithin(word, here) && existsSync(word) && statSync(word).isFile(),
+  );
+}
+
+function isWithin(path: string, folder: string): boolean {
+  return `${withSlashes(normalize(path))}/`.startsWith(withSlashes(join(folder, "/")));
+}
+
+function firstPartOf(path: string): string | undefined {
+  return /^(?:\.\.\/)*[^/]+/.exec(withSlashes(normalize(path)))?.[0];
 }
 
 /** Returns the entries of `here` that the arguments name, and that the command did not get. */
@@ -97,7 +178,7 @@ function wordsOf(argument: string): string[] {
 /** The first part of a relative path, if it is here. The rest may be a file that the command should write. */
 function entryOf(word: string, here: string): string | undefined {
   if (isAbsolute(word)) return undefined;
-  const [, first] = /^((?:\.\.\/)*[^/]+)/.exec(withSlashes(normalize(word))) ?? [];
+  const first = firstPartOf(word);
   if (first === undefined || /^\.\.?$/.test(basename(first))) return undefined;
   if (existsSync(join(here, first))) return first;
   // A lone star is more often a product or a query than a pattern.

@@ -4,8 +4,14 @@ import { shellWord } from "../command-line.ts";
 import type { CommandCode } from "../model.ts";
 import { parseExact, stringifyExact } from "./exact-json.ts";
 
-/** The field in which `skein map` sends a task's file. No placeholder can name it, because it has braces. */
+/**
+ * The field in which `skein map` sends a task's file, or a list of them if `--in` has placeholders. No placeholder can
+ * name it, because it has braces.
+ */
 export const sentFileKey = "{file}";
+
+/** The field for a path or a line that `--grid` has made into a row. */
+export const crossedInputKey = "{input}";
 
 /**
  * Substitutes a task's input, which is a line of JSON, into the command's arguments.

@@ -4,7 +4,7 @@
 // Those repeat the input, and are left out. So are fields with braces in their names, which hold the task's files.
 
 import { visibleText } from "../visible-text.ts";
-import { sentFileKey } from "./command-input.ts";
+import { crossedInputKey, sentFileKey } from "./command-input.ts";
 import { shownInput } from "./decode.ts";
 import { JsonNumber, parseWith, stringifyExact } from "./exact-json.ts";
 
@@ -56,7 +56,11 @@ function cellsOf(json: string): readonly Cell[] | undefined {
   if (Array.isArray(value)) return value.map((one) => ({ text: textOf(one) }));
   if (typeof value !== "object" || value === null || value instanceof JsonNumber)
     return [{ text: textOf(value) }];
-  return cellsOfFields(new Map(Object.entries(value).map(([name, one]) => [name, textOf(one)])));
+  // A list of files comes from `--in`, and does not name the input.
+  const pairs = Object.entries(value).filter(
+    ([name, one]) => name !== sentFileKey || !Array.isArray(one),
+  );
+  return cellsOfFields(new Map(pairs.map(([name, one]) => [name, textOf(one)])));
 }
 
 function cellsOfFields(fields: ReadonlyMap<string, string>): readonly Cell[] {
@@ -66,8 +70,11 @@ function cellsOfFields(fields: ReadonlyMap<string, string>): readonly Cell[] {
   const named = columns.filter(({ name }) => !/^\d+$/.test(name));
   if (named.length > 0) {
     // `{2}` repeats a named column, but a column may also be named "2025".
-    const repeated = new Set(named.map(({ text }) => text));
-    return columns.filter(({ name, text }) => !/^\d+$/.test(name) || !repeated.has(text));
+    const input = fields.get(crossedInputKey);
+    const first = input === undefined ? [] : [{ text: input }];
+    const repeated = new Set([...first, ...named].map(({ text }) => text));
+    const cells = columns.filter(({ name, text }) => !/^\d+$/.test(name) || !repeated.has(text));
+    return [...first, ...cells];
   }
   const file = fields.get(sentFileKey);
   if (file !== undefined) return [{ text: file }];

@@ -27,6 +27,7 @@ import { checkEnvironment } from "../../submit/environment-options.ts";
 import { checkAmountNames } from "../../submit/amount-names.ts";
 import type { CommandFlags } from "../../submit/command-options.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../../submit/job-options.ts";
+import { checkNotShellLine } from "../../submit/one-argument.ts";
 import { usageError } from "../../text/errors.ts";
 import { nextSentence } from "./schedule-text.ts";
 
@@ -98,6 +99,8 @@ export function defineSet(set: Command, cli: Cli): void {
       const wanted = { ...toSubmitOptions(ofJob), gangSize, signal: cli.io.signal };
       const task = await taskOf(words, options, cli);
       const module = typeof task === "string" ? undefined : task;
+      const doubt = checkNotShellLine(module?.command?.argv ?? [], (line) => `-- sh -c ${line}`);
+      if (doubt) cli.say(`${cli.err.symbols.warn} ${doubt}`);
       const reading = {
         isCommand: module?.kind === "command",
         say: (text: string) => cli.say(text),

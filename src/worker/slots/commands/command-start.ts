@@ -108,6 +108,12 @@ export function startFailure(
 function whyMissing(program: string, folder: string | undefined, path: string): string {
   const line = firstLineOf(program, folder ?? ".", path);
   if (line !== undefined) return whyNoInterpreter(line);
+  // The first word of a shell line is a program, but that of a path with spaces is rarely a file.
+  const [first = "", second] = program.split(/\s/);
+  if (second !== undefined && (!isAbsolute(first) || existsSync(first))) {
+    const shell = isWindows ? "cmd /c" : "sh -c";
+    return `there is no such program, and no shell is involved. To run a shell line, put \`${shell}\` before it`;
+  }
   if (!withSlashes(program).includes("/")) {
     const shown = path.length > pathCharsMax ? `${path.slice(0, pathCharsMax)}…` : path;
     const other = isWindows ? "put `cmd /c` before a built-in command" : "add --conda PACKAGE";

@@ -1,0 +1,47 @@
+// There is no cluster in these tests.
+
+import { existsSync } from "node:fs";
+import { expect, test } from "vitest";
+import { folderWith } from "../../files/folder.fixture.ts";
+import { run } from "../fakes.fixture.ts";
+
+test("a dry run prints each command and its files, and creates nothing", async () => {
+  const at = await folderWith({ "a b.bam": "", "a b.bam.bai": "" });
+  const flags = `--input ${at("*.bam")} --grid k=1,2 --in {}.bai --in LICENSE --out ${at("out")}`;
+  const task = (k: number) => [
+    `x 'a b.bam' '../out/a b.${k}'`,
+    `#   sends '${at("a b.bam")}' as 'a b.bam'`,
+    `#   sends '${at("a b.bam.bai")}' as 'a b.bam.bai'`,
+  ];
+  expect(await run(`map --dry-run ${flags} -- x {} {out}/{.}.{k}`)).toEqual({
+    code: 0,
+    stdout: ["# every task gets LICENSE", ...task(1), ...task(2), ""].join("\n"),
+    stderr: "",
+  });
+  expect(existsSync(at("out"))).toBe(false);
+});
+
+test("--send sends the files that lines name, and a dry run lists them as JSON", async () => {
+  const { stdout } = await run("map --dry-run --json --input - --send -- wc", { stdin: "LICENSE" });
+  expect(JSON.parse(stdout)).toMatchObject({
+    command: ["wc", "LICENSE"],
+    files: [{ name: "LICENSE" }],
+  });
+});
+
+test("a command without placeholders gets the input and the values of the grid", async () => {
+  const { stdout } = await run("map --dry-run --input 0.5..1..0.5 --grid a=x --grid b=y -- fit");
+  expect(stdout).toBe("fit 0.5 x y\nfit 1.0 x y\n");
+});
+
+test.each([
+  ["map --input 1..2 -- 'seq {} > log'", "--shell 'seq {} > log'"],
+  ["schedule set a --every 1h -- 'job >> log 2>&1'", "-- sh -c 'job >> log 2>&1'"],
+  ["map --input 1..2 --shell echo {}", "Quote the entire line"],
+  ["map --grid a=LICENSE,none --in {a} -- wc", 'input 2: there is no file or directory "none"'],
+  ["map --grid a=LICENSE --in {a} --cwd . -- wc", "--cwd cannot be combined with --in"],
+  ["map --grid a=LICENSE --send -- wc", "--in {NAME}"],
+  ["map --grid a=1 --dry-run --in none -- wc", "no file or directory"],
+])("`%s` is refused before a cluster is contacted", async (line, message) => {
+  expect(await run(line)).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
+});
