@@ -38,6 +38,17 @@ export const twice = defineCommand<StoredFile>({
   argv: ["sh", "-c", 'cat digits "$1" > "$SKEIN_OUT/twice"', "sh", "{}"],
 });
 
+export const repeat = defineTask({
+  name: "repeat",
+  run: async ({ input, n }: { input: StoredFile; n: number }) => (await input.text()).repeat(n),
+});
+
+export const readPath = defineTask({
+  name: "readPath",
+  // As on a worker that has another disk.
+  run: (path: string) => readFileSync(`/elsewhere${path}`, "utf8"),
+});
+
 export const shout = defineTask({
   name: "shout",
   run: async (file: StoredFile, ctx) => ({
