@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import type { WebSocket } from "ws";
 import { asError } from "../../lib/as-error.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { onInterval } from "../../lib/deadline.ts";
+import { onEveryTick } from "../../lib/deadline.ts";
 import type { Log } from "../../lib/log.ts";
 import { closeCodes } from "../../lib/http/close-codes.ts";
 import { may } from "../../protocol/access/may.ts";
@@ -79,7 +79,7 @@ export function servePublicSessions(options: SessionServerOptions, lead: Lead): 
         ping: (withinMs, done) => wire.ping(withinMs, done),
         onDeposed: () => wire.close("it is no longer the leader", closeCodes.goingAway),
       };
-      const unwatch = onInterval(options.clock, pingMs, () => {
+      const unwatch = onEveryTick(options.clock, pingMs, () => {
         if (lead.mayBeDeposed()) wire.close("it cannot reach the journal");
       });
       socket.once("close", unwatch);
@@ -131,7 +131,7 @@ function serve(
     ({ bytesRead } = request.socket);
     sessions.heard(connection);
   };
-  const stop = onInterval(clock, pingMs, () => {
+  const stop = onEveryTick(clock, pingMs, () => {
     // On a slow link, one large frame can take longer than the timeout. Its first bytes count too.
     if (request.socket.bytesRead > bytesRead) heard();
     if (++quiet > quietMax) socket.terminate();

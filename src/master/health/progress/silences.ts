@@ -91,7 +91,9 @@ export class Silences {
 
   /** The attempts of this moment, without replicas and drills. */
   attempts(state: State): Attempt[] {
-    return regularWorkers(state).flatMap((worker) => this.#attemptsOn(state, worker));
+    // The index of an idle worker may list a thousand ended tasks, and this runs every second.
+    const busy = regularWorkers(state).filter((one) => one.activeCount + one.aheadCount > 0);
+    return busy.flatMap((worker) => this.#attemptsOn(state, worker));
   }
 
   /** Adds the time since the last look to every attempt that has made no progress in it. */
