@@ -142,6 +142,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/logs.ts")).defineLogs,
     },
     {
+      name: "output",
+      summary: "print a job's output, as map does",
+      load: async () => (await import("./commands/output.ts")).defineOutput,
+    },
+    {
       name: "results",
       summary: "print a job's results as lines of JSON",
       load: async () => (await import("./commands/results.ts")).defineResults,

@@ -477,9 +477,11 @@ export interface CommandResult {
   readonly exitCode: 0;
   /** The tail of stdout, at most 4 KiB. */
   readonly stdout: string;
+  /** The size of all of stdout. Set only if `stdout` lacks its beginning, or if it was not UTF-8. The log has all bytes. */
+  readonly stdoutBytes?: number | undefined;
   /** Files left in $SKEIN_OUT: name → stored payload. */
   readonly outputs: Readonly<Record<string, StoredPayload>>;
-  /** With the cache: up to three files that the command wrote to its working directory, which is not saved. */
+  /** Up to three files that the command wrote to its temporary working directory, which is not saved. */
   readonly discarded?: readonly string[] | undefined;
 }
 

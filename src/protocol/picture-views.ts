@@ -179,7 +179,13 @@ export const errorGroupsSchema = z.object({
       reason: z.string(),
       message: z.string(),
       count: z.int(),
-      first: z.object({ task: z.int(), attempt: z.int(), worker: z.string(), at: z.string() }),
+      first: z.object({
+        task: z.int(),
+        inputLabel: z.string().optional(),
+        attempt: z.int(),
+        worker: z.string(),
+        at: z.string(),
+      }),
     }),
   ),
   /** The number of failed attempts examined. */

@@ -317,6 +317,8 @@ export const routes = {
     query: listQuery({
       ...pageQuery,
       from: z.coerce.number().int().min(0).max(999_999_999).optional(),
+      /** Adds `inputJson` to the tasks. */
+      inputs: flag,
     }),
     answer: page(taskSchema),
   },

@@ -2,9 +2,13 @@
 
 import type { JobFailure, QueueActivityView } from "./summary-views.ts";
 import { count } from "./text.ts";
-import type { JobView, TaskDetailView } from "./views.ts";
+import type { JobView, TaskDetailView, TaskView } from "./views.ts";
 import { visibleText, withoutColours } from "./visible-text.ts";
 import { placeholderText } from "./data/command-input.ts";
+import { inputLabel } from "./data/input-label.ts";
+
+/** The longest `inputText`. */
+export const previewCharsMax = 200;
 
 /** A job of one task has no progress to show. Its labels, input and error tell it from others. */
 export function isSingle(job: Pick<JobView, "tasks" | "open" | "incomplete" | "gang">): boolean {
@@ -22,6 +26,11 @@ export function inputOf(job: JobView): string | undefined {
   if (trigger !== undefined) return trigger;
   if (inputText === undefined || !isSingle(job)) return undefined;
   return (kind === "command" ? placeholderText(inputText) : undefined) ?? inputText;
+}
+
+/** The input by which people know a task of a list. Masters up to version 0.9.0 send only the start of its JSON. */
+export function labelOf(task: Pick<TaskView, "inputLabel" | "inputText">): string | undefined {
+  return task.inputLabel ?? inputLabel(task.inputText ?? "");
 }
 
 /** One line, such as "TypeError: x is not a function". */

@@ -129,6 +129,8 @@ export const jobSchema = z.object({
   memoryRaisedMiB: z.number().optional(),
   /** The successes of a job with `cache`. `unstored` of the computed ones cannot be reused. */
   cache: z.object({ reused: z.int(), computed: z.int(), unstored: z.int() }).optional(),
+  /** Except in lists: the first task that left files in its temporary working directory, and up to three of them. */
+  discarded: z.object({ task: z.int(), files: z.array(z.string()) }).optional(),
   /** The schedule that created this job. */
   schedule: z.string().optional(),
   /** Set for a gang. `round` is 0 until it has started. */
@@ -203,6 +205,12 @@ export const taskSchema = z.object({
   /** In lists: the start of the error message and of the JSON input. Each is omitted if absent or unknown. */
   message: z.string().optional(),
   inputText: z.string().optional(),
+  /** In lists: the input as one short line, such as a file's path or `rate=0.1 seed=2`. */
+  inputLabel: z.string().optional(),
+  /** In a list with `inputs`: the entire input as it was submitted. A page has at most 8 MiB of them. */
+  inputJson: z.string().optional(),
+  /** In a job's list: when the task's outcome was recorded. */
+  ended: z.string().optional(),
   /** The task is held: it has failed permanently and awaits a manual retry. Its state is `backoff`. */
   asks: z.literal(true).optional(),
   /** The task is waiting for children or for the store, and has released its cpu and memory. */
@@ -234,6 +242,8 @@ export const whySchema = z.object({
   phase: z.enum(jobPhases).optional(),
   /** For a command: the shell-quoted command line. */
   command: z.string().optional(),
+  /** The task's input as one short line. */
+  inputLabel: z.string().optional(),
   /** One sentence. */
   verdict: z.string(),
   reasons: z.array(

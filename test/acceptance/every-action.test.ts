@@ -272,6 +272,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   `skein logs ${job}/0`,
   `skein job stream ${job}/0`,
   `skein results ${job}`,
+  `skein output ${job}`,
   `skein job cancel ${waits}`,
   "skein job cancel --filter state:unfinished --dry-run",
   "skein data put - --name notes",

@@ -170,7 +170,7 @@ test("map: Ctrl-C stops watching and says how to go on; the job goes on", async 
   await until(async () => (await job.view()).counts.assigned > 0);
   said.child.kill("SIGINT");
   expect(await said.ended()).toBe(130);
-  expect(said.stderr).toMatch(/keeps running[^]*skein results .*[^]*skein job cancel/);
+  expect(said.stderr).toMatch(/keeps running[^]*skein output .*[^]*skein job cancel/);
   expect((await job.view()).state).toBe("running");
   await job.cancel();
   expect((await job.wait({ timeout: "20s" })).state).toBe("cancelled");

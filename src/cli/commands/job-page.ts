@@ -18,6 +18,7 @@ import {
   sizeText,
 } from "../../protocol/text.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { discardedAdvice } from "../submit/out-advice.ts";
 import { fieldList, state, type PageField } from "../text/render.ts";
 import { askingSteps, heldText, failedSteps, hasEnded, jobCountsText } from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
@@ -118,7 +119,7 @@ function jobPage(
   const after = job.after
     .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, on any outcome` : mode})`)
     .join(", ");
-  const { asks, childOf, undoOf, children, memoryRaisedMiB: raised } = job;
+  const { asks, childOf, undoOf, children, discarded, memoryRaisedMiB: raised } = job;
   const late = job.cancelledAfterFailure;
   return fieldList(
     [
@@ -170,6 +171,10 @@ function jobPage(
       ["retry of", job.retryOf === null ? undefined : shortId(job.retryOf)],
       ["retried by", job.retriedBy && shortId(job.retriedBy)],
       ["warning", job.retriedBy ? undefined : job.retryWarning],
+      [
+        "warning",
+        discarded && discardedAdvice(discarded.files, `Task ${shortId(job.id)}/${discarded.task}`),
+      ],
       ["id reused by", job.idReusedBy && shortId(job.idReusedBy)],
       ["archived", job.retired ? "yes" : undefined],
     ],
@@ -182,7 +187,11 @@ function steps(job: JobView, from: string | undefined): readonly Suggestion[] {
   if (job.retriedBy) return [["its retry", `skein job get ${shortId(job.retriedBy)}`]];
   if (job.state === "succeeded") {
     const whole: Suggestion = ["all results", `skein results ${id} --whole`];
-    return [["results", `skein results ${id}`], ...(job.retryOf === null ? [] : [whole])];
+    const own: Suggestion =
+      job.kind === "command"
+        ? ["output", `skein output ${id}`]
+        : ["results", `skein results ${id}`];
+    return [own, ...(job.retryOf === null ? [] : [whole])];
   }
   const why: Suggestion = ["why", `skein why ${id}`];
   if (hasEnded(job)) return [why, ...failedSteps(job, from)];

@@ -18,6 +18,7 @@ import {
   described,
   encodingFlag,
   jsonOption,
+  outputFlags,
 } from "../invocation/options.ts";
 
 interface MapOptions extends ClusterOptions, MapRunOptions, MapFlags {
@@ -77,9 +78,12 @@ export function defineMap(map: Command, cli: Cli): void {
       "like --send, and save the output files; 'DIR/{#}' separates them by task",
     );
   const all = clusterOptions(
-    jobOptions(jsonOption(commandFlags(map), "with --detach: print one JSON document"), {
-      manyTasks: true,
-    }),
+    jobOptions(
+      jsonOption(commandFlags(outputFlags(map)), "with --detach: print one JSON document"),
+      {
+        manyTasks: true,
+      },
+    ),
   );
   all.action((first: string | undefined, more: readonly string[], options: MapOptions) =>
     runMap(first === undefined ? [] : [first, ...more], options, cli),

@@ -1,13 +1,14 @@
 // skein results JOB: prints one line of JSON per result, in task order.
 
 import type { Command } from "commander";
+import { hasPartialStdout, outputTailBytes } from "../../protocol/data/command-result.ts";
 import { toPlain } from "../../protocol/data/decode.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
 import { lineageOf } from "../../sdk/results/whole.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { plural, shortId } from "../../protocol/text.ts";
+import { plural, shortId, sizeText } from "../../protocol/text.ts";
 import { clusterOptions, described, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { failedSteps, hasEnded, incompleteText, lostTasks } from "../text/job-text.ts";
@@ -23,7 +24,8 @@ interface ResultsOptions extends ClusterOptions {
 export function defineResults(results: Command, cli: Cli): void {
   const text =
     "Print a job's results in task order, one line of JSON each.\n" +
-    "A task without a result prints null, so line n always belongs to task n.";
+    "A task without a result prints null, so line n always belongs to task n.\n" +
+    "A command's result has only the last 4 KiB of its stdout. `skein output` prints all of it.";
   described(results, text, [
     "skein results 4f2a | jq .",
     "skein results 4f2a -f > results.ndjson",
@@ -39,7 +41,7 @@ export function defineResults(results: Command, cli: Cli): void {
     const client = await cli.client(options);
     const { signal } = cli.io;
     const { follow = false, from, whole = false } = options;
-    const { id: full } = await client.job(id, { signal });
+    const { id: full, kind } = await client.job(id, { signal });
     const lines = whole
       ? wholeLines(await lineageOf(client, full, { signal }), (job) =>
           client.results(job, { signal, follow }),
@@ -47,16 +49,19 @@ export function defineResults(results: Command, cli: Cli): void {
       : client.results(full, { signal, from, follow });
     let skip = whole ? from : 0;
     let gone = 0;
+    let partial = 0;
     let unusable: string | undefined;
     for await (const line of lines) {
       if (skip-- > 0) continue;
       const note = noteIn(line);
       if (note?.unusable !== undefined) unusable ??= note.unusable;
       else if (note?.gone) gone++;
+      else if (kind === "command" && !note && hasPartialStdout(JSON.parse(line))) partial++;
       if (!cli.print(`${jsonOf(line)}\n`)) await cli.io.stdout.drained();
     }
     const job = await client.job(full, { signal });
     const short = shortId(job.id);
+    if (partial > 0) sayPartial(short, partial, cli);
     if (unusable !== undefined) {
       cli.exitCode = exitCodes.failed;
       const text = `${cli.err.symbols.fail} A task of job ${short} succeeded, but its result could not be stored: ${visibleText(unusable)}`;
@@ -83,6 +88,11 @@ export function defineResults(results: Command, cli: Cli): void {
       cli.sayNext(text, ...failedSteps(job));
     }
   });
+}
+
+function sayPartial(job: string, results: number, cli: Cli): void {
+  const text = `${cli.err.symbols.warn} The stdout of ${plural(results, "result")} is incomplete: a result keeps only the last ${sizeText(outputTailBytes)}, as UTF-8 text.`;
+  cli.sayNext(text, ["all output", `skein output ${job}`]);
 }
 
 /** With `gone`, the task succeeded, but its result is no longer there. With `unusable` too, it was never stored. */

@@ -198,7 +198,6 @@ async function awaitTask(
 }
 
 function mentionOutputs({ job, outputs }: Succeeded, cli: Cli): void {
-  if (!cli.io.stderr.isTTY) return;
   const { length } = Object.keys(outputs);
   if (length === 0) return;
   cli.sayNext(`It wrote ${plural(length, "file")}.`, ["save", `skein data get ${shortId(job)} .`]);

@@ -4,6 +4,8 @@ import type { Command } from "commander";
 import type { AnyItem, AnyView, TaskDetailView } from "../../client/index.ts";
 import { devicesText } from "../../protocol/compute/devices.ts";
 import { placeholderText } from "../../protocol/data/command-input.ts";
+import { isFullTail } from "../../protocol/data/command-result.ts";
+import { labelOf } from "../../protocol/summary-text.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -81,10 +83,16 @@ function taskTable(tasks: readonly AnyItem<"tasks">[], cli: Cli): string {
   const style = cli.out;
   const progress = ({ progress: at }: AnyItem<"tasks">) =>
     at ? `${Math.round(at.percent)} % ${at.message ?? ""}`.trimEnd() : "";
+  const input = {
+    title: "INPUT",
+    cell: (task: AnyItem<"tasks">) => labelOf(task) ?? "",
+    shrinks: "middle" as const,
+  };
   return table<AnyItem<"tasks">>(
     [
       { title: "TASK", cell: (task) => `${shortId(task.job)}/${task.task}` },
       { title: "STATE", cell: (task) => state(shownState(task), style) },
+      ...(tasks.some((task) => labelOf(task) !== undefined) ? [input] : []),
       { title: "ATTEMPT", cell: (task) => String(task.attempt || ""), align: "right" },
       { title: "WORKER", cell: (task) => task.worker ?? "", shrinks: true },
       {
@@ -252,7 +260,11 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
       ["error", error && style.red(describeTaskError(error, failure.reason))],
       ["fields", fieldsText(error)],
       ["stack", error?.stack?.replace(/^.*\n\s+(?=at )/, ""), "verbatim"],
-      ["output", error?.tail?.trimEnd(), "verbatim"],
+      [
+        isFullTail(error?.tail ?? "") ? "end of output" : "output",
+        error?.tail?.trimEnd(),
+        "verbatim",
+      ],
     ],
     style,
   );

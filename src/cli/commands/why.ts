@@ -143,6 +143,7 @@ function whyPage(why: AnyView<"why">, advice: string, cli: Cli): string {
   const name = style.bold(`${shortId(job)}/${task}`);
   const verdict = linesOf(`task ${name}, ${state(shownState(why), style)}: ${why.verdict}`, style);
   const command = why.command === undefined ? "" : `${truncate(why.command, style.width, style)}\n`;
+  const input = why.inputLabel === undefined ? "" : `input: ${why.inputLabel}\n`;
   // Omit the reasons if they only repeat the verdict.
   const alone = why.reasons.every(({ text }) => why.verdict.includes(text));
   const steps: readonly Suggestion[] = [
@@ -151,7 +152,7 @@ function whyPage(why: AnyView<"why">, advice: string, cli: Cli): string {
   ];
   const next = why.state === "failed" ? cli.steps(steps) : "";
   return [
-    verdict + command,
+    verdict + input + command,
     alone ? "" : reasons(why, cli),
     attempts(why, cli),
     ahead(why, cli),

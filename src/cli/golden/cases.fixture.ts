@@ -253,6 +253,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("logs web@5/1"),
     line("logs web@2"),
   ],
+  output: [line("output 5eed00aa11112222"), line("output beef")],
   results: [line("results 4f2a"), line("results 77aa")],
   data: [line("data")],
   "data put": [

@@ -21,6 +21,7 @@ const freeFields = new Set([
   "pausedReason",
   "message",
   "inputText",
+  "inputLabel",
   "detail",
 ]);
 

@@ -174,3 +174,10 @@ export function collected(text: string, before: readonly string[] = []): readonl
 export function cannotWaitInPast() {
   return usageError("--wait cannot be combined with --at.", "Specify only one of them.");
 }
+
+/** The options that `skein map` and `skein output` share. */
+export function outputFlags(command: Command): Command {
+  return command
+    .option("--tag", "begin each line of output with the task's input and a tab")
+    .option("--joblog <file>", "write a table of each task's input, worker, times and exit code");
+}

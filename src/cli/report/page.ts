@@ -205,7 +205,8 @@ function gridText({ grid }: Facts): string {
 function errors({ id }: JobView, { groups, looked, partial }: ErrorGroupsView): Html | undefined {
   if (groups.length === 0) return undefined;
   const items = groups.slice(0, groupsShown).map((group) => {
-    const { task, attempt, worker, at } = group.first;
+    const { task, inputLabel, attempt, worker, at } = group.first;
+    const input = inputLabel === undefined ? "" : ` (${inputLabel})`;
     const message =
       group.message.slice(0, messageMax) + (group.message.length > messageMax ? " …" : "");
     const logs = `skein logs ${shortId(id)}/${task} --attempt ${attempt}`;
@@ -214,7 +215,7 @@ function errors({ id }: JobView, { groups, looked, partial }: ErrorGroupsView): 
       <div>
         <pre>${message || group.reason}</pre>
         <p class="soft">
-          ${group.reason}, first in task ${task}, attempt ${attempt} on ${named(worker)} at
+          ${group.reason}, first in task ${task}${input}, attempt ${attempt} on ${named(worker)} at
           ${moment(at)}. Its logs: <code>${logs}</code>
         </p>
       </div>

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import { counts, fakeIo, fakeJob } from "../fakes.fixture.ts";
 import { Cli } from "../invocation/cli.ts";
-import { MapWatch } from "./map-watch.ts";
+import { MapWatch, resultLine } from "./map-watch.ts";
 
 test("a map that cannot start says why, and shows its progress once a task runs", async () => {
   const io = fakeIo({ columns: 100 });
@@ -19,6 +19,12 @@ test("a map that cannot start says why, and shows its progress once a task runs"
     },
   };
   const cli = new Cli(io, { debug: false, noColor: true, ascii: false });
-  await new MapWatch(cli, 1).follow(job as unknown as JobHandle<unknown>, io.signal);
+  const handle = job as unknown as JobHandle<unknown>;
+  await new MapWatch(cli, 1).follow(handle, io.signal, {
+    outcomes: handle.outcomes(),
+    show: resultLine,
+    labelOf: async () => undefined,
+    onWritten: () => {},
+  });
   expect(io.text.stdout).toBe("4\n");
 });

@@ -15,6 +15,15 @@ import { describeTaskError } from "../text/task-error.ts";
 /** Returns the text for an outcome, or a function that writes it when its turn comes. */
 export type Show = (outcome: Outcome<unknown>) => string | (() => Promise<void>);
 
+export interface Watched {
+  readonly outcomes: AsyncIterable<Outcome<unknown>>;
+  readonly show: Show;
+  /** Finds the input of a task that has failed. */
+  readonly labelOf: (task: number) => Promise<string | undefined>;
+  /** Called whenever some outcomes have had their turn. */
+  readonly onWritten: () => void;
+}
+
 export interface OutcomeCounts {
   succeeded: number;
   failed: number;
@@ -22,6 +31,8 @@ export interface OutcomeCounts {
 }
 
 const flushCharsMin = 16_384;
+/** What a function counts for. The outcomes of a job that has ended arrive much faster than its logs. */
+const functionChars = 16;
 const drawMs = 100;
 const askMs = 500;
 const barColumns = 20;
@@ -37,19 +48,16 @@ export class MapWatch {
   #total: number | undefined;
   #running = 0;
   #next = 0;
-  readonly #show: Show;
   readonly #early = new Map<number, ReturnType<Show>>();
   #ready: ReturnType<Show>[] = [];
   #readyChars = 0;
   /** Serializes writes. */
   #writing: Promise<void> = Promise.resolve();
-  #failureTold = false;
   readonly #samples: { readonly at: number; readonly done: number }[] = [];
 
-  constructor(cli: Cli, total: number | undefined, show: Show = resultLine) {
+  constructor(cli: Cli, total: number | undefined) {
     this.#cli = cli;
     this.#total = total;
-    this.#show = show;
   }
 
   get done(): number {
@@ -61,39 +69,49 @@ export class MapWatch {
     return this.#total ?? this.done;
   }
 
+  /** The first task without an outcome. */
+  get firstPending(): number {
+    return this.#next;
+  }
+
   /** Prints outcomes until the job ends or the signal aborts. */
-  async follow(job: JobHandle<unknown>, signal: AbortSignal): Promise<void> {
+  async follow(job: JobHandle<unknown>, signal: AbortSignal, watched: Watched): Promise<void> {
+    const flush = () =>
+      (this.#writing = this.#writing.then(() => this.#write().finally(watched.onWritten)));
     const drawing = new AbortController();
     const drawn = this.#cli.canShowProgress
       ? this.#draw(job, AbortSignal.any([signal, drawing.signal]))
       : Promise.resolve();
     try {
-      for await (const outcome of job.outcomes({ signal })) {
-        this.#take(outcome, job.id);
-        if (this.#readyChars >= flushCharsMin) await this.#flush();
-        else if (this.#ready.length > 0) setImmediate(() => void this.#flush().catch(() => {}));
+      for await (const outcome of watched.outcomes) {
+        // The first failure is reported immediately, because the rest of the job may take hours.
+        if (outcome.state === "failed" && this.tally.failed === 0)
+          this.#tellFailure(outcome, job.id, await watched.labelOf(outcome.task));
+        this.#take(outcome, watched.show);
+        if (this.#readyChars >= flushCharsMin) await flush();
+        else if (this.#ready.length > 0) setImmediate(() => void flush().catch(() => {}));
       }
     } finally {
       drawing.abort();
       await drawn;
-      await this.#flush();
+      await flush();
       this.#cli.progress("");
     }
   }
 
-  #take(outcome: Outcome<unknown>, job: string): void {
+  #take(outcome: Outcome<unknown>, show: Show): void {
     this.tally[outcome.state]++;
-    if (outcome.state === "failed") this.#tellFailure(outcome, job);
     if (outcome.state === "cancelled" && outcome.reason === "replaced") this.isReplaced = true;
-    const shown = this.#show(outcome);
-    if (outcome.task === this.#next) {
-      this.#next++;
-      this.#ready.push(shown);
-      this.#readyChars += shown.length;
-    } else this.#early.set(outcome.task, shown);
-    for (let ready = this.#takeNext(); ready !== undefined; ready = this.#takeNext()) {
+    const shown = show(outcome);
+    if (outcome.task !== this.#next) return void this.#early.set(outcome.task, shown);
+    this.#next++;
+    for (
+      let ready: typeof shown | undefined = shown;
+      ready !== undefined;
+      ready = this.#takeNext()
+    ) {
       this.#ready.push(ready);
-      this.#readyChars += ready.length;
+      this.#readyChars += typeof ready === "string" ? ready.length : functionChars;
     }
   }
 
@@ -103,10 +121,8 @@ export class MapWatch {
     return ready;
   }
 
-  /** Reports the first failure immediately, because the rest of the job may take hours. */
-  #tellFailure(outcome: Outcome<unknown>, job: string): void {
-    if (this.#failureTold || outcome.state === "succeeded") return;
-    this.#failureTold = true;
+  #tellFailure(outcome: Outcome<unknown>, job: string, input: string | undefined): void {
+    if (outcome.state === "succeeded") return;
     const { error, reason, task, attempt } = outcome;
     const name = `${shortId(job)}/${task}`;
     const { dim, symbols } = this.#cli.err;
@@ -115,16 +131,12 @@ export class MapWatch {
     this.#cli.say(
       `${symbols.fail} task ${name} failed${tries}: ${describeTaskError(error, reason)}`,
     );
+    if (input !== undefined) this.#cli.raw(`  input: ${input}\n`);
     if (place !== undefined) this.#cli.say(dim(`  ${place.trim()}`));
     if (String(reason) === "environment_failed" && error.tail)
       this.#cli.say(visibleLines(error.tail.trimEnd()).replace(/^/gm, "  "));
     if (error.hint !== undefined) this.#cli.say(`  ${error.hint}`);
     this.#cli.say(dim(`  logs: skein logs ${name}   why: skein why ${name}`));
-  }
-
-  #flush(): Promise<void> {
-    this.#writing = this.#writing.then(() => this.#write());
-    return this.#writing;
   }
 
   async #write(): Promise<void> {
@@ -203,7 +215,7 @@ export class MapWatch {
 }
 
 /** Prints null for a task that did not succeed, so that line n belongs to input n. */
-function resultLine(outcome: Outcome<unknown>): string {
+export function resultLine(outcome: Outcome<unknown>): string {
   const value = outcome.state === "succeeded" ? outcome.value : null;
   return `${toPlain(encodeValue(value ?? null))}\n`;
 }

@@ -26,6 +26,13 @@ export function outAdvice(argv: readonly string[], out: string | undefined): str
   return undefined;
 }
 
-export function discardedAdvice(names: readonly string[]): string {
-  return `The command wrote ${names.map((name) => quoted(name)).join(", ")} to its working directory on a worker, which was discarded. To keep a file, write it to $SKEIN_OUT, which is {out} in \`skein map\`, and use --out DIR.`;
+/** `who` begins the sentence. */
+export function discardedAdvice(
+  names: readonly string[],
+  who = "The command",
+  { areExamples = false } = {},
+): string {
+  const files =
+    (areExamples ? "files such as " : "") + names.map((name) => quoted(name)).join(", ");
+  return `${who} wrote ${files} to a temporary working directory, which was discarded. To keep a file, write it to $SKEIN_OUT, which is {out} in \`skein map\`, and use --out DIR. On a shared disk, use --cwd . instead.`;
 }

@@ -14,19 +14,24 @@ export function checkDelivered(
   outcome: Outcome<unknown>,
   delivered: Delivered | undefined,
   cli: Cli,
+  input?: string,
 ): void {
+  const why = delivered && whyIncomplete(outcome, delivered);
+  if (why === undefined) return;
+  cli.exitCode = exitCodes.failed;
+  const task = input === undefined ? outcome.task : `${outcome.task} (${input})`;
+  cli.say(
+    `${cli.err.symbols.fail} Task ${task} exited with 0, but its output is incomplete, because ${why}. Write it to a file in $SKEIN_OUT, and save that with --out.`,
+  );
+}
+
+export function whyIncomplete(outcome: Outcome<unknown>, delivered: Delivered): string | undefined {
   // A function, or a task that an operator has marked as succeeded, may have any value.
   const result = outcome.state === "succeeded" ? (outcome.value as CommandResult | null) : null;
-  if (!result?.stdout || !delivered) return;
+  if (!result?.stdout) return undefined;
   const bytes = delivered.stdout + delivered.stderr;
   // Only the worker's note about a cut takes a log past its limit.
-  const isCut = bytes > limits.logBytesMax;
-  if (!isCut && bytes >= (outcome.logBytes ?? 0)) return;
-  const why = isCut
-    ? `an attempt's log is limited to ${sizeText(limits.logBytesMax)}`
-    : "part of its log is lost";
-  cli.exitCode = exitCodes.failed;
-  cli.say(
-    `${cli.err.symbols.fail} Task ${outcome.task} exited with 0, but its output is incomplete, because ${why}. Write it to a file in $SKEIN_OUT, and save that with --out.`,
-  );
+  if (bytes > limits.logBytesMax)
+    return `an attempt's log is limited to ${sizeText(limits.logBytesMax)}`;
+  return bytes < (outcome.logBytes ?? 0) ? "part of its log is lost or has expired" : undefined;
 }

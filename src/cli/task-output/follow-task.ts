@@ -31,6 +31,8 @@ const lookMsMax = 250;
 const lookMsAsking = 1_000;
 const missingTries = 4;
 const missingMs = 50;
+/** A log that is missing this long after its attempt will not come, and a job may have thousands of them. */
+const settledMs = 10 * 60_000;
 /** If the task has not started after this long, the progress line shows why. */
 export const whyAfterMs = 1_000;
 const whyEveryMs = 2_000;
@@ -151,7 +153,8 @@ async function followAttempt(
       const one = await attemptOf(client, { job, task }, attempt, signal);
       if (one && hasNoLog(one)) return;
       // Lost output is not an error: the task can still succeed on another worker.
-      if (tries === missingTries) {
+      const isOld = one?.ended && cli.io.now() - Date.parse(one.ended) > settledMs;
+      if (tries === missingTries || isOld) {
         return cli.say(cli.err.dim(`The output of attempt ${attempt} is lost: ${error.message}`));
       }
       // The output of a very short attempt may not have reached the disk yet.

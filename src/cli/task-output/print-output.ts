@@ -4,9 +4,10 @@ import type { Client } from "../../client/index.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { checkDelivered } from "./cut-output.ts";
+import { checkDelivered, whyIncomplete } from "./cut-output.ts";
 import { followAttemptBriefly, writeRecord, type TaskAddress } from "./follow-task.ts";
 import { TaggedLines } from "./tagged-lines.ts";
+import { fetchLabel } from "./task-rows.ts";
 
 interface PrintOptions {
   readonly signal: AbortSignal;
@@ -41,5 +42,6 @@ export async function printOutput(
     !stdout.includes("\ufffd");
   if (isWhole) return write({ stream: "stdout", bytes: Buffer.from(stdout) });
   const delivered = await followAttemptBriefly(client, address, attempt, cli, signal, write);
-  checkDelivered(outcome, delivered, cli);
+  if (whyIncomplete(outcome, delivered) !== undefined)
+    checkDelivered(outcome, delivered, cli, await fetchLabel(client, address, signal));
 }

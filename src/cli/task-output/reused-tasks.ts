@@ -16,7 +16,6 @@ export class ReusedTasks {
   }
 
   async ranAs(address: Address, signal: AbortSignal): Promise<Address> {
-    if (!this.#skein.client.hasPass) return address;
     const sources = this.#sources.get(address.job) ?? this.#load(address.job, signal);
     this.#sources.set(address.job, sources);
     const source = (await sources).get(address.task);

@@ -7,8 +7,8 @@ export interface Column<Row> {
   readonly title: string;
   readonly cell: (row: Row) => string;
   readonly align?: "right";
-  /** May be cut to make the table fit the terminal. */
-  readonly shrinks?: boolean;
+  /** May be cut to make the table fit the terminal. Paths lose their middle, because they differ at the end. */
+  readonly shrinks?: boolean | "middle";
   /** May be dropped if the terminal is too narrow. A note below the table says so. */
   readonly spare?: boolean;
   /** Wraps long text onto more lines. Valid only for the last column. */
@@ -43,7 +43,7 @@ export function table<Row>(
   const prose = (text: string) =>
     wrapped(text, Math.max(proseMin, style.width - before)).join(`\n${" ".repeat(before)}`);
   const cell = (text: string, i: number) =>
-    columns[i]?.prose ? prose(text) : fit(text, widths[i] ?? 0, columns[i]?.align, style);
+    columns[i]?.prose ? prose(text) : fit(text, widths[i] ?? 0, columns[i], style);
   const line = (texts: readonly string[]) => texts.map(cell).join(gap).trimEnd();
   const head = style.dim(line(columns.map((column) => column.title)));
   const left = all.filter((column) => !columns.includes(column)).map(({ title }) => title);
@@ -93,10 +93,25 @@ function overflows(text: string, style: Style): boolean {
   return style.width === Infinity && widthOf(text) > paddedMax;
 }
 
-function fit(text: string, width: number, align: "right" | undefined, style: Style): string {
+function fit<Row>(
+  text: string,
+  width: number,
+  column: Column<Row> | undefined,
+  style: Style,
+): string {
   const missing = width - widthOf(text);
-  if (missing < 0) return overflows(text, style) ? text : truncate(text, width, style);
-  return align === "right" ? " ".repeat(missing) + text : text + " ".repeat(missing);
+  if (missing >= 0)
+    return column?.align === "right" ? " ".repeat(missing) + text : text + " ".repeat(missing);
+  if (overflows(text, style)) return text;
+  const end = column?.shrinks === "middle" ? endOf(text, Math.floor(width / 2)) : "";
+  return truncate(text, width - widthOf(end), style) + end;
+}
+
+/** The last columns of a text without colors. */
+function endOf(text: string, width: number): string {
+  const marks = Array.from(text).slice(-width);
+  while (widthOf(marks.join("")) > width) marks.shift();
+  return marks.join("");
 }
 
 /** Truncates text to `width` columns with an ellipsis, and keeps its color sequences. */

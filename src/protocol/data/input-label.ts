@@ -3,12 +3,15 @@
 // `skein map` sends a row's cells together with the values of the command's placeholders, such as `{#}` and `{name/.}`.
 // Those repeat the input, and are left out. So are fields with braces in their names, which hold the task's files.
 
+import { sizeText } from "../text.ts";
 import { visibleText } from "../visible-text.ts";
 import { crossedInputKey, sentFileKey } from "./command-input.ts";
 import { shownInput } from "./decode.ts";
 import { JsonNumber, parseWith, stringifyExact } from "./exact-json.ts";
 
 const labelCharsMax = 200;
+/** A master labels a thousand inputs for one list, so a longer input is shown as its JSON. */
+const parsedCharsMax = 8 * 1_024;
 
 interface Cell {
   readonly name?: string;
@@ -17,12 +20,13 @@ interface Cell {
 
 /**
  * One short line that is safe to show, such as `reads/a.bam` or `rate=0.1 seed=2`. A long one loses its middle, because
- * paths differ at the end. Returns undefined for a task without an input, and for a reference line.
+ * paths differ at the end. Returns undefined for a task without an input, and for one that is another job's result.
  *
  * @param json the input as it was submitted
  */
 export function inputLabel(json: string): string | undefined {
-  const label = inputText(json);
+  if (json.startsWith("@")) return storedLabel(json);
+  const label = json.length > parsedCharsMax ? json : inputText(json);
   if (label === undefined) return undefined;
   if (label.length <= labelCharsMax) return visibleText(label);
   const half = labelCharsMax / 2;
@@ -30,6 +34,11 @@ export function inputLabel(json: string): string | undefined {
   const start = label.slice(0, half).replace(/\p{Cs}$/u, "");
   const end = label.slice(1 - half).replace(/^\p{Cs}/u, "");
   return visibleText(`${start}…${end}`);
+}
+
+function storedLabel(line: string): string | undefined {
+  const size = /^@\{"stored":\{[^{}]*"size":(\d+)/.exec(line)?.[1];
+  return size && `(${sizeText(Number(size))}, stored separately)`;
 }
 
 /** Like `inputLabel`, but neither shortened nor escaped. */

@@ -47,7 +47,14 @@ export const absentFields = {
 } as const satisfies Record<MomentRoute, readonly string[]>;
 
 /** A task that had ended at the moment lacks these fields, too. Only the archive keeps them. */
-export const absentOnceEnded = ["worker", "inputText", "input", "command"] as const;
+export const absentOnceEnded = [
+  "worker",
+  "ended",
+  "inputText",
+  "inputLabel",
+  "input",
+  "command",
+] as const;
 
 interface AbsentOnceEnded {
   tasks: "items.worker";

@@ -85,6 +85,11 @@ function Groups({ job, errors }: { readonly job: string; readonly errors: ErrorG
               <Link to="/jobs/$job/$task" params={{ job, task: String(group.first.task) }}>
                 task {group.first.task}
               </Link>{" "}
+              {group.first.inputLabel === undefined ? null : (
+                <>
+                  (<Name text={group.first.inputLabel} />){" "}
+                </>
+              )}
               on <Name text={group.first.worker === "" ? "no worker" : group.first.worker} />,{" "}
               <Ago at={group.first.at} />
             </span>

@@ -2,9 +2,9 @@
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
-import { placeholderText } from "../../../../src/protocol/data/command-input.ts";
 import type { AnyItem, JobView } from "../../../../src/client/index.ts";
 import { endStates } from "../../../../src/protocol/model.ts";
+import { labelOf } from "../../../../src/protocol/summary-text.ts";
 import { count, duration, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { valuesOf, withValues } from "../../api/filter.ts";
@@ -21,11 +21,6 @@ import { Answers } from "../task/answers.tsx";
 import { shownCounts, waitingWord } from "../../../../src/protocol/states/shown-states.ts";
 
 type TaskView = AnyItem<"tasks">;
-
-function withTypedInput(row: TaskView): TaskView {
-  const inputText = row.inputText && placeholderText(row.inputText);
-  return inputText ? { ...row, inputText } : row;
-}
 
 export function Tasks({ job }: { readonly job: JobView }) {
   const { filter = "" } = useSearch({ from: "/jobs/$job" });
@@ -59,7 +54,7 @@ export function Tasks({ job }: { readonly job: JobView }) {
           columns={columnsOf(versionOfJob(job) !== undefined).filter(
             ({ id }) => !isPast || id !== "took",
           )}
-          rows={job.kind === "command" ? rows.map(withTypedInput) : rows}
+          rows={rows}
           keyOf={keyOf}
           nameOf={({ task }) => `task ${task}`}
           onOpen={({ task }) =>
@@ -186,14 +181,16 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
     from: 640,
     head: "Input",
     width: "minmax(110px, 2fr)",
-    cell: ({ inputText }) =>
-      inputText === undefined ? (
+    cell: (task) => {
+      const label = labelOf(task);
+      return label === undefined ? (
         <span className="dim">–</span>
       ) : (
-        <bdi dir="auto" title={inputText}>
-          {inputText}
+        <bdi dir="auto" title={label}>
+          {label}
         </bdi>
-      ),
+      );
+    },
   },
   {
     id: "says",

@@ -3,6 +3,7 @@
 import { hasUnlimitedAttempts } from "../../../core/apps/policy.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { JobView } from "../../../protocol/views.ts";
+import { wholeJob } from "../../storage/archive/attempt-facts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
@@ -23,7 +24,7 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
       (job, state) => liveView(context, state, job),
       wholeViewOfRow,
     );
-    Object.assign(view, await retryWarningOf(context, view));
+    Object.assign(view, await retryWarningOf(context, view), await discardedBy(context, view));
     return Object.assign(view, await undosOfJob(context.master, view));
   };
   if (ms === 0) return see();
@@ -43,6 +44,14 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
     stop();
     release();
   }
+}
+
+async function discardedBy({ master }: ApiContext, job: JobView) {
+  if (job.kind !== "command" || job.cwd !== undefined || job.counts.succeeded === 0) return {};
+  // The job is worth showing even if the archive is in trouble.
+  const facts = await master.archive.facts(job.number, wholeJob).catch(() => []);
+  const discarded = facts.find((one) => one.discarded)?.discarded;
+  return discarded ? { discarded } : {};
 }
 
 function liveView({ master }: ApiContext, state: State, job: Job): JobView {

@@ -6,6 +6,7 @@ import { fitsStack } from "../../../protocol/data/exact-json.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
+import { previewCharsMax } from "../../../protocol/summary-text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -14,8 +15,6 @@ import { outcomeError, storedOf } from "./outcome-json.ts";
 import { hooksQueue } from "../../../protocol/model/hooks.ts";
 import { referredPayloads } from "./app-scope.ts";
 import { triggerOf } from "../records/hook-input.ts";
-
-const charsMax = 200;
 
 export async function withPreviews(
   archive: Pick<Archive, "jobPreviews">,
@@ -41,9 +40,9 @@ export async function withPreviews(
 export function previewOf(line: Uint8Array): string | undefined {
   if (isReferenceLine(line)) return undefined;
   // A character has at most four bytes. A truncated character is dropped.
-  const start = Buffer.from(line.subarray(0, 4 * charsMax)).toString("utf8");
+  const start = Buffer.from(line.subarray(0, 4 * previewCharsMax)).toString("utf8");
   const text = mayHaveTags(start) ? shownInput(Buffer.from(line).toString()) : start;
-  return text === "null" ? undefined : text.slice(0, charsMax).replace(/\uFFFD$/, "");
+  return text === "null" ? undefined : text.slice(0, previewCharsMax).replace(/\uFFFD$/, "");
 }
 
 /** This bounds the values that are read and discarded when a page ends early. */

@@ -14,7 +14,7 @@ import { taskCommandOf } from "../tasks/command-line.ts";
 import { isByWorker } from "../tasks/filter.ts";
 import { foundPage, readSearch } from "../tasks/find.ts";
 import { inputOf } from "../tasks/get.ts";
-import { previewOf } from "../jobs/previews.ts";
+import { labelField, previewFields } from "../tasks/input-preview.ts";
 import { pageInState, readTasksListing } from "../tasks/list.ts";
 import {
   inputLine,
@@ -42,8 +42,8 @@ export function tasksThen(
   const listing = readTasksListing(query, job.number, wall);
   const page = listed(listing, (asked) => pageInState(recorded, state, job, asked));
   const items = page.items.map((item) => {
-    const inputText = isEnded(job.tasks, item.task) ? undefined : preview(job, item.task);
-    return inputText === undefined ? item : { ...item, inputText };
+    if (isEnded(job.tasks, item.task)) return item;
+    return { ...item, ...previewFields(inputLine(job, item.task).subarray(0, -1)) };
   });
   const omits = isByWorker(listing.terms) && hasEndedTasks(job);
   return withNote({ ...page, items }, omits && workerNote);
@@ -77,6 +77,7 @@ export function whyThen(state: State, job: Job, task: number, time: number): Sta
     ...phaseView(job, task),
     stuck,
     ...taskCommandOf(job.spec.code, inputLine(job, task)),
+    ...labelField(inputLine(job, task)),
   };
 }
 
@@ -98,11 +99,6 @@ function listed(
 function known(task: TaskView): AnyItem<"tasks"> {
   const { runMs: _, progress: __, worker, ...view } = task;
   return isEndState(view.state) ? view : { ...view, worker };
-}
-
-function preview(job: Job, task: number): string | undefined {
-  const line = inputLine(job, task);
-  return line.length === 0 ? undefined : previewOf(line.subarray(0, -1));
 }
 
 function hasEndedTasks(job: Job): boolean {

@@ -4,6 +4,7 @@ import { iso } from "../../../lib/clock.ts";
 import type { ErrorGroupsView } from "../../../protocol/picture-views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob } from "../jobs/lookup.ts";
+import { readLabel } from "../tasks/input-preview.ts";
 
 /** The most attempts that one request scans. They take the archive's thread tens of milliseconds. */
 const lookMax = 50_000;
@@ -17,11 +18,13 @@ export async function handleErrors(
   const { groups, looked, complete } = await context.searches.run(() =>
     context.master.archive.errors(job, lookMax),
   );
+  const labelled = groups.map(async ({ first, ...group }) => {
+    const { task, attempt, worker, at } = first;
+    const label = await readLabel(context.master.archive, job, task);
+    return { ...group, first: { task, ...label, attempt, worker, at: iso(at) ?? "" } };
+  });
   return {
-    groups: groups.map(({ first, ...group }) => {
-      const { task, attempt, worker, at } = first;
-      return { ...group, first: { task, attempt, worker, at: iso(at) ?? "" } };
-    }),
+    groups: await Promise.all(labelled),
     looked,
     partial: complete ? null : `Only the first ${looked} failed attempts were scanned.`,
   };

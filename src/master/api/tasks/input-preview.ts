@@ -1,42 +1,64 @@
-// Adds a preview of each task's input to a list, because people look for "the task for order 4711".
+// Adds each task's input to a list, because people look for "the task for order 4711".
 
+import { inputLabel } from "../../../protocol/data/input-label.ts";
 import { splitLines } from "../../../protocol/lines.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import type { Archive } from "../../storage/archive/archive.ts";
+import { archiveLimits, type Archive } from "../../storage/archive/archive.ts";
 import { previewOf } from "../jobs/previews.ts";
+
+type InputFields = Pick<TaskView, "inputText" | "inputLabel" | "inputJson">;
 
 /** Tasks that are at most this far apart share one archive read. */
 const gapMax = 16;
-/** The most archive reads for one page. The remaining tasks get no preview. */
-const asksMax = 64;
 
 interface Run {
   readonly first: number;
   last: number;
 }
 
-/** Returns the tasks with `inputText`. A task whose input cannot be read is returned unchanged. */
+/** Returns the tasks with their inputs' previews. A task whose input cannot be read is returned unchanged. */
 export async function withInputs(
   archive: Pick<Archive, "inputs">,
   job: number,
   items: readonly TaskView[],
+  { whole = false } = {},
 ): Promise<TaskView[]> {
-  const runs = runsOf(items.map(({ task }) => task)).slice(0, asksMax);
-  const texts = new Map<number, string>();
-  const read = async ({ first, last }: Run) => {
-    const { bytes, count } = await archive.inputs(job, first, last - first + 1);
-    const offsets = splitLines(bytes, count);
-    for (let i = 0; i < count; i++) {
-      const line = bytes.subarray(offsets[i], (offsets[i + 1] ?? 1) - 1);
-      const text = previewOf(line);
-      if (text !== undefined) texts.set(first + i, text);
+  const fields = new Map<number, InputFields | undefined>(
+    items.map(({ task }) => [task, undefined]),
+  );
+  let roomBytes = whole ? archiveLimits.inputsBytesMax : 0;
+  for await (const [task, line] of linesOf(archive, job, runsOf([...fields.keys()]))) {
+    if (!fields.has(task)) continue;
+    roomBytes -= line.length;
+    const json = roomBytes > 0 && { inputJson: Buffer.from(line).toString() };
+    fields.set(task, { ...previewFields(line), ...json });
+  }
+  return items.map((view) => ({ ...view, ...fields.get(view.task) }));
+}
+
+/** `line` has no newline. */
+export function previewFields(line: Uint8Array): InputFields {
+  const inputText = line.length === 0 ? undefined : previewOf(line);
+  return { ...(inputText !== undefined && { inputText }), ...labelField(line) };
+}
+
+export function labelField(line: Uint8Array): Pick<TaskView, "inputLabel"> {
+  const label = inputLabel(Buffer.from(line).toString().trimEnd());
+  return label === undefined ? {} : { inputLabel: label };
+}
+
+/** Reads one run at a time, so that large inputs are not all in memory together. */
+async function* linesOf(archive: Pick<Archive, "inputs">, job: number, runs: readonly Run[]) {
+  for (const { first, last } of runs) {
+    for (let from = first; from <= last;) {
+      const read = await archive.inputs(job, from, last - from + 1).catch(() => undefined);
+      if (!read?.count) break;
+      const offsets = splitLines(read.bytes, read.count);
+      for (let i = 0; i < read.count; i++)
+        yield [from + i, read.bytes.subarray(offsets[i], (offsets[i + 1] ?? 1) - 1)] as const;
+      from += read.count;
     }
-  };
-  await Promise.all(runs.map((run) => read(run).catch(() => {})));
-  return items.map((view) => {
-    const inputText = texts.get(view.task);
-    return inputText === undefined ? view : { ...view, inputText };
-  });
+  }
 }
 
 function runsOf(tasks: readonly number[]): Run[] {
@@ -47,4 +69,14 @@ function runsOf(tasks: readonly number[]): Run[] {
     else runs.push({ first: task, last: task });
   }
   return runs;
+}
+
+/** The label of one task. Its reader has more to show, so an archive error only omits it. */
+export async function readLabel(
+  archive: Pick<Archive, "inputs">,
+  job: number,
+  task: number,
+): Promise<Pick<TaskView, "inputLabel">> {
+  const read = await archive.inputs(job, task, 1).catch(() => undefined);
+  return read ? labelField(read.bytes) : {};
 }

@@ -34,7 +34,8 @@ export async function handleTasks(
   const { archive } = context.master;
   const ran = await withRuns(archive, number, page);
   const items = await withErrors(archive, number, ran.items);
-  return { ...page, items: await withInputs(archive, number, items) };
+  const whole = call.query.inputs ?? false;
+  return { ...page, items: await withInputs(archive, number, items, { whole }) };
 }
 
 export function readTasksListing(
@@ -59,7 +60,7 @@ function pageOfJob(
   );
 }
 
-/** Adds the worker, run time and error of ended tasks, which only the archive has. */
+/** Adds the worker, times and error of ended tasks, which only the archive has. */
 async function withRuns(
   archive: Archive,
   job: number,
@@ -79,6 +80,7 @@ async function withRuns(
       ...view,
       ...(worker === "" ? {} : ranOf(found)),
       ...(message === undefined ? {} : { message }),
+      ended: new Date(found.wall).toISOString(),
     };
   });
   return { ...page, items };

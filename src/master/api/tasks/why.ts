@@ -28,6 +28,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf, unusableOf } from "../jobs/outcome-json.ts";
 import { taskCommand } from "./command-line.ts";
+import { readLabel } from "./input-preview.ts";
 import { isRunning, noSuchTask, ownLabels, phaseView } from "./view.ts";
 import { waitedFor } from "./waited.ts";
 import { absentText, fetchReasons } from "./why-data.ts";
@@ -68,6 +69,7 @@ export async function handleWhy(
   const view = {
     ...(said.state === "succeeded" ? withCache(said, facts) : said),
     ...(await taskCommand(context, job, task)),
+    ...(await readLabel(context.master.archive, job, task)),
   };
   return query.waited ? { ...view, waited: await waitedFor(context, view.task, reply) } : view;
 }

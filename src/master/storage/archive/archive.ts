@@ -309,7 +309,7 @@ export interface EndedInOrderQuery {
 }
 
 /** An ended task with its worker and run time. `code` does not include the stored bit. */
-export interface EndedRun extends EndedTask, RanTask {}
+export interface EndedRun extends EndedTask, Omit<RanTask, "wall"> {}
 
 export interface EndedInOrder {
   readonly tasks: readonly EndedRun[];

@@ -6,12 +6,23 @@
 import type { Effect } from "../../../core/effect.ts";
 import type { AttemptFacts, CacheKey, CacheOrigin } from "../../../protocol/compute/facts.ts";
 import type { AttemptUse } from "../../../protocol/compute/use-view.ts";
+import type { JobView } from "../../../protocol/views.ts";
 
-export type FactsRecorded = Extract<Effect, { kind: "facts" }>;
+/** The task number under which the facts about an entire job are kept. */
+export const wholeJob = -1;
+
+export interface RecordedFacts extends AttemptFacts {
+  /** Only for `wholeJob`. */
+  readonly discarded?: JobView["discarded"];
+}
+
+export interface FactsRecorded extends Extract<Effect, { kind: "facts" }> {
+  readonly facts: readonly RecordedFacts[];
+}
 
 export interface FactReads {
   /** In the order of the attempts. */
-  facts(job: number, task: number): Promise<readonly AttemptFacts[]>;
+  facts(job: number, task: number): Promise<readonly RecordedFacts[]>;
   /** The entry with this key, or else the newest with the same input. */
   cached(by: string, key: CacheKey): Promise<CacheEntry | undefined>;
   /** What the attempts of these jobs have used. */

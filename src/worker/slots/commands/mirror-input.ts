@@ -67,6 +67,10 @@ export class AttemptMirrors {
     return (await placing) !== undefined;
   }
 
+  isMirror(path: string): boolean {
+    return this.#placed.some((mirror) => mirror.path === path);
+  }
+
   /** Call this when the command's processes are dead, and before its folder is removed. */
   keep(): void {
     for (const mirrors of kept.values()) mirrors.forEach(discard);

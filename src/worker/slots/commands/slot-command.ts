@@ -9,6 +9,7 @@ import { isWindows } from "../../../lib/platform.ts";
 import { invocationOf, ownGroup } from "../../../lib/platform/programs.ts";
 import { mergeVariables, variableIn } from "../../../lib/platform/variables.ts";
 import { commandArguments } from "../../../protocol/data/command-input.ts";
+import { outputTailBytes } from "../../../protocol/data/command-result.ts";
 import { mayHaveLayout } from "../../../protocol/data/layout.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -40,7 +41,6 @@ import type { RunnerAttempt } from "../child/slot-attempt.ts";
 import type { AttemptPerformer, Runner } from "../child/slot-runner.ts";
 import { traceAttempt } from "../child/slot-trace.ts";
 
-const tailBytes = 4 * 1_024;
 const backlogMax = 1_024 * 1_024;
 /** Stopping a service signals its processes one by one, so the slot's signal may follow the command's. */
 const signalMs = 20;
@@ -138,8 +138,8 @@ class CommandRun {
   readonly #folder: string;
   readonly #options: CommandRunOptions;
   readonly #mask: SecretMask;
-  readonly #tail = new OutputTail(tailBytes);
-  readonly #stdout = new OutputTail(tailBytes);
+  readonly #tail = new OutputTail(outputTailBytes);
+  readonly #stdout = new OutputTail(outputTailBytes);
   #killTimer: NodeJS.Timeout | undefined;
   #percent = 0;
   /** The job's working directory. If undefined, the command starts in an empty folder. */
@@ -187,7 +187,8 @@ class CommandRun {
       // A build serves many jobs, and has no reservation of its own.
       const cpus = code.isBuild ? undefined : job.cpus;
       const variables = commandEnvironment(job.job, env, this.#attempt, this.#folder, cpus);
-      if (job.isCached) this.#findWrites = watchForWrites(pathIn(this.#folder, "work"));
+      if (code.cwd === undefined && !code.isBuild)
+        this.#findWrites = watchForWrites(pathIn(this.#folder, "work"), mirrors);
       this.#options.census.begin();
       const place = { cwd: code.cwd ?? pathIn(this.#folder, "work"), env: variables };
       const invocation = invocationOf(program, args, place);
@@ -348,7 +349,10 @@ class CommandRun {
       return this.fail(endReasons.badResult, (error as Error).message);
     }
     const discarded = this.#findWrites?.() ?? [];
-    const more = discarded.length > 0 && { discarded };
+    const more = {
+      ...(!this.#stdout.isWhole && { stdoutBytes: this.#stdout.totalBytes }),
+      ...(discarded.length > 0 && { discarded }),
+    };
     if (left.files.length + left.layout.length > 0)
       return void this.#endWithOutputs(stdout, { ...left, ...more });
     this.#ended = true;

@@ -76,6 +76,10 @@ export class OutputTail {
     }
   }
 
+  get totalBytes(): number {
+    return this.#total;
+  }
+
   /** Whether the text is the whole stream, byte for byte. */
   get isWhole(): boolean {
     return this.#total <= this.#max && isUtf8(this.#bytes());

@@ -251,6 +251,7 @@ export interface SlotOutputs {
     readonly size?: number;
   }[];
   readonly layout?: readonly LayoutEntry[];
+  readonly stdoutBytes?: number;
   readonly discarded?: readonly string[];
 }
 

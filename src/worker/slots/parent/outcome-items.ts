@@ -167,7 +167,7 @@ export async function outputsItem(
   said: SlotOutputs,
   context: StoreContext,
 ): Promise<SlotOutcome> {
-  const { files, layout = [], stdout, micros, discarded } = said;
+  const { files, layout = [], stdout, micros, stdoutBytes, discarded } = said;
   const payloads: string[] = [];
   try {
     const outputs: [name: string, file: FileRef][] = [];
@@ -197,6 +197,7 @@ export async function outputsItem(
       stdout,
       outputs: Object.fromEntries(outputs),
       ...(layout.length > 0 && { layout }),
+      ...(stdoutBytes !== undefined && { stdoutBytes }),
       ...(discarded && { discarded }),
     };
     const bytes = Buffer.from(JSON.stringify(result));

@@ -1,0 +1,187 @@
+// Prints a job's output in input order, and then says how the job ended. `skein map` and `skein output` both use this,
+// so they print the same.
+
+import { shellWord } from "../../protocol/command-line.ts";
+import { discardedIn } from "../../protocol/data/command-result.ts";
+import { inputTag } from "../../protocol/data/input-label.ts";
+import type { CommandResult } from "../../protocol/model.ts";
+import { count, duration, plural, shortId } from "../../protocol/text.ts";
+import type { JobHandle } from "../../sdk/job-handle.ts";
+import type { Outcome } from "../../sdk/results/outcomes.ts";
+import type { Skein } from "../../sdk/skein.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { JobLog } from "../task-output/job-log.ts";
+import { printOutput } from "../task-output/print-output.ts";
+import { ReusedTasks } from "../task-output/reused-tasks.ts";
+import { fetchLabel, TaskRows } from "../task-output/task-rows.ts";
+import { failedSteps } from "../text/job-text.ts";
+import { isOwnExit } from "../text/task-error.ts";
+import type { Suggestion } from "../text/wrap.ts";
+import { replacedText } from "./flow-submit.ts";
+import { MapWatch, resultLine, type Show } from "./map-watch.ts";
+import { discardedAdvice } from "./out-advice.ts";
+
+export interface OutputFlags {
+  readonly tag?: boolean;
+  readonly joblog?: string | undefined;
+}
+
+interface OutputOptions extends OutputFlags {
+  /** What to print: a line of JSON per result, or the commands' output. */
+  readonly shows: "results" | "output";
+  readonly isCommand: boolean;
+  /** The number of tasks, if it is known. */
+  readonly size: number | undefined;
+  /** Whether a task may have submitted the job. */
+  readonly isChild: boolean;
+}
+
+/** The command that prints what a map with these options prints. */
+export function outputStep(
+  job: string,
+  options: Omit<OutputOptions, "size" | "isChild">,
+): Suggestion {
+  const { shows, isCommand, tag, joblog } = options;
+  // A command that a module defines is printed like any other task of a module.
+  const flags = [
+    isCommand && shows === "results" && " --results",
+    tag && " --tag",
+    joblog !== undefined && ` --joblog ${shellWord(joblog)}`,
+  ];
+  return ["output", `skein output ${shortId(job)} -f${flags.filter(Boolean).join("")}`];
+}
+
+export class JobOutput {
+  readonly watch: MapWatch;
+  /** The first command that failed by itself. */
+  failedTask: number | undefined;
+  readonly #cli: Cli;
+  readonly #skein: Skein;
+  readonly #options: OutputOptions;
+  readonly #log: JobLog | undefined;
+  readonly #reused: ReusedTasks | undefined;
+  /** The exit codes of failed commands, with undefined for a failure without one. */
+  readonly #failures = new Set<number | undefined>();
+  #hasBuildFailed = false;
+  /** The tasks that left files in their working directories, and the files of the first. */
+  #discarded: { tasks: number; readonly names: readonly string[] } | undefined;
+  /** The number of files in $SKEIN_OUT. */
+  #files = 0;
+
+  constructor(cli: Cli, skein: Skein, options: OutputOptions) {
+    this.#cli = cli;
+    this.#skein = skein;
+    this.#options = options;
+    this.#log = options.joblog === undefined ? undefined : new JobLog(options.joblog);
+    this.#reused = options.isChild ? new ReusedTasks(skein) : undefined;
+    this.watch = new MapWatch(cli, options.size);
+  }
+
+  /** Prints the outcomes until they end or the signal aborts. */
+  follow(
+    job: JobHandle<unknown>,
+    signal: AbortSignal,
+    outcomes: AsyncIterable<Outcome<unknown>> = job.outcomes({ signal }),
+  ): Promise<void> {
+    const { client } = this.#skein;
+    const { tag, joblog, isCommand } = this.#options;
+    const rows = new TaskRows(client, job.id);
+    const show: Show = (outcome) => {
+      if (isCommand) this.#note(outcome, job.id);
+      if (!tag && joblog === undefined) return this.#shown(job.id, outcome, signal);
+      return async () => {
+        const row = await rows.get(outcome.task, this.watch.firstPending, signal);
+        this.#log?.add(row, outcome, { isCommand });
+        const prefix = tag ? (inputTag(row.inputJson) ?? String(outcome.task + 1)) : undefined;
+        const shown = this.#shown(job.id, outcome, signal, prefix);
+        if (typeof shown !== "string") await shown();
+        else if (shown !== "" && !this.#cli.print(shown)) await this.#cli.io.stdout.drained();
+      };
+    };
+    return this.watch.follow(job, signal, {
+      outcomes,
+      show,
+      labelOf: (task) => fetchLabel(client, { job: job.id, task }, signal),
+      onWritten: () => this.#log?.flush(),
+    });
+  }
+
+  /** Sees each command's outcome as it arrives, which may be long before its turn. */
+  #note(outcome: Outcome<unknown>, job: string): void {
+    if (outcome.state !== "succeeded") {
+      this.#failures.add(outcome.error.exitCode);
+      if (outcome.state === "failed" && isOwnExit(outcome.reason)) this.failedTask ??= outcome.task;
+      this.#hasBuildFailed ||= outcome.reason === "environment_failed";
+      return;
+    }
+    // A task that an operator has marked as succeeded may have any value.
+    const result = outcome.value as Partial<CommandResult> | null | undefined;
+    this.#files += Object.keys(result?.outputs ?? {}).length;
+    const names = discardedIn(result);
+    if (!names) return;
+    this.#discarded ??= { tasks: 0, names };
+    if (++this.#discarded.tasks > 1) return;
+    const text = discardedAdvice(names, `Task ${shortId(job)}/${outcome.task}`);
+    this.#cli.say(`${this.#cli.err.symbols.warn} ${text}`);
+  }
+
+  #shown(job: string, outcome: Outcome<unknown>, signal: AbortSignal, tag?: string) {
+    if (this.#options.shows === "results")
+      return tag === undefined ? resultLine(outcome) : `${tag}\t${resultLine(outcome)}`;
+    // The error has shown the build's last lines, and the logs of the tasks that waited for it would repeat them.
+    if (this.#hasBuildFailed && outcome.state !== "succeeded") return "";
+    if (outcome.attempt === 0 || outcome.logBytes === 0) return "";
+    return async () => {
+      const own = { job, task: outcome.task };
+      const address = (await this.#reused?.ranAs(own, signal)) ?? own;
+      await printOutput(this.#skein.client, address, outcome, this.#cli, { signal, tag });
+    };
+  }
+
+  /** For a reader that does not save the files in $SKEIN_OUT. */
+  mentionFiles(job: string): void {
+    if (this.#files === 0) return;
+    const text = `${plural(this.#files, "file")} from $SKEIN_OUT ${this.#files === 1 ? "is" : "are"} stored in the cluster.`;
+    this.#cli.sayNext(text, ["save", `skein data get ${shortId(job)} .`]);
+  }
+
+  /** Says how the job ended, and sets the exit code. */
+  conclude(job: string, spentMs: number): void {
+    const cli = this.#cli;
+    const { watch } = this;
+    const { failed, cancelled } = watch.tally;
+    const { dim, symbols } = cli.err;
+    const id = shortId(job);
+    const rate = count(Math.round(watch.done / (Math.max(1, spentMs) / 1_000)));
+    const took = `in ${duration(spentMs)} (${rate}/s)   job ${id}`;
+    if (failed + cancelled === 0) {
+      if (!cli.io.stderr.isTTY || cli.exitCode !== 0) return;
+      return cli.say(dim(`${symbols.ok} ${plural(watch.done, "task")} succeeded ${took}`));
+    }
+    cli.exitCode = failed + cancelled < watch.done ? exitCodes.failed : this.#exitCode();
+    if (watch.isReplaced) return cli.say(`${symbols.fail} ${replacedText(id)}`);
+    const parts = [
+      failed && `${count(failed)} failed`,
+      cancelled && `${count(cancelled)} cancelled`,
+    ];
+    const bad = parts.filter(Boolean).join(", ");
+    const steps = failedSteps({ id: job, tasks: watch.done, counts: watch.tally });
+    cli.sayNext(`${symbols.fail} ${bad} of ${plural(watch.done, "task")} ${took}`, ...steps);
+  }
+
+  /** Call this last, because the first warning may have scrolled away. */
+  repeatWarning(): void {
+    if (!this.#discarded) return;
+    const { tasks, names } = this.#discarded;
+    const text = discardedAdvice(names, plural(tasks, "task"), { areExamples: tasks > 1 });
+    this.#cli.say(`${this.#cli.err.symbols.warn} ${text}`);
+  }
+
+  /** For a map without a success. Returns 126 or 127, like `skein run`, if every task had that code. */
+  #exitCode(): number {
+    const [only, ...others] = this.#failures;
+    const isStart = only === exitCodes.noProgram || only === exitCodes.notExecutable;
+    return isStart && others.length === 0 ? only : exitCodes.failed;
+  }
+}

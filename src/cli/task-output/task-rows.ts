@@ -1,0 +1,67 @@
+// Reads the inputs, workers and times of a job's ended tasks for `--tag` and `--joblog`, a page at a time.
+
+import type { Client, TaskView } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { labelOf, previewCharsMax } from "../../protocol/summary-text.ts";
+import type { TaskAddress } from "./follow-task.ts";
+
+export interface TaskRow extends TaskView {
+  readonly inputJson: string;
+}
+
+const pageTasksMax = 1_000;
+
+export class TaskRows {
+  readonly #client: Client;
+  readonly #job: string;
+  #page = new Map<number, TaskView>();
+  #sendsInputs = true;
+
+  constructor(client: Client, job: string) {
+    this.#client = client;
+    this.#job = job;
+  }
+
+  /** Call this in task order. `end` is the first task that may still be unfinished. */
+  async get(task: number, end: number, signal: AbortSignal): Promise<TaskRow> {
+    if (!this.#page.has(task)) {
+      const items = await this.#list(task, Math.min(pageTasksMax, end - task), signal);
+      this.#page = new Map(items.map((item) => [item.task, item]));
+    }
+    const listed = this.#page.get(task);
+    const inputJson = listed?.inputJson ?? wholeJson(listed?.inputText);
+    if (listed && inputJson !== undefined) return { ...listed, inputJson };
+    // A page has limited room for inputs, and an older master sends only their beginnings.
+    const view = await this.#client.task(this.#job, task, { signal });
+    return { ...view, ...listed, inputJson: JSON.stringify(view.input ?? null) };
+  }
+
+  async #list(from: number, limit: number, signal: AbortSignal): Promise<readonly TaskView[]> {
+    const query = { from, limit, ...(this.#sendsInputs && { inputs: "true" as const }) };
+    try {
+      return (await this.#client.tasks(this.#job, query, { signal })).items;
+    } catch (error) {
+      // Masters up to version 0.9.0 refuse the parameter.
+      const isRefused = error instanceof SkeinError && error.kind.status === 400;
+      if (!isRefused || !this.#sendsInputs) throw error;
+      this.#sendsInputs = false;
+      return this.#list(from, limit, signal);
+    }
+  }
+}
+
+/** Returns the beginning of an input if nothing follows it. */
+function wholeJson(start: string | undefined): string | undefined {
+  return start !== undefined && start.length < previewCharsMax - 1 ? start : undefined;
+}
+
+/** For messages about a task, which are worth printing without it. */
+export async function fetchLabel(
+  client: Client,
+  { job, task }: TaskAddress,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const page = await client.tasks(job, { from: task, limit: 1 }, { signal }).catch(() => undefined);
+  const item = page?.items.find((one) => one.task === task);
+  return item && labelOf(item);
+}

@@ -1,0 +1,33 @@
+// Reads what a command's result says about output that it lacks. A task that an operator has marked as succeeded may
+// have any value, so nothing here trusts the result's type.
+
+import type { CommandResult } from "../model.ts";
+
+// This layer is compiled without the types of any runtime.
+declare const TextEncoder: new () => { encode(text: string): Uint8Array };
+
+/** A result keeps this much of the end of stdout, and an error as much of both streams. */
+export const outputTailBytes = 4 * 1_024;
+
+/** The files that the command left in its temporary working directory, if any. */
+export function discardedIn(result: unknown): readonly string[] | undefined {
+  const { discarded } = fieldsOf(result);
+  const names = Array.isArray(discarded) ? discarded.filter((one) => typeof one === "string") : [];
+  return names.length > 0 ? names : undefined;
+}
+
+/** Whether the result's `stdout` differs from what the command printed. */
+export function hasPartialStdout(result: unknown): boolean {
+  const { stdout, stdoutBytes } = fieldsOf(result);
+  // Workers up to version 0.9.0 do not say.
+  return stdoutBytes !== undefined || (typeof stdout === "string" && isFullTail(stdout));
+}
+
+/** A tail does not begin in the middle of a character, so a full one may be three bytes short. */
+export function isFullTail(text: string): boolean {
+  return new TextEncoder().encode(text).length >= outputTailBytes - 3;
+}
+
+function fieldsOf(result: unknown): Partial<Record<keyof CommandResult, unknown>> {
+  return typeof result === "object" && result !== null ? result : {};
+}
