@@ -30,6 +30,13 @@ function farm(cpus = 2) {
   return { cluster, worker: cluster.join("w1", { cpu: cpus * 1_000 }) };
 }
 
+function giveBack(cluster: ProgressCluster, worker: number, job: Job): void {
+  const { info, reports } = cluster.workerOf(worker);
+  const returned = [{ job: job.number, first: 0, count: 1, attempt: attemptOf(job.tasks, 0) }];
+  const from = { worker, incarnation: info.incarnation, n: reports + 1 };
+  cluster.ask({ kind: "report", ...from, blocks: [], returned });
+}
+
 function blamed(cluster: ProgressCluster) {
   return cluster.problems().map(({ level, troubles }) => [level, troubles?.[0]?.facts?.["job"]]);
 }
@@ -211,15 +218,16 @@ describe("other stalls", () => {
   test.each([1, 20])("a task that loses its attempt every %i s is a stall", (period) => {
     const { cluster, worker, one } = shop();
     const job = one("send");
-    const giveBack = () => {
-      const { info, reports } = cluster.workerOf(worker);
-      const returned = [{ job: job.number, first: 0, count: 1, attempt: attemptOf(job.tasks, 0) }];
-      const from = { worker, incarnation: info.incarnation, n: reports + 1 };
-      cluster.ask({ kind: "report", ...from, blocks: [], returned });
-    };
-    const each = (second: number) => (second + 1) % period === 0 && giveBack();
+    const each = (second: number) => (second + 1) % period === 0 && giveBack(cluster, worker, job);
     expect(cluster.run(60, each)).toEqual([]);
     expect(cluster.run(60, each)).toEqual(["warn"]);
+  });
+
+  test("an attempt gets its full time after many short ones were lost", () => {
+    const { cluster, worker, one } = shop();
+    const job = one("send");
+    cluster.run(40, (second) => (second + 1) % 5 === 0 && giveBack(cluster, worker, job));
+    expect([cluster.run(59), cluster.run(5)]).toEqual([[], ["warn"]]);
   });
 
   test("an attempt that replaces a hung one starts over, and so does one that was cancelled", () => {

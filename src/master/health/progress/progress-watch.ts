@@ -20,7 +20,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
-import { firstFew, Silences, type Attempt, type AttemptSignals } from "./silences.ts";
+import { firstFew, Silences, silentMsOf, type Attempt, type AttemptSignals } from "./silences.ts";
 import { UsualDurations, type RecallDuration } from "./usual-durations.ts";
 import { stalledIn, type Cause } from "./wait-graph.ts";
 import { servedMs, WaitsFor, type Node } from "./waits-for.ts";
@@ -156,9 +156,10 @@ export class ProgressWatch {
   }
 
   #isOverdue(state: State, { job, silence }: Pick<Attempt, "job" | "silence">): boolean {
+    const silentMs = silentMsOf(silence);
     // Asking a little early gives the archive time to supply a history.
-    if (!silence || silence.ms < pastLimits.stallMs / 2) return false;
-    if (silence.ms < this.#allowedMs(job)) return false;
+    if (!silence || silentMs < pastLimits.stallMs / 2) return false;
+    if (silentMs < this.#allowedMs(job)) return false;
     // The worker starts the timeout a little later, and needs time to enforce it.
     const { runMs } = policyOf(state, job.spec).timeouts;
     return runMs === 0 || silence.attemptMs >= runMs + pastLimits.stallMs;
@@ -186,7 +187,9 @@ export class ProgressWatch {
     if (node.kind === "group" || start.kind === "group") return undefined;
     const { job } = node;
     const attempt = node.kind === "attempt" ? node.attempt : undefined;
-    const silentMs = (attempt ? attempt.silence : this.#stuckFor.get(job.number))?.ms ?? 0;
+    const silentMs = attempt
+      ? silentMsOf(attempt.silence)
+      : (this.#stuckFor.get(job.number)?.ms ?? 0);
     if (!attempt && (silentMs < pastLimits.stallMs / 2 || silentMs < this.#allowedMs(job)))
       return undefined;
     const isAlone = start.kind === "attempt" && !isWaiting(start.attempt);

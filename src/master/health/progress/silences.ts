@@ -2,8 +2,8 @@
 //
 // - Silence is the sum of the intervals between this leader's looks. So an outage, an election or a sleeping laptop
 //   never counts against an attempt.
-// - A new attempt starts over, but only a few times in a row. Otherwise a worker that keeps taking work and losing it
-//   would look busy forever.
+// - A new attempt starts over. The silence of its lost predecessors is summed separately, because a worker that keeps
+//   taking work and losing it would otherwise look busy forever.
 
 import { attemptOf, isEnded, stateOf } from "../../../core/columns.ts";
 import { isAsleep } from "../../../core/flows/families.ts";
@@ -33,6 +33,8 @@ export interface Silence {
   /** For how long it has run without progress, and how many attempts in a row have made none. */
   ms: number;
   attempts: number;
+  /** The silence of the attempts before it, without the first few. */
+  lostMs: number;
   hasProgressed: boolean;
   /** The unfinished jobs that it waits for, and the time since it last said so. */
   awaited: readonly number[];
@@ -58,7 +60,7 @@ export interface Attempt {
 
 /** A job may wait for any number of others. The oldest start first, so they stand for the rest. */
 const awaitedMax = 100;
-/** The number of consecutive attempts without progress that each get the full time. */
+/** After this many consecutive attempts without progress, their silences add up. */
 const freshAttemptsMax = 3;
 /** Workers report their starts with a delay, and never those of short attempts. */
 const startReportedMs = 5_000;
@@ -151,8 +153,10 @@ export class Silences {
       silence.attemptMs =
         isQueued || lastEnd !== silence.lastEnd ? 0 : silence.attemptMs + passedMs;
     }
-    const startsOver = isReplaced && silence.attempts <= freshAttemptsMax;
-    silence.ms = startsOver || isQueued ? 0 : silence.ms + passedMs;
+    const silentMs = silence.ms + passedMs;
+    if (isQueued) silence.lostMs = 0;
+    else if (isReplaced && silence.attempts > freshAttemptsMax) silence.lostMs += silentMs;
+    silence.ms = isReplaced || isQueued ? 0 : silentMs;
     const hasProgressed =
       (!isNew && recorded !== silence.recorded) ||
       (activeAt !== undefined && activeAt !== silence.activeAt) ||
@@ -179,6 +183,11 @@ export class Silences {
   }
 }
 
+/** The two are not added, because a healthy attempt needs its full time however many were lost before it. */
+export function silentMsOf(silence: Readonly<Silence> | undefined): number {
+  return silence ? Math.max(silence.ms, silence.lostMs) : 0;
+}
+
 /** Equal for the attempts that compete for the same capacity of a worker. */
 export function placesKey({ number, hosted }: Worker, job: Job): string {
   return `places ${number} ${hosted ? placesOf(hosted, job).key : ""}`;
@@ -192,13 +201,13 @@ export function firstFew<T>(items: Iterable<T>, fits: (item: T) => boolean = () 
 }
 
 function newSilence(): Silence {
-  const times = { assignedMs: 0, attemptMs: 0, ms: 0, awaitedAgeMs: 0 };
+  const times = { assignedMs: 0, attemptMs: 0, ms: 0, lostMs: 0, awaitedAgeMs: 0 };
   const signs = { recorded: "", lastEnd: 0, activeAt: undefined, hasProgressed: false };
   return { attempt: 0, attempts: 0, awaited: [], look: 0, ...times, ...signs };
 }
 
 function reset(silence: Silence): void {
-  Object.assign(silence, { ms: 0, attempts: 1, hasProgressed: true, awaited: [] });
+  Object.assign(silence, { ms: 0, lostMs: 0, attempts: 1, hasProgressed: true, awaited: [] });
 }
 
 /** An event adds to the records of a task too, so only the requests of its attempts count. */
