@@ -253,13 +253,27 @@ describe("a recovery", () => {
     expect((await runRecovery(ask, plan, {})).jobs).toMatchObject([{ ok: false, cancelled: true }]);
   });
 
-  test("fails a request after a transient error, so that the client resends it", async () => {
-    const ids = [await failed("mail", { queue: "small" })];
+  test("is resent after a transient error, so that no newer job gets ahead", async () => {
+    const ids = [await failed("mail", { queue: "small" }), await failed("mail")];
+    const body = JSON.stringify({ queuedMax: 1, paused: true });
+    await world.call("PATCH", "/v1/queues/small", { body });
+    const waiting = await enqueue("mail", { queue: "small" });
+    const { json } = await world.post("/v1/jobs:retry", { ids, recover: true });
+    expect(json).toMatchObject({ code: "queue_full" });
+    expect(await unfinished()).toEqual([waiting]);
+    await world.post(`/v1/jobs/${waiting}/cancel`, {});
+    const { items } = await ask({ ids, recover: true });
+    expect(items.map(({ job }) => job)).toEqual(await unfinished());
+    expect(items).toMatchObject(ids.map((id) => ({ id, ok: true })));
+  });
+
+  test("keeps the retries before a transient error", async () => {
+    const ids = [await failed("mail"), await failed("mail", { queue: "small" })];
     const body = JSON.stringify({ queuedMax: 1, paused: true });
     await world.call("PATCH", "/v1/queues/small", { body });
     await enqueue("mail", { queue: "small" });
-    const { json } = await world.post("/v1/jobs:retry", { ids, recover: true });
-    expect(json).toMatchObject({ code: "queue_full" });
+    await world.post("/v1/jobs:retry", { ids, recover: true });
+    expect(await jobsThat(world, "replaced:true")).toEqual(ids.slice(0, 1));
   });
 
   test("reports that a job started over, although a new leader knows only the id of its retry", async () => {

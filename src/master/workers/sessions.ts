@@ -486,7 +486,7 @@ export class WorkerSessions {
       this.#ports.log.warn("report rejected", { worker, n, why: answer.message });
       session.connection.close(answer.message);
     };
-    this.#ports.loop.request(request, bytes, done, mayWait);
+    this.#ports.loop.request(request, bytes, done, { mayWait });
   }
 
   #progress({ worker, incarnation }: WorkerSession, message: WorkerProgress): void {

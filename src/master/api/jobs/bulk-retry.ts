@@ -5,6 +5,8 @@ import { invalid, SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
 import { plural } from "../../../protocol/text.ts";
+import { toError } from "../../deciding/loop/propose.ts";
+import { Sequence } from "../../deciding/loop/sequence.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { requireInScope } from "./app-scope.ts";
@@ -66,7 +68,8 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
       ),
     );
   };
-  const all = await retryInOrder(context, oldestFirst, (job, place) =>
+  const sequence = new Sequence((refusal) => thisTry.causesResend(toError(refusal)));
+  const all = await retryInOrder(context, oldestFirst, sequence, (job, place) =>
     tried(job, () => retryOne(job, place)),
   );
   const items = all.filter(({ id }) => !retriedByOthers.has(id));

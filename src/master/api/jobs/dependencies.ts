@@ -7,6 +7,7 @@ import type { Request } from "../../../core/machine.ts";
 import { refuse } from "../../../core/refusal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Dependency } from "../../../protocol/model.ts";
+import type { Sequence } from "../../deciding/loop/sequence.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { findJob, seeJob } from "./lookup.ts";
 
@@ -47,20 +48,24 @@ export function requestSubmit(
   request: SubmitRequest & Request,
   bytes: number,
   answered: (answer: Submitted) => void,
+  sequence?: Sequence,
 ): void {
-  context.master.loop.request(request, bytes, (answer) => {
+  const done = (answer: Submitted) => {
+    // A refusal by the journal comes after the decision.
+    if (!answer.ok) sequence?.refused(answer);
     if (answer.ok || answer.code !== "unknown_dependency") return answered(answer);
     void endsNow(context, request).then(
       (archived) => {
         if (archived.size === request.archived.size) answered(answer);
-        else requestSubmit(context, { ...request, archived }, bytes, answered);
+        else requestSubmit(context, { ...request, archived }, bytes, answered, sequence);
       },
       () =>
         answered(
           refuse("stalled", "The job it depends on could not be looked up. Retry the request."),
         ),
     );
-  });
+  };
+  context.master.loop.request(request, bytes, done, sequence && { sequence });
 }
 
 async function endsNow(context: ApiContext, { spec, archived }: SubmitRequest) {

@@ -4,6 +4,13 @@ import type { Request } from "../../../core/machine.ts";
 import { refuse, type Refusal } from "../../../core/refusal.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { Sequence } from "./sequence.ts";
+
+export interface RequestOptions {
+  /** The request keeps its place in the order, but waits briefly to share the batch of a later one (L12). */
+  readonly mayWait?: boolean;
+  readonly sequence?: Sequence | undefined;
+}
 
 export interface Waiting {
   readonly request: Request;
@@ -11,6 +18,7 @@ export interface Waiting {
   readonly bytes: number;
   /** When the request arrived, by this process's clock. */
   readonly since: number;
+  readonly sequence?: Sequence | undefined;
   readonly done: (answer: object) => void;
 }
 

@@ -190,8 +190,9 @@ export class LeaderTurns {
       if (taken.length > 0) this.#stateDigest(turn);
       for (const waiting of taken) {
         at = waiting;
-        const admitted = this.#ports.admit(waiting.request, turn);
+        const admitted = waiting.sequence?.blocker ?? this.#ports.admit(waiting.request, turn);
         const answer = "ok" in admitted ? admitted : decide(turn, admitted);
+        if (!answer.ok) waiting.sequence?.refused(answer);
         answers.push(() => waiting.done(answer));
       }
       at = undefined;

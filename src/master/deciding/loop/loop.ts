@@ -26,7 +26,7 @@ import {
   type MasterIdentity,
 } from "../state-machine/state-machine.ts";
 import { Candidacy } from "./candidacy.ts";
-import { Inbox, redirect } from "./inbox.ts";
+import { Inbox, redirect, type RequestOptions } from "./inbox.ts";
 import { JournalWatch } from "./journal-watch.ts";
 import { LeaderTurns } from "./leader-turns.ts";
 import { noBatch, type LoopPorts } from "./loop-ports.ts";
@@ -160,15 +160,12 @@ export class Loop {
     else this.#turns.resign(to, done, actor);
   }
 
-  /**
-   * Calls `done` once the decision is durable or refused. `bytes` estimates its size in a batch. With `mayWait`, the
-   * request keeps its place in the order, but waits briefly to share the batch of a later one (L12).
-   */
+  /** Calls `done` once the decision is durable or refused. `bytes` estimates its size in a batch. */
   request<R extends Request>(
     request: R,
     bytes: number,
     done: (answer: AnswerOf<R>) => void,
-    mayWait = false,
+    options?: RequestOptions,
   ): void {
     if (this.#halted) return done(stopped() as AnswerOf<R>);
     if (!this.leads) {
@@ -179,9 +176,10 @@ export class Loop {
       if (refusal) return done(refusal as AnswerOf<R>);
     }
     const since = this.#ports.clock.now();
-    this.#inbox.push({ request, bytes, since, done: done as (answer: object) => void });
+    const sequence = options?.sequence;
+    this.#inbox.push({ request, bytes, since, sequence, done: done as (answer: object) => void });
     if (!this.leads) this.#inbox.expelOld();
-    else if (mayWait) this.#turns.later();
+    else if (options?.mayWait) this.#turns.later();
     else this.#turns.soon();
   }
 

@@ -4,6 +4,7 @@
 // ordered. The group takes all its locks at once. Otherwise a retry could wait for its turn while it holds a lock that
 // an earlier one needs.
 
+import type { Sequence } from "../../../deciding/loop/sequence.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import type { Match } from "../list.ts";
 import { isNotFound } from "../lookup.ts";
@@ -25,10 +26,11 @@ type RetryOne<Item> = (job: Match, place: PlaceInOrder) => Promise<Item>;
 export async function retryInOrder<Item>(
   context: ApiContext,
   all: readonly Match[],
+  sequence: Sequence,
   retryOne: RetryOne<Item>,
 ): Promise<Item[]> {
   const items: Item[] = [];
-  const nextPlace = createLine();
+  const nextPlace = createLine(sequence);
   for (let from = 0; from < all.length; from += jobsAtOnce) {
     for (const { jobs, locks } of await groupsOf(context, all.slice(from, from + jobsAtOnce))) {
       const retryAll = () => retryGroup(jobs, nextPlace, retryOne);
@@ -65,14 +67,14 @@ function hasRoom({ jobs, locks }: Group, more: readonly string[]): boolean {
 }
 
 /** Returns a function that gives each caller the place behind the previous one. */
-function createLine(): () => PlaceInOrder {
+function createLine(sequence: Sequence): () => PlaceInOrder {
   let last: PlaceInOrder["reached"] = Promise.resolve(undefined);
   return () => {
     const reached = last;
     let leave: PlaceInOrder["leave"] = () => {};
     const left = new Promise<Error | undefined>((resolve) => (leave = resolve));
     last = reached.then((blocker) => blocker ?? left);
-    return { reached, leave };
+    return { reached, leave, sequence };
   };
 }
 

@@ -5,6 +5,7 @@ import type { Submitted } from "../../../../core/jobs/submit.ts";
 import type { Request } from "../../../../core/machine.ts";
 import { limits } from "../../../../protocol/limits.ts";
 import { propose, readState, toError, type Accepted } from "../../../deciding/loop/propose.ts";
+import type { Sequence } from "../../../deciding/loop/sequence.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { requestSubmit, resolveAfter } from "../dependencies.ts";
@@ -25,6 +26,8 @@ export interface PlaceInOrder {
   readonly reached: Promise<Error | undefined>;
   /** All later retries fail with `blocker`. */
   readonly leave: (blocker?: Error) => void;
+  /** Stops the later retries that are already in the inbox when this one is refused. */
+  readonly sequence: Sequence;
 }
 
 /** The plan supplies the inputs, the dependencies and the origin, and `request` all the rest. */
@@ -57,7 +60,7 @@ export async function submitRetry(
   const blocker = place && (await place.reached);
   if (blocker) throw blocker;
   const answer = await new Promise<Submitted>((resolve) => {
-    requestSubmit(context, decision, bytes, resolve);
+    requestSubmit(context, decision, bytes, resolve, place?.sequence);
     place?.leave();
   });
   if (!answer.ok) throw toError(answer);
