@@ -16,6 +16,7 @@ import { noRouteText } from "../../protocol/old-messages.ts";
 import { TokenAuthenticator } from "../access/bearers.ts";
 import { DerivedTokens } from "../access/derived-tokens.ts";
 import { DerivedRoute } from "./tokens/derived.ts";
+import { IncompleteMessages } from "../access/sockets/incomplete-messages.ts";
 import { JournalEnd } from "../access/journal-end.ts";
 import { Passes } from "../access/passes.ts";
 import type { Master } from "../wiring/parts.ts";
@@ -58,6 +59,7 @@ export interface Api {
   readonly checkAuth: AuthCheck;
   /** The caller passes it the upgrades of its path, and closes it before it cuts the sockets. */
   readonly links: LinkServer;
+  readonly incompleteMessages: IncompleteMessages;
   /** Every route behind the auth check, as "METHOD /path". */
   readonly routes: readonly string[];
   /** Ends streams and long polls, and closes the server. */
@@ -132,6 +134,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     server,
     checkAuth,
     links: new LinkServer({ context, handlers, checkAuth, newId, answerMs }),
+    incompleteMessages: new IncompleteMessages(master.memory, master.log),
     routes: router.all,
     async close() {
       master.outbox?.stop();

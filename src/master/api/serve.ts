@@ -34,13 +34,13 @@ export async function serve(
   opening.defer(
     async () => void (await Promise.all([closePort(), extra[Symbol.asyncDispose](), api.close()])),
   );
-  const { server, checkAuth } = api;
+  const { server } = api;
   const { log, tls } = master;
   const unusedMs = watchUse(server);
   const upgrades = new PublicUpgrades(master);
   const { divert } = upgrades;
   opening.defer(() => upgrades.close());
-  opening.defer(serveUpgrades({ server, checkAuth, divert, paths: socketsOf(master, api) }));
+  opening.defer(serveUpgrades({ ...api, divert, paths: socketsOf(master, api) }));
   opening.defer(() => api.links.close());
   const onMoved = (address: string) => moved(master, address);
   const port = { http: server, plan, tls, log, onMoved, silentMs: limits.silentConnectionMs };

@@ -181,7 +181,8 @@ export const jobLimits = {
   writeBufferShare: 0.05,
   /**
    * Fraction of a master's memory for the bodies of the requests in progress. Bodies of up to 64 KiB do not count.
-   * @reached `overloaded`; retry in 1 s.
+   * WebSocket messages that are still arriving have a second share of this size.
+   * @reached `overloaded`; retry in 1 s. The WebSocket that has been stalled the longest is closed.
    */
   bodiesShare: 0.1,
   /**

@@ -8,6 +8,7 @@ import { SkeinError, toProblem, type Problem } from "../../../protocol/errors.ts
 import { limits } from "../../../protocol/limits.ts";
 import type { Access } from "../bearer.ts";
 import { otherDatabase, otherDatabaseHeaders } from "../own-database.ts";
+import type { IncompleteMessages } from "./incomplete-messages.ts";
 
 /** Like a route, a socket must say who may use it (D7). */
 export interface ServeSocket extends Access {
@@ -27,6 +28,7 @@ export interface UpgradesOptions {
     access?: Access,
   ) => Problem | undefined | Promise<Problem | undefined>;
   readonly paths: Readonly<Record<string, ServeSocket>>;
+  readonly incompleteMessages?: IncompleteMessages;
   /** Sees each admitted upgrade first, and returns true if it has taken the socket. */
   readonly divert?: (request: IncomingMessage) => boolean;
 }
@@ -60,6 +62,7 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
       if (refusal) return rejectUpgrade(socket, toProblem(refusal));
       sockets.handleUpgrade(request, socket, head, (webSocket) => {
         request.socket.setNoDelay(true);
+        options.incompleteMessages?.watch(webSocket, socket);
         if (!endpoint.answersPings) webSocket.on("ping", (data) => webSocket.pong(data));
         endpoint.serve(webSocket, request);
       });

@@ -1,5 +1,6 @@
 // Requests on a master whose share for parsing is small, so that the tests need no large heap.
 
+import { once } from "node:events";
 import { request } from "node:http";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { z } from "zod";
@@ -7,7 +8,9 @@ import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { routes } from "../../../protocol/routes.ts";
+import { linkPath } from "../../../protocol/routes/link.ts";
 import { ApiWorld, token } from "../api-world.fixture.ts";
+import { holder, upgrade } from "../tokens/holders.fixture.ts";
 import { parseCost } from "./parse-cost.ts";
 import { MemoryClaim } from "./request-memory.ts";
 
@@ -46,6 +49,41 @@ test.each([
     expect(parse.mock.calls.filter(([text]) => text.length > 100_000)).toEqual([]);
   },
 );
+
+test("a reference line of an app is measured before it is parsed", async () => {
+  const { headers } = await holder(world, "app", "shop");
+  const head = JSON.stringify({ spec: { task: "order", code: { kind: "app" } } });
+  const body = `${head}\n1\n@{"value":["\u2028",${objects(150_000)}]}\n`;
+  const parse = vi.spyOn(JSON, "parse");
+  const type = "application/x-ndjson";
+  const { json } = await world.call("POST", "/v1/jobs", { body, type, headers });
+  expect(json["code"]).toBe("too_large");
+  expect(parse.mock.calls.filter(([text]) => text.length > 100_000)).toEqual([]);
+});
+
+test("incomplete WebSocket messages share a budget, and the longest stalled loses its socket", async () => {
+  const web = await holder(world, "producer", "web");
+  const begin = async () => {
+    const { socket } = await upgrade(world, linkPath, web);
+    const head = JSON.stringify({ id: 1, path: "/v1/enqueue", headers: web.headers });
+    const closed = once(socket, "close");
+    socket.send(`${head}\n${" ".repeat(0.75 * mib)}`, { fin: false });
+    socket.ping();
+    await once(socket, "pong");
+    const finish = async () => {
+      socket.send(`{"jobs":[${jobOf("1")}]}`);
+      expect(String(await once(socket, "message"))).toContain('"created":true');
+    };
+    return { socket, closed, finish };
+  };
+  const [stalled, second, third] = [await begin(), await begin(), await begin()];
+  expect((await stalled.closed)[0]).toBe(1013);
+  await second.finish();
+  // A complete message has released its memory.
+  await (await begin()).finish();
+  await third.finish();
+  expect(second.socket.readyState).toBe(second.socket.OPEN);
+});
 
 test("each job of a large enqueue only has to fit alone, and keeps its digits", async () => {
   const [fitting, long] = [objects(80_000), '[12345678901234567890,"]}\\""]'];

@@ -4,11 +4,15 @@ import { appOfJob } from "../../../core/apps/scope.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { jobIdPattern } from "../../../protocol/ids.ts";
+import { limits } from "../../../protocol/limits.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { isObject, parseJson } from "../http/validation.ts";
 import { findJob, isNotFound, seeJob } from "./lookup.ts";
 import { specOfRow } from "./view.ts";
+
+/** Splitting would allocate every line. The flag `m` would also end a line at U+2028, which JSON allows in strings. */
+const referenceLines = /(?<![^\n])@[^\n]*/g;
 
 export async function isInScope(context: ApiContext, scope: AppScope, job: number) {
   // A job's app never changes, so this need not wait for a batch.
@@ -87,15 +91,25 @@ export function referredPayloads(lines: Uint8Array): string[] {
 }
 
 function referencesIn(lines: Uint8Array, field: string, key: "job" | "hash"): string[] {
-  const all = Buffer.from(lines).toString().split("\n");
-  return all.flatMap((line) => {
-    const reference = line.startsWith("@") ? parseJson(Buffer.from(line.slice(1))) : undefined;
-    const refs = isObject(reference) ? (reference[field] ?? []) : [];
-    return [refs].flat().map((ref) => {
+  const names = new Set<string>();
+  for (const [line] of Buffer.from(lines).toString().matchAll(referenceLines)) {
+    const reference = parseReference(line);
+    for (const ref of [isObject(reference) ? (reference[field] ?? []) : []].flat()) {
       const named = isObject(ref) ? ref[key] : undefined;
-      if (typeof named === "string") return named;
-      throw new SkeinError("bad_line", `A reference in the inputs does not name a ${key}.`);
-    });
+      if (typeof named !== "string")
+        throw new SkeinError("bad_line", `A reference in the inputs does not name a ${key}.`);
+      names.add(named);
+    }
+  }
+  return [...names];
+}
+
+/** The lines have not been validated yet. One that fits a part is small enough to parse without a claim (P7). */
+function parseReference(line: string): unknown {
+  if (line.length <= limits.partBytesMax) return parseJson(Buffer.from(line.slice(1)));
+  const message = `A reference in the inputs exceeds the limit of ${limits.partBytesMax} bytes.`;
+  throw new SkeinError("too_large", message, {
+    hint: "Store large values with PUT /v1/payloads/{hash}, and refer to them by their hashes.",
   });
 }
 
