@@ -15,13 +15,27 @@ export interface Dialed {
 export interface DialOptions {
   /** Destroys the connection, also long after it was opened. */
   readonly signal: AbortSignal;
-  /** Called whenever the server refuses a login, but not if it is merely starting or has no free connection. */
+  /**
+   * Called when the server refuses a login, but not if it is merely starting or has no free connection. A login that is
+   * refused with and without TLS counts twice only if it has sent a password both times, which is what poolers count.
+   */
   readonly onRefusal: () => void;
+}
+
+interface AttemptOptions extends Pick<DialOptions, "signal"> {
+  readonly onRefusal: (hasSentPassword: boolean) => void;
 }
 
 type Target = PostgresPlace & Endpoint;
 
-export async function dial(place: Target, options: DialOptions): Promise<Dialed> {
+export async function dial(place: Target, { signal, onRefusal }: DialOptions): Promise<Dialed> {
+  const sentPasswords: boolean[] = [];
+  const options: AttemptOptions = {
+    signal,
+    onRefusal(hasSentPassword) {
+      if (sentPasswords.push(hasSentPassword) === 1 || sentPasswords.every(Boolean)) onRefusal();
+    },
+  };
   const mode = (place.hostAddress ?? place.host).startsWith("/") ? "disable" : place.sslMode;
   const hasTls = mode !== "disable" && mode !== "allow";
   try {
@@ -39,7 +53,7 @@ export async function dial(place: Target, options: DialOptions): Promise<Dialed>
   }
 }
 
-async function attempt(place: Target, hasTls: boolean, { signal, onRefusal }: DialOptions) {
+async function attempt(place: Target, hasTls: boolean, { signal, onRefusal }: AttemptOptions) {
   const { default: pg } = await import("pg");
   signal.throwIfAborted();
   const { hostAddress: host = place.host, port, user, database, options, bindsChannel } = place;
@@ -83,7 +97,8 @@ async function attempt(place: Target, hasTls: boolean, { signal, onRefusal }: Di
     return { client, security: securityOf(place, hasTls) };
   } catch (error) {
     destroy();
-    if (error instanceof pg.DatabaseError && failureKindOf(error) === "refused") onRefusal();
+    if (error instanceof pg.DatabaseError && failureKindOf(error) === "refused")
+      onRefusal(method !== "none");
     throw error;
   }
 }
