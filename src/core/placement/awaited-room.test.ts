@@ -6,7 +6,7 @@ import type { GivenOptions } from "../../protocol/model/apps.ts";
 import { appWorker, enqueue } from "../apps/apps.fixture.ts";
 import { HostedCluster, hostedInfo, shop } from "../hosted/hosted.fixture.ts";
 import { mayLinger } from "../steps/lingering.ts";
-import { isRoomAwaited } from "./awaited-room.ts";
+import { isRoomAwaited, wantedPlaces } from "./awaited-room.ts";
 
 /** One job of `send` runs on a worker with two places for mail, and one for the default queue. */
 function running(given: GivenOptions = {}, protocol = loansProtocol) {
@@ -17,7 +17,12 @@ function running(given: GivenOptions = {}, protocol = loansProtocol) {
   const { state } = cluster;
   return {
     cluster,
-    isAwaited: () => isRoomAwaited(state, job, cluster.workerOf(worker)),
+    isAwaited() {
+      const own = cluster.workerOf(worker);
+      const isAwaited = isRoomAwaited(state, job, own);
+      expect(isRoomAwaited(state, job, own, wantedPlaces(state, own))).toBe(isAwaited);
+      return isAwaited;
+    },
     lingers(ms = 10, type: "sleep" | "wait" = "sleep") {
       expect(cluster.record(job, { type, name: "nap", ms }).ok).toBe(true);
       return mayLinger(state, { job: job.number, task: 0, attempt: 1 }, 1);
@@ -38,6 +43,16 @@ test.each<[string, boolean, string, GivenOptions]>([
   const { cluster, isAwaited, lingers } = running(keyed("own"));
   cluster.enqueue(task, 5, given);
   expect([isAwaited(), lingers()]).toEqual([expected, !expected]);
+});
+
+test("a backlog behind the runningMax of the attempt's queue awaits its room, unless the queue is paused", () => {
+  const { cluster, isAwaited } = running();
+  cluster.setQueue({ runningMax: 1 }, null, "mail");
+  expect(isAwaited()).toBe(false);
+  cluster.enqueue("digest", 5);
+  expect(isAwaited()).toBe(true);
+  cluster.setQueue({}, true, "mail");
+  expect(isAwaited()).toBe(false);
 });
 
 test("only a short sleep lingers", () => {

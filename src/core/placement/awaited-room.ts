@@ -4,36 +4,70 @@
 // The answer errs toward yes. It is no for a backlog that waits for a rate, a pause, another key or other places, because
 // the end of this attempt would not start any of it.
 
-import { competeOn } from "../hosted/places.ts";
+import { placesOf } from "../hosted/places.ts";
 import { frontOf } from "../job-line.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { mayBeQueued } from "./borrow.ts";
-import { couldEverRun, queueLimitRoom } from "./filters.ts";
+import { couldEverRun, queueRoom } from "./filters.ts";
 
-export function isRoomAwaited(state: State, job: Job, worker: Worker): boolean {
-  if (mayBeQueued(worker, job) || isKeyAwaited(state, job)) return true;
+/** With `wanted` from `wantedPlaces`, the answer needs no scan of the queues. */
+export function isRoomAwaited(
+  state: State,
+  job: Job,
+  worker: Worker,
+  wanted?: ReadonlySet<string>,
+): boolean {
+  if (mayBeQueued(worker, job) || isKeyAwaited(state, job) || isLimitAwaited(state, job))
+    return true;
   // A suspect and a borrower also block tasks that need other places (H7, F15).
   const blocksAll = job.suspects !== undefined || (worker.loans?.size ?? 0) > 0;
-  const needsPlace = (other: Job | undefined) =>
-    other !== undefined &&
-    (blocksAll || competeOn(worker, job, other)) &&
-    couldEverRun(state, other, worker);
-  for (const [queue, classes] of state.classesOf) {
-    if (queue.paused || queue.pace?.waits) continue;
-    const sharesLimit = queue.name === job.spec.queue && queue.settings.runningMax > 0;
-    if (!sharesLimit && queueLimitRoom(queue) === 0) continue;
-    for (const { open } of classes)
-      if (open.size > 0 && (sharesLimit || needsPlace(frontOf(open)))) return true;
-  }
-  // The leader recalls attempts that were sent ahead to other workers once this one is idle (W8).
-  for (const { ahead } of state.workers.values())
-    for (const run of ahead) if (needsPlace(state.jobs.get(run.job))) return true;
+  const own = placesOn(worker, job);
+  if (wanted) return blocksAll ? wanted.size > 0 : wanted.has(own);
+  for (const other of nextJobs(state))
+    if ((blocksAll || placesOn(worker, other) === own) && couldEverRun(state, other, worker))
+      return true;
   return false;
+}
+
+/** The worker's places that any task is waiting for. */
+export function wantedPlaces(state: State, worker: Worker): Set<string> {
+  const wanted = new Set<string>();
+  for (const job of nextJobs(state))
+    if (couldEverRun(state, job, worker)) wanted.add(placesOn(worker, job));
+  return wanted;
 }
 
 function isKeyAwaited(state: State, job: Job): boolean {
   const key = job.spec.concurrency?.key;
   if (key === undefined || !state.keyLines.has(key)) return false;
   return !state.keyPauses.has(key) && !keyPaceOf(state, job)?.waits;
+}
+
+function isLimitAwaited(state: State, job: Job): boolean {
+  const queue = state.queues.get(job.spec.queue);
+  if (!queue || queue.settings.runningMax === 0 || queue.paused || queue.pace?.waits) return false;
+  for (const { open } of state.classesOf.get(queue) ?? []) if (open.size > 0) return true;
+  return false;
+}
+
+function placesOn({ hosted }: Worker, job: Job): string {
+  return hosted ? placesOf(hosted, job).key : "";
+}
+
+/** The jobs that lack only a place. */
+function* nextJobs(state: State): Generator<Job> {
+  for (const [queue, classes] of state.classesOf) {
+    if (queueRoom(queue) === 0) continue;
+    for (const { open } of classes) {
+      const job = open.size > 0 ? frontOf(open) : undefined;
+      if (job) yield job;
+    }
+  }
+  // The leader recalls attempts that were sent ahead to other workers once this one is idle (W8).
+  for (const { ahead } of state.workers.values())
+    for (const run of ahead) {
+      const job = state.jobs.get(run.job);
+      if (job) yield job;
+    }
 }

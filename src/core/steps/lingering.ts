@@ -9,14 +9,19 @@ import type { AttemptName } from "../flows/flow.ts";
 import { tenthLevel } from "../masters/feature-level.ts";
 import { isRoomAwaited } from "../placement/awaited-room.ts";
 import { keyPaceOf } from "../rates/rates.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, State, Worker } from "../state.ts";
 import { stepsOf } from "./steps.ts";
 
 /** The first version of the session protocol whose workers can restart an attempt's timeouts. */
 const lingerProtocol = 7;
 
-/** `count` is the number of records that the attempt will have read. */
-export function mayLinger(state: State, attempt: AttemptName, count: number): boolean {
+/** `count` is the number of records that the attempt will have read. `wantedOn` may cache `wantedPlaces`. */
+export function mayLinger(
+  state: State,
+  attempt: AttemptName,
+  count: number,
+  wantedOn?: (worker: Worker) => ReadonlySet<string>,
+): boolean {
   const job = state.jobs.get(attempt.job);
   const steps = job && stepsOf(job, attempt.task);
   // An attempt repeats this advice in its next poll, which an older leader would reject.
@@ -28,7 +33,7 @@ export function mayLinger(state: State, attempt: AttemptName, count: number): bo
     );
   const worker = endsSoon ? state.workers.get(workerOf(job.tasks, attempt.task)) : undefined;
   if (worker?.state !== "active" || worker.info.protocol < lingerProtocol) return false;
-  return !areStartsLimited(state, job) && !isRoomAwaited(state, job, worker);
+  return !areStartsLimited(state, job) && !isRoomAwaited(state, job, worker, wantedOn?.(worker));
 }
 
 /** Pauses and rates apply to a task that wakes, and lingering must not evade them. */

@@ -5,7 +5,6 @@ import { present } from "../../../core/invariants.ts";
 import { mayLinger } from "../../../core/steps/lingering.ts";
 import { steppingJob, type StepsRecorded } from "../../../core/steps/record.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
-import { onInterval } from "../../../lib/deadline.ts";
 import { whyNoRoom } from "../../health/troubles/of-database.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, LinkedCall, RouteResponse } from "../http/handler.ts";
@@ -21,9 +20,7 @@ import {
   withoutMasterFacts,
   type StepRecord,
 } from "../../../protocol/model/steps.ts";
-
-/** How soon a lingering attempt learns that a task waits for its room. A check per batch would cost much more. */
-const lingerCheckMs = 25;
+import { watchLingering } from "./linger-watch.ts";
 
 export async function handleAttemptSteps(
   context: ApiContext,
@@ -112,8 +109,7 @@ async function countLater(
     stops.push(context.master.hub.listen(attempt.job, { onSteps }));
     stops.push(awaitEnd(context, { job: attempt.job, ms, response: reply?.raw }, () => resolve()));
     poll?.onStop(resolve);
-    const check = () => context.master.loop.peek((state) => mayLinger(state, attempt, after));
-    if (lingers) stops.push(onInterval(context.clock, lingerCheckMs, () => check() || resolve()));
+    if (lingers) stops.push(watchLingering(context, attempt, after, resolve));
   });
   try {
     const count = await countNow();
