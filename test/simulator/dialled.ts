@@ -1,5 +1,5 @@
 // One connection from a worker to a master, from the dial to its end. It stands in for the worker's real
-// socket, but ends after a silence at once. The real one awaits its replacement (src/worker/sessions/session.test.ts).
+// socket, but ends after a silence at once. The real one awaits its replacement (test/silent-sessions.test.ts).
 
 import { limits } from "../../src/protocol/limits.ts";
 import { protocolVersion, protocolVersionMin } from "../../src/protocol/messages.ts";

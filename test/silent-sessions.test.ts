@@ -1,0 +1,94 @@
+// A worker's real sessions and a real master, on one manual clock. The simulator's workers end a silent session
+// immediately, so only these tests show the master a worker that keeps it open (W4).
+
+import { once } from "node:events";
+import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { silentLog } from "../src/lib/log.ts";
+import { Dialer } from "../src/lib/tls/dialer.ts";
+import { ApiWorld, token, workerInfo } from "../src/master/api/api-world.fixture.ts";
+import { limits } from "../src/protocol/limits.ts";
+import { MasterConnections } from "../src/worker/sessions/sessions.ts";
+
+/** Stands between the worker and the master. It withholds what the master sends on the connections that it stalls. */
+async function networkTo({ port }: ApiWorld) {
+  const pairs: { near: Socket; far: Socket }[] = [];
+  let stallsNew = false;
+  const server = createServer((near) => {
+    const far = connect(port, "127.0.0.1");
+    for (const socket of [near, far]) socket.on("error", () => socket.destroy());
+    near.pipe(far);
+    if (!stallsNew) far.pipe(near);
+    pairs.push({ near, far });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => {
+    for (const { near, far } of pairs) for (const socket of [near, far]) socket.destroy();
+    server.close();
+  });
+  return {
+    address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
+    stall(includesNew: boolean) {
+      stallsNew = includesNew;
+      for (const { near, far } of pairs) far.unpipe(near);
+    },
+    healFirst: () => pairs[0]?.far.pipe(pairs[0].near),
+  };
+}
+
+/** A registered worker, whose master has sent it an order just after the network stalled. */
+async function orderedInSilence(world: ApiWorld, stallsNew: boolean) {
+  const network = await networkTo(world);
+  const url = `http://${network.address}`;
+  // The worker must not learn an address that avoids the stall.
+  world.master.identity.addresses[0] = url;
+  const info = { ...workerInfo("w1", { cpu: 1_000 }), address: network.address };
+  const told: string[] = [];
+  const sessions: MasterConnections = new MasterConnections({
+    dialer: new Dialer(),
+    masters: [url],
+    token,
+    identity: { ...info, journalId: null, seen: () => ({ position: null, term: 0 }) },
+    hasApp: false,
+    clock: world.clock,
+    log: silentLog,
+    onMessages(session, messages) {
+      for (const message of messages) {
+        if (message.kind === "verdict" || message.kind === "run")
+          told.push(`${message.kind} ${session}`);
+        if (message.kind !== "lead") continue;
+        const nothing = { held: [], started: [], recorded: 0, reports: [] };
+        sessions.send(session, [{ kind: "register", term: message.term, info, ...nothing }]);
+      }
+    },
+    onClosed: (session) => void told.push(`closed ${session}`),
+    onRefused: ({ message }) => void told.push(message),
+    onOlderCopy: () => false,
+  });
+  onTestFinished(() => sessions.stop("the test is over"));
+  sessions.start();
+  await expect.poll(() => told).toEqual(["verdict 1"]);
+  network.stall(stallsNew);
+  const job = await world.submit([1]);
+  await world.pass(limits.suspectAfterMs + 1_500);
+  return { network, told, attempts: () => world.assigned(1, job).map(({ attempt }) => attempt) };
+}
+
+test("an order that is stuck in a silent session arrives once, through its replacement", async () => {
+  await using world = await ApiWorld.open();
+  const { network, told, attempts } = await orderedInSilence(world, false);
+  const expected = ["verdict 1", "closed 1", "verdict 2", "run 2"];
+  await expect.poll(() => told).toEqual(expected);
+  network.healFirst();
+  await world.pass(2_000);
+  expect([told, attempts()]).toEqual([expected, [1]]);
+});
+
+test("a silent session that recovers before its replacement delivers its order, and stays", async () => {
+  await using world = await ApiWorld.open();
+  const { network, told, attempts } = await orderedInSilence(world, true);
+  network.healFirst();
+  await expect.poll(() => told).toEqual(["verdict 1", "run 1"]);
+  await world.pass(limits.lostAfterMs);
+  expect([told, attempts()]).toEqual([["verdict 1", "run 1"], [1]]);
+});
