@@ -23,7 +23,7 @@ function attemptOn(leader: () => Promise<ApiWorld>) {
       const world = await leader();
       if (body.mayLinger) seen.lingeringPolls++;
       const answer = await world.post(`/v1/attempt/steps?wait=${wait}`, body, pass).catch(() => {});
-      if (answer?.status === 200) return routes.attemptSteps.response.parse(answer.json);
+      if (answer?.status === 200) return routes.attemptSteps.answer.parse(answer.json);
       if (world === (await leader())) throw new Error(answer?.text);
     }
   };

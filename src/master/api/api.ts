@@ -129,9 +129,8 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   bindRoutes(app, context, handlers, { router, submitBytesMax, answerMs });
   bindPeerRoutes(router, context);
   bindPeerLogRoutes(router, context);
-  const { server } = app;
   return {
-    server,
+    server: app.server,
     checkAuth,
     links: new LinkServer({ context, handlers, checkAuth, newId, answerMs }),
     incompleteMessages: new IncompleteMessages(master.memory, master.log),
@@ -141,7 +140,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
       watch.stop();
       streams.stop();
       context.open.close();
-      await closeServer(server);
+      await closeServer(app.server);
       context.requests.stop();
       await app.close();
     },
