@@ -40,8 +40,6 @@ async function networkTo({ port }: ApiWorld) {
 async function orderedInSilence(world: ApiWorld, stallsNew: boolean) {
   const network = await networkTo(world);
   const url = `http://${network.address}`;
-  // The worker must not learn an address that avoids the stall.
-  world.master.identity.addresses[0] = url;
   const info = { ...workerInfo("w1", { cpu: 1_000 }), address: network.address };
   const told: string[] = [];
   const sessions: MasterConnections = new MasterConnections({
@@ -49,12 +47,14 @@ async function orderedInSilence(world: ApiWorld, stallsNew: boolean) {
     masters: [url],
     token,
     identity: { ...info, journalId: null, seen: () => ({ position: null, term: 0 }) },
+    // The worker then ignores the master's own address, which would avoid the stall.
+    locate: async () => ({ masters: [url], token }),
     hasApp: false,
     clock: world.clock,
     log: silentLog,
     onMessages(session, messages) {
       for (const message of messages) {
-        if (message.kind === "verdict" || message.kind === "run")
+        if (message.kind === "verdict" || message.kind === "start")
           told.push(`${message.kind} ${session}`);
         if (message.kind !== "lead") continue;
         const nothing = { held: [], started: [], recorded: 0, reports: [] };
@@ -77,7 +77,7 @@ async function orderedInSilence(world: ApiWorld, stallsNew: boolean) {
 test("an order that is stuck in a silent session arrives once, through its replacement", async () => {
   await using world = await ApiWorld.open();
   const { network, told, attempts } = await orderedInSilence(world, false);
-  const expected = ["verdict 1", "closed 1", "verdict 2", "run 2"];
+  const expected = ["verdict 1", "closed 1", "verdict 2", "start 2"];
   await expect.poll(() => told).toEqual(expected);
   network.healFirst();
   await world.pass(2_000);
@@ -88,7 +88,7 @@ test("a silent session that recovers before its replacement delivers its order, 
   await using world = await ApiWorld.open();
   const { network, told, attempts } = await orderedInSilence(world, true);
   network.healFirst();
-  await expect.poll(() => told).toEqual(["verdict 1", "run 1"]);
+  await expect.poll(() => told).toEqual(["verdict 1", "start 1"]);
   await world.pass(limits.lostAfterMs);
-  expect([told, attempts()]).toEqual([["verdict 1", "run 1"], [1]]);
+  expect([told, attempts()]).toEqual([["verdict 1", "start 1"], [1]]);
 });

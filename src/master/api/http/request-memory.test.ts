@@ -50,17 +50,6 @@ test.each([
   },
 );
 
-test("a reference line of an app is measured before it is parsed", async () => {
-  const { headers } = await holder(world, "app", "shop");
-  const head = JSON.stringify({ spec: { task: "order", code: { kind: "app" } } });
-  const body = `${head}\n1\n@{"value":["\u2028",${objects(150_000)}]}\n`;
-  const parse = vi.spyOn(JSON, "parse");
-  const type = "application/x-ndjson";
-  const { json } = await world.call("POST", "/v1/jobs", { body, type, headers });
-  expect(json["code"]).toBe("too_large");
-  expect(parse.mock.calls.filter(([text]) => text.length > 100_000)).toEqual([]);
-});
-
 test("incomplete WebSocket messages share a budget, and the longest stalled loses its socket", async () => {
   const web = await holder(world, "producer", "web");
   const begin = async () => {

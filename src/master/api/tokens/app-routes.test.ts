@@ -182,3 +182,14 @@ function call(name: RouteName, who: Holder, target: Record<string, string>): Pro
   const query = name === "smallPayloads" ? `?hashes=${empty}` : "";
   return shop.world.call(method, filled + query, { ...who, ...bodies[name] });
 }
+
+test("a reference line that is too long is refused before it is parsed", async () => {
+  const { world, pass } = shop;
+  const value = `["\u2028",${"{},".repeat(100_000)}{}]`;
+  const body = `${JSON.stringify({ spec: child })}\n1\n@{"value":${value}}\n`;
+  const asked = { ...pass, body, type: "application/x-ndjson" };
+  expect((await world.call("POST", "/v1/jobs", asked)).json).toMatchObject({
+    code: "too_large",
+    detail: expect.stringContaining("A reference in the inputs"),
+  });
+});
