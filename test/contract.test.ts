@@ -40,7 +40,7 @@ describe("CLI and SDK", () => {
     expect([...asked]).not.toContain(undefined);
     // `reference` is a page for people, and only workers call the others.
     const unused = Object.keys(routes).filter((name) => !asked.has(name as RouteName));
-    expect(unused.toSorted()).toEqual(["findCached", "pushLogs", "putSmallPayloads", "reference"]);
+    expect(unused.toSorted()).toEqual(["findCached", "pushLogs", "reference"]);
   });
 });
 

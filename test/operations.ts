@@ -157,6 +157,7 @@ function dataCallsOf(client: Client) {
     putPayload: () => client.putPayload(hash, new Uint8Array(1)),
     payload: () => client.payload(hash),
     payloadStream: () => first(client.payloadStream(hash)),
+    putSmallPayloads: async () => client.putSmallPayloads?.([""]),
     smallPayloads: async () => client.smallPayloads?.([hash]),
     checkUpload: () => client.checkUpload({ hash }),
     upload: () => client.upload({ size: 0, open: async function* () {} }),

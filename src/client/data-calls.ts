@@ -57,6 +57,11 @@ export interface PayloadClient {
     body: RouteBody<"checkUpload">,
     options?: CallOptions,
   ): Promise<{ readonly stored: Uploaded | null }>;
+  /** Stores up to 100 payloads of at most 64 KiB each, which are given in base64. */
+  putSmallPayloads?(
+    payloads: readonly string[],
+    options?: CallOptions,
+  ): Promise<{ readonly hashes: readonly string[] }>;
   /** Downloads a payload or a range of it. */
   payload(hash: string, options?: ReadOptions): Promise<Uint8Array>;
   /** Downloads up to 100 payloads in base64. It leaves out those above 64 KiB, and those that the master lacks. */
@@ -104,6 +109,8 @@ export function payloadCalls(ask: AskRoute, caller: Caller) {
     },
     payload: (hash, options = {}) =>
       caller.call(readRequest(hash, options), options, (response) => response.bytes()),
+    putSmallPayloads: (payloads, options) =>
+      ask("putSmallPayloads", { json: { payloads: [...payloads] } }, options),
     smallPayloads: (hashes, options) =>
       ask("smallPayloads", { query: { hashes: hashes.join(",") } }, options),
     payloadStream: (hash, given) =>

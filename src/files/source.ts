@@ -1,7 +1,8 @@
 // Turns whatever `put` is given into a name and a stream of bytes.
 
+import { hash as hashOf } from "node:crypto";
 import type { BigIntStats } from "node:fs";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { readOnce } from "../lib/files/read-once.ts";
@@ -9,6 +10,7 @@ import { keptMode, quoted, TarError } from "../lib/tar/format.ts";
 import { packFolder, type PackOptions } from "../lib/tar/pack.ts";
 import { type FileRef, usualFileMode } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
 import { checkFileName } from "./file-name.ts";
 
 /** A file or directory, a string, bytes, a `Blob`, or a stream. A string is the content, never a path. */
@@ -60,10 +62,37 @@ export async function openSource(given: PutSource, options: SourceOptions = {}):
 
 /** The file that a source has become. */
 export function refOf(
-  { encoding, name, mode }: Source,
+  { encoding, name, mode }: Pick<Source, "encoding" | "name" | "mode">,
   { hash, size }: Pick<FileRef, "hash" | "size">,
 ): FileRef {
   return { hash, size, encoding, name, ...(mode !== undefined && { mode }) };
+}
+
+/**
+ * Reads a small regular file in one go, which costs a fraction of `openSource`. It returns undefined for anything else,
+ * including a file that changes or cannot be read, so that `openSource` handles or explains that.
+ */
+export function readSmallFile(
+  path: string,
+  name: string,
+): { readonly ref: FileRef; readonly bytes: Buffer } | undefined {
+  try {
+    const before = statSync(path);
+    if (!before.isFile() || before.size > limits.blobBytesAbove) return undefined;
+    const bytes = readFileSync(path);
+    const { size, mtimeMs } = statSync(path);
+    if (size !== before.size || size !== bytes.length || mtimeMs !== before.mtimeMs)
+      return undefined;
+    const mode = keptMode(before.mode);
+    const file = {
+      encoding: "bytes",
+      name: checkFileName(name),
+      ...(mode !== usualFileMode && { mode }),
+    } as const;
+    return { ref: refOf(file, { hash: hashOf("sha256", bytes), size }), bytes };
+  } catch {
+    return undefined;
+  }
 }
 
 function find(given: unknown, options: SourceOptions): OpenedSource | Promise<OpenedSource> {

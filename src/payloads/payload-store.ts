@@ -133,6 +133,7 @@ class DiskStore implements PayloadStore {
     if (!this.has(hash)) await checkPayloadSpace(this.#places.incoming, hash, bytes);
     if (!(source instanceof Uint8Array)) return this.#receive(hash, source, maxBytes);
     if (source.length > maxBytes) throw tooLarge(hash, maxBytes);
+    if (this.has(hash)) return this.#drained(hash, source.length);
     const known = this.#fromMemory.get(hash);
     if (known) return known;
     const putting = this.#receive(hash, slices(source), maxBytes);
@@ -281,17 +282,20 @@ class DiskStore implements PayloadStore {
     let left = size;
     try {
       // Hash in slices, because half a gigabyte at once would block the event loop.
-      // A small payload gets a small buffer, because thousands of them may be read at once.
-      const highWaterMark = Math.min(sliceBytes, size + 1);
-      for await (const chunk of handle.createReadStream({ highWaterMark })) {
-        const bytes = chunk as Uint8Array; // a stream without an encoding gives buffers
-        left -= bytes.length;
-        if (left < 0) break;
-        hasher.update(bytes);
-        take(bytes);
+      // The extra byte shows a file that is too long. A small payload takes one read, and no stream.
+      const buffer = Buffer.allocUnsafe(Math.min(sliceBytes, size + 1));
+      for (;;) {
+        const { bytesRead } = await handle.read(buffer);
+        left -= bytesRead;
+        if (bytesRead === 0 || left < 0) break;
+        hasher.update(buffer.subarray(0, bytesRead));
+        take(buffer.subarray(0, bytesRead));
+        if (left === 0 && bytesRead < buffer.length) break;
       }
     } catch (cause) {
       throw diskError(cause, `Payload ${hash} cannot be read`);
+    } finally {
+      await handle.close();
     }
     if (left === 0 && hasher.digest("hex") === hash) return "intact";
     await this.#alone(hash, () => this.#setAside(hash, size));

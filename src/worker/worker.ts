@@ -372,7 +372,12 @@ class WorkerProcess implements Life {
     return this.#link.createAgent(
       { info, ...slotLimitsOf(this.#o, info.amounts), predecessor: found.reports },
       {
-        executor: withCache(this.#health, { http: this.#link.http, data: this.#data, support }),
+        executor: withCache(this.#health, {
+          http: this.#link.http,
+          data: this.#data,
+          support,
+          attempts: () => this.agent.attempts,
+        }),
         stepping: this.#executor,
         app: this.#app,
         devices: this.#devices,

@@ -22,7 +22,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   reference: "the same for people: a page of the master",
   pushLogs: "workers alone send it",
   findCached: "workers alone send it",
-  putSmallPayloads: "the same",
+  putSmallPayloads: "`skein map` sends it by itself",
   smallPayloads: "`skein data get` asks for it by itself",
   declareTasks: "`worker.jobs` alone sends it",
   removeApp: "`skein app remove` needs a version without workers, which this cluster lacks",

@@ -19,6 +19,7 @@ import {
   isOneNameIn,
   type SavedFile,
 } from "../../sdk/data/save-files.ts";
+import { smallDownloads } from "../../sdk/data/small-files.ts";
 import { DecodedBlock, type Outcome, sourceOf } from "../../sdk/results/outcomes.ts";
 import { lineageOf, wholeOutcomes } from "../../sdk/results/whole.ts";
 import { asArgument } from "../inputs/input-file.ts";
@@ -36,7 +37,7 @@ interface Reading {
   readonly signal: AbortSignal;
 }
 
-const tasksAtOnce = 8;
+const tasksAtOnce = 16;
 /** Further problems of a kind are only counted. */
 const namedMax = 5;
 const taskProblems = new Set(["conflict", "invalid", "not_found", "payload_differs"]);
@@ -79,6 +80,7 @@ export class JobFiles {
     const options = {
       signal,
       times: new DownloadTimes(),
+      downloads: smallDownloads(this.#client, signal),
       onNote: (text: string) => this.#cli.say(oneLine(text)),
       onProgress: (file: FileRef, bytes: number) => this.#progress(file, bytes),
       resuming: { swept: new Set<string>(), onKept: () => void this.#kept++ },

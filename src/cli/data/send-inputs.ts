@@ -6,6 +6,7 @@ import type { Client } from "../../client/index.ts";
 import { checkFileName } from "../../files/file-name.ts";
 import { quoted } from "../../lib/tar/format.ts";
 import { sentFileKey } from "../../protocol/data/command-input.ts";
+import { limits } from "../../protocol/limits.ts";
 import { filesIn, InputFile, replaceFiles } from "../inputs/input-file.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { isRow, iterate } from "../inputs/placeholders.ts";
@@ -14,7 +15,8 @@ import { usageError } from "../text/errors.ts";
 import type { FileFlags } from "./command-files.ts";
 import { Transfer } from "./transfer.ts";
 
-const uploadsAhead = 8;
+/** Small files fill one request while the previous one is sent. `put` sends only a few large ones at a time. */
+const uploadsAhead = 2 * limits.smallPayloadsMax;
 
 /** Checks all files at once, and uploads them only when the returned items are read. */
 export function sendInputs(
@@ -43,7 +45,8 @@ export function sendInputs(
       const isQuiet = file !== files[0];
       const { exclude: without, ignoreMtimes } = flags;
       const options = { name: file.name, without, ignoreMtimes, isQuiet };
-      return transfer.file(await transfer.put({ path: file.path }, options));
+      const small = transfer.putSmall(file.path, file.name);
+      return transfer.file(await (small ?? transfer.put({ path: file.path }, options)));
     };
     // Many inputs may name one large file, which should be read only once.
     const uploads = new Map<string, Promise<unknown>>();

@@ -2,7 +2,7 @@
 
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { appendFileSync, createReadStream, truncateSync, writeFileSync } from "node:fs";
+import { appendFileSync, chmodSync, createReadStream, truncateSync, writeFileSync } from "node:fs";
 import { readdir, readFile, truncate, utimes } from "node:fs/promises";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -34,6 +34,8 @@ class Store {
   /** Each handles one upload or download in place of the store. */
   readonly faults: Fault[] = [];
   readonly transfers: string[] = [];
+  /** The number of files in each shared upload. Without it, the route is missing. */
+  groups: number[] | undefined;
 
   async serve(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
     const { url = "", method, headers } = request;
@@ -44,6 +46,14 @@ class Store {
       return response.end(
         JSON.stringify({ stored: this.stored.has(hash) ? { hash, size } : null }),
       );
+    }
+    if (url.endsWith(":small")) {
+      const payloads: string[] = JSON.parse(await text(request)).payloads;
+      if (!this.groups) return problem(response, new SkeinError("not_found", "No such route."));
+      this.groups.push(payloads.length);
+      const all = payloads.map((one) => Buffer.from(one, "base64"));
+      for (const bytes of all) this.stored.set(sha(bytes), bytes);
+      return response.end(JSON.stringify({ hashes: all.map(sha) }));
     }
     this.transfers.push(`${method} ${headers.range ?? ""}`.trim());
     const fault = this.faults.shift();
@@ -241,3 +251,30 @@ test("a terminal shows the progress, and Ctrl-C leaves no draft behind", async (
   await expect(saving).rejects.toMatchObject({ exit: 130 });
   expect(await readdir(at())).toEqual([]);
 });
+
+test.each([
+  ["share a request", [], [3], []],
+  ["go alone to a master that lacks the route", undefined, undefined, ["PUT", "PUT", "PUT"]],
+])(
+  "small files %s, and get the references of any other upload",
+  async (_, groups, shared, alone) => {
+    const { skein, store } = await start("CLI");
+    store.groups = groups;
+    const at = await folderWith({
+      a: "1",
+      empty: "",
+      full: large.subarray(0, 65_536),
+      large,
+      "d/e": "",
+    });
+    chmodSync(at("a"), 0o700);
+    const cli = new Cli(fakeIo(), { noColor: true, ascii: false, debug: false });
+    using transfer = new Transfer(cli, skein.client);
+    for (const name of ["large", "d", "none"])
+      expect(transfer.putSmall(at(name), name)).toBeUndefined();
+    const names = ["a", "empty", "full"];
+    const refs = await Promise.all(names.map(async (name) => transfer.putSmall(at(name), name)));
+    expect([store.groups, store.transfers, store.stored.size]).toEqual([shared, alone, 3]);
+    expect(refs).toEqual(await Promise.all(names.map((name) => transfer.put({ path: at(name) }))));
+  },
+);

@@ -1,7 +1,12 @@
 // Runs uploads and downloads for a command: it shows their progress, and lets Ctrl-C clean up after them.
 
 import type { Client } from "../../client/index.ts";
-import { type PutSource, pythonEnvironmentOf, type SourceOptions } from "../../files/source.ts";
+import {
+  type PutSource,
+  pythonEnvironmentOf,
+  readSmallFile,
+  type SourceOptions,
+} from "../../files/source.ts";
 import type { StoredFile } from "../../files/stored-file.ts";
 import { quoted, TarError } from "../../lib/tar/format.ts";
 import type { Listing } from "../../lib/tar/pack.ts";
@@ -11,6 +16,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { filesOf } from "../../sdk/data/files.ts";
 import { put, type PutProgress } from "../../sdk/data/put.ts";
 import type { FilesToSave, SavedFile } from "../../sdk/data/save-files.ts";
+import { type SmallUploads, smallUploads } from "../../sdk/data/small-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { Quit } from "../text/errors.ts";
@@ -25,6 +31,7 @@ export class Transfer implements Disposable {
   readonly #cli: Cli;
   readonly #client: Client;
   readonly #stops: readonly (() => void)[];
+  readonly #small: SmallUploads;
   #step = { title: "", began: 0, drawn: -Infinity };
 
   constructor(cli: Cli, client: Client) {
@@ -32,6 +39,7 @@ export class Transfer implements Disposable {
     this.#cli = cli;
     this.#client = client;
     this.signal = AbortSignal.any([stop.signal, cli.io.signal]);
+    this.#small = smallUploads(client, this.signal);
     this.#stops = [
       cli.io.onInterrupt(() => stop.abort(new Quit(exitCodes.interrupted))),
       cli.io.onTerminate(() => stop.abort(new Quit(terminatedExit))),
@@ -63,6 +71,18 @@ export class Transfer implements Disposable {
     for (const socket of listing?.sockets ?? [])
       this.#cli.say(`${quoted(socket)} was skipped, because it is a socket.`);
     return file;
+  }
+
+  /** Stores a small file in a request that it shares with others. Returns undefined if the path is anything else. */
+  putSmall(path: string, name: string): Promise<FileRef> | undefined {
+    const small = readSmallFile(path, name);
+    if (!small) return undefined;
+    const { ref, bytes } = small;
+    return this.#small
+      .add(bytes, bytes.length)
+      .then((stored) =>
+        stored?.includes(ref.hash) ? ref : this.put({ path }, { name, isQuiet: true }),
+      );
   }
 
   file(ref: FileRef, { isQuiet = false } = {}): StoredFile {

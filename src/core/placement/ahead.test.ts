@@ -61,3 +61,18 @@ test("a backlog of tiny tasks is kept while the job's other orders can explain i
   cluster.wait(1);
   expect(cluster.recalls.map(({ worker }) => worker)).toEqual(busy);
 });
+
+test.each([
+  { reused: 5, micros: 0, ahead: 5 },
+  { reused: 900, micros: 0, ahead: 100 },
+  { reused: 900, micros: 4_000, ahead: 25 },
+  { reused: 900, micros: 60_000_000, ahead: 0 },
+])(
+  "after $reused cache hits and $micros µs of work, $ahead tasks go ahead",
+  ({ reused, micros, ahead }) => {
+    const cluster = new Cluster();
+    const job = cluster.submit({ tasks: 1_000 });
+    Object.assign(job, { cached: [reused, 0], runMicros: micros, runCount: micros > 0 ? 1 : 0 });
+    expect(cluster.workerOf(cluster.worker("w")).aheadCount).toBe(ahead);
+  },
+);

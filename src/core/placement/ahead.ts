@@ -19,6 +19,8 @@ import { goesByKind, measureOf } from "./small-jobs.ts";
 export const stuckClassesMax = 8;
 
 const triesAheadMax = 3;
+/** The assumed run time of a job whose results have all come from the cache so far. */
+const reuseMicros = 1_000;
 
 /**
  * The number of attempts to send ahead per slot: at most 100 ms of measured run time. It never exceeds the
@@ -27,16 +29,17 @@ const triesAheadMax = 3;
  */
 export function aheadDepth(state: State, job: Job): number {
   const measure = measureOf(job);
-  if (measure.runCount === 0 || !mayWait(state, job)) return 0;
+  const finished = measure.runCount + (job.cached?.[0] ?? 0);
+  if (finished === 0 || !mayWait(state, job)) return 0;
   // Only a small job is recalled if it waits for long, and a key must not be held by attempts that wait.
   if (measure === job && job.spec.concurrency !== null) return 0;
   // Each assignment restarts the wait for a reservation (S4), so a job that keeps coming back stays.
   if (measure !== job && job.attempts >= triesAheadMax * job.tasks.count) return 0;
-  const micros = averageOf(measure);
+  const micros = measure.runCount > 0 ? averageOf(measure) : reuseMicros;
   // The attempts of a shared slot may all begin together, and then none ends before this time has passed.
   if (micros > limits.aheadAgeMs * 1_000) return 0;
   const byTime = Math.floor((limits.aheadMs * 1_000 * perSlotOf(job)) / micros);
-  const depth = Math.min(byTime, limits.aheadPerWorker, measure.runCount);
+  const depth = Math.min(byTime, limits.aheadPerWorker, finished);
   // Kinds of about the same speed get the same power of two, so that they share a heap of workers.
   return measure === job || depth === 0 ? depth : 1 << (31 - Math.clz32(depth));
 }

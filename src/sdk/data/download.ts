@@ -12,6 +12,7 @@ import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { Semaphore } from "./semaphore.ts";
+import { type SmallDownloads, smallDownloads } from "./small-files.ts";
 
 export interface DownloadOptions {
   readonly signal?: AbortSignal | undefined;
@@ -50,30 +51,24 @@ export async function* download(
 }
 
 /**
- * Downloads the small ones of these files in one request, and returns their bytes by hash. It is only a
+ * Downloads the small ones of these files in shared requests, and returns their bytes by hash. It is only a
  * shortcut: a file that is not in the result must be downloaded alone, which also tells what is wrong.
  */
 export async function downloadTogether(
   client: Client,
   files: readonly FileRef[],
-  { signal, onProgress }: DownloadOptions,
-): Promise<ReadonlyMap<string, Uint8Array>> {
+  { signal, onProgress, downloads }: DownloadOptions & { readonly downloads?: SmallDownloads },
+): Promise<ReadonlyMap<string, Uint8Array | undefined>> {
   const small = files.filter(({ size }) => size <= limits.blobBytesAbove);
-  const found = new Map<string, Uint8Array>();
   const [first, second] = small;
-  if (!first || !second) return found;
+  if (!first || !(second ?? downloads)) return new Map();
   onProgress?.(first, 0);
-  const hashes = small.map(({ hash }) => hash);
-  // A master before version 0.7.0 lacks the route.
-  const answer = await client
-    .smallPayloads?.(hashes, { signal, retryMs: 0 })
-    .catch(() => undefined);
+  const requests = downloads ?? smallDownloads(client, signal);
+  const fetch = async ({ hash, size }: FileRef) =>
+    [hash, (await requests.add(hash, size))?.get(hash)] as const;
+  const found = await Promise.all(small.map(fetch));
   signal?.throwIfAborted();
-  for (const text of answer?.payloads ?? []) {
-    const bytes = Buffer.from(text, "base64");
-    found.set(createHash("sha256").update(bytes).digest("hex"), bytes);
-  }
-  return found;
+  return new Map(found);
 }
 
 export function saveInTurn(client: Client, ...what: Parameters<typeof saveFile>): Promise<void> {

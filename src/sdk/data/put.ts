@@ -38,7 +38,7 @@ type Stored = Pick<FileRef, "hash" | "size">;
 type Chunks = AsyncGenerator<Uint8Array, void, undefined>;
 
 const puts = new Semaphore(8);
-/** A stream up to this size is held in memory, so that its upload can be repeated. */
+/** A source up to this size is held in memory, so that its upload can be repeated. */
 const heldBytesMax = 64 * 1024;
 /** Before it hashes a file of this size, `put` checks that the cluster has room. */
 const askFirstBytes = 2 ** 30;
@@ -68,15 +68,18 @@ async function putTwice(client: Client, source: Source, options: PutOptions): Pr
     await checkRoom(client, source.size, signal);
   const hash = createHash("sha256");
   let size = 0;
+  // If a small file were read again, the response could arrive before it is closed, which would cost the connection.
+  const held: Uint8Array[] = [];
   for await (const chunk of source.read()) {
     signal?.throwIfAborted();
     hash.update(chunk);
     size += chunk.length;
+    if (size <= heldBytesMax) held.push(Buffer.from(chunk));
     onProgress?.({ name, step: "hashing", bytes: size, size: source.size });
   }
   async function* open(): Chunks {
     let bytes = 0;
-    for await (const chunk of source.read()) {
+    for await (const chunk of size <= heldBytesMax ? held : source.read()) {
       bytes += chunk.length;
       if (bytes > size) break;
       onProgress?.({ name, step: "sending", bytes, size });

@@ -14,7 +14,7 @@ import {
   sweepDrafts,
   whatIsAt,
 } from "../../files/save.ts";
-import { openSource } from "../../files/source.ts";
+import { openSource, readSmallFile } from "../../files/source.ts";
 import { checkFileName, numberedName } from "../../files/file-name.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import { staysInside } from "../../lib/tar/format.ts";
@@ -23,6 +23,7 @@ import type { FileRef } from "../../protocol/data/values.ts";
 import { limits } from "../../protocol/limits.ts";
 import { type DownloadOptions, downloadTogether } from "./download.ts";
 import { filesOf } from "./files.ts";
+import type { SmallDownloads } from "./small-files.ts";
 
 export interface SavedFile extends FileRef {
   readonly path: string;
@@ -43,6 +44,8 @@ interface SaveOptions extends DownloadOptions {
   readonly resuming?: ResumeState;
   /** Set if the files are part of a larger download, whose caller applies the times. */
   readonly times?: DownloadTimes;
+  /** The requests that the small files of such a download share. */
+  readonly downloads?: SmallDownloads;
 }
 
 interface ResumeState {
@@ -149,7 +152,7 @@ export class FilesToSave {
 
   async save(client: Client, options: SaveOptions): Promise<SavedFile[]> {
     const root = this.#folder;
-    makeDir(root);
+    if (!existsSync(root)) makeDir(root);
     const files: FileRef[] = [];
     const saved: SavedFile[] = [];
     const { times = new DownloadTimes() } = options;
@@ -178,6 +181,7 @@ export class FilesToSave {
         const path = await pathBelow(root, file.name);
         const bytes = file.encoding === "tar" ? undefined : small.get(file.hash);
         const isMerged = file.encoding === "tar" && existsSync(path);
+        if (bytes) options.onProgress?.(file, bytes.length);
         if (bytes) await saveFile(bytes, path, false, file.mode);
         else await filesOf(client, options)(file).save(path);
         record(file, { isMerged });
@@ -232,6 +236,8 @@ async function isKept(root: string, file: FileRef, { resuming, signal }: SaveOpt
 }
 
 async function hashAt(path: string, signal: AbortSignal | undefined): Promise<string | undefined> {
+  const small = readSmallFile(path, "file");
+  if (small) return small.ref.hash;
   const hash = createHash("sha256");
   try {
     for await (const chunk of (await openSource({ path })).read()) {

@@ -348,8 +348,8 @@ export class WorkerAttempts {
   }
 
   /** The attempts that will start next, one for each busy slot. */
-  upcoming(): QueuedAttempt[] {
-    return this.#orders.peek(this.slots.busy);
+  upcoming(count = this.slots.busy): QueuedAttempt[] {
+    return this.#orders.peek(count);
   }
 
   /** The number of attempts here that have not ended. */

@@ -10,6 +10,7 @@ import {
   varyingVariables,
   type VaryingVariable,
 } from "../../protocol/compute/cache.ts";
+import type { CacheQuestion } from "../../protocol/compute/cache-routes.ts";
 import type { CacheKey } from "../../protocol/compute/facts.ts";
 import { environmentHash, type Labels } from "../../protocol/model.ts";
 import { fullCpus } from "../slots/common/kept-environment.ts";
@@ -18,7 +19,14 @@ import type { SlotAttempt } from "../slots/executor.ts";
 /** Raise these when a fix changes what tasks compute, so that the results of older workers are not reused. */
 const versions = { function: 2, command: 3 };
 
-export function cacheKey(given: SlotAttempt): CacheKey {
+type Keyed = Pick<SlotAttempt, "job" | "task" | "attempt" | "input">;
+export type KeyOf = (given: Keyed) => CacheKey;
+
+export function questionOf(given: Keyed, keyOf: KeyOf): CacheQuestion {
+  return { job: given.job.number, task: given.task, attempt: given.attempt, key: keyOf(given) };
+}
+
+export function cacheKey(given: Keyed): CacheKey {
   return keyAt(given.job.code.kind === "command" ? versions.command : versions.function, given);
 }
 
@@ -26,11 +34,11 @@ export function cacheKey(given: SlotAttempt): CacheKey {
  * The key under which a 0.8.0 worker cached a command, even if it had killed processes that were still writing the
  * output. Nearly all such results are complete, and may have taken hours, so they are reused with a warning.
  */
-export function legacyKey(given: SlotAttempt): CacheKey {
+export function legacyKey(given: Keyed): CacheKey {
   return keyAt(2, given);
 }
 
-function keyAt(version: number, given: SlotAttempt): CacheKey {
+function keyAt(version: number, given: Keyed): CacheKey {
   const { job, task, input } = given;
   const { code, needs, scratch } = job;
   const unkeyed = unkeyedVariables(given);
@@ -47,13 +55,13 @@ function keyAt(version: number, given: SlotAttempt): CacheKey {
   };
 }
 
-export function unkeyedVariables(given: SlotAttempt): readonly VaryingVariable[] {
+export function unkeyedVariables(given: Keyed): readonly VaryingVariable[] {
   const texts = textsOf(given);
   return varyingVariables.filter((name) => !texts.some((text) => text.includes(name)));
 }
 
 /** The places where a command can mention a variable. */
-function textsOf({ job, input }: SlotAttempt): string[] {
+function textsOf({ job, input }: Keyed): string[] {
   const { code, environment } = job;
   if (code.kind !== "command") return [];
   const builds = environment?.layers.flatMap(({ prepare = [] }) => prepare) ?? [];

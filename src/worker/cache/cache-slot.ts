@@ -7,7 +7,7 @@ import { limits } from "../../protocol/limits.ts";
 import { storedBit, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
 import { unstartedItem } from "../slots/parent/outcome-items.ts";
-import { cacheKey, legacyKey } from "./cache-key.ts";
+import { cacheKey, type KeyOf, legacyKey, questionOf } from "./cache-key.ts";
 
 /** `take` prints a hit's output and holds its files, so its outcome must then be reported. */
 export type CacheLookup =
@@ -20,7 +20,10 @@ export type CacheLookup =
 export interface CacheMeans {
   readonly start: (handlers: SlotHandlers) => Slot;
   /** Resolves with nothing if the leader does not answer. Never rejects. */
-  readonly find: (questions: readonly CacheQuestion[]) => Promise<readonly CacheLookup[]>;
+  readonly find: (
+    questions: readonly CacheQuestion[],
+    keyOf: KeyOf,
+  ) => Promise<readonly CacheLookup[]>;
 }
 
 type CacheFacts = NonNullable<AttemptFacts["cache"]>;
@@ -77,14 +80,15 @@ export class CacheSlot implements Slot {
   /** A legacy hit is reported under the legacy key, so that reuse never removes its warning. */
   async #ask(attempts: readonly SlotAttempt[], isLegacy = false): Promise<void> {
     const keyOf = isLegacy ? legacyKey : cacheKey;
-    const keyed = attempts.map((given) => [given, keyOf(given)] as const);
+    const keyed = attempts.map((given) => [given, questionOf(given, keyOf)] as const);
     const answers = await this.#find(
-      keyed.map(([{ job, task, attempt }, key]) => ({ job: job.number, task, attempt, key })),
+      keyed.map(([, question]) => question),
+      keyOf,
     );
     const hits: SlotOutcome[] = [];
     const misses: SlotAttempt[] = [];
     const again: SlotAttempt[] = [];
-    for (const [i, [given, key]] of keyed.entries()) {
+    for (const [i, [given, { key }]] of keyed.entries()) {
       if (!this.#asking.has(given)) continue;
       const found = answers[i] ?? { miss: { why: "unanswered" } };
       if (!isLegacy && mayHaveLegacyResult(given, found)) {

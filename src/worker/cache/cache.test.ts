@@ -63,6 +63,7 @@ function asking(lookUp?: (question: string) => unknown) {
       : unlessAborted(answered, signal);
   const parts = {
     http: { request },
+    attempts: () => ({ upcoming: () => [] }),
     support: { clock: { after }, log: silentLog, logs: { appendTo, ended: () => {} } },
   };
   const real = { id: 1, pid: 1, give: vi.fn(), drop: vi.fn(), cancel: vi.fn(), stop: vi.fn() };

@@ -2,7 +2,7 @@
 // executor, so a cache hit builds no environment and fetches no input files. Jobs without caching pass through.
 
 import { unlessAborted } from "../../lib/abort.ts";
-import type { CacheAnswer, CacheQuestion } from "../../protocol/compute/cache-routes.ts";
+import type { CacheAnswer } from "../../protocol/compute/cache-routes.ts";
 import { keyedVariablesName } from "../../protocol/compute/cache.ts";
 import type { CacheOrigin } from "../../protocol/compute/facts.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -10,44 +10,42 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import { decodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import type { WorkerData } from "../data/worker-data.ts";
-import type { MasterHttp } from "../payloads/master-http.ts";
 import type { Executor, SlotAttempt } from "../slots/executor.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
+import { CacheAnswers, type CacheAnswersOptions } from "./cache-answers.ts";
 import { unkeyedVariables } from "./cache-key.ts";
 import { CacheSlot, type CacheLookup } from "./cache-slot.ts";
 
-export interface CacheParts {
-  readonly http: Pick<MasterHttp, "request">;
+export interface CacheParts extends Omit<CacheAnswersOptions, "clock"> {
   readonly data: Pick<WorkerData, "results" | "inputs">;
   readonly support: Pick<SlotSupport, "clock" | "log" | "logs">;
 }
 
 export function withCache(executor: Executor, parts: CacheParts): Executor {
+  const answers = new CacheAnswers({ ...parts, clock: parts.support.clock });
   return {
     start: (job, id, handlers) =>
       job.cache
         ? new CacheSlot(handlers, {
             start: (inner) => executor.start(job, id, inner),
-            find: (questions) => find(parts, job, questions),
+            find: (questions, keyOf) =>
+              find(parts, job, (signal) => answers.find(questions, keyOf, signal)),
           })
         : executor.start(job, id, handlers),
   };
 }
 
-async function find(parts: CacheParts, job: JobDescriptor, attempts: readonly CacheQuestion[]) {
+async function find(
+  parts: CacheParts,
+  job: JobDescriptor,
+  ask: (signal: AbortSignal) => Promise<readonly (CacheAnswer | undefined)[]>,
+) {
   const { clock, log } = parts.support;
   const late = new AbortController();
   const { signal } = late;
   const stopTimer = clock.after(limits.cacheAnswerMs, () => late.abort(new Error("timed out")));
   try {
-    const body = () => JSON.stringify({ attempts });
-    const request = { path: "/v1/cache:find", contentType: "application/json", body, signal };
-    const response = await parts.http.request(
-      { ...request, method: "POST", leaderOnly: true },
-      (sent) => sent.json() as Promise<{ answers: CacheAnswer[] }>, // see the route
-    );
-    if (response.kind !== "ok") throw new Error(response.message);
-    const found = response.value.answers.map((answer) => prepare(parts, job, answer, signal));
+    const found = (await ask(signal)).map((answer) => prepare(parts, job, answer, signal));
     return await unlessAborted(Promise.all(found), signal);
   } catch (error) {
     log.warn("cache lookup failed; running the tasks", { error });
@@ -60,10 +58,10 @@ async function find(parts: CacheParts, job: JobDescriptor, attempts: readonly Ca
 async function prepare(
   { data, support: { logs } }: CacheParts,
   { code: { kind } }: JobDescriptor,
-  answer: CacheAnswer,
+  answer: CacheAnswer | undefined,
   signal: AbortSignal,
 ): Promise<CacheLookup> {
-  if ("miss" in answer) return answer;
+  if (!answer || "miss" in answer) return answer ?? { miss: { why: "unanswered" } };
   const { origin, code, payloads } = answer;
   const value = Buffer.from(answer.value, "base64");
   const stored = code === storedBit ? decodeStored(value) : undefined;

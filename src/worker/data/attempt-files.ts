@@ -9,10 +9,12 @@ import { chmod, copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isNoSpace } from "../../lib/files/no-space.ts";
 import { limits } from "../../protocol/limits.ts";
+import { filesIn } from "../../protocol/lines.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { busyController } from "../payloads/busy-signal.ts";
 import type { InputResolver } from "../payloads/inputs.ts";
 import { linkOrCopy, type Results, type StoreResultOptions } from "../payloads/results.ts";
+import type { SmallDownloads } from "../payloads/small-payloads.ts";
 import {
   NoInputError,
   type NeedOptions,
@@ -23,7 +25,7 @@ import { identify } from "../payloads/upload.ts";
 import { eachLimited } from "../slots/common/each-limited.ts";
 import type { BlobReader } from "./blob-reader.ts";
 import type { Blobs } from "./blobs.ts";
-import type { EarlyFetches } from "./early-fetches.ts";
+import type { AttemptsView, EarlyFetches } from "./early-fetches.ts";
 import type { BlobRef } from "./ports.ts";
 import type { ResultPlaces } from "./result-places.ts";
 
@@ -35,6 +37,8 @@ export interface FileServices {
   readonly results: ResultPlaces;
   readonly uploads: Results;
   readonly early: EarlyFetches;
+  readonly downloads: SmallDownloads;
+  readonly attempts: () => AttemptsView;
   readonly signal: AbortSignal;
 }
 
@@ -42,6 +46,9 @@ interface Put extends BlobRef {
   readonly file: string;
   readonly releaseClaim: (() => void) | undefined;
 }
+
+/** A request for a small file also brings those of this many queued attempts, but not more than this many files. */
+const lookAhead = 64;
 
 export class AttemptFiles implements TaskFiles {
   readonly #s: FileServices;
@@ -57,7 +64,7 @@ export class AttemptFiles implements TaskFiles {
   }
 
   async need(file: WantedFile, options: NeedOptions): Promise<number> {
-    const { blobs, reader, inputs, early } = this.#s;
+    const { blobs, reader, early } = this.#s;
     const { target, range, exposed } = options;
     const { signal } = this.#ending;
     const put = this.#puts.get(file.hash);
@@ -68,7 +75,7 @@ export class AttemptFiles implements TaskFiles {
       return 0;
     }
     if (file.size <= limits.blobBytesAbove) {
-      const bytes = await inputs.payload(file, signal);
+      const bytes = await this.#smallBytes(file);
       await writeFile(target, bytes, { mode: 0o444 }).catch((error: unknown) => {
         throw isNoSpace(error) ? new NoInputError(file.hash, "the worker's disk is full") : error;
       });
@@ -78,6 +85,22 @@ export class AttemptFiles implements TaskFiles {
     else if (!put) early.readsWhole(this.#job, this.#readWhole.add(file.hash).size);
     await reader.file(file, options, signal);
     return range?.from ?? 0;
+  }
+
+  async read(file: WantedFile, from: number, to: number): Promise<Uint8Array> {
+    if (file.size > limits.blobBytesAbove)
+      throw new Error("this worker passes large files on its disk");
+    return (await this.#smallBytes(file)).subarray(from, to);
+  }
+
+  #smallBytes(file: WantedFile): Promise<Uint8Array> {
+    const { inputs, downloads, attempts } = this.#s;
+    const likely = () =>
+      attempts()
+        .upcoming(lookAhead)
+        .flatMap(({ job, input }) => (job.id === this.#job.id ? filesIn(input) : []))
+        .slice(0, lookAhead);
+    return inputs.smallPayload(file, { downloads, likely }, this.#ending.signal);
   }
 
   async put(path: string): Promise<BlobRef> {

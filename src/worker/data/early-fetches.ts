@@ -23,8 +23,8 @@ export interface AttemptsView {
   /** The number of attempts here that have not ended. */
   readonly held: number;
   holds(job: string, task: number, attempt: number): boolean;
-  /** The attempts that will start next, one for each busy slot. */
-  upcoming(): readonly QueuedAttempt[];
+  /** The attempts that will start next, by default one for each busy slot. */
+  upcoming(count?: number): readonly QueuedAttempt[];
 }
 
 export interface EarlyFetchesOptions {

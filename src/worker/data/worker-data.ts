@@ -10,6 +10,7 @@ import { PassSigner } from "../forwarding/pass-signer.ts";
 import { InputResolver, type ResolveInput } from "../payloads/inputs.ts";
 import type { MasterHttp } from "../payloads/master-http.ts";
 import type { Results } from "../payloads/results.ts";
+import { smallDownloads } from "../payloads/small-payloads.ts";
 import type { OpenTaskFiles } from "../payloads/task-files.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import type { MasterConnections } from "../sessions/sessions.ts";
@@ -106,8 +107,9 @@ export class WorkerData {
     const inputs = (this.inputs = new InputResolver(http, log, reader));
     const early = new EarlyFetches({ clock, blobs, inputs, attempts });
     signal.addEventListener("abort", () => early.stop());
-    const parts = { blobs, reader, inputs, results: this.results, uploads, early };
-    this.#services = { ...parts, putsDir: join(dataDir, "puts"), signal };
+    const parts = { blobs, reader, inputs, results: this.results, uploads, early, attempts };
+    const downloads = smallDownloads(http, signal);
+    this.#services = { ...parts, downloads, putsDir: join(dataDir, "puts"), signal };
   }
 
   #ports(token: string, { sessions, leader }: DataSurroundings): BlobPorts {

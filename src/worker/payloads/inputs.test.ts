@@ -12,6 +12,7 @@ import { spliced } from "../sessions/splice.ts";
 import { Bundles } from "./bundles.ts";
 import { InputResolver, type ResolvedInput } from "./inputs.ts";
 import { MasterHttp } from "./master-http.ts";
+import { smallDownloads } from "./small-payloads.ts";
 import { problemText } from "../../protocol/responses.fixture.ts";
 
 let master: FakeMaster;
@@ -193,4 +194,19 @@ test("a half written bundle of an earlier run is fetched again", async () => {
   await writeFile(join(folder, `${hash}.mjs`), "export const wh");
   const bundles = new Bundles({ folder, http, signal: new AbortController().signal });
   expect(await readFile(await bundles.path(hash), "utf8")).toBe(text);
+});
+
+test("a small file's request also brings the next ones, and one that it lacks or corrupts comes alone", async () => {
+  const texts = ["a", "b", "c"];
+  const together = `/v1/payloads:small?hashes=${texts.map(hashOf).join(",")}`;
+  const alone = `/v1/payloads/${hashOf("c")}`;
+  serve({ [together]: JSON.stringify({ payloads: ["a", "b", "x"].map(btoa) }), [alone]: "c" });
+  const inputs = new InputResolver(http, silentLog);
+  const { signal } = new AbortController();
+  const files = texts.map((text) => ({ hash: hashOf(text), size: 1 }));
+  const sharing = { downloads: smallDownloads(http, signal), likely: () => files };
+  const read: string[] = [];
+  for (const file of files) read.push(textOf(await inputs.smallPayload(file, sharing, signal)));
+  expect(read).toEqual(texts);
+  expect([asked[0], asked.at(-1), asked.length]).toEqual([together, alone, 3]);
 });

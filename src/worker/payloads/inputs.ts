@@ -8,6 +8,7 @@
 
 import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
+import { unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
 import type { ResponseBody as Body } from "../../lib/http/response-body.ts";
 import type { Log } from "../../lib/log.ts";
@@ -32,6 +33,7 @@ import {
 } from "../sessions/splice.ts";
 import { busyController } from "./busy-signal.ts";
 import { GoneError, type MasterHttp, type MasterRequest } from "./master-http.ts";
+import type { SmallDownloads } from "./small-payloads.ts";
 import { NoInputError, type WantedFile } from "./task-files.ts";
 
 export type ResolvedInput =
@@ -88,6 +90,8 @@ export class InputResolver {
   readonly #blobs: BlobSource | undefined;
   /** Keyed by path, least recently used first. */
   readonly #cache = new Map<string, Cached>();
+  /** The shared requests in flight, by the hashes that they may bring. */
+  readonly #arriving = new Map<string, Promise<void>>();
   readonly #cacheBytesMax: number;
   #cacheBytes = 0;
 
@@ -160,9 +164,36 @@ export class InputResolver {
     return this.#line(withoutLineEnd(answer.value), signal);
   }
 
+  /** Like `payload`, for a small file. If it must be fetched, the request also brings the small ones of `likely`. */
+  async smallPayload(
+    file: WantedFile,
+    { downloads, likely }: { downloads: SmallDownloads; likely: () => readonly WantedFile[] },
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
+    const isLacking = ({ hash, size }: WantedFile) =>
+      size <= limits.blobBytesAbove && !this.#cache.has(pathOf(hash)) && !this.#arriving.has(hash);
+    for (const one of isLacking(file) ? [file, ...likely()] : []) {
+      if (isLacking(one)) this.#arriving.set(one.hash, this.#fetchShared(one, downloads));
+    }
+    const arriving = this.#arriving.get(file.hash);
+    if (arriving) await unlessAborted(arriving, signal);
+    return this.payload(file, signal);
+  }
+
+  async #fetchShared({ hash, size }: WantedFile, downloads: SmallDownloads): Promise<void> {
+    const bytes = (await downloads.add(hash, size))?.get(hash);
+    this.#arriving.delete(hash);
+    const path = pathOf(hash);
+    if (!bytes || this.#cache.has(path)) return;
+    this.#cache.set(
+      path,
+      this.#fetch(path, async () => bytes),
+    );
+  }
+
   payload({ hash, size }: WantedFile, signal: AbortSignal): Promise<Uint8Array> {
     if (!hashPattern.test(hash)) throw new GoneError(`${hash} is not a valid hash`);
-    const path = `/v1/payloads/${hash}`;
+    const path = pathOf(hash);
     const blobs = this.#blobs;
     if (blobs?.isOn && size > limits.blobBytesAbove) {
       return this.#cached(path, signal, (stop) => blobs.bytes({ hash, size }, stop));
@@ -264,6 +295,10 @@ export class InputResolver {
   }
 }
 
+function pathOf(hash: string): string {
+  return `/v1/payloads/${hash}`;
+}
+
 /** The size of the result that a line contains or refers to. */
 function sizeOf(line: Uint8Array): number {
   if (!isReferenceLine(line)) return line.length;
@@ -340,7 +375,7 @@ export async function fetchPieces(
   for (const { hash, size } of pieces) {
     // A retry overwrites the bytes of an interrupted download.
     const from = start;
-    const path = `/v1/payloads/${hash}`;
+    const path = pathOf(hash);
     const answer = await http.request({ method: "GET", path, signal }, async (body) => {
       const sum = createHash("sha256");
       let at = from;

@@ -18,7 +18,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import { busyController } from "./busy-signal.ts";
 import type { LeaderFailure, MasterHttp } from "./master-http.ts";
-import { SmallUploads } from "./small-uploads.ts";
+import { type SmallUploads, smallUploads } from "./small-payloads.ts";
 import { StoreDeadline } from "./store-failures.ts";
 import { identify, isStored, type ResultSource, type StoredResult, upload } from "./upload.ts";
 
@@ -60,7 +60,7 @@ export interface StoreResultOptions {
   readonly scratch?: boolean;
   /** Called when a blob is on this worker's disk, and only its second copy or its object in the store is missing. */
   readonly onCopying?: () => void;
-  /** Other small results are stored at the same time, and can share a request. */
+  /** Other small results may be stored at the same time, and can share a request. */
   readonly isOneOfMany?: boolean;
 }
 
@@ -126,7 +126,7 @@ export class Results implements ResultKeeper {
 
   constructor(options: ResultKeeperOptions) {
     this.#o = options;
-    this.#small = new SmallUploads(options.http, options.signal);
+    this.#small = smallUploads(options.http, options.signal);
     for (const { hash, claims, size } of options.found) {
       const source = { file: this.#file(hash) };
       const keeping = Promise.resolve();
@@ -182,8 +182,8 @@ export class Results implements ResultKeeper {
     }: StoreResultOptions & { readonly signal: AbortSignal },
   ): Promise<void> {
     const isSmall = isOneOfMany === true && stored.size <= limits.blobBytesAbove;
-    if (isSmall && (await unlessAborted(this.#small.tryToStore(stored.hash, source), signal)))
-      return this.#setUnstored(kept, false);
+    const hashes = isSmall ? await unlessAborted(this.#small.add(source, stored.size), signal) : [];
+    if (hashes?.includes(stored.hash)) return this.#setUnstored(kept, false);
     const { http, clock = systemClock } = this.#o;
     const patience = new StoreDeadline({
       clock,

@@ -31,7 +31,7 @@ export interface TaskFiles {
    * @throws GoneError, and the attempt then ends with `payload_gone`
    */
   need(file: WantedFile, options: NeedOptions): Promise<number>;
-  /** On a worker without a disk, this takes the place of `need`. */
+  /** On a worker without a disk, this takes the place of `need`. Other workers offer it for files that are not blobs. */
   read?(file: WantedFile, from: number, to: number): Promise<Uint8Array>;
   /**
    * Stores a file that nobody writes to any more, by a hard link. Resolves once it is on this worker's disk.

@@ -80,6 +80,8 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   endedTasks(job: JobNumber, query: EndedTasksQuery): Promise<EndedTasks>;
   /** Ended tasks in the order of their numbers. */
   endedInOrder(job: JobNumber, query: EndedInOrderQuery): Promise<EndedInOrder>;
+  /** The outcomes of those of these tasks that have one. Neighboring tasks cost little more than one. */
+  taskOutcomes(job: JobNumber, tasks: readonly TaskNumber[]): Promise<TaskOutcomes>;
   /** Where and how long these tasks ran, in any order. Tasks without an outcome are left out. */
   ranTasks(job: JobNumber, tasks: readonly TaskNumber[]): Promise<readonly RanTask[]>;
   /** The job's task stream, as the JSON of a `StreamView`. */
@@ -268,6 +270,8 @@ export interface AttemptRecord extends Omit<AttemptEnded, "kind" | "job" | "task
   /** Wall clock of the batch that recorded its end. */
   readonly ended: number;
 }
+
+export type TaskOutcomes = ReadonlyMap<TaskNumber, Pick<RecordedOutcome, "code" | "value">>;
 
 export interface TaskRecord {
   readonly outcome: RecordedOutcome | undefined;

@@ -267,6 +267,12 @@ export const archiveCases: readonly ArchiveCase[] = [
         good.tasks.map(({ task }) => task),
         [0, 2, 3],
       );
+      const outcomes = await archive.taskOutcomes(1, [8, 3, 100]);
+      equal(outcomes.size, 2);
+      for (const [task, { code, value }] of outcomes) {
+        const { outcome } = await archive.task(1, task);
+        deepEqual([code, value], [outcome?.code, outcome?.value]);
+      }
       const ran = await archive.ranTasks(1, [8, 3, 100]);
       deepEqual(
         ran.map(({ task }) => task).toSorted((a, b) => a - b),

@@ -307,6 +307,13 @@ export class MemoryArchive extends MemoryTasks implements Archive {
     return drawn(endsOf(this.#ends(job)), inOrder(query));
   }
 
+  async taskOutcomes(job: number, tasks: readonly number[]) {
+    const records = await Promise.all(tasks.map((task) => this.task(job, task)));
+    return new Map(
+      records.flatMap(({ outcome }) => (outcome ? [[outcome.task, outcome] as const] : [])),
+    );
+  }
+
   async ranTasks(job: number, tasks: readonly number[]): Promise<readonly RanTask[]> {
     return ranTasksOf(this.#blocksOf(job), tasks);
   }

@@ -3,7 +3,7 @@
 //   <slot>/a<seq>/work    working directory    <slot>/a<seq>/out         $SKEIN_OUT
 //   <slot>/a<seq>/tmp     $TMPDIR              <slot>/a<seq>/input.json  $SKEIN_INPUT
 
-import { lstatSync, mkdirSync } from "node:fs";
+import { lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { rmdir, unlink } from "node:fs/promises";
 import { sep } from "node:path";
 import { removeTree } from "../common/remove-tree.ts";
@@ -23,21 +23,39 @@ export function createFolder(folder: string): void {
 /** Never rejects. Anything left over is removed with the slot's folder. */
 export async function removeFolder(folder: string): Promise<void> {
   try {
-    await removeUnused(folder);
+    await removeUsual(folder);
   } catch {
-    // The command has added, removed or locked something.
+    // The command has added to the top folder, or removed or locked something.
     await removeTree(folder).catch(() => {});
   }
 }
 
 /**
- * Most commands leave no files, and a recursive removal makes more than twice as many trips to the thread pool.
+ * Most commands leave only their inputs, and a recursive `rm` makes more than twice as many trips to the thread pool.
  * Synchronous calls would hold up the next command, because freeing a directory's block may wait for the disk.
  */
-async function removeUnused(folder: string): Promise<void> {
+async function removeUsual(folder: string): Promise<void> {
   // If the command has replaced the folder with a link, that must not be followed.
   if (!lstatSync(folder).isDirectory()) return unlink(folder);
-  const removals = subfolders.map((name) => rmdir(pathIn(folder, name)));
+  const removals = subfolders.map((name) => removeWithFiles(pathIn(folder, name)));
   await Promise.allSettled([...removals, unlink(pathIn(folder, "input.json"))]);
+  await rmdir(folder);
+}
+
+async function removeWithFiles(folder: string): Promise<void> {
+  try {
+    await rmdir(folder);
+  } catch (error) {
+    // A link gives another code.
+    if ((error as NodeJS.ErrnoException).code !== "ENOTEMPTY") throw error;
+    await removeFilled(folder);
+  }
+}
+
+async function removeFilled(folder: string): Promise<void> {
+  const removals = readdirSync(folder, { withFileTypes: true }).map((entry) =>
+    (entry.isDirectory() ? removeFilled : unlink)(folder + sep + entry.name),
+  );
+  await Promise.allSettled(removals);
   await rmdir(folder);
 }

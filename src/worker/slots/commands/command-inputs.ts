@@ -6,8 +6,8 @@
 // - Every occurrence of a file gets its own name, whatever its content. Tasks often have equal results, and a command
 //   that lists its folder must find them all.
 
-import { constants, lstatSync, mkdirSync } from "node:fs";
-import { chmod, copyFile, symlink } from "node:fs/promises";
+import { chmodSync, constants, lstatSync, mkdirSync, writeFileSync } from "node:fs";
+import { copyFile, symlink } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
 import { applyLayout, renamedText } from "../../../files/apply-layout.ts";
@@ -21,6 +21,7 @@ import { unpackFolder } from "../../../lib/tar/unpack.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { isSentLayout, layoutsIn, type SentFile } from "../../../protocol/data/layout.ts";
 import { type FileRef, usualFileMode } from "../../../protocol/data/values.ts";
+import { limits } from "../../../protocol/limits.ts";
 import type { CommandFile, EndReason, TaskError } from "../../../protocol/model.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { eachLimited } from "../common/each-limited.ts";
@@ -169,15 +170,25 @@ async function copy(files: SlotFiles, wanted: RequestedFile, path: string): Prom
     await unpackFolder(files.read(file, 0, file.size), path, { dating });
     return path;
   }
-  const stored = await files.ask({ kind: "need", file, from: 0, to: file.size });
+  await writeCopy(files, file, path);
+  chmodSync(path, keptMode(mode) & (shared ? 0o555 : 0o777));
+  if (dating) await setAges([[path, 1]], dating);
+  return path;
+}
+
+async function writeCopy(files: SlotFiles, file: FileRef, path: string): Promise<void> {
+  const whole = { file, from: 0, to: file.size };
+  if (file.size <= limits.blobBytesAbove) {
+    // A worker that has been running since before 0.10.0 refuses this. Any other refusal is repeated below.
+    const bytes = await files.ask({ kind: "bytes", ...whole }).catch(() => undefined);
+    if (bytes) return writeFileSync(path, bytes, { flag: "wx", mode: 0o600 });
+  }
+  const stored = await files.ask({ kind: "need", ...whole });
   try {
     await copyFile(stored.path, path, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
   } finally {
     files.doneWith(stored.path);
   }
-  await chmod(path, keptMode(mode) & (shared ? 0o555 : 0o777));
-  if (dating) await setAges([[path, 1]], dating);
-  return path;
 }
 
 /** Chooses names in the working folder. The second `clip.mov` becomes `clip-2.mov`. */

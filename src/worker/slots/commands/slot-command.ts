@@ -49,6 +49,9 @@ const shortRunMs = 1_000;
 const waitAdvice =
   "Have the command wait for its background processes, or stop them, before it exits";
 
+/** Each `import` resolves its path again, which costs more than placing a small file. */
+let commandInputs: Promise<typeof import("./command-inputs.ts")> | undefined;
+
 type Command = Extract<SlotCode, { kind: "command" }>;
 
 export interface CommandRunOptions {
@@ -97,7 +100,7 @@ export class CommandPerformer implements AttemptPerformer {
   /** The time that the files take does not count as run time. */
   async #startWithFiles(attempt: RunnerAttempt, folder: string): Promise<void> {
     const runner = this.#runner;
-    const { placeFiles } = await import("./command-inputs.ts");
+    const { placeFiles } = await (commandInputs ??= import("./command-inputs.ts"));
     const { files = [], isBuild, cwd } = this.#code;
     const work = isBuild && cwd ? cwd : pathIn(folder, "work");
     const placed = await placeFiles(runner.files, work, files, attempt.input);

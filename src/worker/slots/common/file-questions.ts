@@ -10,7 +10,7 @@ import type { UnstoredReason } from "../../../protocol/compute/cache.ts";
 export interface Questions {
   /** Bytes for the slot's own code to read. The answer's file exists until the slot sends `read`. */
   readonly need: { readonly file: FileRef; readonly from: number; readonly to: number };
-  /** The same, for a slot without a disk. */
+  /** The same, for a slot without a disk, or for a small file. */
   readonly bytes: Questions["need"];
   /** A file or an unpacked folder for the task's code. It exists until the attempt or the slot ends. */
   readonly path: {

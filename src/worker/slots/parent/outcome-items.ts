@@ -183,11 +183,7 @@ export async function outputsItem(
     const all = [...files.entries()];
     const small = all.filter(isSmall);
     // One group gathers while the one before it is sent.
-    await storeAll(
-      small,
-      { ...context.wishes, isOneOfMany: small.length > 1 },
-      2 * limits.smallPayloadsMax,
-    );
+    await storeAll(small, { ...context.wishes, isOneOfMany: true }, 2 * limits.smallPayloadsMax);
     await storeAll(
       all.filter((one) => !isSmall(one)),
       context.wishes,

@@ -128,6 +128,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
       : fewInOrder(reads.failures(job).blocks(), query);
     return fromFailures ?? ends.draw(job, () => inOrder(query));
   },
+  taskOutcomes: (job, tasks) => readable().reads.taskOutcomes(job, tasks),
   ranTasks: (job, tasks) => readable().reads.ranTasks(job, tasks),
   stream: (job, query) => readable().ends.draw(job, () => taskStreamPicture(query)),
   codes: (job, count) => readable().ends.draw(job, () => codesPicture(count)),

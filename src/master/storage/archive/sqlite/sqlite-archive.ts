@@ -94,6 +94,7 @@ class SqliteArchive implements ArchiveFile {
   readonly inputs = this.#remote("inputs");
   readonly endedTasks = this.#remote("endedTasks");
   readonly endedInOrder = this.#remote("endedInOrder");
+  readonly taskOutcomes = this.#remote("taskOutcomes");
   readonly ranTasks = this.#remote("ranTasks");
   readonly stream = this.#remote("stream");
   readonly codes = this.#remote("codes");

@@ -15,7 +15,7 @@ import type {
   ResultsPage,
   TaskSpan,
 } from "../archive.ts";
-import type { ResultsQuery, TaskRecord } from "../archive.ts";
+import type { ResultsQuery, TaskOutcomes, TaskRecord } from "../archive.ts";
 import { newestPlace, pageOfAttempts } from "../ended-attempts.ts";
 import type {
   AttemptBlock,
@@ -120,6 +120,23 @@ export class TaskReads {
       return { outcome, attempts: attempts.map(toAttempt) };
     }
     return { outcome: undefined, attempts: attempts.map(toAttempt) };
+  }
+
+  /** The blocks that may have one task also have its neighbors, so those need no read of their own. */
+  taskOutcomes(job: number, tasks: readonly number[]): TaskOutcomes {
+    const open = new Set(tasks);
+    const found = new Map<number, OutcomeItem>();
+    for (const next of open) {
+      for (const { block } of this.#over(job, next, next)) {
+        const columns = decodeOutcomes(block);
+        for (const [place, task] of columns.tasks.entries()) {
+          if (!open.delete(task)) continue;
+          const item = outcomeItem(columns, place);
+          found.set(task, { ...item, value: item.value.slice() });
+        }
+      }
+    }
+    return found;
   }
 
   ranTasks(job: number, tasks: readonly number[]): RanTask[] {

@@ -1,0 +1,79 @@
+// Asks the leader for cached results. A request also covers the job's attempts that wait on this worker, because one for
+// each would cost more than a short task.
+//
+// Such an answer is used only for a moment. An attempt that has waited for longer asks again, because another may have
+// computed its result meanwhile.
+
+import type { Clock } from "../../lib/clock.ts";
+import type { CacheAnswer, CacheQuestion } from "../../protocol/compute/cache-routes.ts";
+import { limits } from "../../protocol/limits.ts";
+import { isReferenceLine } from "../../protocol/lines.ts";
+import type { AttemptsView } from "../data/early-fetches.ts";
+import type { MasterHttp } from "../payloads/master-http.ts";
+import { type KeyOf, questionOf } from "./cache-key.ts";
+
+const freshMs = 1_000;
+
+export interface CacheAnswersOptions {
+  readonly http: Pick<MasterHttp, "request">;
+  readonly clock: Pick<Clock, "after">;
+  readonly attempts: () => Pick<AttemptsView, "upcoming">;
+}
+
+export class CacheAnswers {
+  readonly #o: CacheAnswersOptions;
+  /** Each has the answer to the question whose JSON is its key, or undefined if its request has failed. */
+  readonly #early = new Map<string, Promise<CacheAnswer | undefined>>();
+
+  constructor(options: CacheAnswersOptions) {
+    this.#o = options;
+  }
+
+  /** Returns the answers in order. `keyOf` has made the keys of the questions. */
+  async find(questions: readonly CacheQuestion[], keyOf: KeyOf, signal: AbortSignal) {
+    const early = questions.map((question) => this.#takeEarly(question));
+    const open = questions.filter((_, i) => early[i] === undefined);
+    const asked = open.length > 0 ? await this.#ask(open, keyOf, signal) : [];
+    let next = 0;
+    return Promise.all(early.map(async (answer) => answer ?? asked[next++]));
+  }
+
+  #takeEarly(question: CacheQuestion): Promise<CacheAnswer | undefined> | undefined {
+    const id = JSON.stringify(question);
+    const answer = this.#early.get(id);
+    this.#early.delete(id);
+    return answer;
+  }
+
+  #ask(own: readonly CacheQuestion[], keyOf: KeyOf, signal: AbortSignal) {
+    const more = this.#o
+      .attempts()
+      .upcoming(limits.cacheQuestionsMax - own.length)
+      // The key of a reference is that of the input which it stands for.
+      .filter(({ job, input }) => job.number === own[0]?.job && !isReferenceLine(input))
+      .map((one) => questionOf(one, keyOf))
+      .filter((question) => !this.#early.has(JSON.stringify(question)));
+    const answers = this.#request([...own, ...more], signal);
+    const orNone = answers.catch(() => []);
+    const ids = more.map((question) => JSON.stringify(question));
+    for (const [i, id] of ids.entries())
+      this.#early.set(
+        id,
+        orNone.then((all) => all[own.length + i]),
+      );
+    const forget = () => ids.forEach((id) => this.#early.delete(id));
+    if (ids.length > 0) answers.then(() => this.#o.clock.after(freshMs, forget), forget);
+    return answers;
+  }
+
+  async #request(attempts: readonly CacheQuestion[], signal: AbortSignal) {
+    const body = () => JSON.stringify({ attempts });
+    const request = { path: "/v1/cache:find", contentType: "application/json", body, signal };
+    const response = await this.#o.http.request(
+      { ...request, method: "POST", leaderOnly: true },
+      (sent) => sent.json() as Promise<{ answers: CacheAnswer[] }>, // see the route
+    );
+    if (response.kind !== "ok") throw new Error(response.message);
+    return response.value.answers;
+  }
+}
