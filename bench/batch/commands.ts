@@ -1,4 +1,5 @@
 /** Runs /bin/echo once per input, on all cores. The time is that of the entire shell line, as a user would type it. */
+import { fileURLToPath } from "node:url";
 import { Closer } from "../../src/lib/closer.ts";
 import { cores, startWorld, type World } from "../compute/world.ts";
 import { lastRelease } from "../machine.ts";
@@ -6,11 +7,13 @@ import { installForBench } from "../release.ts";
 import type { Row } from "../rows.ts";
 import { contest, type Contestant, findPeer, type Plan } from "./contest.ts";
 
+const spawnLoop = fileURLToPath(new URL("./spawn-loop.mjs", import.meta.url));
 const lines = {
   skein: (count: number) => `skein map --input 1..${count} -- /bin/echo {}`,
   parallel: (count: number) =>
     `seq ${count} | PARALLEL_HOME=$PWD parallel -j${cores} /bin/echo {} | sort -n`,
   xargs: (count: number) => `seq ${count} | xargs -P ${cores} -n 1 /bin/echo | sort -n`,
+  spawn: (count: number) => `'${process.execPath}' '${spawnLoop}' ${count} ${cores}`,
 };
 
 export async function shortCommands(plan: Plan): Promise<Row[]> {
@@ -31,6 +34,7 @@ async function openPeers(open: Closer, world: World): Promise<Contestant[]> {
       ? [{ name: "GNU parallel", version: parallel, rate: rateOf(world, lines.parallel), goal }]
       : []),
     { name: "xargs", rate: rateOf(world, lines.xargs) },
+    { name: "a spawn loop", rate: rateOf(world, lines.spawn), goal: { atLeast: 0.7 } },
     { name: lastRelease, rate: rateOf(released, lines.skein) },
   ];
 }

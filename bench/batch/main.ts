@@ -1,12 +1,14 @@
 /**
- * `npm run bench -- batch [--quick] [--only commands,functions] [--commands 1000] [--no-peers]`
+ * `npm run bench -- batch [--quick] [--only commands,files,growth,functions] [--commands 1000] [--no-peers]`
  *
- * Measures the overhead per task of a batch on one machine: short commands beside GNU parallel, xargs and the last
- * release, and a map of functions beside Dask. The peers must be on the PATH. `--quick` only shows that it all runs.
+ * Measures the overhead per task of a batch on one machine: short commands beside GNU parallel, xargs, a `spawn` loop
+ * and the last release, tiny files beside the first two, and a map of functions beside Dask. The peers must be on the PATH.
+ * `--commands` is also the number of files. `--quick` only shows that it all runs.
  */
 import { parseArgs } from "node:util";
 import { positive, runMeasures, suiteOptions } from "../suite.ts";
 import { shortCommands } from "./commands.ts";
+import { tenTimesTheFiles, tinyFiles } from "./files.ts";
 import { mapOfFunctions } from "./functions.ts";
 
 const options = { ...suiteOptions, commands: { type: "string" } } as const;
@@ -23,6 +25,8 @@ export async function runBatch(args: readonly string[]): Promise<void> {
   const commands = Math.ceil(positive("commands", values.commands ?? size.commands));
   const all = {
     commands: () => shortCommands({ ...plan, count: commands }),
+    files: () => tinyFiles({ ...plan, count: commands }),
+    growth: () => tenTimesTheFiles({ ...plan, count: commands }),
     functions: () => mapOfFunctions({ ...plan, count: size.functions }),
   };
   const wanted = values.only?.split(",") ?? Object.keys(all);

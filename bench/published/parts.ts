@@ -2,6 +2,7 @@
 import { Closer } from "../../src/lib/closer.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { shortCommands } from "../batch/commands.ts";
+import { tinyFiles } from "../batch/files.ts";
 import { mapOfFunctions } from "../batch/functions.ts";
 import { idleLoad } from "../cloud/masters.ts";
 import { atRate, atRest } from "../day/parts.ts";
@@ -44,7 +45,10 @@ export function partsOf(quick: boolean): Record<PartName, () => Promise<Measured
       return rows.map(({ what, unit, samples }) => ({ what, unit, samples: { Skein: samples } }));
     },
     workflows: () => workflowRates(plan),
-    commands: () => shortCommands({ ...plan, count: 1_000 * scale }).then(linesOf),
+    async commands() {
+      const batch = { ...plan, count: 1_000 * scale };
+      return linesOf([...(await shortCommands(batch)), ...(await tinyFiles(batch))]);
+    },
     functions: () => mapOfFunctions({ ...plan, count: 3_000 * scale }).then(linesOf),
     map: () => largeMap(rounds, 200_000 * scale),
     failover: () => failovers(rounds),
