@@ -4,8 +4,11 @@ import { once } from "node:events";
 import { createServer, request as forward } from "node:http";
 import type { IncomingHttpHeaders, RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { createClient } from "../src/client/index.ts";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { getGlobalDispatcher, MockAgent, setGlobalDispatcher } from "undici";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { createClient, type Transport } from "../src/client/index.ts";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
 import { version } from "../src/lib/version.ts";
 import { handshake } from "../src/link/handshake.ts";
@@ -41,6 +44,23 @@ const toMaster: RequestListener = (request, response) => {
   request.pipe(onward.on("error", () => response.destroy()));
 };
 
+/** A transport as an application writes it, which passes on only the status, the headers and the body. */
+function transportOver(send: typeof fetch): Transport {
+  return async ({ url, method, headers, body, stream }) => {
+    const sent = stream ? await buffer(stream) : (body ?? null);
+    const response = await send(url, { method, headers, body: sent, redirect: "manual" });
+    const bytes = new Uint8Array(await response.arrayBuffer());
+    return {
+      status: response.status,
+      header: (name) => response.headers.get(name) ?? undefined,
+      body: Readable.from([bytes]),
+      bytes: async () => bytes,
+      text: async () => new TextDecoder().decode(bytes),
+    };
+  };
+}
+
+const transports = [undefined, transportOver(fetch), httpTransport];
 const json = { "content-type": "application/json" };
 const pages = [
   ["a redirect", 302, { location: "/v1/version" }, ""],
@@ -60,8 +80,8 @@ test.for(pages)("every kind of call outlasts %s", async ([name, status, headers,
   });
   const enqueued = await createProducer({ url, token }).enqueue("echo", 1, { id: name });
   expect(enqueued).toMatchObject({ id: name, created: true });
-  for (const transport of [{}, { transport: httpTransport }]) {
-    const client = createClient({ masters: [url], token, ...transport });
+  for (const transport of transports) {
+    const client = createClient({ masters: [url], token, transport });
     expect(await client.job(enqueued.jobId)).toMatchObject({ callerId: name });
     const bytes = Uint8Array.from(Buffer.from(name));
     const { hash } = await client.upload({
@@ -89,6 +109,61 @@ test("a page that stays is reported with its title, also for a read of the past"
   }
 });
 
+test.for([
+  ["a page", 200, { "content-type": "text/html" }, transports],
+  ["a login gate", 403, { "content-type": "text/html" }, transports],
+  ["a redirect", 302, { location: "/login" }, transports],
+  ["a JSON page on Skein's own connection", 200, json, [httpTransport]],
+] as const)("%s fails although its router adds no header", async ([, status, headers, all]) => {
+  const url = await router((_, response) => {
+    response.removeHeader("date");
+    response.removeHeader("connection");
+    response.writeHead(status, { ...headers, "content-length": 2 }).end("{}");
+  });
+  for (const transport of all) {
+    const client = createClient({ masters: [url], token, retryMs: 0, transport });
+    await expect(client.version()).rejects.toMatchObject({ code: "unreachable" });
+  }
+});
+
+const mockedUrl = "http://127.0.0.1:1";
+
+/** Each makes all requests get this response, and returns the client's transport. */
+const mocks: Record<string, (status: number, body: string) => Transport | undefined> = {
+  "a fake transport": (status, body) => transportOver(async () => new Response(body, { status })),
+  "a mocked fetch"(status, body) {
+    const headers = { ...json, "content-length": String(body.length) };
+    vi.stubGlobal("fetch", async () => new Response(body, { status, headers }));
+    onTestFinished(() => void vi.unstubAllGlobals());
+  },
+  "undici's MockAgent"(status, body) {
+    const [before, agent] = [getGlobalDispatcher(), new MockAgent()];
+    const any = { path: /./, method: /./ };
+    agent.get(mockedUrl).intercept(any).reply(status, body, { headers: json }).persist();
+    setGlobalDispatcher(agent);
+    onTestFinished(() => setGlobalDispatcher(before));
+  },
+};
+
+test.for(Object.entries(mocks))("%s needs none of a master's marks", async ([, mock]) => {
+  const call = (status: number, body: string) =>
+    createClient({ masters: [mockedUrl], token, retryMs: 0, transport: mock(status, body) })
+      .job("j1")
+      .catch(({ code }) => code);
+  expect(await call(200, '{"id":"j1"}')).toEqual({ id: "j1" });
+  expect(await call(409, '{"code":"conflict"}')).toBe("conflict");
+  const codes = [];
+  for (const status of [400, 401, 404, 429, 500, 503]) codes.push(await call(status, "{}"));
+  expect(codes.join()).toBe("bad_request,unauthorized,not_found,overloaded,internal,unreachable");
+});
+
+test("a producer's mocked fetch needs none of a master's marks", async () => {
+  vi.stubGlobal("fetch", async () => Response.json({ items: [{ id: "a", created: true }] }));
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const enqueued = await createProducer({ url: mockedUrl, token }).enqueue("echo");
+  expect(enqueued).toMatchObject({ id: "a", created: true });
+});
+
 test("a proxy that decodes %2F is not mistaken for an older master", async () => {
   const url = await router((request, response) => {
     request.url = request.url?.replaceAll("%2F", "/");
@@ -105,7 +180,7 @@ test("a proxy that decodes %2F is not mistaken for an older master", async () =>
   }
 });
 
-test("every transport sends the package's version, and asks for an uncompressed response", async () => {
+test("every transport sends the package's version, and only fetch accepts gzip", async () => {
   const seen: IncomingHttpHeaders[] = [];
   const url = await router(({ headers }, response) => {
     seen.push(headers);
@@ -114,9 +189,12 @@ test("every transport sends the package's version, and asks for an uncompressed 
   await Promise.allSettled([
     createProducer({ url, token }).enqueue("echo"),
     createClient({ masters: [url], token }).version(),
+  ]);
+  await Promise.allSettled([
     createClient({ masters: [url], token, transport: httpTransport }).version(),
     handshake(url, `Bearer ${token}`, { signal: new AbortController().signal, onSocket() {} }),
   ]);
-  const expected = { "user-agent": `skein/${version}`, "accept-encoding": "identity" };
-  expect(seen).toMatchObject([expected, expected, expected, expected]);
+  const own = { "user-agent": `skein/${version}`, "accept-encoding": "identity" };
+  const fetched = { ...own, "accept-encoding": expect.stringContaining("gzip") };
+  expect(seen).toMatchObject([fetched, fetched, own, own]);
 });

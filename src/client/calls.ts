@@ -44,7 +44,7 @@ import { positionHeader, seenHeader } from "../protocol/headers/own-headers.ts";
 import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
 import { pulseHeader, receiptsHeader } from "../protocol/headers/own-headers.ts";
 import { asBlockedRoute, ForeignResponse, foreignResponseHint } from "../protocol/responses.ts";
-import { isSuccess, refusalIn } from "../protocol/responses.ts";
+import { isSuccess, mockedRefusal, refusalIn } from "../protocol/responses.ts";
 import { idleMs } from "../protocol/routes/link.ts";
 import {
   asRefusal,
@@ -106,6 +106,7 @@ export class Caller {
   readonly #patience: OutageTolerance | undefined;
   readonly #waitsForRoom: boolean;
   readonly #onRefused: CallerOptions["onRefused"];
+  readonly #isForProxy: boolean;
   readonly #masters: MasterList;
   readonly #transport: Transport;
   readonly #headers: Readonly<Record<string, string>>;
@@ -128,7 +129,8 @@ export class Caller {
     this.#lifetime = lifetime;
     this.#patience = options.patience;
     this.#onRefused = onRefused;
-    this.#masters = new MasterList(masters, isForProxy(token, masters) ? () => false : accepts);
+    this.#isForProxy = isForProxy(token, masters);
+    this.#masters = new MasterList(masters, this.#isForProxy ? () => false : accepts);
     this.#transport = transport;
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     this.#retryMs = retryMs ?? retryMsDefault;
@@ -305,9 +307,7 @@ export class Caller {
     request: CallRequest,
     response: TransportResponse,
   ): Promise<Tried<Begun>> {
-    const refusal = isSuccess(response)
-      ? undefined
-      : refusalIn(response, await response.text(), request.path);
+    const refusal = isSuccess(response) ? undefined : await this.#refusalIn(response, request);
     this.#see(response);
     if (response.header(receiptsHeader)) this.#hasReceipts.set(from, true);
     request.inspect?.(from, response);
@@ -318,6 +318,13 @@ export class Caller {
     const text = await response.text();
     const complete = { ...response, text: async () => text };
     return { ok: true, value: { from, response: complete, isRead: true } };
+  }
+
+  async #refusalIn(response: TransportResponse, { path }: CallRequest): Promise<SkeinError> {
+    const text = await response.text();
+    // Some routers respond with 404 while they have no instance.
+    const mayBeRouter = this.#masters.size > 1 || (this.#isForProxy && response.status === 404);
+    return mockedRefusal(response, text, mayBeRouter) ?? refusalIn(response, text, path);
   }
 
   #failed(master: string, error: unknown): Tried<never> {

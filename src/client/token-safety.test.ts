@@ -1,7 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { newToken } from "../protocol/access/token.ts";
 import { createClient, type Transport } from "./index.ts";
-import { masterHeaders, problemText, served } from "../protocol/responses.fixture.ts";
 
 afterEach(() => {
   vi.unstubAllGlobals();
@@ -20,10 +19,10 @@ function clientOf(hosts: readonly string[], token = pinned) {
     if (host.startsWith("stranger")) {
       throw Object.assign(new Error("another key"), { code: "other_cluster", hint: "Check it." });
     }
-    const text = problemText("not_leading", { leader: "https://hidden" });
+    const text = JSON.stringify({ code: "not_leading", leader: "https://hidden" });
     return {
       status: host === "leader" ? 200 : 503,
-      header: (name) => masterHeaders[name],
+      header: () => undefined,
       text: async () => text,
       bytes: async () => new Uint8Array(),
       body: (async function* () {})(),
@@ -71,7 +70,7 @@ test.each([
   ["sends a token", "http://[::1]", "own", "", 1],
   ["sends a proxy's token", "https://atlas", newToken(undefined), "", 1],
 ])("fetch %s to %s", async (_, url, token, allowed, calls) => {
-  const fetch = vi.fn(async () => served({}));
+  const fetch = vi.fn(async () => new Response("{}"));
   vi.stubGlobal("fetch", fetch);
   vi.stubEnv("SKEIN_ALLOW_PLAIN_HTTP", allowed);
   const answer = await createClient({ masters: [url], token })

@@ -7,7 +7,7 @@
 
 import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { withFetchHeaders } from "../protocol/headers/user-agent.ts";
+import { withUserAgent } from "../protocol/headers/user-agent.ts";
 import { isSuccess, refusalIn } from "../protocol/responses.ts";
 
 export interface TransportRequest {
@@ -54,6 +54,8 @@ export interface RequestOrder {
 export interface TransportResponse {
   readonly status: number;
   header(name: string): string | undefined;
+  /** Set this if no mock can have produced the response. It then always needs a master's headers. */
+  readonly isReceived?: boolean | undefined;
   /** Read only one of `body`, `text`, and `bytes`, once. Ending the iteration early closes the connection. */
   readonly body: AsyncIterable<Uint8Array>;
   text(): Promise<string>;
@@ -132,7 +134,7 @@ async function sendByFetch(
   try {
     const response = await fetch(url, {
       method,
-      headers: withFetchHeaders(headers),
+      headers: withUserAgent(headers),
       redirect: "manual",
       // Copy the bytes, because fetch does not accept shared memory.
       body: typeof request.body === "string" ? request.body : (request.body?.slice() ?? null),

@@ -17,7 +17,7 @@ import { atLimit, onAbort } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { pulsedLinesType, pulseHeader } from "../protocol/headers/own-headers.ts";
 import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
-import { withFetchHeaders } from "../protocol/headers/user-agent.ts";
+import { withUserAgent } from "../protocol/headers/user-agent.ts";
 import { asBlockedRoute, ForeignResponse, foreignResponseHint } from "../protocol/responses.ts";
 import { isSuccess, refusalIn } from "../protocol/responses.ts";
 import { idleMs } from "../protocol/routes/link.ts";
@@ -161,7 +161,7 @@ function indexIn(witness = ""): number {
 }
 
 export const byFetch: Exchange = (origin, { method, path, body = null }, headers, signal) =>
-  fetch(origin + path, { method, headers: withFetchHeaders(headers), body, signal, ...always });
+  fetch(origin + path, { method, headers: withUserAgent(headers), body, signal, ...always });
 
 function headersOf(token: string, { body, key }: NamedRequest) {
   const headers: Record<string, string> = { authorization: `Bearer ${token}` };

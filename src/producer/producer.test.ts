@@ -325,7 +325,8 @@ describe("the leader", () => {
   });
 
   test("is not mistaken for a page that answers everything with 200", async () => {
-    const error = await ended(producer([() => new Response("<html>")]).enqueue("t"));
+    const page = () => new Response("<html>", { headers: { "content-type": "text/html" } });
+    const error = await ended(producer([page]).enqueue("t"));
     expect(error).toMatchObject({
       message: expect.stringContaining("a proxy or another program sent status 200"),
     });

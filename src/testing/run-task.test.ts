@@ -8,7 +8,6 @@ import { fakeTaskContext } from "./fakes.ts";
 import { runTask } from "./run-task.ts";
 import type { RunTaskOptions } from "./run-task-types.ts";
 import { createProducer } from "../producer/index.ts";
-import { served } from "../protocol/responses.fixture.ts";
 
 function ran<T>(run: (ctx: TaskContext) => Promise<T>, attempts = 1, options?: RunTaskOptions) {
   const task = defineTask({ name: "flow", retry: { attempts }, run: (_: null, ctx) => run(ctx) });
@@ -257,7 +256,7 @@ test("a job that reuses its id is noted as it was given", async () => {
 });
 
 test("a producer that was used before sends nothing out of the task", async () => {
-  const fetch = vi.fn(async () => served({ items: [{ id: "1", created: true }] }));
+  const fetch = vi.fn(async () => Response.json({ items: [{ id: "1", created: true }] }));
   vi.stubGlobal("fetch", fetch).stubEnv("SKEIN_URL", "https://a.test");
   onTestFinished(() => void vi.unstubAllGlobals().unstubAllEnvs());
   const jobs = createProducer({ token: "secret" });
