@@ -5,6 +5,8 @@
 //
 // Nothing is ever given back, because workerd drops the timers and sockets of a finished request without notice.
 
+import { jittered } from "./retry.ts";
+
 /** The duplicates that may be open at an address that responds. */
 export const duplicatesMax = 32;
 /** Behind a router, a later duplicate may reach another master. */
@@ -24,11 +26,6 @@ export function budgetOf(origin: string): DuplicateBudget {
 /** Call this when a first try or a duplicate has ended within its time. */
 export function noteResponse(origin: string, quietMs: number): void {
   budgets.get(origin)?.refill(quietMs);
-}
-
-/** Spreads out the processes that have met the same silence. */
-export function jittered(ms: number): number {
-  return ms * (0.75 + Math.random() / 2);
 }
 
 export class DuplicateBudget {

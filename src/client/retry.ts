@@ -77,3 +77,8 @@ const quickRounds = 3;
 export function retryDelayMs(tries: number, msMax = backoffMsMaxDefault): number {
   return Math.ceil(Math.random() * Math.min(msMax, 50 * 2 ** tries));
 }
+
+/** Varies a time by a quarter either way, to spread out the processes that have met the same failure. */
+export function jittered(ms: number): number {
+  return ms * (0.75 + Math.random() / 2);
+}

@@ -12,8 +12,8 @@
 
 import type { SkeinError } from "../protocol/errors.ts";
 import { idleMs } from "../protocol/routes/link.ts";
-import { budgetOf, jittered, noteResponse } from "./duplicate-budget.ts";
-import { isRetryable } from "./retry.ts";
+import { budgetOf, noteResponse } from "./duplicate-budget.ts";
+import { isRetryable, jittered } from "./retry.ts";
 import type { Alarm, RequestOrder, TransportRequest } from "./transport.ts";
 import { atLimit, onAbort, pause } from "./wait.ts";
 

@@ -11,6 +11,7 @@
 // - A router may pass no frames, or may have chosen a frozen master for the dial. So where there may be one, duplicates
 //   use HTTP once the dial is silent too. If that works, all requests bypass the dial.
 
+import { jittered } from "../client/retry.ts";
 import { abortReason, atLimit } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { linkedRouteOf } from "../protocol/routes/link.ts";
@@ -33,13 +34,13 @@ const firstDialMs = 1_000;
 const slowDialMs = 500;
 /** A request may itself break a link, as by its size. It is resent over HTTP once it has broken a link this young. */
 const youngMs = 30_000;
-const retryMs = 250;
-const retryMsMax = 60_000;
+const retryMs = 200;
+const retryMsMax = 48_000;
 /** A load balancer in front of three masters chooses a standby two times out of three. */
-const retryableMsMax = 2_000;
+const retryableMsMax = 1_600;
 /** The backoff after a replacement that proved unnecessary. It begins again after `steadyMs` without one. */
-const replaceMs = 4_000;
-const replaceMsMax = 30_000;
+const replaceMs = 3_200;
+const replaceMsMax = 24_000;
 const steadyMs = 30_000;
 
 /** The successive links to one address. */
@@ -226,7 +227,7 @@ export class Links {
     const now = performance.now();
     if (now - this.#replaceAt > steadyMs) this.#needlessReplacements = 0;
     const ms = Math.min(replaceMs * 2 ** this.#needlessReplacements++, replaceMsMax);
-    this.#replaceAt = now + withJitter(ms);
+    this.#replaceAt = now + jittered(ms);
   }
 
   #lose(link: Link): void {
@@ -241,11 +242,7 @@ export class Links {
   #backOff({ isRetryable }: Link): void {
     const ms = retryMs * (2 ** ++this.#failures - 1);
     const msMax = isRetryable ? retryableMsMax : retryMsMax;
-    this.#retryAt = performance.now() + withJitter(Math.min(ms, msMax));
+    this.#retryAt = performance.now() + jittered(Math.min(ms, msMax));
     this.#isOffered = false;
   }
-}
-
-function withJitter(ms: number): number {
-  return (ms * (1 + Math.random())) / 2;
 }

@@ -14,6 +14,7 @@
 
 import { setMaxListeners } from "node:events";
 import { delay } from "../abort.ts";
+import { backoffMs } from "../backoff.ts";
 import { Semaphore } from "../semaphore.ts";
 import type { Dialer } from "../tls/dialer.ts";
 import { DialRefused, unpinnedSockets } from "../tls/opening.ts";
@@ -54,7 +55,7 @@ interface Origin {
 const headBytesMax = 256 * 1024;
 /** A router that chooses between two instances at random misses the leader this often once in 2,000 requests. */
 const resendsMax = 10;
-const resendMsMax = 200;
+const resendBackoff = { firstMs: 4, maxMs: 200 };
 /** The connections to one origin that may be opening at once. After a timeout, it is one. */
 const dialsMax = 8;
 /** For this long after a new connection has responded, the silence is blamed on the old ones, and not on the master. */
@@ -301,7 +302,7 @@ async function withResends(request: HttpRequest, send: Send): Promise<HttpRespon
     if (isStream(body) || onSend || resends === resendsMax) return response;
     await response.body.text();
     // Without the jitter, two clients could alternate in a round robin, and one would never reach the leader.
-    await delay(Math.random() * Math.min(4 * 2 ** resends, resendMsMax), signal);
+    await delay(backoffMs(resends, resendBackoff), signal);
   }
 }
 
