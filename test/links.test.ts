@@ -1,7 +1,8 @@
 // Producers and attempts use links against the real API, through a relay that damages them.
 
 import { once } from "node:events";
-import { Socket } from "node:net";
+import { createServer, type IncomingMessage } from "node:http";
+import { Socket, type AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Agent, getGlobalDispatcher, interceptors, Pool, setGlobalDispatcher } from "undici";
 import type { Dispatcher } from "undici";
@@ -10,9 +11,11 @@ import { createClient } from "../src/client/client.ts";
 import { namedJobsOf } from "../src/client/named/over-client.ts";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
 import { systemClock } from "../src/lib/clock.ts";
+import { proxiedHeader } from "../src/lib/http/request.ts";
 import { SharedPort } from "../src/lib/port/shared-port.ts";
 import { certificateFor, newKey, pinOf } from "../src/lib/tls/certificate.ts";
 import { Dialer } from "../src/lib/tls/dialer.ts";
+import { unpinnedSockets } from "../src/lib/tls/opening.ts";
 import { heartbeatMs, Link, type LinkRequest } from "../src/link/link.ts";
 import { Links } from "../src/link/links.ts";
 import { nodeTransport } from "../src/link/node-transport.ts";
@@ -604,4 +607,33 @@ test("over TLS, a link opens only to the owner of the pinned key", async () => {
   const pins = [pinOf(key), pinOf(newKey()), undefined];
   expect(await Promise.all(pins.map(stateWith))).toEqual(["open", "closed", "closed"]);
   expect(upgrades).toBe(1);
+});
+
+test("a link does not redial with the cluster's own token once its address has become a proxy", async () => {
+  const tokens: unknown[] = [];
+  const note = ({ headers }: IncomingMessage) => tokens.push(headers.authorization);
+  const proxy = createServer((_, response) => response.setHeader(proxiedHeader, "1").end());
+  proxy.on("request", note).on("upgrade", (request) => void request.socket.destroy());
+  await once(proxy.on("upgrade", note).listen(0, "127.0.0.1"), "listening");
+  let { port } = world;
+  const sockets: Socket[] = [];
+  // Only a certificate authority vouches for these connections, as for a master with --cert.
+  const dial: Dialer["dial"] = async (_, signal) => {
+    const socket = await new Dialer().dial(new URL(`http://127.0.0.1:${port}`), signal);
+    unpinnedSockets.add(socket);
+    sockets.push(socket);
+    return socket;
+  };
+  const { transport, close } = nodeTransport(Object.assign(new Dialer(), { dial }));
+  onTestFinished(() => {
+    close();
+    proxy.close().closeAllConnections();
+  });
+  const client = createClient({ masters: [place.url], token: ownToken, transport });
+  const jobs = await linked(namedJobsOf(client));
+  port = (proxy.address() as AddressInfo).port;
+  const open = sockets.filter(({ closed }) => !closed);
+  await Promise.all(open.map((socket) => once(socket.destroy(), "close")));
+  await expect(jobs.enqueue("echo")).rejects.toMatchObject({ code: "forbidden" });
+  expect(new Set(tokens)).toEqual(new Set([undefined]));
 });

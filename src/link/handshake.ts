@@ -13,9 +13,9 @@ export interface Dial {
   readonly onSocket: (socket: Socket) => void;
 }
 
-/** Opens a connection to an address. It is responsible for TLS, and for the pin of a token. */
+/** Opens a connection to an address. It is responsible for TLS, and for the safety of the token that will be sent (D5). */
 export interface Connect {
-  (target: URL, dial: Dial): Socket | Promise<Socket>;
+  (target: URL, dial: Dial, authorization: string): Socket | Promise<Socket>;
   /** Further header lines for the upgrade, each with its line break. */
   head?: string;
 }
@@ -45,7 +45,7 @@ export async function handshake(
   // `fetch` trims a header's value. A line break that remained would begin another header.
   const bearer = authorization.trim();
   if (/[\r\n]/.test(bearer)) return 400;
-  const socket = await connect(target, dial);
+  const socket = await connect(target, dial, bearer);
   dial.onSocket(socket);
   // The socket closes after an error, and its user listens for that.
   socket.unref().on("error", () => {});

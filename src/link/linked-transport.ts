@@ -1,6 +1,7 @@
 // Puts links under the HTTP transport of a client, which keeps retrying and failing over as it does without them.
 
 import type { Transport, TransportResponse } from "../client/transport.ts";
+import { dialFor } from "../lib/http/pool.ts";
 import { databaseHeader } from "../lib/http/request.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
 import { tokenPrefix } from "../protocol/access/token.ts";
@@ -21,11 +22,11 @@ export interface LinkedTransport extends Transport {
 export function linkedTransport(http: Transport, dialer: Dialer, leader?: string): LinkedTransport {
   const used = new Map<string, Links>();
   let isClosed = false;
-  const connect: Connect = (target, { signal, onSocket }) => {
+  const connect: Connect = ({ origin }, { signal, onSocket }, authorization) => {
     const id = dialer.database?.id;
     if (id !== undefined) connect.head = `${databaseHeader}: ${id}\r\n`;
-    // It is a background dial, because only a request may keep the process alive.
-    return dialer.dial(target, signal, true, onSocket);
+    // The address may have become a proxy since it offered the link.
+    return dialFor(dialer, { origin, headers: { authorization }, signal }, onSocket);
   };
   const linksTo = (origin: string, authorization = ""): Links => {
     const { pin, certificateFile } = dialer.trusted;

@@ -72,7 +72,7 @@ export class Connection {
     if (this.socket.isPaused()) this.socket.resume();
   }
 
-  /** Gives the socket away after a 101. */
+  /** Gives the socket away, as after a 101. */
   detach(): Socket {
     this.#user = undefined;
     this.socket.off("timeout", this.#timedOut);

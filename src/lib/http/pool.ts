@@ -13,6 +13,7 @@
 // - Only a request that is awaited keeps the process alive, so a pool need not be closed.
 
 import { setMaxListeners } from "node:events";
+import type { Socket } from "node:net";
 import { delay } from "../abort.ts";
 import { backoffMs } from "../backoff.ts";
 import { Semaphore } from "../semaphore.ts";
@@ -29,6 +30,7 @@ import {
 } from "./request.ts";
 
 type Dials = Pick<Dialer, "dial" | "database">;
+type Addressed = Pick<HttpRequest, "origin" | "headers" | "signal" | "silenceMs">;
 
 interface PoolOptions {
   readonly idleMs: number;
@@ -185,7 +187,7 @@ export class HttpPool {
       if (!connection) return;
       onConnection?.(connection);
       connection.socket.ref();
-      if (mayExposeOwnToken(request, connection))
+      if (mayExposeOwnToken(request, connection.socket))
         connection = await ruleOutProxy(request, connection, open);
       connection.isReplacement = request.fresh === true;
       await exchange.run(connection);
@@ -269,7 +271,7 @@ async function sendAlone(dialer: Dials, request: HttpRequest): Promise<HttpRespo
   const headers = { connection: "close", ...request.headers };
   const open = () => connect(dialer, url, request.signal);
   let connection = await open();
-  if (mayExposeOwnToken(request, connection))
+  if (mayExposeOwnToken(request, connection.socket))
     connection = await ruleOutProxy(request, connection, open);
   const exchange = new Exchange({ ...request, headers }, url.host);
   void Promise.all([exchange.response, exchange.run(connection)]).then(
@@ -277,6 +279,21 @@ async function sendAlone(dialer: Dials, request: HttpRequest): Promise<HttpRespo
     () => connection.destroy(),
   );
   return exchange.response;
+}
+
+/** Opens a socket for a caller that writes the request itself. It keeps no process alive. */
+export async function dialFor(
+  dialer: Dials,
+  request: Addressed,
+  onSocket: (socket: Socket) => void,
+): Promise<Socket> {
+  const url = new URL(request.origin);
+  const dial = async () => (await dialer.dial(url, request.signal, true, onSocket)).unref();
+  const socket = await dial();
+  if (!mayExposeOwnToken(request, socket)) return socket;
+  const reopen = async () => new Connection(await dial(), headBytesMax);
+  const probed = await ruleOutProxy(request, new Connection(socket, headBytesMax), reopen);
+  return probed.detach().setTimeout(0);
 }
 
 type Send = (request: HttpRequest) => Promise<HttpResponse>;
@@ -307,7 +324,7 @@ async function withResends(request: HttpRequest, send: Send): Promise<HttpRespon
 }
 
 /** Every token but the cluster's own has this prefix (D3). */
-function mayExposeOwnToken({ headers }: HttpRequest, { socket }: Connection): boolean {
+function mayExposeOwnToken({ headers }: Addressed, socket: Socket): boolean {
   return unpinnedSockets.has(socket) && /^Bearer (?!skn_)/.test(String(headers?.["authorization"]));
 }
 
@@ -316,7 +333,7 @@ function mayExposeOwnToken({ headers }: HttpRequest, { socket }: Connection): bo
  * only after the proxy has read it. So a request without the token first asks which of them this is (D5).
  */
 async function ruleOutProxy(
-  { origin, signal, silenceMs = probeMs }: HttpRequest,
+  { origin, signal, silenceMs = probeMs }: Addressed,
   first: Connection,
   reopen: () => Promise<Connection>,
 ): Promise<Connection> {
