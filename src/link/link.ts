@@ -59,7 +59,8 @@ interface Waiting {
   readonly forget: (() => void) | undefined;
 }
 
-const openMs = 20_000;
+/** A producer cannot bundle lib, so a test compares this with its `dialMs`. */
+export const openMs = 20_000;
 const acceptMs = 1_000;
 const tickMs = 100;
 /** Routers commonly close a connection that is idle for 30 s or more. */

@@ -5,6 +5,8 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { collect } from "../client/transport.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
+import { dialMs } from "../lib/tls/opening.ts";
+import { openMs } from "./link.ts";
 import { nodeTransport } from "./node-transport.ts";
 
 async function serve(answer: (response: ServerResponse) => unknown, dialer = new Dialer()) {
@@ -101,4 +103,8 @@ test("closing the transport fails a waiting reader", async () => {
 test("a silent server times out", async () => {
   const { get } = await serve(() => {});
   await expect(get(undefined, 1)).rejects.toThrow("no data received for 1 ms");
+});
+
+test("a link gets as long to open as any other connection", () => {
+  expect(openMs).toBe(dialMs);
 });

@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { createReadStream } from "node:fs";
 import { createServer, type RequestListener, type ServerResponse } from "node:http";
-import type { AddressInfo, Socket } from "node:net";
+import { connect, type AddressInfo, type Socket } from "node:net";
 import { PassThrough, Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { delay } from "../abort.ts";
 import { Dialer } from "../tls/dialer.ts";
-import { unpinnedSockets } from "../tls/opening.ts";
+import { endpointOf, unpinnedSockets, whenConnected } from "../tls/opening.ts";
 import { HttpPool } from "./pool.ts";
 import { InvalidRequest, type HttpRequest } from "./request.ts";
 
@@ -252,6 +252,25 @@ async function poolOfSlowDials() {
     );
   return { pool, dials, send };
 }
+
+test("a connect that its host does not accept lasts only while a request is awaited", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const socket = connect({ host: "localhost", port: 1, lookup() {} });
+  const dial: Dialer["dial"] = (target, signal, _, onSocket) =>
+    whenConnected(socket, "connect", { ...endpointOf(target, signal), onSocket });
+  const pool = new HttpPool({ dial }, { idleMs, connectionsMax: 1 });
+  const request = { origin: "http://localhost:1", method: "GET", path: "/" };
+  for (const caller of [new AbortController(), new AbortController()]) {
+    const sent = pool.request({ ...request, signal: caller.signal });
+    await vi.advanceTimersByTimeAsync(1_500);
+    expect(socket.destroyed).toBe(false);
+    caller.abort(new Error("enough"));
+    await expect(sent).rejects.toThrow("enough");
+  }
+  await vi.advanceTimersByTimeAsync(100);
+  expect(socket.destroyed).toBe(true);
+});
 
 test.each([false, true])("abandoned requests cause few handshakes (fresh: %s)", async (fresh) => {
   const { pool, dials, send } = await poolOfSlowDials();

@@ -10,7 +10,8 @@
 //   another one to the same origin was lost.
 // - A handshake costs a master far more than a request, so the retries that an overload causes could prolong it (I15).
 //   All requests that follow a silence wait for one new connection, and the old ones stay until that has responded.
-// - Only a request that is awaited keeps the process alive, so a pool need not be closed.
+// - Only a request that is awaited keeps the process alive, so a pool need not be closed. Node cannot exit during a TCP
+//   connect, so one that its host does not accept lasts only while a request is awaited.
 
 import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
@@ -50,6 +51,8 @@ interface Origin {
   replacedAt: number;
   /** The newest is last and is taken first, so that a surplus grows old and closes. */
   readonly idle: Connection[];
+  /** The requests whose callers are waiting for a response. */
+  awaited: number;
   isRetired: boolean;
 }
 
@@ -62,6 +65,9 @@ const resendBackoff = { firstMs: 4, maxMs: 200 };
 const dialsMax = 8;
 /** For this long after a new connection has responded, the silence is blamed on the old ones, and not on the master. */
 const replacedMs = 1_000;
+/** A host that is up accepts a connection within this time. */
+const acceptMs = 1_000;
+const recheckMs = 100;
 /** The longest delay of a timer. */
 const foreverMs = 2 ** 31 - 1;
 /** The second is the timeout of address resolution on a local network. */
@@ -113,9 +119,11 @@ export class HttpPool {
     else void origin.permits.run(() => this.#run(origin, request, exchange));
     // It may be waiting for a dial or behind an abandoned request, and neither keeps the process alive.
     const keepAlive = setTimeout(() => {}, foreverMs);
+    origin.awaited++;
     try {
       return await exchange.response;
     } finally {
+      origin.awaited--;
       clearTimeout(keepAlive);
     }
   }
@@ -165,6 +173,7 @@ export class HttpPool {
       replacing: new Semaphore(1),
       replacedAt: -Infinity,
       idle: [],
+      awaited: 0,
       isRetired: false,
     };
     this.#origins.set(name, origin);
@@ -181,7 +190,7 @@ export class HttpPool {
     try {
       if (exchange.isOver) return;
       // A dial outlives an aborted request, so that a retry on a slow network finds the connection open.
-      const open = () => connect(this.#dialer, origin.url, this.#closing.signal, true);
+      const open = () => this.#connect(origin);
       const reuse = () => this.#takeIdle(origin, request);
       let connection = reuse() ?? (await dialInTurn(origin, exchange, reuse, open));
       if (!connection) return;
@@ -199,6 +208,17 @@ export class HttpPool {
       this.#open.delete(exchange);
       if (!this.isBusy) this.#open = new Set();
     }
+  }
+
+  #connect(origin: Origin): Promise<Connection> {
+    return connect(this.#dialer, origin.url, this.#closing.signal, true, (socket) => {
+      const check = () => {
+        if (!socket.connecting) return;
+        if (origin.awaited > 0) setTimeout(check, recheckMs).unref();
+        else socket.destroy(new Error("the connection is no longer needed"));
+      };
+      setTimeout(check, acceptMs).unref();
+    });
   }
 
   /** The wall clock also advances while a serverless function is frozen, when no timer fires. */
