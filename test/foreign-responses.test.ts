@@ -8,14 +8,20 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { getGlobalDispatcher, MockAgent, setGlobalDispatcher } from "undici";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { LeaderWatch } from "../src/cli/tunnel/leader-watch.ts";
 import { createClient, type Transport } from "../src/client/index.ts";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
+import { Dialer } from "../src/lib/tls/dialer.ts";
 import { version } from "../src/lib/version.ts";
 import { handshake } from "../src/link/handshake.ts";
 import { httpTransport } from "../src/link/http-transport.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { holder } from "../src/master/api/tokens/holders.fixture.ts";
+import { getFromPeer } from "../src/master/masters/peers/peer-http.ts";
+import { peerDial } from "../src/master/masters/peers/peer-link.ts";
+import { PeerClient } from "../src/payloads/transfer/peer-client.ts";
 import { createProducer } from "../src/producer/index.ts";
+import { ForeignResponse } from "../src/protocol/responses.ts";
 
 let world: ApiWorld;
 let token: string;
@@ -95,6 +101,35 @@ test.for(pages)("every kind of call outlasts %s", async ([name, status, headers,
     for await (const chunk of client.payloadStream(hash)) chunks.push(chunk);
     expect(Buffer.concat(chunks).toString()).toBe(name);
   }
+});
+
+test.for(pages)("no master or tunnel takes %s for a master", async ([, status, headers, body]) => {
+  const url = await router((_, response) => response.writeHead(status, headers).end(body));
+  const access = { token, dialer: new Dialer() };
+  await expect(getFromPeer(url, "/v1/status", access)).rejects.toThrow(ForeignResponse);
+  // A refusal would keep the standby out of all elections.
+  const dial = peerDial({ ...access, log: world.master.log });
+  const first = await new Promise((resolve) => dial(url, { opened() {}, received: resolve, ended: resolve }));
+  expect(first).toMatchObject({ how: "failed" });
+  const { dialer } = access;
+  const watch = new LeaderWatch(url, { given: [], dialer, listMasters: async () => [], say() {} });
+  expect(await watch.look(new AbortController().signal)).toBe(false);
+});
+
+test("the tunnel leaves a page for the leader", async () => {
+  const page = await router((_, response) => response.end("Back soon"));
+  const leader = `http://127.0.0.1:${world.port}`;
+  const options = { given: [leader], dialer: new Dialer(), listMasters: async () => [], say() {} };
+  const watch = new LeaderWatch(page, options);
+  await watch.look(new AbortController().signal);
+  expect(watch.address).toBe(leader);
+});
+
+test("a stranger's 404 does not mean that a worker has no copy of a blob", async () => {
+  const address = await router((_, response) => response.writeHead(404).end());
+  using client = new PeerClient();
+  const read = client.read({ id: "w1", address, grant: "any" }, "0".repeat(64));
+  await expect(read).rejects.toThrow(ForeignResponse);
 });
 
 test("a page that stays is reported with its title, also for a read of the past", async () => {

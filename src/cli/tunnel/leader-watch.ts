@@ -8,7 +8,9 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { linkAbortController } from "../../lib/abort.ts";
 import { requestOnce } from "../../lib/http/pool.ts";
+import { errorCharsMax, headOf } from "../../lib/http/response-head.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
+import { isFromMaster } from "../../protocol/responses.ts";
 
 export interface LeaderWatchOptions {
   /** The addresses that the user's configuration names. They may be the only ones that can be reached. */
@@ -109,8 +111,11 @@ export class LeaderWatch {
     const timer = setTimeout(() => own.abort(), answerMs);
     try {
       const request = { origin, method: "GET", path: "/leaderz", signal: own.signal };
-      const { statusCode } = await requestOnce(this.#options.dialer, request);
-      return statusCode === 200 ? "leads" : "stands by";
+      const response = await requestOnce(this.#options.dialer, request);
+      // A probe has no Skein-Index, so only its word tells it from a router's page (I22).
+      const text = await response.body.excerpt(errorCharsMax);
+      if (text === "leader\n") return "leads";
+      return text === "standby\n" || isFromMaster(headOf(response), text) ? "stands by" : "silent";
     } catch {
       return "silent";
     } finally {

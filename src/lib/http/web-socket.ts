@@ -9,7 +9,7 @@ import type { WebSocket } from "ws";
 import type { Dialer } from "../tls/dialer.ts";
 import { InstalledWebSocket } from "./installed-ws.ts";
 import { requestOnce } from "./pool.ts";
-import { errorCharsMax } from "./response-head.ts";
+import { errorCharsMax, headOf } from "./response-head.ts";
 
 interface WebSocketRequest {
   readonly origin: string;
@@ -22,7 +22,7 @@ interface WebSocketRequest {
 
 export type Upgrade =
   | { readonly kind: "open"; readonly socket: WebSocket; readonly tcp: Socket }
-  | { readonly kind: "rejected"; readonly status: number; readonly text: string };
+  | { readonly kind: "rejected"; readonly head: ReturnType<typeof headOf>; readonly text: string };
 
 interface Unconnected extends WebSocket {
   _isServer: boolean;
@@ -52,8 +52,8 @@ export async function openWebSocket(dialer: Dialer, request: WebSocketRequest): 
     "sec-websocket-version": "13",
   };
   const response = await requestOnce(dialer, { origin, method: "GET", path, headers, signal });
-  const { statusCode: status, socket: tcp, body } = response;
-  if (!tcp) return { kind: "rejected", status, text: await body.excerpt(errorCharsMax) };
+  const { socket: tcp, body } = response;
+  if (!tcp) return { kind: "rejected", head: headOf(response), text: await body.excerpt(errorCharsMax) };
   if (response.headers["sec-websocket-accept"] !== hash("sha1", key + acceptSuffix, "base64")) {
     tcp.destroy();
     throw new Error("the response is not that of a WebSocket server");

@@ -7,12 +7,14 @@ import { Readable } from "node:stream";
 import type { HttpResponse } from "../../lib/http/exchange.ts";
 import { HttpPool } from "../../lib/http/pool.ts";
 import type { HttpRequest } from "../../lib/http/request.ts";
+import { headOf } from "../../lib/http/response-head.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import type { Trusted } from "../../lib/tls/pinned.ts";
 import type { Peer } from "../../protocol/data/blob-messages.ts";
-import { fromProblem, type Problem } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
+import { errorIn, ForeignResponse } from "../../protocol/responses.ts";
 import { idleMs } from "../../protocol/routes/link.ts";
 import type { BlobId } from "../blobs/blob-files.ts";
 import type { Expected } from "../blobs/blob-store.ts";
@@ -58,12 +60,10 @@ export class PeerClient implements Disposable {
     if (range && range.end <= range.start) return Readable.from([]);
     const headers = range ? { range: rangeHeader(range) } : {};
     const response = await this.get(peer, `/v1/payloads/${hash}`, { headers, signal });
-    if (response.statusCode === 404) {
-      response.body.cancel();
-      return undefined;
-    }
-    if (response.statusCode !== (range ? 206 : 200)) throw await this.refusalOf(response);
-    return response.body.stream();
+    if (response.statusCode === (range ? 206 : 200)) return response.body.stream();
+    const refusal = await this.refusalOf(response);
+    if (refusal instanceof SkeinError && refusal.code === "not_found") return undefined;
+    throw refusal;
   }
 
   /**
@@ -102,13 +102,10 @@ export class PeerClient implements Disposable {
     });
   }
 
+  /** A worker describes its errors as a master does, so any other response is a failed connection (I22). */
   async refusalOf(response: HttpResponse): Promise<Error> {
-    try {
-      // `fromProblem` expects no particular field.
-      return fromProblem(JSON.parse(await response.body.excerpt(textCharsMax)) as Partial<Problem>);
-    } catch (cause) {
-      return new Error(`the peer responded with status ${response.statusCode}`, { cause });
-    }
+    const [head, text] = [headOf(response), await response.body.excerpt(textCharsMax)];
+    return errorIn(head, text) ?? new ForeignResponse(head, text);
   }
 
   #send(port: Port, method: string, path: string, request: PeerRequest): Promise<HttpResponse> {

@@ -31,7 +31,7 @@ import {
   type WorkerMessage,
 } from "../../protocol/messages.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
-import { errorIn, ForeignResponse, isFromMaster } from "../../protocol/responses.ts";
+import { errorIn, ForeignResponse, isFromMaster, type Head } from "../../protocol/responses.ts";
 import { decodeFrame, encodeFrame, FrameError, messageBytes } from "./frames.ts";
 
 /** One connection to one master; a new connection has a new, higher number. */
@@ -154,7 +154,7 @@ export class MasterConnection {
   }
 
   #begin(upgrade: Upgrade): void {
-    if (upgrade.kind === "rejected") return this.#rejected(upgrade.status, upgrade.text);
+    if (upgrade.kind === "rejected") return this.#rejected(upgrade.head, upgrade.text);
     const { socket, tcp } = upgrade;
     this.#socket = socket;
     this.#tcp = tcp;
@@ -254,8 +254,8 @@ export class MasterConnection {
   }
 
   /** The master answered the upgrade with plain HTTP. */
-  #rejected(status: number, body: string): void {
-    const head = { status, header: () => undefined };
+  #rejected(head: Head, body: string): void {
+    const { status } = head;
     const error = isFromMaster(head, body) ? errorIn(head, body) : undefined;
     if (!error) return this.#end(outcomeOf(new ForeignResponse(head, body)));
     const { code, message, details } = error;

@@ -9,6 +9,7 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { Dialer } from "../../../lib/tls/dialer.ts";
 import { openPayloadStore, type PayloadStore } from "../../../payloads/payload-store.ts";
+import { masterHeaders, problemText } from "../../../protocol/responses.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { PayloadCopies } from "./payload-copies.ts";
 
@@ -31,7 +32,7 @@ beforeEach(async () => {
   named = [];
   server = createServer((request, response) => {
     requests.push(`${request.headers.authorization} ${request.url}`);
-    response.writeHead(served ? 200 : 404).end(served ?? "");
+    response.writeHead(served ? 200 : 404, masterHeaders).end(served ?? problemText("not_found"));
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;

@@ -9,6 +9,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { silentLog as log } from "../../../lib/log.ts";
 import { Dialer } from "../../../lib/tls/dialer.ts";
 import { openPayloadStore } from "../../../payloads/payload-store.ts";
+import { masterHeaders, problemText } from "../../../protocol/responses.fixture.ts";
 import { PayloadPull } from "./payload-pull.ts";
 
 const texts = new Map(Array.from({ length: 20 }, (_, n) => [hashOf("sha256", `${n}`), `${n}`]));
@@ -18,7 +19,7 @@ const first = hashOf("sha256", "0");
 async function pullFrom(...names: readonly ("silent" | "alive")[]) {
   const server = createServer(({ url = "" }, response) => {
     const text = texts.get(url.slice(-64));
-    response.writeHead(text ? 200 : 404).end(text);
+    response.writeHead(text ? 200 : 404, masterHeaders).end(text ?? problemText("not_found"));
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const woken = once(server, "wake");

@@ -1,9 +1,11 @@
 // HTTP reads from one master to another: payloads, logs, and the files that a new master starts from.
 
-import type { Readable } from "node:stream";
+import { Readable } from "node:stream";
 import { HttpPool } from "../../../lib/http/pool.ts";
+import { errorCharsMax, headOf } from "../../../lib/http/response-head.ts";
 import type { Dialer } from "../../../lib/tls/dialer.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { ForeignResponse, isFromMaster, isSuccess } from "../../../protocol/responses.ts";
 import { idleMs } from "../../../protocol/routes/link.ts";
 
 /** With this header a master answers from its own disk only, and asks nobody else. */
@@ -36,7 +38,7 @@ export interface PeerGet extends PeerAccess {
   readonly beginMs?: number | undefined;
 }
 
-/** Rejects if there is no response. An error status does not reject. */
+/** Rejects if no master has responded (I22). A master's error does not reject. */
 export async function getFromPeer(
   address: string,
   path: string,
@@ -46,7 +48,7 @@ export async function getFromPeer(
   pools.set(dialer, pool);
   const silenceMs = relayed ? relayedSilenceMs : directSilenceMs;
   const { origin, pathname, search } = new URL(path, address);
-  const { statusCode, headers, body } = await pool.request({
+  const response = await pool.request({
     origin,
     method: "GET",
     path: pathname + search,
@@ -61,7 +63,11 @@ export async function getFromPeer(
     silenceMsIn: { head: beginMs ?? silenceMs },
     signal,
   });
-  return { status: statusCode, headers, body: body.stream() };
+  const [head, { statusCode: status, headers, body }] = [headOf(response), response];
+  if (isSuccess(head)) return { status, headers, body: body.stream() };
+  const text = await body.excerpt(errorCharsMax);
+  if (!isFromMaster(head, text)) throw new ForeignResponse(head, text);
+  return { status, headers, body: Readable.from(Buffer.from(text)) };
 }
 
 /** A pool needs no closing: its idle connections time out, and keep no process alive. */

@@ -6,6 +6,7 @@ import { openWebSocket } from "../../../lib/http/web-socket.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { FromStandby, ToStandby } from "../../../protocol/peer-messages.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { ForeignResponse, isFromMaster } from "../../../protocol/responses.ts";
 import { peerPath } from "../../../protocol/routes.ts";
 import { checkToStandby } from "./peer-checks.ts";
 import type { DialEnd, DialEvents, PeerConnection, PeersPorts } from "./peer-ports.ts";
@@ -40,7 +41,8 @@ class Dialled implements PeerConnection<FromStandby> {
     openWebSocket(dialer, { origin, path: peerPath, token, messageBytesMax, signal }).then(
       (upgrade) => {
         if (upgrade.kind === "open") this.#begin(upgrade.socket, log);
-        else this.#turnedAway(upgrade.status);
+        else if (isFromMaster(upgrade.head, upgrade.text)) this.#turnedAway(upgrade.head.status);
+        else this.#end("failed", new ForeignResponse(upgrade.head, upgrade.text).message);
       },
       (error: Error) => this.#end(isRefused(error) ? "refused" : "failed", error.message),
     );
