@@ -91,7 +91,9 @@ test.skipIf(!hasLibraries).for(Object.entries(setups))(
     }
     expect.soft(readFileSync(env.STRAYS, "utf8"), "stray connections").toBe("");
     expect(code, stderr).toBe(0);
-    const { runs, spans } = JSON.parse(stdout);
+    const { runs, spans, asMaster } = JSON.parse(stdout);
+    const mocksFetch = effect === "mocks" && setup.library !== "nock13";
+    expect(asMaster).toBe(mocksFetch ? "mocked" : "unreachable");
     const run = [1, 2, 3].flatMap((n) => [effect === "mocks" ? "mocked" : "real", n]);
     expect(runs).toEqual(isLocal ? [run] : [run, run, run]);
     expect(network.seen.proxy.includes("/own")).toBe(effect === "proxies");

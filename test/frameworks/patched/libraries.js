@@ -4,17 +4,23 @@ import { createRequire } from "node:module";
 const require = createRequire(import.meta.url);
 const { OWN_URL, PROXY_URL } = process.env;
 
+const { origin } = new URL(OWN_URL);
+const version = { version: "mocked" };
+
 export const spans = [];
 
 async function nock(name) {
   const { default: mock } = await import(name);
-  mock(new URL(OWN_URL).origin).persist().get("/own").reply(200, "mocked");
+  mock(origin).persist().get("/own").reply(200, "mocked").get("/v1/version").reply(200, version);
 }
 
 async function msw(name) {
-  const { http } = await import(name);
+  const { http, HttpResponse } = await import(name);
   const { setupServer } = await import(`${name}/node`);
-  const server = setupServer(http.get(OWN_URL, () => new Response("mocked")));
+  const server = setupServer(
+    http.get(OWN_URL, () => new Response("mocked")),
+    http.get(`${origin}/v1/version`, () => HttpResponse.json(version)),
+  );
   server.listen({ onUnhandledRequest: "bypass", onUnhandledFrame: "bypass" });
 }
 
@@ -49,7 +55,8 @@ export const libraries = {
   MockAgent() {
     const { MockAgent, setGlobalDispatcher } = require("undici");
     const agent = new MockAgent();
-    agent.get(new URL(OWN_URL).origin).intercept({ path: "/own" }).reply(200, "mocked").persist();
+    agent.get(origin).intercept({ path: "/own" }).reply(200, "mocked").persist();
+    agent.get(origin).intercept({ path: "/v1/version" }).reply(200, version);
     setGlobalDispatcher(agent);
   },
   ProxyAgent() {

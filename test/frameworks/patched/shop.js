@@ -6,6 +6,7 @@ import { libraries, spans } from "./libraries.js";
 const { APP, APP_TOKEN, LIBRARY, DATA, OWN_URL, OWN_BY, PINNED, PLAIN } = process.env;
 await libraries[LIBRARY]();
 const { connect } = await import("skein");
+const { createClient } = await import("skein/client");
 const { createProducer } = await import("skein/producer");
 const { createWorker, defineTask } = await import("skein/worker");
 
@@ -49,4 +50,7 @@ if (!DATA) {
   await skein.close();
 }
 await worker.close();
-console.log(JSON.stringify({ runs, spans }));
+// The application's own API is not a master, but a mock of it may play one.
+const client = createClient({ masters: [new URL(OWN_URL).origin], retryMs: 0 });
+const { version, code = version } = await client.version().catch((error) => error);
+console.log(JSON.stringify({ runs, spans, asMaster: code }));
