@@ -161,7 +161,7 @@ test.for([
   }
 });
 
-const mockedUrl = "http://127.0.0.1:1";
+const mockedUrl = "http://skein.localhost";
 
 /** Each makes all requests get this response, and returns the client's transport. */
 const mocks: Record<string, (status: number, body: string) => Transport | undefined> = {
@@ -173,6 +173,7 @@ const mocks: Record<string, (status: number, body: string) => Transport | undefi
   },
   "undici's MockAgent"(status, body) {
     const [before, agent] = [getGlobalDispatcher(), new MockAgent()];
+    agent.disableNetConnect();
     const any = { path: /./, method: /./ };
     agent.get(mockedUrl).intercept(any).reply(status, body, { headers: json }).persist();
     setGlobalDispatcher(agent);
