@@ -109,7 +109,9 @@ test.for(pages)("no master or tunnel takes %s for a master", async ([, status, h
   await expect(getFromPeer(url, "/v1/status", access)).rejects.toThrow(ForeignResponse);
   // A refusal would keep the standby out of all elections.
   const dial = peerDial({ ...access, log: world.master.log });
-  const first = await new Promise((resolve) => dial(url, { opened() {}, received: resolve, ended: resolve }));
+  const first = await new Promise((resolve) =>
+    dial(url, { opened() {}, received: resolve, ended: resolve }),
+  );
   expect(first).toMatchObject({ how: "failed" });
   const { dialer } = access;
   const watch = new LeaderWatch(url, { given: [], dialer, listMasters: async () => [], say() {} });

@@ -54,7 +54,8 @@ export function isFromMaster(head: Head, body = ""): boolean {
 
 /** Some routers add no header of their own, so a redirect or an HTML page never counts as a mock's response. */
 function isMocked(head: Head): boolean {
-  if (head.isReceived || head.status < 200 || (head.status >= 300 && head.status < 400)) return false;
+  if (head.isReceived || head.status < 200 || (head.status >= 300 && head.status < 400))
+    return false;
   if (/html/i.test(head.header("content-type") ?? "")) return false;
   return !serverHeaders.some((name) => head.header(name));
 }

@@ -53,7 +53,8 @@ export async function openWebSocket(dialer: Dialer, request: WebSocketRequest): 
   };
   const response = await requestOnce(dialer, { origin, method: "GET", path, headers, signal });
   const { socket: tcp, body } = response;
-  if (!tcp) return { kind: "rejected", head: headOf(response), text: await body.excerpt(errorCharsMax) };
+  if (!tcp)
+    return { kind: "rejected", head: headOf(response), text: await body.excerpt(errorCharsMax) };
   if (response.headers["sec-websocket-accept"] !== hash("sha1", key + acceptSuffix, "base64")) {
     tcp.destroy();
     throw new Error("the response is not that of a WebSocket server");
