@@ -163,7 +163,7 @@ test.for([
   }
 });
 
-const mockedUrl = "http://skein.localhost";
+const mockedUrl = "http://localhost:7420";
 
 /** Each makes all requests get this response, and returns the client's transport. */
 const mocks: Record<string, (status: number, body: string) => Transport | undefined> = {
