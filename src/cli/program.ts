@@ -7,6 +7,7 @@ import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";
 import { described, passOptionsDown, showOptions, subcommand } from "./invocation/options.ts";
+import { parallelHint } from "./invocation/parallel-flags.ts";
 
 type Define = (command: Command, cli: Cli) => void;
 
@@ -497,6 +498,8 @@ function fromCommander({ code, message }: CommanderError, called: string): Error
   const typed = `${called} ${word}`.slice("skein ".length);
   if (Object.hasOwn(suggestions, typed))
     return usageError(`Unknown ${kind} '${word}'.`, `Did you mean ${suggestions[typed]}?`);
+  const equivalent = called === "skein map" && kind === "option" && parallelHint(word);
+  if (equivalent) return usageError(`Unknown option '${word}'.`, equivalent);
   const hint = suggestion === "" ? `\`${called} --help\` shows the usage.` : suggestion;
   return usageError(`${what[0]?.toUpperCase()}${what.slice(1).replace(/\.$/, "")}.`, hint);
 }

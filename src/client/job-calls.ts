@@ -59,6 +59,8 @@ export type SubmittedView = JobView & {
   readonly isNew?: false;
   /** With `overlap: "skip"`: this is the earlier job. Do not send it parts, and do not close it. */
   readonly skipped?: true;
+  /** With `resumes` and `skipped`: the SHA-256 of the job's input lines, unless it is open. */
+  readonly inputsHash?: string;
 };
 
 /** A submit in wire format: a head (`submitSchema` without `inputs`) and verbatim input lines. */

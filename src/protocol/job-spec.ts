@@ -229,6 +229,10 @@ export const jobSpecSchema = z.strictObject({
   undo: z.boolean().optional(),
   /** The retry policy of the undo. Without it, the undo has the task's. */
   undoRetry: undoRetrySchema.optional(),
+  resumes: z.string().max(64).optional().meta({
+    description:
+      "Set by `skein map --resume`. It is empty, or the id of a finished job whose inputs the client has found to differ.",
+  }),
 } satisfies Record<Exclude<FieldName, FieldName<"master">>, z.ZodType>);
 
 type Shape = typeof jobSpecSchema.shape;

@@ -275,6 +275,8 @@ export interface JobSpec {
   readonly parentRank?: number | undefined;
   /** For every later run of a submitted child: the id of its first run. A run with `childOf` has all of its tasks (F2). */
   readonly firstRun?: JobId | undefined;
+  /** For a resumed map: the newest of the jobs whose results it reuses (K17). */
+  readonly resumes?: string | undefined;
 }
 
 /** What a job's `ctx.stepKey` is derived from (Q13). */

@@ -55,6 +55,8 @@ export const jobSchema = z.object({
   by: z.string(),
   parent: z.string().nullable(),
   retryOf: z.string().nullable(),
+  /** For a resumed map: the newest earlier job with the same command. */
+  resumes: z.string().optional(),
   /** The caller-assigned id, or the job's own id if the caller specified none. */
   callerId: z.string().optional(),
   /**
@@ -73,6 +75,8 @@ export const jobSchema = z.object({
   tasks: z.int(),
   /** Whether the job accepts more inputs. This is independent of `state`. */
   open: z.boolean(),
+  /** For an open job in the leader's lists: the time since a request last named it. */
+  silentMs: z.number().optional(),
   /** The job was stopped before all its inputs were sent, so its results are partial and it cannot be retried. */
   incomplete: z.literal(true).optional(),
   counts,
@@ -228,6 +232,8 @@ export const taskDetailSchema = taskSchema.extend({
   sent: z.array(z.string()).optional(),
   /** For a result from the cache: the task that computed it, and when. */
   origin: z.object({ job: z.string(), task: z.int(), at: z.string() }).optional(),
+  /** For an input that a resumed map has skipped: the task that ran it. */
+  reusedFrom: z.object({ job: z.string(), task: z.int() }).optional(),
   input: z.unknown().optional(),
   result: z.unknown().optional(),
   unusable: z.string().optional().describe("Why the result of a success could not be stored."),

@@ -159,6 +159,7 @@ function jobPage(
       ["took", between(job.started, job.ended, now)],
       ["labels", labelText(job.labels)],
       ["after", after],
+      ["resumes", job.resumes && shortId(job.resumes)],
       ["app", job.app],
       ["unique", job.unique],
       ["concurrency key", job.concurrencyKey],

@@ -11,6 +11,9 @@ import type { ClusterOptions } from "../connection/connection.ts";
 import { usageError } from "../text/errors.ts";
 import { jobOptions } from "../submit/job-options.ts";
 import { type MapFlags, mapped } from "../submit/mapped.ts";
+import { mapSubmit, submitFlags, type SubmitFlags } from "../submit/map-submit.ts";
+import type { MapInputs } from "../inputs/inputs.ts";
+import { parallelHint } from "../invocation/parallel-flags.ts";
 import { MapRun, type MapRunOptions } from "../submit/map-run.ts";
 import {
   clusterOptions,
@@ -21,7 +24,7 @@ import {
   outputFlags,
 } from "../invocation/options.ts";
 
-interface MapOptions extends ClusterOptions, MapRunOptions, MapFlags {
+interface MapOptions extends ClusterOptions, MapRunOptions, MapFlags, SubmitFlags {
   readonly dryRun?: boolean;
 }
 
@@ -79,7 +82,10 @@ export function defineMap(map: Command, cli: Cli): void {
     );
   const all = clusterOptions(
     jobOptions(
-      jsonOption(commandFlags(outputFlags(map)), "with --detach: print one JSON document"),
+      jsonOption(
+        commandFlags(submitFlags(outputFlags(map)), cli),
+        "with --detach: print one JSON document",
+      ),
       {
         manyTasks: true,
       },
@@ -95,7 +101,12 @@ async function runMap(words: readonly string[], options: MapOptions, cli: Cli): 
     const message = `--stop cannot be combined with --on-failure ${options.onFailure}.`;
     throw usageError(message, "Specify only one of them: --stop means --on-failure stop.");
   }
+  const source = words.find((word) => /^::::?\+?$/.test(word));
+  if (source !== undefined && !(options.input ?? options.rows ?? options.grid))
+    throw usageError(`skein map does not take its inputs after ${source}.`, parallelHint(source));
   const { task, inputs, shows, sharedPaths } = await mapped(words, options, cli);
+  if (options.here && shows === "results")
+    throw usageError("--here is only for a command after --, or for --shell.", "Omit it.");
   const { in: _, ...withoutPaths } = options;
   const shared = { ...withoutPaths, ...(sharedPaths && { in: sharedPaths }) };
   if (options.dryRun)
@@ -105,15 +116,19 @@ async function runMap(words: readonly string[], options: MapOptions, cli: Cli): 
   const skein = new Skein(await cli.client(options), async () => {});
   await checkAmountNames(options, skein.client);
   // Most maps have no files, and do not load the code for them.
-  const sending =
+  const send = async (some: MapInputs) =>
     inputs.files?.length || inputs.hasOwnFiles
-      ? (await import("../data/send-inputs.ts")).sendInputs(cli, skein.client, inputs, shared)
-      : inputs;
+      ? (await import("../data/send-inputs.ts")).sendInputs(cli, skein.client, some, shared)
+      : some;
+  const sending = await send(inputs);
   const out =
     options.out === undefined
       ? undefined
       : new (await import("../data/job-files.ts")).JobFiles(cli, skein.client, options.out);
   const flags = { ...shared, cache, ...(out && { out: out.root }) };
   const sent = withFiles(task, await commandFiles(cli, skein.client, flags, { shared: true }));
-  await new MapRun(cli, skein, options, { shows, out }).run(sent, sending).catch(olderMaster);
+  const submit = await mapSubmit(cli, { skein, task: sent, inputs, send, sending }, options);
+  await new MapRun(cli, skein, options, { shows, out, submit })
+    .run(sent, sending)
+    .catch(olderMaster);
 }

@@ -82,7 +82,7 @@ export function defineRun(run: Command, cli: Cli): void {
     .option("-n, --no-stdin", "do not read stdin, like ssh -n; useful in loops")
     .option("--out <dir>", "save the files that the command writes to $SKEIN_OUT");
   clusterOptions(
-    jobOptions(jsonOption(commandFlags(run), "with --detach: print one JSON document")),
+    jobOptions(jsonOption(commandFlags(run, cli), "with --detach: print one JSON document")),
   ).action(async (argv: readonly string[], options: RunOptions) => {
     const { out, detach } = options;
     if (out !== undefined && detach) {

@@ -243,7 +243,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
   const failure = failureOf(task);
   const { error } = failure;
   const at = task.progress ?? null;
-  const { origin } = task;
+  const { origin, reusedFrom } = task;
   const reason = task.reason === null ? "" : ` (${task.reason})`;
   const typed = task.command && placeholderText(JSON.stringify(task.input ?? null));
   const head = fieldList(
@@ -253,6 +253,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
       ["command", task.command, "verbatim"],
       ["worker", task.worker ?? undefined],
       ["reused", origin && `from ${shortId(origin.job)}/${origin.task}, computed ${origin.at}`],
+      ["ran as", reusedFrom && `${shortId(reusedFrom.job)}/${reusedFrom.task}`],
       ["progress", at === null ? undefined : `${Math.round(at.percent)} % ${at.message ?? ""}`],
       ["input", typed ?? value(task.input, cli), "verbatim"],
       ["result", value(task.result, cli), "verbatim"],

@@ -1,4 +1,4 @@
-// The options that `run` and `map` accept for a command: its files, --cwd, --env and --name.
+// The options that `run` and `map` accept for a command: its files, --here, --cwd, --env and --name.
 
 import { resolve } from "node:path";
 import type { Command } from "commander";
@@ -15,6 +15,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { collected, excludeOption, variable } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 import { environmentOptions } from "./environment-options.ts";
+import { hereOption } from "./here.ts";
 import { checkMemoryMax, defined, ms, policySpec } from "../../protocol/policy/policy-spec.ts";
 import { cacheOptions, toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { checkCache, keyedVariablesName } from "../../protocol/compute/cache.ts";
@@ -23,9 +24,10 @@ export interface CommandFlags extends FileFlags {
   readonly name?: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
+  readonly here?: boolean;
 }
 
-export function commandFlags(command: Command): Command {
+export function commandFlags(command: Command, cli: Cli): Command {
   command
     .option("--in <path>", "send a file or directory to the worker; may be repeated", collected)
     .option("--dir <dir>", "run in a copy of this directory, without .git and Skein's data");
@@ -34,7 +36,7 @@ export function commandFlags(command: Command): Command {
     "--ignore-mtimes",
     "send all files with equal modification times, so that a fresh checkout hits the cache",
   );
-  return environmentOptions(excludeOption(command))
+  return hereOption(environmentOptions(excludeOption(command)), cli)
     .option("--cwd <dir>", "working directory on the worker (default: a new, empty one)")
     .option(
       "--env <name=value>",
@@ -112,6 +114,7 @@ const flagsOfFields: Readonly<Record<string, string>> = {
   overlap: "--unique",
   on: "--after-end",
   undoRetry: "undoRetry",
+  resumes: "--resume",
 };
 
 /** This command sends only valid fields, so a master that lacks one is older. Rethrows other errors. */

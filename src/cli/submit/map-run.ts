@@ -19,6 +19,7 @@ import { detachedOption, skippedText, wasSkipped } from "./flow-submit.ts";
 import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { JobOutput, outputStep, type OutputFlags } from "./job-output.ts";
 import { incompleteText } from "../text/job-text.ts";
+import type { MapSubmit } from "./map-work.ts";
 import { sayRaised } from "./say-raised.ts";
 import { warnIfStuck, warnIfStuckLater } from "./warn-stuck.ts";
 import { stepsText, type Suggestion } from "../text/wrap.ts";
@@ -26,6 +27,7 @@ import { stepsText, type Suggestion } from "../text/wrap.ts";
 export interface MapRunOptions extends JobOptions, CommandFlags, OutputFlags {
   readonly detach?: boolean;
   readonly stop?: boolean;
+  readonly resume?: boolean;
   readonly json?: boolean | undefined;
 }
 
@@ -33,6 +35,7 @@ interface Delivery {
   /** What to print: a line of JSON per result, or the commands' output. */
   readonly shows: "results" | "output";
   readonly out: JobFiles | undefined;
+  readonly submit: MapSubmit;
 }
 
 /** How long to wait for a second Ctrl-C. */
@@ -49,16 +52,18 @@ export class MapRun {
   readonly #second = new AbortController();
   readonly #shows: Delivery["shows"];
   readonly #out: Delivery["out"];
+  readonly #submitMap: MapSubmit;
   #job: JobHandle<unknown> | undefined;
   #fed = false;
   #isSkipped = false;
 
-  constructor(cli: Cli, skein: Skein, options: MapRunOptions, { shows, out }: Delivery) {
+  constructor(cli: Cli, skein: Skein, options: MapRunOptions, { shows, out, submit }: Delivery) {
     this.#cli = cli;
     this.#skein = skein;
     this.#options = options;
     this.#shows = shows;
     this.#out = out;
+    this.#submitMap = submit;
   }
 
   async run(task: Task<unknown, unknown>, inputs: MapInputs): Promise<void> {
@@ -97,7 +102,7 @@ export class MapRun {
       this.#follow(handle, output, signal).then(watched.resolve, watched.reject);
     };
     try {
-      const job = await this.#submit(task, inputs, onJob);
+      const job = await this.#submit(onJob);
       this.#fed = true;
       if (this.#options.detach) {
         this.#detached(job.id, steps(job.id));
@@ -125,13 +130,9 @@ export class MapRun {
     }
   }
 
-  async #submit(
-    task: Task<unknown, unknown>,
-    inputs: MapInputs,
-    onJob: (job: JobHandle<unknown>) => void,
-  ): Promise<JobHandle<unknown>> {
+  async #submit(onJob: (job: JobHandle<unknown>) => void): Promise<JobHandle<unknown>> {
     const { stop } = this.#options;
-    const job = await this.#skein.map(task, inputs.items, {
+    const job = await this.#submitMap({
       ...toSubmitOptions(this.#options),
       ...detachedOption(this.#options, this.#skein.client),
       ...(stop ? { onFailure: "stop" } : {}),
@@ -166,7 +167,9 @@ export class MapRun {
 
   #interrupted(): void {
     if (this.#fed || this.#isSkipped) return this.#watching.abort(new Quit(exitCodes.interrupted));
-    this.#cli.say("\nNot all inputs were sent, so the job was cancelled.");
+    // A resume may still be waiting for an earlier job, which keeps running.
+    if (this.#options.resume && !this.#job) this.#cli.say("\nThe job was not resumed.");
+    else this.#cli.say("\nNot all inputs were sent, so the job was cancelled.");
     this.#feeding.abort(new Quit(exitCodes.interrupted));
   }
 

@@ -297,8 +297,10 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
   else if (left > 0) {
     reasons.push(reason("delay", `It was submitted with a delay, and ${timeLeft(left)} remain.`));
   }
-  if (awaitsInputs(job))
-    reasons.push(reason("dependency", "It is waiting for its parent to send all inputs."));
+  if (awaitsInputs(job)) {
+    const sender = job.spec.childOf ? "parent" : "client";
+    reasons.push(reason("dependency", `It is waiting for its ${sender} to send all inputs.`));
+  }
   if (job.gang && (job.open || reasons.length === 0))
     reasons.push(reason("gang", memberText(job, task)));
   if (reasons.length === 0)

@@ -53,10 +53,11 @@ function depthOf(state: State, job: Job): number {
 /**
  * An invoked child that comes in parts starts only when it has all of them. So one that never gets them has had
  * no effects, and can be replaced (Q14). A child that runs again waits for its progress in the same way (F2).
- * `addChild` marks both with `ifClientGone`.
+ * `addChild` marks both with `ifClientGone`. A resumed map also waits for its earlier results (K17).
  */
 export function awaitsInputs({ open, spec }: Job): boolean {
-  return open && spec.ifClientGone === "cancel" && Boolean(spec.childOf && spec.origin);
+  if (!open || spec.ifClientGone !== "cancel") return false;
+  return Boolean(spec.childOf && spec.origin) || spec.resumes !== undefined;
 }
 
 /** Refuses a child that could hang its parent, or that breaks a limit. */

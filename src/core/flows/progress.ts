@@ -1,10 +1,11 @@
-// Gives a child that runs again the progress of its earlier runs (F2). The child is open meanwhile, so none of its
-// tasks can start. A repeat changes nothing.
+// Gives a child that runs again (F2), or a resumed map (K17), the progress of its earlier runs. The job is open
+// meanwhile, so none of its tasks can start. A repeat changes nothing.
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import { encodeOutcomes, storedHashes, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { isEnded } from "../columns.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
+import { factsIn } from "../jobs/facts.ts";
 import { wakePairedLater } from "../jobs/stop.ts";
 import type { Answer } from "../refusal.ts";
 import type { StepsCopy } from "../steps/copy.ts";
@@ -43,7 +44,9 @@ export function addProgress(turn: Turn, request: ProgressRequest): Answer {
   const { payloads } = request;
   const blobs = blobsAmong(state, [...storedHashes(block), ...payloads], new Set(request.blobs));
   const entry = { kind: "outcomes", v: 1, job: job.number, worker: 0, block, payloads } as const;
-  emit(turn, blobs.length === 0 ? entry : { ...entry, v: 2, blobs });
+  const stored = blobs.length === 0 ? entry : ({ ...entry, v: 2, blobs } as const);
+  const facts = factsIn(results);
+  emit(turn, facts.length === 0 ? stored : { ...stored, v: 3, facts });
   wakePairedLater(state, job, 0);
   return { ok: true };
 }

@@ -110,6 +110,7 @@ export function levelRaise(
 export function checkSpecLevel(state: State, spec: JobSpec): Refusal | undefined {
   if (state.featureLevel >= featureLevels[1]) return undefined;
   const level = specLevel(spec);
+  if (spec.resumes !== undefined) return checkLevel(state, level, "resumed maps");
   if (spec.undoRetry) return checkLevel(state, level, "tasks with undoRetry");
   if (spec.concurrency?.hold) return checkLevel(state, level, "held concurrency keys");
   if (spec.undo) return checkLevel(state, level, "tasks with an undo");

@@ -42,4 +42,7 @@ export const factsSchema = z.strictObject({
     })
     .optional(),
 });
-export type AttemptFacts = z.infer<typeof factsSchema>;
+export type AttemptFacts = z.infer<typeof factsSchema> & {
+  /** For an input that a resumed map has skipped: the task that ran it. No worker may report this. */
+  readonly reusedFrom?: { readonly job: string; readonly task: number };
+};

@@ -228,6 +228,18 @@ export const jobLimits = {
    */
   openJobSilenceMs: 600_000,
   /**
+   * How long the client of an open job can be inactive while `skein map --resume` waits for that job.
+   * @reached The job is cancelled as soon as none of its tasks is ready or running, and the resume continues.
+   * @user
+   */
+  resumeSilenceMs: 10_000,
+  /**
+   * Maximum number of inputs of `skein map --resume`. The leader holds a hash of each while it finds their results.
+   * @reached `too_large`. Resume the inputs in several parts.
+   * @user
+   */
+  resumeTasksMax: 1_000_000,
+  /**
    * How long a caller waits for an unresolved append, so that an unresponsive journal does not block it indefinitely.
    * @reached `outcome_unknown`; retry with the same key.
    */

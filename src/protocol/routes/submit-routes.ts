@@ -16,6 +16,8 @@ const submittedSchema = jobSchema.extend({
   isNew: z.literal(false).optional(),
   /** With `overlap: "skip"`: this is the earlier job. Do not send it parts, and do not close it. */
   skipped: z.literal(true).optional(),
+  /** With `resumes` and `skipped`: the SHA-256 of the job's input lines, unless it is open. */
+  inputsHash: z.string().optional(),
 });
 
 const groupedSubmitSchema = z.strictObject({

@@ -88,7 +88,7 @@ export function defineSet(set: Command, cli: Cli): void {
     .option("--task <name>", "an app's task; each run uses the current code")
     .option("--input <json>", "input for each run")
     .option("--gang <n>", "run n copies concurrently, as a gang", wholeNumber(2, limits.gangMax));
-  jsonOption(commandFlags(set));
+  jsonOption(commandFlags(set, cli));
   for (const option of jobOptions(new Command()).options) {
     if (!notOfSchedules.includes(option.long ?? "")) set.addOption(option);
   }

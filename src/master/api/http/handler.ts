@@ -36,6 +36,7 @@ export interface ApiContext {
     opened(job: number): void;
     touch(job: number): void;
     hold(job: number): () => void;
+    silentMs(job: number): number | undefined;
   };
   /** The streams and long polls that must end when the master stops. */
   readonly open: OpenRequests;

@@ -46,7 +46,8 @@ const identifies: Record<keyof JobSpec, boolean | ((spec: Given) => unknown)> = 
   encoding: false,
   group: false,
   parent: false,
-  // A job with a unique name is never a child.
+  // A resumed map, or a job with a unique name, is never a child.
+  resumes: false,
   unique: false,
   uniqueScope: false,
   overlap: false,

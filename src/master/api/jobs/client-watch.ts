@@ -50,6 +50,13 @@ export class ClientWatch {
     };
   }
 
+  /** For an open job. Only the leader hears from its client. */
+  silentMs(job: number): number | undefined {
+    if (!this.#o.master.loop.leads) return undefined;
+    if (this.#streams.has(job) || !this.#heard.has(job)) this.opened(job);
+    return this.#o.clock.now() - (this.#heard.get(job) ?? 0);
+  }
+
   stop(): void {
     this.#cancelTimer();
     this.#cancelTimer = () => {};

@@ -38,7 +38,10 @@ export async function handleJobs(
   const limit = query.values ? Math.min(query.limit, limits.valuesPageJobsMax) : query.limit;
   const read: ReadJobs = (asked) => searches.run(() => master.archive.jobs(asked));
   const page = await listJobs(context, { ...query, limit }, { read });
-  const found = query.preview ? await withPreviews(master.archive, page.items) : page.items;
+  const listed = page.items.map((job) =>
+    job.open ? { ...job, silentMs: context.watch.silentMs(job.number) } : job,
+  );
+  const found = query.preview ? await withPreviews(master.archive, listed) : listed;
   const items = query.values ? await withValues(master, found) : found;
   if (items.length === found.length) return { ...page, items };
   const nextCursor = readJobsListing(query, clock.wall()).next(String(items.at(-1)?.number));

@@ -107,6 +107,12 @@ export function securePart(master: Master, job: number, input: PartInput): Promi
   return securePayloads(master, input.payloads, { lines: input.bytes, scratch });
 }
 
+/** This is stricter than the admission of a report, so a cache hit that was refused there is not found again. */
+export function isReadable({ loop, copies, blobs }: Master, hash: string): boolean {
+  if (!loop.peek((state) => state.payloads.get(hash)?.uses)) return false;
+  return copies.has(hash) || blobs.isStored(hash) || blobs.readers(hash).length > 0;
+}
+
 /** An older SDK does not mark the upload of a bundle, so a large one has gone to the workers. */
 async function takeBundle({ payloads, blobs, relay }: Master, hash: string): Promise<void> {
   const size = blobs.sizeOf(hash);

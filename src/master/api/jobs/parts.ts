@@ -10,6 +10,7 @@ import { toPart } from "./input-lines.ts";
 import { checkArchived, retiredView, seeJob } from "./lookup.ts";
 import { requireKnown, securePart } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
+import { closeResumed } from "./resuming/reuse-results.ts";
 import { startRun } from "./retrying/submitted.ts";
 import { checkCapacity } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
@@ -87,7 +88,10 @@ export async function handleClose(context: ApiContext, call: Call<"close">): Pro
   // The new run of a child is complete only with its progress (F2).
   const isNewRun = Boolean(spec?.firstRun && spec.childOf);
   if (isNewRun) await startRun(context, job, { from: call.bearer.pass, inParts: true });
-  const confirmsInputs = parts !== null && !isNewRun;
+  const isResumed = spec?.resumes !== undefined;
+  if (isResumed && (await closeResumed(context, job, parts)))
+    return seeJob(context, job, jobView, viewOfRow);
+  const confirmsInputs = parts !== null && !isNewRun && !isResumed;
   await propose(master, { kind: "close", job, parts, confirmsInputs, ...sender(call) });
   return seeJob(context, job, jobView, viewOfRow);
 }

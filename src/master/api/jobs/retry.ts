@@ -304,7 +304,8 @@ async function tasksToRetry(
 }
 
 /** A retry is no scheduled run. It repeats old work, so it must not replace a newer job. */
-function specOfRetry({ scheduled, ...spec }: JobSpec): JobSpec {
+function specOfRetry(source: JobSpec): JobSpec {
+  const { scheduled, resumes: _resumes, ...spec } = source;
   // The work is still that of the time that was meant, and a command may depend on it.
   const code = scheduled ? withScheduled(spec.code, scheduled.wall) : spec.code;
   return { ...spec, code, ...(spec.unique !== undefined && { overlap: "skip" }) };

@@ -14,7 +14,8 @@ import { EndStream, linesOverHttp } from "./end-stream.ts";
 import { seeJob } from "./lookup.ts";
 import { memberBearers } from "./member-passes.ts";
 import { readSubmit, toMemberBody, toSubmitBody, type SubmitBody } from "./submit-body.ts";
-import { answerOf, submit, type AcceptedJob, type Submission } from "./submit.ts";
+import type { AcceptedJob } from "./resuming/submit-resume.ts";
+import { answerOf, submit, type Submission } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 /** Reads one member. It throws what is wrong with it. */

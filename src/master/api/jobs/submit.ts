@@ -18,7 +18,7 @@ import { outsideSteps } from "../../../protocol/model/steps.ts";
 import { age, shortId } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
-import { toError, type Accepted } from "../../deciding/loop/propose.ts";
+import { toError } from "../../deciding/loop/propose.ts";
 import { fullDatabase } from "../../health/troubles/of-database.ts";
 import { stopsWork } from "../../storage/disk/usage-watch.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -38,6 +38,7 @@ import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 import { invokeOf, retryInvoked } from "./retrying/invoked.ts";
 import { awaitsProgress, startRun, submitWithRuns } from "./retrying/submitted.ts";
+import { submitResume, type AcceptedJob } from "./resuming/submit-resume.ts";
 import { workOf } from "./child-identity.ts";
 import { resolveHead } from "./named-head.ts";
 import { requireNewInScope } from "./app-scope.ts";
@@ -56,8 +57,6 @@ export interface Submission extends SubmitBody {
   /** As in `Parent`. It is not part of that either, because the children of earlier releases must still match. */
   readonly step?: string | undefined;
 }
-
-export type AcceptedJob = Accepted<Submitted>;
 
 export async function handleSubmit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
   const { bearer, bytes, request, query, reply } = call;
@@ -167,7 +166,8 @@ async function decide<Answer>(
     // The child has its original inputs, and `skipped` tells the client to send no more.
     return onAccepted({ ok: true, job, isNew: false, skipped: true });
   }
-  return propose(context, { decision, bytes, isOwn, span }, onAccepted);
+  const proposal = { decision, bytes, isOwn, span };
+  return (spec.resumes === undefined ? propose : proposeResume)(context, proposal, onAccepted);
 }
 
 interface Proposal extends Pick<ReturnType<typeof traceSubmit>, "span"> {
@@ -209,6 +209,23 @@ function propose<Answer>(
         continueChild(answer).catch(reject);
       else respond(answer);
     });
+  });
+}
+
+async function proposeResume<Answer>(
+  context: ApiContext,
+  proposal: Proposal,
+  onAccepted: (accepted: AcceptedJob) => Answer | Promise<Answer>,
+): Promise<Answer> {
+  const accepted = await submitResume(context, proposal.decision, (decision) =>
+    propose(context, { ...proposal, decision }, (created) => created),
+  );
+  if (accepted.skipped) proposal.span?.end();
+  return new Promise((resolve) => {
+    context.master.loop.read(
+      () => accepted,
+      (durable) => resolve(onAccepted(durable)),
+    );
   });
 }
 
@@ -311,10 +328,12 @@ let idsLeft = 0;
 /** The job's view, after its end if the caller waits. Call it inside `onAccepted`. */
 export function answerOf(
   context: ApiContext,
-  { job, isNew, skipped }: AcceptedJob,
+  { job, isNew, skipped, inputsHash }: AcceptedJob,
   wait?: Pick<JobWait, "ms" | "response">,
 ): Promise<JsonText> {
-  const known: Known | undefined = isNew ? undefined : { isNew, ...(skipped && { skipped }) };
+  const known: Known | undefined = isNew
+    ? undefined
+    : { isNew, ...(skipped && { skipped, inputsHash }) };
   if (wait && context.master.loop.peek(({ jobs }) => jobs.get(job)?.ended === "")) {
     return waitForOutcome(context, { job, ms: wait.ms, response: wait.response }, known);
   }
@@ -328,6 +347,7 @@ export function answerOf(
 interface Known {
   readonly isNew: false;
   readonly skipped?: true;
+  readonly inputsHash?: string | undefined;
 }
 
 function peekJob({ loop }: Master, number: number): JobView | undefined {

@@ -4,6 +4,7 @@ import { asksOf } from "../../../core/flows/asks.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
 import type { Job } from "../../../core/state.ts";
 import { shortCommandLine } from "../../../protocol/command-line.ts";
+import { withoutResumeLabel } from "../../../protocol/compute/resume.ts";
 import type { Code, JobSpec } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobRow } from "../../storage/archive/archive.ts";
@@ -14,7 +15,7 @@ import { suspensionOf } from "../records/wait-views.ts";
 export function jobView(job: Job): JobView {
   const phase = phaseOf(job);
   return Object.assign(
-    jobRecord(job),
+    withoutResumeLabel(jobRecord(job)),
     phase && { phase },
     commandOf(job.spec.code),
     optionsOf(job.spec),
@@ -43,7 +44,7 @@ export function wholeJobView(job: Job): JobView {
 export function viewOfRow(row: JobRow): JobView {
   const { spec, supersededBy: _superseded, replacedBy: _replaced, ...record } = decodeJob(row.json);
   return {
-    ...record,
+    ...withoutResumeLabel(record),
     ...commandOf(spec.code),
     ...optionsOf(spec),
     ...delayOf(spec, row.created),
@@ -69,11 +70,13 @@ function optionsOf({
   concurrency,
   perSlot,
   environment,
+  resumes,
 }: Job["spec"]): Partial<JobView> {
   const view: Partial<JobView> = {};
   if (code.kind === "app") view.app = code.app;
   if (childOf) view.childOf = { job: childOf.job, task: childOf.task };
   if (undoOf) view.undoOf = undoOf;
+  if (resumes) view.resumes = resumes;
   if (unique !== undefined) view.unique = unique;
   if (tenant !== undefined) view.tenant = tenant;
   if (concurrency) view.concurrencyKey = concurrency.key;

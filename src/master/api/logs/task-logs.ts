@@ -9,7 +9,7 @@ import { notLeading } from "../http/not-leading.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
-import { findJob, seeJob } from "../jobs/lookup.ts";
+import { findJob, isNotFound, seeJob } from "../jobs/lookup.ts";
 import { memberAttempt } from "../tasks/members.ts";
 import { noSuchTask } from "../tasks/view.ts";
 import { LogDelivery, type LoggedAttempt } from "./log-delivery.ts";
@@ -22,7 +22,7 @@ export async function handleLogs(
 ): Promise<RouteResponse<"logs">> {
   const { params, query, reply } = call;
   const job = await findJob(context, params.job);
-  const ran = await whereItRan(context, job, params.task, query.attempt);
+  const { ran, task } = await findLog(context, job, params.task, query.attempt);
   const worker = await readState(context.master, (state) => state.workerNumbers.get(ran.worker));
   const { stream: which, grep = "", since = 0, tail, step } = query;
   const filter: LogFilter = { stream: which, grep, since, tail, step };
@@ -43,11 +43,11 @@ export async function handleLogs(
         const message = "This master is still reading earlier logs from the database.";
         return new SkeinError("overloaded", message, { hint: "Retry shortly.", retryAfter: 1 });
       }
-      return notThere(context, ran, params.task, why);
+      return notThere(context, ran, task, why);
     };
     return new LogDelivery(context, {
       ran,
-      task: params.task,
+      task,
       from,
       follow,
       worker,
@@ -100,6 +100,19 @@ function notThere(
   if (!master.loop.leads) return notLeading(master);
   const message = `There is no log for attempt ${attempt} of ${job}/${task}: ${why}.`;
   return new SkeinError("not_found", message, { hint: "`skein task get` lists its attempts." });
+}
+
+/** The log of an input that a resumed map has skipped is that of the task that ran it (K17). */
+async function findLog(context: ApiContext, job: number, task: number, wanted: number | undefined) {
+  try {
+    return { ran: await whereItRan(context, job, task, wanted), task };
+  } catch (error) {
+    const [facts] = isNotFound(error) ? await context.master.archive.facts(job, task) : [];
+    const source = facts?.reusedFrom;
+    if (!source) throw error;
+    const earlier = await findJob(context, source.job);
+    return { ran: await whereItRan(context, earlier, source.task, wanted), task: source.task };
+  }
 }
 
 async function whereItRan(

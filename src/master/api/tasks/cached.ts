@@ -12,6 +12,7 @@ import type { CacheEntry } from "../../storage/archive/attempt-facts.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
+import { isReadable } from "../jobs/named-payloads.ts";
 import { storedOf } from "../jobs/outcome-json.ts";
 import { workersOf } from "../jobs/worker-reads.ts";
 
@@ -77,10 +78,4 @@ function answerWith(
     return { miss: { why: "files", job: origin.job } };
   const value = Buffer.from(outcome.value).toString("base64");
   return { origin, code: outcome.code, value, payloads: [...payloads] };
-}
-
-/** This is stricter than the admission of a report, so a hit that was refused there is not found again. */
-function isReadable({ loop, copies, blobs }: Master, hash: string): boolean {
-  if (!loop.peek((state) => state.payloads.get(hash)?.uses)) return false;
-  return copies.has(hash) || blobs.isStored(hash) || blobs.readers(hash).length > 0;
 }

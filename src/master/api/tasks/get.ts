@@ -73,6 +73,7 @@ export async function readTask(
     archive.facts(job, number),
   ]);
   const origin = outcome && facts.find(({ cache }) => cache)?.cache?.origin;
+  const reusedFrom = facts[0]?.reusedFrom;
   const ended = outcome && endedTaskView(id, outcome);
   // The task may have ended since the state was read.
   const view = ended && live ? { ...ended, fence: live.view.fence } : (ended ?? live?.view);
@@ -101,6 +102,7 @@ export async function readTask(
     ...(origin && {
       origin: { job: origin.job, task: origin.task, at: new Date(origin.wall).toISOString() },
     }),
+    ...(reusedFrom && { reusedFrom }),
     ...(lines.count > 0 && { input: inputOf(lines.bytes) }),
     ...(outcome && endOf(outcome)),
   };

@@ -17,6 +17,7 @@ import { viewOfRow } from "../jobs/view.ts";
 import { isByWorker, liveTasks } from "./filter.ts";
 import { withInputs } from "./input-preview.ts";
 import { tasksByWorker } from "./list-by-worker.ts";
+import { withReusedRuns } from "./reused-runs.ts";
 import { endedTaskView, liveSight, ranOf, type TaskSight } from "./view.ts";
 
 /** The most archived tasks that one page scans. */
@@ -70,7 +71,10 @@ async function withRuns(
   if (ended.length === 0) return page;
   const numbers = ended.map(({ task }) => task);
   // People need this list most when the disk is full, so an archive error only omits the details.
-  const ran = await archive.ranTasks(job, numbers).catch(() => []);
+  const ran = await archive
+    .ranTasks(job, numbers)
+    .then((own) => withReusedRuns(archive, job, own))
+    .catch(() => []);
   const byTask = new Map(ran.map((one) => [one.task, one]));
   const items = page.items.map((view) => {
     const found = byTask.get(view.task);

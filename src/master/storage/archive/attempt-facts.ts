@@ -21,8 +21,8 @@ export interface FactsRecorded extends Extract<Effect, { kind: "facts" }> {
 }
 
 export interface FactReads {
-  /** In the order of the attempts. */
-  facts(job: number, task: number): Promise<readonly RecordedFacts[]>;
+  /** Those of `count` tasks, or else of one. They are in the order of the tasks, and then of the attempts. */
+  facts(job: number, task: number, count?: number): Promise<readonly RecordedFacts[]>;
   /** The entry with this key, or else the newest with the same input. */
   cached(by: string, key: CacheKey): Promise<CacheEntry | undefined>;
   /** What the attempts of these jobs have used. */

@@ -40,6 +40,8 @@ export const factCases: readonly ArchiveCase[] = [
       archive.add(2, 6, [...cachedJob(2), ...cachedJob(3, old?.origin)]);
       equal((await archive.cached("ana", key))?.job, 2);
       equal((await archive.facts(3, 0)).length, 1);
+      equal((await archive.facts(3, -1, 2)).length, 1);
+      deepEqual(await archive.facts(3, 1, 2), []);
       await archive.prune({ endedBefore: 10 });
       equal(await archive.cached("ana", key), undefined);
       deepEqual(await archive.facts(3, 0), []);

@@ -28,11 +28,11 @@ export class MemoryFacts {
     for (const [name, entry] of this.#keys) if (entry.job === job) this.#keys.delete(name);
   }
 
-  readonly of: FactReads["facts"] = async (job, task) =>
+  readonly of: FactReads["facts"] = async (job, task, count = 1) =>
     this.#events
       .flatMap((one) => (one.job === job ? one.facts : []))
-      .filter((one) => one.task === task)
-      .sort((a, b) => a.attempt - b.attempt);
+      .filter((one) => one.task >= task && one.task < task + count)
+      .sort((a, b) => a.task - b.task || a.attempt - b.attempt);
 
   readonly use: FactReads["use"] = async (jobs) => {
     const all = jobs.flatMap((job) =>

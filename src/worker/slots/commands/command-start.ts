@@ -92,7 +92,7 @@ export function startFailure(
 ): StartFailure {
   const failed = `the command "${program}" could not be started`;
   if (folder !== undefined && !existsSync(folder)) {
-    const message = `${failed}: the directory ${folder} does not exist on this worker`;
+    const message = `${failed}: the directory ${folder} does not exist on this worker. Select the workers that share it (--require), or send a copy (--dir)`;
     return { message, exitCode: 126 };
   }
   if (error.code !== "ENOENT" && error.code !== "ENOTDIR") {

@@ -115,7 +115,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     const { store } = withJobsWritten();
     return jobs.filter((job) => isNeeded(store, job, by));
   },
-  facts: (job, task) => readable().store.facts.of(job, task),
+  facts: (job, task, count) => readable().store.facts.of(job, task, count),
   use: (jobs) => readUse(readable().store.connection, jobs),
   cached: (by, key) => readable().store.facts.cached(by, key),
   inputs: (job, first, count) => readable().reads.inputs(job, first, count),

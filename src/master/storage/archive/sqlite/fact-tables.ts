@@ -28,8 +28,8 @@ export class FactTables {
     }
   }
 
-  of(job: number, task: number): AttemptFacts[] {
-    const rows = this.#statements.of.all(job, task) as { json: string }[]; // as the query says
+  of(job: number, task: number, count = 1): AttemptFacts[] {
+    const rows = this.#statements.of.all(job, task, task + count) as { json: string }[]; // as the query says
     return rows.map(({ json }) => JSON.parse(json));
   }
 
@@ -52,7 +52,9 @@ function prepareAll({ db }: ArchiveConnection) {
     "WHERE job NOT IN deleted AND principal = ? AND input = ?";
   return {
     insert: db.prepare("INSERT INTO attempt_facts VALUES (?, ?, ?, ?, ?)"),
-    of: db.prepare("SELECT json FROM attempt_facts WHERE job = ? AND task = ? ORDER BY attempt"),
+    of: db.prepare(
+      "SELECT json FROM attempt_facts WHERE job = ? AND task >= ? AND task < ? ORDER BY task, attempt",
+    ),
     setKey: db.prepare(
       "INSERT INTO cache_keys VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE " +
         "SET (job, task, batch, origin, payloads) = " +

@@ -1,0 +1,66 @@
+// What `skein map` offers in place of GNU parallel's options.
+
+/** Each row has the spellings of options, and the hint for them. */
+const hints: readonly (readonly [flags: string, hint: string])[] = [
+  [
+    "::: :::+",
+    "Use --grid NAME=a,b,c with {NAME}, repeated for all combinations, or --input 'PATTERN' for files.",
+  ],
+  [":::: ::::+ -a --arg-file", "Use --text --input FILE."],
+  ["--link --xapply", "Put the values in the columns of a table, and use --rows FILE."],
+  ["-C --colsep --col-sep --csv", "Use --rows FILE, with --separator MARK or --no-header."],
+  ["--header --skip-first-line", "Use --rows FILE, whose first row names the columns."],
+  ["--delimiter", "Inputs are lines. With -0, they end with NUL."],
+  ["-k --keep-order --group", "Omit it. Output is always grouped by task, in input order."],
+  ["-u --ungroup --line-buffer --linebuffer --lb", "Use --detach, and then skein logs JOB -f."],
+  ["-q --quote", "Omit it. The command runs without a shell, unless you use --shell."],
+  ["-P --max-procs", "Use -j N."],
+  ["--load --use-cores-instead-of-threads", "Use --needs cpu=N for each task, or -j N."],
+  ["--memfree --memsuspend", "Use --needs memory=4GiB."],
+  ["--nice", "Use --priority N to order the jobs of a queue, or put nice before the command."],
+  ["--retries", "Use --attempts N."],
+  ["--halt --halt-on-error", "Use --stop, which cancels the job when a task fails."],
+  ["--resume-failed --retry-failed", "Use --resume, which also reruns the inputs that failed."],
+  ["--dryrun", "Use --dry-run."],
+  ["-t -v --verbose", "Use --dry-run to see the commands, or --tag to see each line's input."],
+  ["--tagstring --tag-string --ctag --ctagstring", "Use --tag."],
+  ["--bar --eta --progress", "Omit it. Progress is shown if stderr is a terminal."],
+  ["--results --result --res --files", "Use --out 'DIR/{#}', and write to {out} in the command."],
+  ["--return --trc", "Use --out DIR, and write to {out} in the command."],
+  ["--transfer", "Use --send."],
+  ["--transferfile --transfer-file --tf", "Use --in with a placeholder, as in --in {}.bai."],
+  ["--basefile --bf", "Use --in PATH."],
+  [
+    "--cleanup --tmpdir --tempdir",
+    "Omit it. Each task gets temporary directories that are removed.",
+  ],
+  [
+    "--workdir --work-dir --wd",
+    "Use --here or --cwd DIR on a shared disk, and otherwise --dir DIR.",
+  ],
+  [
+    "-S --sshlogin --sshloginfile --slf --ssh --filter-hosts",
+    "Add machines with skein invite, and select workers with --require LABEL=VALUE.",
+  ],
+  ["--onall --nonall", "Run the command for each worker: skein run --require LABEL=VALUE."],
+  ["--bg --semaphore --sem", "Use --detach, and --concurrency KEY=N for a limit across jobs."],
+  ["--fg --wait", "skein map waits by default. For a detached job, use skein output JOB -f."],
+  [
+    "-n -N -L -l -m -X --xargs --max-args --max-replace-args --max-lines",
+    "Each task gets one input. To pass several values, put them in a row of --rows FILE.",
+  ],
+  [
+    "--pipe --spreadstdin --pipepart --pipe-part --block --block-size --recstart --recend --round-robin",
+    "Split the data into files, and use --input 'parts/*' --send.",
+  ],
+  ["-I -i --replace --plus --rpl", "The placeholders are fixed: {}, {.}, {/}, {//}, {/.} and {#}."],
+  ["--shuf", "Shuffle the inputs first: shuf FILE | skein map --input -"],
+  ["-r --no-run-if-empty", "Omit it. Blank lines are skipped."],
+  ["--will-cite --no-notice --gnu", "Omit it."],
+];
+
+/** Returns undefined if GNU parallel has no such option. A short one may have its value attached, as in -n1. */
+export function parallelHint(word: string): string | undefined {
+  const flag = /^-\w/.test(word) ? word.slice(0, 2) : word;
+  return hints.find(([flags]) => flags.split(" ").includes(flag))?.[1];
+}

@@ -1,0 +1,94 @@
+// Submits a map with the options -j and --resume. A command's job is always submitted so that it can be resumed.
+
+import { hash, randomUUID } from "node:crypto";
+import { Option, type Command } from "commander";
+import { resumeLabel } from "../../protocol/compute/resume.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { wholeNumber } from "../invocation/options.ts";
+import { usageError } from "../text/errors.ts";
+import type { JobOptions } from "./job-options.ts";
+import type { MapSubmit, MapWork, SubmitSettings } from "./map-work.ts";
+
+export interface SubmitFlags extends JobOptions {
+  readonly jobs?: number;
+  readonly resume?: boolean;
+}
+
+/** A resume must not take the submitter of an open job for dead, so several of these fit into its patience. */
+const heartbeatMs = limits.resumeSilenceMs / 5;
+
+export function submitFlags(map: Command): Command {
+  return map
+    .addOption(
+      new Option("-j, --jobs <n>", "run at most n of the job's tasks concurrently")
+        .argParser(wholeNumber(1, 1e6))
+        .conflicts(["concurrency", "holdKey"]),
+    )
+    .addOption(
+      new Option(
+        "--resume",
+        "attach to the same job, or skip the inputs that have already succeeded",
+      ).conflicts(["key", "unique"]),
+    );
+}
+
+export async function mapSubmit(cli: Cli, work: MapWork, flags: SubmitFlags): Promise<MapSubmit> {
+  const label = labelOf(work, flags);
+  const submit: MapSubmit = flags.resume
+    ? await (await import("./resume-map.ts")).resumingSubmit(cli, work)
+    : (settings) => work.skein.map(work.task, work.sending.items, settings);
+  return async (given) => {
+    const settings = { ...given, ...limitOf(work, given, flags) };
+    if (label === undefined) return submit(settings);
+    let timer: NodeJS.Timeout | undefined;
+    const sent = new AbortController();
+    try {
+      return await submit({
+        ...settings,
+        labels: { ...settings.labels, [resumeLabel]: label },
+        onJob: (job) => {
+          // The requests that send the inputs report any lasting error.
+          const beat = () => void job.view({ signal: sent.signal }).catch(() => {});
+          timer = setInterval(beat, heartbeatMs);
+          settings.onJob?.(job);
+        },
+      });
+    } finally {
+      clearInterval(timer);
+      sent.abort();
+    }
+  };
+}
+
+/** Returns undefined for a job that cannot be resumed. */
+function labelOf({ skein, task }: MapWork, flags: SubmitFlags): string | undefined {
+  const without = (why: string, hint: string) => {
+    if (flags.resume) throw usageError(`--resume ${why}.`, hint);
+    return undefined;
+  };
+  if (!task.command)
+    return without("is only for commands", "Use --cache to reuse a TypeScript task's results.");
+  // A child and a job with a key must match their earlier submits, which may come from another directory or release.
+  if (skein.client.hasPass)
+    return without("cannot be used inside a task", "Omit it. A retried task resumes its children.");
+  if (flags.key !== undefined) return undefined;
+  if (Object.keys(flags.label ?? {}).length >= limits.labelsMax)
+    return without("needs one of the job's labels", "Remove a label.");
+  return digest([process.cwd(), task.command.argv[0]]);
+}
+
+/** -j is a concurrency key that no other job has. A job has only one key, so with --rate it shares that one. */
+function limitOf({ skein, task }: MapWork, { concurrency }: SubmitSettings, flags: SubmitFlags) {
+  const { jobs: limit, key } = flags;
+  const { SKEIN_JOB, SKEIN_TASK } = process.env;
+  if (limit === undefined) return {};
+  // A submit that is repeated, with --key or by a task's next attempt, must be the same again.
+  const submit = key ?? (skein.client.hasPass ? `${SKEIN_JOB}/${SKEIN_TASK}` : randomUUID());
+  const own = digest([submit, task.name, task.command?.argv]);
+  return { concurrency: { key: `map-${own}`, ...concurrency, limit } };
+}
+
+function digest(parts: readonly unknown[]): string {
+  return hash("sha256", JSON.stringify(parts)).slice(0, 32);
+}

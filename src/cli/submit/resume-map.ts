@@ -1,0 +1,145 @@
+// `skein map --resume` (K17). The leader finds the earlier jobs and reuses their results. While one of them is unfinished,
+// it returns that job instead, and this file decides whether to attach to it, wait for it or cancel it.
+
+import { createHash } from "node:crypto";
+import type { Client, JobView, SubmittedView } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
+import { resumeLabel } from "../../protocol/compute/resume.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
+import { limits } from "../../protocol/limits.ts";
+import { count, plural, shortId } from "../../protocol/text.ts";
+import { fileMaker } from "../../sdk/results/outcomes.ts";
+import { Skein } from "../../sdk/skein.ts";
+import { PartBuilder } from "../../sdk/submit/inputs.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { usageError } from "../text/errors.ts";
+import type { MapSubmit, MapWork, SubmitSettings } from "./map-work.ts";
+
+const lookMs = 500;
+
+/** Reads all inputs first, because the submit may have to be repeated. */
+export async function resumingSubmit(cli: Cli, given: MapWork): Promise<MapSubmit> {
+  const items: unknown[] = [];
+  for await (const item of given.inputs.items) {
+    if (items.push(item) <= limits.resumeTasksMax) continue;
+    const message = `--resume accepts at most ${count(limits.resumeTasksMax)} inputs.`;
+    throw usageError(message, "Resume them in several parts.");
+  }
+  const work = { ...given, inputs: { ...given.inputs, items, size: items.length } };
+  const { skein } = work;
+  return async (settings) => {
+    const { signal, onJob } = settings;
+    for (let compared = ""; ;) {
+      const { handle, job } = await submitOnce(work, settings, compared);
+      if (!job.skipped) {
+        cli.say(skippedText(job));
+        return handle;
+      }
+      if (job.inputsHash === undefined) {
+        await awaitInputs(cli, skein.client, job, settings);
+        continue;
+      }
+      const mayFit = job.reason === null && job.tasks === items.length;
+      if (mayFit && job.inputsHash === (await inputsHash(work, signal))) {
+        if (job.ended === null) cli.say(attachedText(job));
+        cli.say(skippedText(job));
+        const same = skein.job(job.id);
+        onJob?.(same);
+        return same;
+      }
+      if (job.ended === null) await awaitEnd(cli, skein, job, signal);
+      compared = job.id;
+    }
+  };
+}
+
+/** The SDK has no option for this. `job` is the view from just before the first task could start. */
+async function submitOnce(work: MapWork, settings: SubmitSettings, resumes: string) {
+  const { client } = work.skein;
+  let job: SubmittedView | undefined;
+  const resuming: Client = {
+    ...client,
+    submit: async (body, options) => {
+      if (!("head" in body)) throw new TypeError("a map sends its inputs as lines");
+      const head = { ...body.head, spec: { ...body.head.spec, resumes } };
+      return (job = await client.submit({ ...body, head }, options));
+    },
+    close: async (...args) => (job = await client.close(...args)),
+  };
+  const { items } = await work.send(work.inputs);
+  const handle = await new Skein(resuming, async () => {}).map(work.task, items, {
+    ...settings,
+    onJob: ({ id }) => {
+      if (!job?.skipped) settings.onJob?.(work.skein.job(id));
+    },
+  });
+  if (!job) throw new TypeError("the map was not submitted");
+  return { handle: work.skein.job(handle.id), job };
+}
+
+/** Waits until the job is closed. If its submitter is gone, it cancels the job once nothing is left to run. */
+async function awaitInputs(
+  cli: Cli,
+  client: Client,
+  { id }: JobView,
+  { labels, signal }: SubmitSettings,
+): Promise<void> {
+  // A request that names the job would count as a sign of life from its submitter.
+  const filter = `${isTerm(labelPrefix + resumeLabel, labels?.[resumeLabel] ?? "")} state:open`;
+  for (let looks = 0; ; looks++) {
+    await delay(lookMs, signal);
+    const { items } = await client.jobs({ filter }, { signal });
+    const job = items.find((one) => one.id === id);
+    if (!job) return;
+    const isAbandoned = (job.silentMs ?? 0) >= limits.resumeSilenceMs;
+    if (isAbandoned && job.counts.ready + job.counts.assigned === 0) {
+      const reason = "its client stopped before it had sent all inputs";
+      await client.cancelJob(id, { reason }, { signal });
+      return cli.say(`Job ${shortId(id)} was cancelled, because ${reason}.`);
+    }
+    if (looks === 0) sayWaiting(cli, job, "has not received all its inputs");
+  }
+}
+
+async function inputsHash({ skein, task, inputs, send }: MapWork, signal: AbortSignal) {
+  const builder = new PartBuilder(task, fileMaker(skein.client));
+  const hash = createHash("sha256");
+  for await (const item of (await send(inputs)).items) {
+    signal.throwIfAborted();
+    await builder.add(item);
+    while (builder.full) hash.update(builder.take().body);
+  }
+  return hash.update(builder.take().body).digest("hex");
+}
+
+async function awaitEnd(cli: Cli, skein: Skein, job: JobView, signal: AbortSignal): Promise<void> {
+  sayWaiting(cli, job, job.reason === null ? "has other inputs" : "is being stopped");
+  try {
+    await skein.job(job.id).wait({ signal });
+  } catch (error) {
+    // A job that was deleted meanwhile has ended too.
+    if (!(error instanceof SkeinError && error.code === "not_found")) throw error;
+  }
+}
+
+function sayWaiting(cli: Cli, { id }: JobView, why: string): void {
+  const job = shortId(id);
+  cli.sayNext(
+    `Waiting for job ${job}, which runs the same command but ${why}.`,
+    ["state", `skein job get ${job}`],
+    ["cancel", `skein job cancel ${job}`],
+  );
+}
+
+function attachedText({ id }: JobView): string {
+  return `Attached to job ${shortId(id)}, which has the same inputs and is still running. It keeps its own options.`;
+}
+
+function skippedText({ counts: { succeeded }, tasks }: JobView): string {
+  const why =
+    succeeded > 0
+      ? "that had already succeeded"
+      : "because none has succeeded with the same directory, command, environment and files";
+  return `Skipped ${count(succeeded)} of ${plural(tasks, "input")} ${why}.`;
+}

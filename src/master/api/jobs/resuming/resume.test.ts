@@ -1,0 +1,180 @@
+// What the leader does with the submit of a resumed map. The tests play the CLI and the worker.
+
+import { hash } from "node:crypto";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { resumeLabel } from "../../../../protocol/compute/resume.ts";
+import { fileTag } from "../../../../protocol/data/values.ts";
+import { limits } from "../../../../protocol/limits.ts";
+import { commandsLabel, endReasons } from "../../../../protocol/model.ts";
+import { ApiWorld } from "../../api-world.fixture.ts";
+
+let world: ApiWorld;
+let worker: number;
+beforeEach(async () => {
+  world = await ApiWorld.open();
+  const labels = { [commandsLabel.name]: commandsLabel.value };
+  worker = await world.register("w1", { cpu: 64_000 }, undefined, labels);
+});
+afterEach(() => world[Symbol.asyncDispose]());
+
+const code = { kind: "command", argv: ["echo", "{}"] };
+const map = { task: "echo", code, labels: { [resumeLabel]: "here" } };
+const failure = { code: endReasons.exit.code, text: '{"name":"CommandFailed","message":"1"}' };
+
+/** Ends the job's tasks, and returns the inputs that ran. Each result names its job. */
+async function work(job: string, failing: (input: unknown, task: number) => boolean = () => false) {
+  const ran: unknown[] = [];
+  await world.work(worker, job, (task, line) => {
+    const input: unknown = JSON.parse(line);
+    ran.push(input);
+    return failing(input, task) ? failure : { text: JSON.stringify([input, job]) };
+  });
+  return ran;
+}
+
+async function run(inputs: readonly unknown[], failing: readonly unknown[] = [], spec = {}) {
+  const job = await world.submit(inputs, {}, { ...map, ...spec });
+  await work(job, (input) => failing.includes(input));
+  return job;
+}
+
+function resume(inputs: readonly unknown[], spec = {}, more = {}): Promise<string> {
+  return world.submit(inputs, more, { ...map, resumes: "", ...spec });
+}
+
+async function resultsOf(job: string): Promise<unknown[]> {
+  const { text } = await world.get(`/v1/jobs/${job}/results`);
+  return text
+    .trimEnd()
+    .split("\n")
+    .map((line): unknown => JSON.parse(line));
+}
+
+test("reordered, added and removed inputs get the results of equal ones, and only the rest run", async () => {
+  const first = await run(["a", "b", "c", "d"], ["b"]);
+  const second = await resume(["e", "c", "b", "a"]);
+  expect(await work(second)).toEqual(["e", "b"]);
+  expect(await resultsOf(second)).toEqual([
+    ["e", second],
+    ["c", first],
+    ["b", second],
+    ["a", first],
+  ]);
+  const { json } = await world.get(`/v1/jobs/${second}`);
+  expect(json).toMatchObject({ state: "succeeded", resumes: first, attempts: 2 });
+  expect(json["labels"]).toEqual({});
+});
+
+test("each success counts for one of several equal inputs, through a chain of resumes", async () => {
+  const first = await world.submit(["a", "a", "a"], {}, map);
+  await work(first, (_, task) => task !== 1);
+  const second = await resume(["a", "a", "a"]);
+  expect(await work(second, (_, task) => task === 2)).toHaveLength(2);
+  const third = await resume(["a", "a", "a"]);
+  expect(await work(third)).toHaveLength(1);
+  expect(await resultsOf(third)).toEqual([first, second, third].map((job) => ["a", job]));
+});
+
+test("a skipped input names the task that ran it, even after the job in between is deleted", async () => {
+  const first = await run(["a", "b"], ["a"]);
+  const second = await resume(["b", "a"]);
+  await work(second, () => true);
+  const third = await resume(["a", "c", "b"]);
+  await world.call("DELETE", `/v1/jobs/${second}`);
+  const { json } = await world.get(`/v1/jobs/${third}/tasks/2`);
+  expect(json["reusedFrom"]).toEqual({ job: first, task: 1 });
+  const { json: page } = await world.get(`/v1/jobs/${third}/tasks?from=2`);
+  expect(page["items"]).toMatchObject([{ task: 2, worker: "w1" }]);
+});
+
+test("rows match by the cells that the command uses", async () => {
+  const spec = { code: { ...code, argv: ["echo", "{a}"], fill: "fields" } };
+  const first = await run([{ a: 1, note: "x" }], [], spec);
+  const second = await resume([{ a: 2 }, { note: "y", a: 1 }], { ...spec, resumes: first });
+  expect(await work(second)).toEqual([{ a: 2 }]);
+});
+
+test.each([
+  ["directory", { labels: { [resumeLabel]: "elsewhere" } }],
+  ["argument", { code: { ...code, argv: ["echo", "-n", "{}"] } }],
+  ["variable", { code: { ...code, env: { PASSWORD: "other" } } }],
+])("a job with another %s is not resumed", async (_, spec) => {
+  await run(["a", "b"], ["b"]);
+  expect(await work(await resume(["a", "b"], spec))).toEqual(["a", "b"]);
+});
+
+test("a manual retry adds its successes, and a deleted job has none", async () => {
+  const first = await run(["a", "b", "c"], ["b", "c"]);
+  const retry = String((await world.post(`/v1/jobs/${first}/retry`, {})).json["id"]);
+  await work(retry, (input) => input === "c");
+  const second = await resume(["a", "b", "c"]);
+  expect(await work(second, () => true)).toEqual(["c"]);
+  for (const job of [first, second]) await world.call("DELETE", `/v1/jobs/${job}`);
+  expect(await work(await resume(["a", "b", "c"]))).toEqual(["a", "b", "c"]);
+});
+
+test("a run without --resume discards the earlier successes of its inputs, and all if it was cut off", async () => {
+  await run(["a", "b", "c"]);
+  await run(["a", "b"], ["b"]);
+  expect(await work(await resume(["a", "b", "c"]))).toEqual(["b"]);
+  const cut = await world.submit(["a"], { open: true }, map);
+  await work(cut);
+  await world.post(`/v1/jobs/${cut}/cancel`, {});
+  expect(await work(await resume(["a", "b", "c"]))).toEqual(["b", "c"]);
+});
+
+test("a resumed job in parts starts when it is closed, and loses nothing if it is cut off", async () => {
+  await run(["a", "b"], ["b"]);
+  const cut = await resume(["a", "b"], {}, { open: true });
+  await world.post(`/v1/jobs/${cut}/cancel`, {});
+  await world.post(`/v1/jobs/${cut}/close`, { parts: 1 });
+  const job = await resume(["b"], {}, { open: true });
+  await world.call("PUT", `/v1/jobs/${job}/parts/1`, {
+    body: '"a"\n',
+    type: "application/x-ndjson",
+  });
+  expect(world.assigned(worker, job)).toEqual([]);
+  const { json } = await world.post(`/v1/jobs/${job}/close`, { parts: 2 });
+  expect(json["counts"]).toMatchObject({ succeeded: 1 });
+  expect(await work(job)).toEqual(["b"]);
+});
+
+test("simultaneous resumes create one job, whose inputs the others can compare", async () => {
+  await run(["a", "b"], ["b"]);
+  const body = { spec: { ...map, resumes: "" }, inputs: ["a", "b"] };
+  const answers = await Promise.all([1, 2, 3].map(() => world.post("/v1/jobs", body)));
+  const jobs = new Set(answers.map(({ json }) => String(json["id"])));
+  expect(jobs.size).toBe(1);
+  const [job = ""] = jobs;
+  await work(job);
+  const late = await world.post("/v1/jobs", body);
+  const inputsHash = hash("sha256", '"a"\n"b"\n');
+  expect(late.json).toMatchObject({ id: job, skipped: true, inputsHash });
+  const next = await resume(["b"], { resumes: job });
+  expect((await world.get(`/v1/jobs/${next}`)).json).toMatchObject({ state: "succeeded" });
+});
+
+test("a resent submit gets its own job", async () => {
+  await run(["a", "b"], ["b"]);
+  const body = { spec: { ...map, resumes: "" }, inputs: ["a", "b"] };
+  const send = () => world.post("/v1/jobs", body, { headers: { "idempotency-key": "k" } });
+  const [{ json: first }, { json: again }] = [await send(), await send()];
+  expect([again["id"], again["skipped"]]).toEqual([first["id"], undefined]);
+});
+
+test("an input whose output file is gone runs again", async () => {
+  const first = await world.submit(["a", "b"], {}, map);
+  const file = fileTag({ hash: "a".repeat(64), size: 1, encoding: "bytes", name: "f" });
+  await world.work(worker, first, (task) => ({ text: JSON.stringify(task === 0 ? file : 1) }));
+  expect(await work(await resume(["a", "b"], { resumes: first }))).toEqual(["a"]);
+});
+
+test("a list shows how long an open job's client has been silent, and does not reset that", async () => {
+  await world.submit(["a"], { open: true }, map);
+  const path = `/v1/jobs?filter=label.${resumeLabel}%3Dhere`;
+  await world.pass(limits.resumeSilenceMs / 10);
+  await world.get(path);
+  expect((await world.get(path)).json["items"]).toMatchObject([
+    { silentMs: limits.resumeSilenceMs / 10 },
+  ]);
+});

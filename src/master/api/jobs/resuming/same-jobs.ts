@@ -1,0 +1,49 @@
+// Finds the jobs that a resumed map continues: those with its owner, directory, command, files and environment (K17).
+
+import { resumeLabel } from "../../../../protocol/compute/resume.ts";
+import { isSentLayout } from "../../../../protocol/data/layout.ts";
+import { fieldIs } from "../../../../protocol/filter.ts";
+import { labelPrefix } from "../../../../protocol/filter-fields.ts";
+import { environmentHash, type JobSpec, type JobState } from "../../../../protocol/model.ts";
+import type { JobJson } from "../../../storage/archive/job-json.ts";
+import type { ApiContext } from "../../http/handler.ts";
+import { matchingJobs } from "../list.ts";
+import { checkNotDeleted, isNotFound, storedJob } from "../lookup.ts";
+
+/** Yields the newest first. A manual retry is among them, because it has the spec of its job. */
+export async function* sameJobs(
+  context: ApiContext,
+  spec: JobSpec,
+  states: readonly JobState[],
+  upTo?: number,
+): AsyncGenerator<JobJson> {
+  const terms = [
+    fieldIs("by", spec.by),
+    fieldIs(labelPrefix + resumeLabel, spec.labels[resumeLabel] ?? ""),
+  ];
+  const wanted = commandOf(spec);
+  for (const { number } of await matchingJobs(context, terms, states, { upTo })) {
+    const job = await unlessDeleted(context, number);
+    if (job && commandOf(job.spec) === wanted) yield job;
+  }
+}
+
+/** Leaves out what only decides where and when the command runs, so a resume may have more memory or time. */
+function commandOf(spec: JobSpec): string | undefined {
+  if (spec.code.kind !== "command") return undefined;
+  const { argv, fill, cwd, stdin, pieces, env, files = [] } = spec.code;
+  const variables = Object.entries(env).sort(([a], [b]) => (a < b ? -1 : 1));
+  const contents = files.filter((file) => !isSentLayout(file)).map((one) => [one.name, one.hash]);
+  const environment = environmentHash(spec);
+  return JSON.stringify([argv, fill, cwd, stdin, pieces, variables, contents, environment]);
+}
+
+async function unlessDeleted(context: ApiContext, number: number): Promise<JobJson | undefined> {
+  try {
+    await checkNotDeleted(context, number);
+    return await storedJob(context, number);
+  } catch (error) {
+    if (isNotFound(error)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,138 @@
+// `skein map` with --here, -j and --resume, against a real cluster.
+
+import { existsSync } from "node:fs";
+import { chmod, readFile, rm, writeFile } from "node:fs/promises";
+import { startTestCluster, type TestCluster } from "skein/testing";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { fakeIo, run, wordsOf, type FakeOptions } from "../../src/cli/fakes.fixture.ts";
+import { runCli } from "../../src/cli/program.ts";
+import { folderWith } from "../../src/files/folder.fixture.ts";
+
+let cluster: TestCluster;
+const root = process.cwd();
+
+beforeAll(async () => {
+  cluster = await startTestCluster({ cpus: 4 });
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+/** It logs each run, waits while `wait-INPUT` exists, and fails if `fail-INPUT` does. */
+const script = `echo $1 >> ran
+while [ -e wait-$1 ]; do sleep 0.05; done
+[ -e fail-$1 ] && exit 1
+echo note $1 >&2; echo out $1`;
+
+beforeEach(async () => {
+  const at = await folderWith({ "job.sh": script, ran: "" });
+  process.chdir(at());
+  return () => process.chdir(root);
+});
+
+function envOf(more: FakeOptions["env"] = {}) {
+  const PATH = process.env["PATH"] ?? "";
+  return { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token, PATH, ...more };
+}
+
+const skein = (line: string, env?: FakeOptions["env"]) => run(line, { env: envOf(env) });
+const map = (flags: string, env?: FakeOptions["env"]) =>
+  skein(`map --here ${flags} -- sh job.sh`, env);
+const outOf = (...inputs: number[]) => inputs.map((input) => `out ${input}\n`).join("");
+const ran = async () => (await readFile("ran", "utf8")).split("\n").filter(Boolean).sort().join();
+const newestJobs = async (limit: number) => (await cluster.skein.client.jobs({ limit })).items;
+
+/** Starts a map whose messages can be read while it runs. */
+function start(flags: string) {
+  const io = fakeIo({ env: envOf() });
+  return { io, code: runCli(wordsOf(`map --here ${flags} -- sh job.sh`), io) };
+}
+
+test("--here passes the directory, PATH and the active environment, and no other variable", async () => {
+  const at = await folderWith({ "bin/tool": '#!/bin/sh\necho "$PWD $VIRTUAL_ENV $CONDA_PREFIX"' });
+  await chmod(at("bin/tool"), 0o755);
+  process.chdir(at());
+  for (const PATH of ["bin", "~/bin"]) {
+    const env = { PATH, HOME: at(), VIRTUAL_ENV: "/venv", CONDA_PREFIX: "/conda", API_KEY: "k" };
+    const { stdout } = await skein("run --here --env CONDA_PREFIX=/own -- tool", env);
+    expect(stdout).toBe(`${process.cwd()} /venv /own\n`);
+  }
+  const [job] = await newestJobs(1);
+  const { env } = await cluster.skein.client.job(job?.id ?? "");
+  expect(env).toEqual(["PATH", "VIRTUAL_ENV", "CONDA_PREFIX"]);
+});
+
+test("-j limits the tasks of its own job only", async () => {
+  for (const input of [1, 2, 3]) await writeFile(`wait-${input}`, "");
+  const first = (await map("-d -j 2 --input 1..3")).stdout.trim();
+  await expect.poll(ran, { timeout: 20_000 }).toBe("1,2");
+  expect((await map("-j2 --input 4..5")).stdout).toBe(outOf(4, 5));
+  expect(await ran()).toBe("1,2,4,5");
+  await skein(`job cancel ${first}`);
+});
+
+test("a chain of resumes runs each input until it succeeds, and prints everything in the order of the inputs", async () => {
+  await Promise.all([writeFile("fail-2", ""), writeFile("fail-3", "")]);
+  expect((await map("--input 1..3")).code).toBe(1);
+  await rm("fail-2");
+  expect((await map("--resume --input 1..3")).stderr).toContain("Skipped 1 of 3 inputs");
+  await rm("fail-3");
+  const { code, stdout, stderr } = await map("--resume --input 4..1");
+  expect([code, stdout]).toEqual([0, outOf(4, 3, 2, 1)]);
+  expect(stderr).toContain("Skipped 2 of 4 inputs");
+  expect(stderr.match(/note \d/g)?.join()).toBe("note 4,note 3,note 2,note 1");
+  const [job] = await newestJobs(1);
+  expect((await skein(`output ${job?.id} --tag`)).stdout).toBe(
+    [4, 3, 2, 1].map((input) => `${input}\tout ${input}\n`).join(""),
+  );
+  for (const inputs of ["4..1", "1..2"])
+    expect((await map(`--resume --input ${inputs}`)).stderr).toMatch(/Skipped (\d) of \1 inputs/);
+  expect(await ran()).toBe("1,2,2,3,3,3,4");
+});
+
+test("resumes attach to the running job with their inputs, and wait for one with others", async () => {
+  await writeFile("wait-2", "");
+  const twins = [start("--resume --input 1..2"), start("--resume --input 1..2")];
+  const said = () => twins.map(({ io }) => io.text.stderr).join("");
+  await expect.poll(said, { timeout: 20_000 }).toContain("Attached to job");
+  const other = start("--resume --input 3..1");
+  await expect.poll(() => other.io.text.stderr, { timeout: 20_000 }).toContain("has other inputs");
+  await rm("wait-2");
+  const all = [...twins, other];
+  expect(await Promise.all(all.map(({ code }) => code))).toEqual([0, 0, 0]);
+  expect(all.map(({ io }) => io.text.stdout)).toEqual([outOf(1, 2), outOf(1, 2), outOf(3, 2, 1)]);
+  expect(await ran()).toBe("1,2,3");
+});
+
+test("--out restores the files of skipped inputs, and a changed file runs again", async () => {
+  for (const name of ["a", "b", "c"]) await writeFile(`${name}.txt`, name);
+  const line = "map --resume --input '*.txt' --out out -- cp {} {out}/{/}";
+  expect((await skein(line)).stderr).toContain("Skipped 0 of 3 inputs");
+  await rm("out", { recursive: true });
+  await Promise.all([writeFile("a.txt", "a"), writeFile("b.txt", "new"), rm("c.txt")]);
+  expect((await skein(line)).stderr).toContain("Skipped 1 of 2 inputs");
+  const saved = await Promise.all(["a", "b"].map((name) => readFile(`out/${name}.txt`, "utf8")));
+  expect([saved, existsSync("out/c.txt")]).toEqual([["a", "new"], false]);
+});
+
+test("another user's job with the same command is not resumed", async () => {
+  await map("--input 1..2");
+  const { stdout } = await skein("token create ana --role submitter");
+  const [token = ""] = /skn_\S+/.exec(stdout) ?? [];
+  const { stderr } = await map("--resume --input 1..2", { SKEIN_TOKEN: token });
+  expect(stderr).toContain("Skipped 0 of 2 inputs");
+});
+
+test.each([
+  ["--here --cache -- true", "'--here' cannot be used with option '--cache'"],
+  ["--resume --key k -- true", "'--resume' cannot be used with option '--key"],
+  ["-j 2 --concurrency db=1 -- true", "cannot be used with option '--concurrency"],
+  ["--retries 3 -- true", "Use --attempts N."],
+  ["-n1 -- true", "Each task gets one input."],
+])("map %s is refused with a reason", async (flags, text) => {
+  const { code, stderr } = await skein(`map --input 1..2 ${flags}`);
+  expect([code, stderr.replaceAll(/\s+/g, " ")]).toEqual([2, expect.stringContaining(text)]);
+});
+
+test("GNU parallel's ::: is refused with its equivalent", async () => {
+  for (const line of ["map echo ::: a b", "map -- echo ::: a b"])
+    expect((await skein(line)).stderr).toContain("--grid");
+});
