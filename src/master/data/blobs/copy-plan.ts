@@ -2,6 +2,7 @@
 
 export interface FailureDomain {
   readonly host: string;
+  /** All machines without a zone together form one. */
   readonly zone?: string | undefined;
 }
 
@@ -19,9 +20,7 @@ export const storePlaces: readonly FailureDomain[] = ["the store", "the store's 
 export function spreadOf(places: readonly FailureDomain[]): number {
   if (places.length < 2) return places.length;
   if (places.every(({ host }) => host === places[0]?.host)) return spread.oneMachine;
-  const first = places.find(({ zone }) => zone !== undefined)?.zone;
-  const hasTwoZones = places.some(({ zone }) => zone !== undefined && zone !== first);
-  return hasTwoZones ? spread.zones : spread.machines;
+  return places.every(({ zone }) => zone === places[0]?.zone) ? spread.machines : spread.zones;
 }
 
 /** The number of copies that a blob needs: 1 for scratch data, and 0 if nothing needs it. */

@@ -9,9 +9,6 @@ import { Holders } from "./holders.ts";
 import type { Holder } from "./holder.ts";
 import { Membership } from "./membership.ts";
 
-/** A standby counts only beside the leader's own copy, so it does not matter which other machine it is on. */
-const farStandby: FailureDomain = { host: "another master's machine" };
-
 export class LocationIndex {
   readonly ports: BlobPorts;
   readonly term: number;
@@ -142,13 +139,18 @@ export class LocationIndex {
   #withMaster(hash: string, copies: FailureDomain[]): FailureDomain[] {
     const { master } = this.ports;
     if (master.size(hash) === undefined) return copies;
-    return [...copies, { host: master.host }, ...(master.isOnFarStandby(hash) ? [farStandby] : [])];
+    return [...copies, ...this.#masters(master.isOnFarStandby(hash))];
   }
 
   /** The places that the masters offer. */
   masterPlaces(): FailureDomain[] {
-    const { master } = this.ports;
-    return [{ host: master.host }, ...(master.farStandbys().length > 0 ? [farStandby] : [])];
+    return this.#masters(this.ports.master.farStandbys().length > 0);
+  }
+
+  /** A standby counts only beside the leader's own copy. Its zone is unknown, so it adds only a machine. */
+  #masters(withFarStandby: boolean): FailureDomain[] {
+    const leader = { host: this.ports.master.host, zone: this.membership.leaderZone };
+    return withFarStandby ? [leader, { ...leader, host: "another master's machine" }] : [leader];
   }
 
   /** Whether the blob is in all places that the masters offer. */

@@ -29,6 +29,29 @@ test("the second copy goes to another zone", () => {
   expect(other.ordered()).toHaveLength(5);
 });
 
+test("machines without a zone together form one zone", () => {
+  const west = world.join("west1", { zone: "west" });
+  const [near, office] = [world.join("west2", { zone: "west" }), world.join("office")];
+  west.made(hash);
+  expect([near.ordered(), office.ordered()]).toEqual([[], [hash]]);
+  const neighbor = world.join("neighbor");
+  office.made(hashOf(1));
+  expect(neighbor.ordered()).toEqual([]);
+  expect([...west.ordered(), ...near.ordered()]).toEqual([hashOf(1)]);
+});
+
+test("a master is in the zone of the workers on its machine, and otherwise has none", () => {
+  const [a, b] = [world.join("a", { zone: "x" }), world.join("b", { zone: "x" })];
+  a.made(hash);
+  world.pass(10);
+  expect([b.ordered(), [...world.master.has]]).toEqual([[], [hash]]);
+  const beside = world.join("c", { host: world.master.host, zone: "x" });
+  a.made(hashOf(1));
+  world.pass(10);
+  expect([...b.ordered(), ...beside.ordered()]).toEqual([hashOf(1)]);
+  expect([...world.master.has]).toEqual([hash]);
+});
+
 test("scratch data is secured at once", () => {
   const [a, b] = [world.join("a"), world.join("b")];
   a.made(hash, true);
