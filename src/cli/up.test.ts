@@ -52,6 +52,15 @@ describe("a cluster on this machine", () => {
     expect(up.pids().filter(isAlive)).toEqual([]);
   });
 
+  test("passes a worker's options to each of its workers", async () => {
+    const flags = "--workers 2 --id desk --cpus 3 --label zone=east --pool lab --idle-exit 1h";
+    await using _up = await startUp("options", flags.split(" "));
+    const { items } = JSON.parse((await skein("options", ["worker", "list", "--json"])).stdout);
+    const offer = { id: expect.stringMatching(/^desk-\d$/), labels: { zone: "east" }, pool: "lab" };
+    expect(items).toMatchObject([offer, offer]);
+    expect((await skein("options", ["worker", "list"])).stdout).toMatch(/ 0\/3 [^]* 0\/3 /);
+  });
+
   test("dies with its owner, and with `up` itself, however that dies", async () => {
     await using owned = await startUp("b", ["--exit-with-stdin", "--remove-data"]);
     owned.child.stdin.end();

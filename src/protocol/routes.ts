@@ -478,7 +478,7 @@ export const routes = {
     method: "POST",
     path: "/v1/workers/:worker/drain",
     may: [...may.operate, "worker"],
-    only: "A worker may drain only itself, and cannot undo a drain.",
+    only: "A worker may drain only the workers that use its token, and cannot undo a drain.",
     summary: "Let a worker finish its tasks without assigning it new ones",
     params: workerPath,
     body: z

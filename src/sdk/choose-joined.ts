@@ -9,13 +9,19 @@ import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { isSameAddress, urlOfAddress } from "./address.ts";
-import { clusterName, isAt, isSameCluster, joinedFiles, personFiles } from "./joined.ts";
+import {
+  clusterName,
+  isAt,
+  isSameCluster,
+  joinedFiles,
+  personFiles,
+  workerFile,
+} from "./joined.ts";
 import { readIntact, readJoined, rememberMasters, urlsOf, type Joined } from "./joined.ts";
 import {
   checkTokenIsWhole,
   dialerFor,
   parseMasters,
-  workerFile,
   secretVariable,
   type Environment,
   type Located,
@@ -95,7 +101,7 @@ async function byDefault(
   if (token !== undefined) return all.find((joined) => isSameCluster(token, joined.token));
   const people = onlyDataDir ? [] : personFiles(env);
   if (people.length > 1) throw severalJoined(people);
-  const [file = workerFile(dataDir)] = people;
+  const [file = workerFile(dataDir, env)] = people;
   return existsSync(file) ? readJoined(file) : undefined;
 }
 

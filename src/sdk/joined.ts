@@ -1,16 +1,21 @@
 // Reads and writes the files in which `skein join` keeps a cluster's addresses and this machine's token.
 //
 // A person has one file for each cluster, `NAME.json` in ~/.config/skein. A worker has the file `joined` in its
-// data directory. Both are JSON with mode 0600. No error quotes their content.
+// data directory, or `joined@HOST` if another host has that file. All are JSON with mode 0600. No error quotes their content.
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { makeDir } from "../lib/files/make-dir.ts";
-import { renameOverSync, syncFolderSync, writeWholeSync } from "../lib/files/whole-file.ts";
+import {
+  makeWholeSync,
+  renameOverSync,
+  syncFolderSync,
+  writeWholeSync,
+} from "../lib/files/whole-file.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { isSameAddress } from "./address.ts";
-import { configDir, workerFile, type Environment } from "./locate.ts";
+import { configDir, firstWorkerFile, hostOf, hostWorkerFile, type Environment } from "./locate.ts";
 
 export interface Joined {
   /** Where this is stored. */
@@ -26,6 +31,8 @@ export interface Joined {
   readonly journalId?: string | undefined;
   /** The hash of the invitation, to recognize a line that is pasted again. */
   readonly invitation?: string | undefined;
+  /** The host on which a worker last started. Releases before 0.10.0 did not record it. */
+  readonly host?: string | undefined;
   /** The options of `skein join` for a worker. */
   readonly workerWords?: readonly string[] | undefined;
 }
@@ -42,9 +49,26 @@ export function personFiles(env: Environment): string[] {
   return names.filter((name) => name.endsWith(extension)).map((name) => join(dir, name));
 }
 
+/** The file that has this host's worker, or would get it. Hosts with one home directory share the data directory. */
+export function workerFile(dataDir: string, env: Environment): string {
+  const [first, own] = [firstWorkerFile(dataDir), hostWorkerFile(dataDir, env)];
+  if (existsSync(own)) return own;
+  const [joined] = readIntact([first]);
+  return joined?.host === undefined || isOfThisHost(joined, env) ? first : own;
+}
+
+/** A worker is named after its host by default, which also identifies the host of an earlier release's worker. */
+export function isOfThisHost({ host, name }: Joined, env: Environment): boolean {
+  return [host, name, name.replace(/-[\da-f]{6}$/, "")].includes(hostOf(env));
+}
+
 /** Lists the person's files, and then the worker's. */
-export function joinedFiles(dataDir: string, env: Environment): string[] {
-  return [...personFiles(env), ...[workerFile(dataDir)].filter((file) => existsSync(file))];
+export function joinedFiles(
+  dataDir: string,
+  env: Environment,
+  ofWorker = workerFile(dataDir, env),
+): string[] {
+  return [...personFiles(env), ...[ofWorker].filter((file) => existsSync(file))];
 }
 
 /** Returns the name that `--url` takes for a person's file. */
@@ -94,6 +118,12 @@ export function writeJoined({ file, ...fields }: Joined): void {
   writeWholeSync(draft, `${JSON.stringify(fields, null, 2)}\n`);
   renameOverSync(draft, file);
   syncFolderSync(dirname(file));
+}
+
+/** Like `writeJoined`, but returns false if the file exists. Of several hosts that race, one succeeds. */
+export function createJoined({ file, ...fields }: Joined): boolean {
+  makeDir(dirname(file), 0o700);
+  return makeWholeSync(file, `${JSON.stringify(fields, null, 2)}\n`);
 }
 
 /** Stores the masters' current addresses, unless this machine has left or joined again in the meantime. */

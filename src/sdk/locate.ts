@@ -1,7 +1,7 @@
 // Finds the cluster's addresses and token in the options, the environment, or the data directory.
 
-import { existsSync } from "node:fs";
-import { homedir } from "node:os";
+import { existsSync, readdirSync } from "node:fs";
+import { homedir, hostname } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { readSavedText } from "../lib/files/saved-text.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
@@ -32,9 +32,25 @@ export function configDir(env: Environment): string {
   return join(env["XDG_CONFIG_HOME"] || join(env["HOME"] || homedir(), ".config"), "skein");
 }
 
-/** The file of the cluster that a data directory's worker has joined. */
-export function workerFile(dataDir: string): string {
+/** The name by which hosts that share a data directory are told apart. */
+export function hostOf(env: Environment): string {
+  return (env["SKEIN_HOSTNAME"] || hostname()).replace(/[^\w.-]/g, "-");
+}
+
+/** The file of the first worker that joined in a data directory. Releases before 0.10.0 read only this one. */
+export function firstWorkerFile(dataDir: string): string {
   return join(dataDir, "joined");
+}
+
+/** The file of this host's worker, if the first one belongs to another host. */
+export function hostWorkerFile(dataDir: string, env: Environment): string {
+  return join(dataDir, `joined@${hostOf(env)}`);
+}
+
+/** The files of the workers of all hosts. */
+export function workerFiles(dataDir: string): string[] {
+  const names = existsSync(dataDir) ? readdirSync(dataDir) : [];
+  return names.filter((name) => /^joined(@|$)/.test(name)).map((name) => join(dataDir, name));
 }
 
 /** A data directory can have any name, so it is also known by its files. It changes all the time, too. */
@@ -42,11 +58,12 @@ export function holdsTokens(folder: string): boolean {
   if (basename(folder) === ".skein" || folder === resolve(configDir(process.env))) return true;
   const has = (name: string) => existsSync(join(folder, name));
   if (has("token")) return has("masters") || has("journal.db") || has("joined-master");
-  return existsSync(workerFile(folder)) && has("workers");
+  return has("workers") && workerFiles(folder).length > 0;
 }
 
 export function mayHaveJoined(dataDir: string, env: Environment): boolean {
-  return existsSync(configDir(env)) || existsSync(workerFile(dataDir));
+  const paths = [configDir(env), firstWorkerFile(dataDir), hostWorkerFile(dataDir, env)];
+  return paths.some((path) => existsSync(path));
 }
 
 /** The cluster's own token has no pin, and relies on the certificate in its data directory. */

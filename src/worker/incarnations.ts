@@ -30,7 +30,7 @@ export interface RunningWorker extends AsyncDisposable {
   /** Resolves when the worker has shut down completely. */
   readonly closed: Promise<WorkerExit>;
   /** Returns unstarted attempts and exits once the rest have finished. 0 means no deadline. */
-  drain(deadlineMs?: number): void;
+  drain(deadlineMs?: number, reason?: string): void;
   /** Exits now. Running attempts are killed and restart elsewhere. */
   stop(): void;
 }
@@ -72,9 +72,9 @@ export class Incarnations implements RunningWorker {
     return this.#life.agent;
   }
 
-  drain(deadlineMs?: number): void {
+  drain(deadlineMs?: number, reason?: string): void {
     this.#isLeaving = true;
-    this.#life.drain(deadlineMs);
+    this.#life.drain(deadlineMs, reason);
   }
 
   stop(): void {

@@ -13,10 +13,12 @@ import { join } from "node:path";
 import type { Clock } from "../lib/clock.ts";
 import {
   allowRemoval,
+  holderIn,
   takeFileLock,
   waitForFileLock,
   type FileLock,
 } from "../lib/files/file-lock.ts";
+import { fileSystemOf } from "../lib/files/file-systems.ts";
 import type { Log } from "../lib/log.ts";
 import { namePattern } from "../protocol/ids.ts";
 import type { RunningWorker } from "./incarnations.ts";
@@ -63,7 +65,11 @@ async function lookAfter(id: string, dir: string, options: LeftBehindOptions): P
   const isOld = retentionClock.wall() - (await stat(dir)).mtimeMs > unusedMs;
   const hasSpool = await isThere(spool);
   if (!hasSpool && !isOld) return;
-  const lock = takeFileLock(join(dir, "worker.lock"));
+  const lockFile = join(dir, "worker.lock");
+  // A network file system may keep its locks per host, and so hide that this worker is running elsewhere.
+  const isHeldElsewhere = (await isThere(lockFile)) && holderIn(lockFile).pid === undefined;
+  if (isHeldElsewhere && fileSystemOf(dir).kind === "shared") return;
+  const lock = takeFileLock(lockFile);
   if (!lock.taken) return; // that worker is running
   let reports = 0;
   try {

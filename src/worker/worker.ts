@@ -418,8 +418,8 @@ class WorkerProcess implements Life {
     this.#o.onConnected?.(url);
   }
 
-  drain(deadlineMs = 0): void {
-    this.agent.leave("drain requested", deadlineMs);
+  drain(deadlineMs = 0, reason = "drain requested"): void {
+    this.agent.leave(reason, deadlineMs);
   }
 
   stop(): void {

@@ -36,8 +36,8 @@ export class Desk {
   }
 
   /** Runs `skein join` until the worker is connected. */
-  async work(line: string) {
-    const io = fakeIo({ env: this.env, columns: 200 });
+  async work(line: string, env: Readonly<Record<string, string>> = {}) {
+    const io = fakeIo({ env: { ...this.env, ...env }, columns: 200 });
     const ended = runCli(wordsOf(line), io);
     const stop = async () => {
       io.interrupt();
@@ -46,7 +46,7 @@ export class Desk {
     onTestFinished(stop);
     await expect.poll(() => io.text.stderr).toMatch(/worker \S+ joined|error:/);
     expect(io.text.stderr).toContain(" joined ");
-    return { stop, said: io.text.stderr };
+    return { stop, ended, said: io.text.stderr };
   }
 
   files(): string[] {

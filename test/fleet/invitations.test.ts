@@ -146,6 +146,28 @@ describe("a joined worker", () => {
     expect(new Set(await cluster.holders()).size).toBe(3);
   });
 
+  test("has its own token on each host of a shared home, even if they join at the same moment", async () => {
+    const [cluster, desk] = [await listeningCluster(), new Desk()];
+    const line = await cluster.invite();
+    const ids = ["w1", "w2", "w3"];
+    const on = (id: string) => ({ SKEIN_HOSTNAME: `host-of-${id}` });
+    const all = await Promise.all(ids.map((id) => desk.work(`${line} --id ${id}`, on(id))));
+    await Promise.all(all.map(({ stop }) => stop()));
+    expect((await desk.skein("leave", on("w4"))).stderr).toContain("Other hosts have joined");
+    expect((await desk.skein("leave", on("w2"))).stderr).toContain("w2 has left");
+    for (const id of ["w1", "w3"])
+      expect((await desk.work("join", on(id))).said).toContain(`worker ${id} joined`);
+    expect((await cluster.holders()).toSorted()).toEqual(["w1", "w3"]);
+  });
+
+  test("continues under a new host name with a line whose invitation is used up", async () => {
+    const [cluster, desk] = [await listeningCluster(), new Desk()];
+    const line = await cluster.invite("--uses 1");
+    await (await desk.work(`${line} --id w1`, { SKEIN_HOSTNAME: "old" })).stop();
+    const { said } = await desk.work(line, { SKEIN_HOSTNAME: "new" });
+    expect(said).toMatch(/which last ran on old[^]*worker w1 joined/);
+  });
+
   test("must leave one cluster before its directory serves another", async () => {
     const [one, other, desk] = [await listeningCluster(), await listeningCluster(), new Desk()];
     await (await desk.work(await one.invite())).stop();

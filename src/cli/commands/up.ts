@@ -8,6 +8,7 @@ import { systemClock } from "../../lib/clock.ts";
 import { readJoinedMaster } from "../../lib/joined-master.ts";
 import { isPostgresUrl, readJournalUrl, shownUrl } from "../../lib/journal-file.ts";
 import { parseToken } from "../../protocol/access/token.ts";
+import { shellWord } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { gatewayPort } from "../../protocol/services/calls.ts";
 import { defaultDataDir, secretVariable, type Environment } from "../../sdk/locate.ts";
@@ -41,7 +42,9 @@ import {
   showOptions,
   wholeNumber,
 } from "../invocation/options.ts";
+import { lifetimeOptions, lifetimeWords, type LifetimeFlags } from "../daemon/lifetime-flags.ts";
 import { limitOptions, limitWords, type LimitFlags } from "../daemon/limit-flags.ts";
+import { offerOptions, offerWords, type OfferFlags } from "../daemon/offer-flags.ts";
 import { prepareOptions, prepareWords, type PrepareFlags } from "../daemon/prepare-flags.ts";
 import { proxyOption, proxyPortOf, type ProxyFlag } from "../daemon/proxy-flag.ts";
 import {
@@ -52,6 +55,7 @@ import {
 } from "../daemon/sandbox-flag.ts";
 import { storeOptions, storeWords, type StoreFlags } from "../daemon/store-flags.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
+import { takesOptions, takesWords, type TakesFlags } from "../daemon/takes-flags.ts";
 import { firstJob, joinedText, lossText } from "../daemon/up-texts.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/render.ts";
@@ -70,6 +74,9 @@ interface UpOptions
     StoreFlags,
     AppFlags,
     DeviceFlag,
+    OfferFlags,
+    TakesFlags,
+    LifetimeFlags,
     PrepareFlags {
   readonly logLevel: string;
   readonly appOutput?: AppConsoleOptions["mode"];
@@ -96,6 +103,7 @@ export function defineUp(up: Command, cli: Cli): void {
     "skein up",
     "skein up --app ./jobs.ts        load an app, and reload it on changes",
     "skein up --listen               let other machines join",
+    "skein up --cpus 4 --label zone=office       options for each worker",
     "skein up --masters 3            survive the loss of any two masters",
     "skein up --journal postgres://user@host/db    store the state in PostgreSQL",
     "skein up --workers 2 --data /tmp/try --port 0",
@@ -148,6 +156,7 @@ export function defineUp(up: Command, cli: Cli): void {
     );
   prepareOptions(limitOptions(sandboxOptions(spaceOptions(listenOptions(appOptions(up))))));
   storeOptions(deviceOption(up));
+  lifetimeOptions(takesOptions(offerOptions(up)));
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
     runUp(mastersInProject(options, cli.io.env), cli),
   );
@@ -196,6 +205,9 @@ function wordsForWorkers(options: UpOptions): string[] {
     ...limitWords(options),
     ...prepareWords(options),
     ...deviceWords(options),
+    ...offerWords(options),
+    ...takesWords(options),
+    ...lifetimeWords(options),
     ...appWords(options),
     ...listen,
   ];
@@ -238,7 +250,7 @@ class Up {
       ],
       masters: options.masters,
       workers: options.workers,
-      host,
+      host: options.id ?? host,
       // A cluster on any free port, as in a test, must not take the gateway's usual port either.
       gatewayPort: options.gatewayPort ?? (options.port === 0 ? 0 : undefined),
       logLevel: options.logLevel,
@@ -308,9 +320,10 @@ class Up {
       this.#note(`${symbols.ok} worker ${id}   ${offer(ready[i]?.amounts ?? {}, ready[i]?.app)}`);
       this.#watch(service, [
         "Its tasks will restart elsewhere. To restart it:",
-        [`skein worker --data ${this.#dataDir} --id ${id}`, ...wordsForWorkers(this.#options)].join(
-          " ",
-        ),
+        [
+          `skein worker --data ${this.#dataDir} --id ${id}`,
+          ...wordsForWorkers(this.#options).map(shellWord),
+        ].join(" "),
       ]);
     }
     if (shutOut) this.#cli.say(`${symbols.warn} ${shutOutText(shutOut, "up")}`);

@@ -2,50 +2,55 @@
 
 import { join } from "node:path";
 import type { Command } from "commander";
+import { systemClock } from "../../lib/clock.ts";
 import { openConservativeClock } from "../../lib/conservative-clock.ts";
 import { makePrivateDir } from "../../lib/files/private-files.ts";
 import type { Log } from "../../lib/log.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { canExport } from "../../lib/tracing.ts";
 import { version } from "../../lib/version.ts";
+import { httpTransportBy } from "../../link/http-transport.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
-import { amountOf, parseMemoryMiB } from "../../protocol/policy/units.ts";
-import type { RunningWorker } from "../../worker/incarnations.ts";
+import type { RunningWorker, WorkerExit } from "../../worker/incarnations.ts";
 import type { WorkerOptions } from "../../worker/options.ts";
 import { passEnvName } from "../../worker/slots/common/kept-environment.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { collected, pairs } from "../invocation/options.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { usageError } from "../text/errors.ts";
 import { appOf, appOptions, type AppFlags } from "./app-flags.ts";
 import { appOutput, appRelay } from "./app-output.ts";
 import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
 import type { LogFlags } from "./daemon.ts";
 import { deviceOption, devicesOf, type DeviceFlag } from "./device-flag.ts";
 import { graceMsOf, withGrace } from "./grace-flag.ts";
+import { lifetimeOf, lifetimeOptions, type LifetimeFlags } from "./lifetime-flags.ts";
 import { dataLimitsOf, limitOptions, type LimitFlags } from "./limit-flags.ts";
+import { amountsOf, offerOptions, type OfferFlags } from "./offer-flags.ts";
 import { prepareOf, prepareOptions, type PrepareFlags } from "./prepare-flags.ts";
 import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
 import { takesOf, takesOptions, type TakesFlags } from "./takes-flags.ts";
-import { watchTokenFile, type TokenFileWatch } from "./token-file.ts";
+import { watchTokenFile } from "./token-file.ts";
+import { WorkerLifetime } from "./worker-lifetime.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
 
 export interface WorkerFlags
-  extends LogFlags, SandboxFlags, LimitFlags, AppFlags, TakesFlags, PrepareFlags, DeviceFlag {
+  extends
+    LogFlags,
+    SandboxFlags,
+    LimitFlags,
+    AppFlags,
+    TakesFlags,
+    PrepareFlags,
+    DeviceFlag,
+    OfferFlags,
+    LifetimeFlags {
   readonly data?: string | undefined;
   readonly json?: boolean | undefined;
-  readonly id?: string;
-  readonly cpus?: string;
-  readonly memory?: string;
-  readonly label?: Readonly<Record<string, string>>;
-  readonly amount?: Readonly<Record<string, string>>;
   readonly pool: string;
   readonly port?: number | undefined;
   readonly listen?: string | true | undefined;
   readonly advertise?: string | undefined;
   readonly healthPort?: number | undefined;
-  readonly passEnv?: readonly string[];
   readonly exitWithStdin?: boolean;
   readonly relayOutput?: boolean;
 }
@@ -65,36 +70,17 @@ export interface WorkerCluster {
 
 /** Adds the options of `WorkerFlags`, except --data, --json and those of the port. */
 export function workerOptions(command: Command): Command {
-  return ownedOption(
-    logOptions(
-      limitOptions(
-        sandboxOptions(
-          appOptions(prepareOptions(takesOptions(deviceOption(command)))).option(
-            "--watch",
-            "reload the app when its files change",
-          ),
-        ),
-      )
-        .option("--id <name>", "worker id (default: the host name)")
-        .option("--cpus <n>", "CPUs to offer (default: all)")
-        .option("--memory <size>", "memory to offer, such as 8GiB (default: 80%)")
-        .option("--label <k=v...>", "labels that tasks can require or prefer", pairs)
-        .option("--amount <name=n...>", "custom resources, such as license=2", pairs)
-        .option(
-          "--pass-env <name>",
-          "pass this environment variable to commands; may be repeated",
-          collected,
-        )
-        .option(
-          "--grace <time>",
-          "how long tasks may keep running after SIGTERM or a reload (SKEIN_GRACE, default: 10s)",
-        )
-        .option("--pool <name>", "name for a group of similar workers", "default"),
-    ),
+  appOptions(prepareOptions(takesOptions(deviceOption(command))));
+  command.option("--watch", "reload the app when its files change");
+  offerOptions(limitOptions(sandboxOptions(command))).option(
+    "--grace <time>",
+    "how long tasks may keep running after SIGTERM or a reload (SKEIN_GRACE, default: 10s)",
   );
+  return ownedOption(logOptions(lifetimeOptions(command)));
 }
 
 const tokenReplaced = { code: exitCodes.failed, reason: "its token was replaced" };
+const neverConnected = { code: exitCodes.unreachable, reason: "it never reached a leader" };
 
 /** Resolves when the worker has exited, and sets the exit code. */
 export async function runWorker(
@@ -104,8 +90,10 @@ export async function runWorker(
 ): Promise<void> {
   const options = withGrace(given, cli.io.env);
   const id = options.id ?? idOfHost();
-  const isText = logsAsText(options, cli);
-  const { masters, token, onConnected, onMasters } = cluster;
+  const startedAt = systemClock.now();
+  const limits = { ...lifetimeOf(options, cli.io.env), graceMs: graceMsOf(options), startedAt };
+  const { token } = cluster;
+  let { masters } = cluster;
   const root = options.data ?? defaultDataDir(cli.io.env);
   // Imported lazily to keep `worker list` fast.
   const { startWorker } = await import("../../worker/worker.ts");
@@ -143,31 +131,66 @@ export async function runWorker(
     toolsPath: cli.io.env["PATH"],
     ownsProcess: true,
     onConnected: connect,
-    onMasters,
+    onMasters: (urls) => {
+      masters = [...new Set([...cluster.masters, ...urls])];
+      cluster.onMasters?.(urls);
+    },
     retentionClock,
     ...common,
   });
-  const { amounts, app } = worker.info;
+  // It stays ready while the masters are away. Otherwise a platform would evict all workers with their blobs.
+  void connected.then(() => (isReady = true));
+  announce(worker, connected, { options, cli, log, cluster });
+  using tokenWatch = watchTokenFile({ ...common, file: cluster.tokenFile }, () => worker.stop());
+  const requestDrain = drainRequester(id, () => ({ masters, token, dialer }));
+  using lifetime = new WorkerLifetime({ ...limits, clock: systemClock, log, worker, requestDrain });
+  await runUntilClosed(worker, options, cli, () => {
+    if (tokenWatch.hasStopped) return tokenReplaced;
+    return lifetime.hasExpired && !isReady ? neverConnected : undefined;
+  });
+}
+
+function announce(
+  worker: RunningWorker,
+  connected: Promise<string>,
+  {
+    options,
+    cli,
+    log,
+    cluster,
+  }: { options: WorkerFlags; cli: Cli; log: Log; cluster: WorkerCluster },
+): void {
+  const { id, amounts, app } = worker.info;
+  const { onConnected } = cluster;
+  const isText = logsAsText(options, cli);
   if (options.json) cli.jsonLine({ ready: true, id, pid: process.pid, amounts, app });
   else if (!isText) log.info("worker started; waiting for a leader", { id });
-  // It stays ready while the masters are away. Otherwise a platform would evict all workers with their blobs.
   void connected.then((url) => {
-    isReady = true;
     const offered = offer(amounts, app);
     if (!isText) log.info("worker ready", { id, amounts, ...(app && { app }) });
     else if (!onConnected && !options.json)
       cli.say(`${cli.err.symbols.ok} worker ${id}   ${offered}`);
     onConnected?.({ id, url, offer: offered });
   });
-  using tokenWatch = watchTokenFile({ ...common, file: cluster.tokenFile }, () => worker.stop());
-  await runUntilClosed(worker, options, cli, tokenWatch);
+}
+
+function drainRequester(
+  id: string,
+  current: () => { masters: readonly string[]; token: string; dialer: Dialer },
+) {
+  return async (deadlineMs: number, reason: string, signal: AbortSignal) => {
+    const { createClient } = await import("../../client/client.ts");
+    const { masters, token, dialer } = current();
+    const client = createClient({ masters, token, transport: httpTransportBy(dialer) });
+    return client.drainWorker(id, { deadlineMs, exit: true, reason }, { signal });
+  };
 }
 
 async function runUntilClosed(
   worker: RunningWorker,
   options: WorkerFlags,
   cli: Cli,
-  tokenWatch: TokenFileWatch,
+  failure: () => WorkerExit | undefined,
 ): Promise<void> {
   const graceMs = graceMsOf(options);
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
@@ -176,7 +199,7 @@ async function runUntilClosed(
   let wasTold = false;
   void shutdown.asked.then(() => (wasTold = true));
   const exit = await worker.closed;
-  const { code, reason } = tokenWatch.hasStopped ? tokenReplaced : exit;
+  const { code, reason } = failure() ?? exit;
   cli.exitCode = code;
   // The cluster drained this worker, so `skein up` must not restart it.
   if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
@@ -223,6 +246,7 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
   const sandbox = sandboxOf(options, cli.io.env);
   dataLimitsOf(options);
   takesOf(options);
+  lifetimeOf(options);
   prepareOf(options);
   graceMsOf(withGrace(options, cli.io.env));
   const [amounts, devices] = [amountsOf(options), devicesOf(options)];
@@ -232,28 +256,4 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
 /** A master takes other forms of --advertise, so call this only where the option is a worker's. */
 export async function checkWorkerAddress({ advertise }: WorkerFlags): Promise<void> {
   (await import("../../worker/options.ts")).checkAdvertise(advertise);
-}
-
-export function amountsOf(
-  options: Pick<WorkerFlags, "cpus" | "memory" | "amount">,
-): Readonly<Record<string, number>> {
-  const amounts: Record<string, number> = {};
-  if (options.cpus !== undefined) amounts["cpu"] = thousandths("--cpus", "cpu", options.cpus);
-  if (options.memory !== undefined) {
-    amounts["memory"] = Math.floor(parseMemoryMiB(options.memory, "--memory")) * 1_000;
-  }
-  for (const [name, text] of Object.entries(options.amount ?? {})) {
-    amounts[name] = thousandths(`--amount ${name}`, name, text);
-  }
-  return amounts;
-}
-
-function thousandths(what: string, name: string, text: string): number {
-  const value = amountOf(name, text);
-  // 1.001 times 1,000 is a little less than 1,001.
-  if (value !== undefined) return Math.floor(value * 1_000 + 1e-6);
-  throw usageError(
-    `${what}: "${text}" is not a valid amount.`,
-    "Use a number of 0 or more, such as 4 or 0.5.",
-  );
 }

@@ -21,6 +21,16 @@ export function takesOptions(command: Command): Command {
     .option("--priority-max <n>", "accept only jobs with at most this priority", priority);
 }
 
+/** Checks the options, and returns them as words for the command line of `skein worker`. */
+export function takesWords(flags: TakesFlags): string[] {
+  const { queues = [], priorityMin, priorityMax } = takesOf(flags) ?? {};
+  return [
+    ...queues.flatMap((name) => ["--queue", name]),
+    ...(priorityMin === undefined ? [] : ["--priority-min", String(priorityMin)]),
+    ...(priorityMax === undefined ? [] : ["--priority-max", String(priorityMax)]),
+  ];
+}
+
 /** Returns undefined for a worker that takes any job. */
 export function takesOf({ queue, priorityMin, priorityMax }: TakesFlags): Takes | undefined {
   const queues = [...new Set(queue)];

@@ -7,14 +7,14 @@ import { readJoinedMaster } from "../../lib/joined-master.ts";
 import { readJournalUrl } from "../../lib/journal-file.ts";
 import { mastersDir } from "../../lib/master-addresses.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { workerFile } from "../../sdk/locate.ts";
+import { workerFiles } from "../../sdk/locate.ts";
 
 export async function checkMasterPlace(
   dataDir: string,
   journalId: string,
   invitation: "unused" | "used" = "unused",
 ): Promise<void> {
-  if (existsSync(workerFile(dataDir))) {
+  if (workerFiles(dataDir).length > 0) {
     throw new SkeinError("conflict", `${dataDir} belongs to a machine that joined as a worker.`, {
       hint: "Run `skein leave` first. A joined master also runs a worker.",
     });

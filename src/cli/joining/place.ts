@@ -2,6 +2,7 @@
 
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
+import type { LockHeld } from "../../lib/files/file-lock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { shortAddress } from "../../sdk/address.ts";
@@ -11,9 +12,10 @@ import {
   personFile,
   personFiles,
   readIntact,
+  workerFile,
   type Joined,
 } from "../../sdk/joined.ts";
-import { workerFile, type Environment } from "../../sdk/locate.ts";
+import type { Environment } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 
 export interface JoinTarget {
@@ -21,6 +23,8 @@ export interface JoinTarget {
   readonly env: Environment;
   /** The name that the user gave the cluster. */
   readonly as?: string | undefined;
+  /** The result of `chooseWorkerFile`. */
+  readonly chosenFile?: string | undefined;
 }
 
 type JoinIdentity = Pick<Joined, "name" | "role" | "token" | "url" | "journalId">;
@@ -29,14 +33,15 @@ export async function fileFor(newcomer: JoinIdentity, place: JoinTarget): Promis
   return newcomer.role === "worker" ? fileOfWorker(newcomer, place) : fileOfPerson(newcomer, place);
 }
 
-async function fileOfWorker(newcomer: JoinIdentity, { dataDir, as }: JoinTarget): Promise<string> {
+async function fileOfWorker(newcomer: JoinIdentity, place: JoinTarget): Promise<string> {
+  const { dataDir, env, as, chosenFile } = place;
   if (as !== undefined) {
     throw usageError(
       "--as applies only to user invitations, but this one is for a worker.",
       "Name a worker with --id. To submit from here, get an invitation from `skein invite NAME`.",
     );
   }
-  const file = workerFile(dataDir);
+  const file = chosenFile ?? workerFile(dataDir, env);
   const [before] = readIntact([file]);
   if (before && !isOfSameCluster(before, newcomer)) {
     throw new SkeinError(
@@ -103,10 +108,14 @@ function isOfSameCluster(before: Joined, newcomer: JoinIdentity): boolean {
 
 /** Only the worker's lock shows that it runs on this machine, and not on a clone. */
 export async function workerRuns(dataDir: string, id: string): Promise<boolean> {
+  return (await workerLock(dataDir, id)) !== undefined;
+}
+
+/** Returns the holder of the worker's lock, if it has one. */
+export async function workerLock(dataDir: string, id: string): Promise<LockHeld | undefined> {
   const file = join(dataDir, "workers", id, "worker.lock");
-  if (!existsSync(file)) return false;
+  if (!existsSync(file)) return undefined;
   const { takeFileLock } = await import("../../lib/files/file-lock.ts");
   const lock = takeFileLock(file);
-  if (lock.taken) lock.release();
-  return !lock.taken;
+  return lock.taken ? void lock.release() : lock;
 }

@@ -16,10 +16,11 @@ test("a master's interrupted join does not overwrite a cluster that began in its
     "POST /v1/join": () => ({ role: "master", name: "b", masters: [], journalId: "j", master }),
   });
   const invitation = newToken(undefined);
-  writeFileSync(join(dir, `joining-${hashOfToken(invitation).slice(0, 16)}`), newToken(undefined));
+  const pending = `joining-${hashOfToken(invitation).slice(0, 16)}@b`;
+  writeFileSync(join(dir, pending), newToken(undefined));
   mkdirSync(join(dir, "masters", "m1"), { recursive: true });
   writeFileSync(join(dir, "token"), "ours");
-  const env = { HOME: dir, SKEIN_DATA: dir };
+  const env = { HOME: dir, SKEIN_DATA: dir, SKEIN_HOSTNAME: "b" };
   const { stderr } = await run(`join ${cluster.url} ${invitation}`, { env });
   expect(readFileSync(join(dir, "token"), "utf8")).toBe("ours");
   expect(stderr).toContain("contains another cluster's data");

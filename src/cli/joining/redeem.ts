@@ -14,8 +14,15 @@ import { Dialer } from "../../lib/tls/dialer.ts";
 import type { JoinedView } from "../../protocol/access/token-views.ts";
 import { newToken, parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { isSameCluster, readIntact, writeJoined, type Joined } from "../../sdk/joined.ts";
-import { defaultDataDir, workerFile } from "../../sdk/locate.ts";
+import {
+  createJoined,
+  isSameCluster,
+  readIntact,
+  workerFile,
+  writeJoined,
+  type Joined,
+} from "../../sdk/joined.ts";
+import { defaultDataDir, hostOf } from "../../sdk/locate.ts";
 import { clientOf } from "../connection/connection.ts";
 import { hashOfToken, listeningUrls } from "../connection/invitation.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
@@ -40,30 +47,14 @@ export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
   const { url, id = idOfHost() } = offer;
   const client = await clientAt([url], offer.token, cli);
   const invitation = hashOfToken(offer.token);
-  const pending = join(offer.dataDir, `joining-${invitation.slice(0, 16)}`);
-  const store = async (answer: JoinedView, token: string): Promise<Redeemed> => {
-    const { name, role, journalId } = answer;
-    const fields = {
-      name,
-      role,
-      url,
-      masters: listeningUrls(answer),
-      journalId,
-      invitation,
-      token,
-    };
-    const file = await fileFor(fields, offer);
-    // A worker that is invited again, as after --new-key, must not lose its sandbox.
-    const joined = { ...fields, file, workerWords: readIntact([file])[0]?.workerWords };
-    writeJoined(joined);
-    return { kind: "stored", joined };
-  };
+  // Hosts that share the directory must not share the secret.
+  const pending = join(offer.dataDir, `joining-${invitation.slice(0, 16)}@${hostOf(offer.env)}`);
   const offered = await client.whoami().catch((error: unknown) => {
     // An earlier try may have taken the invitation's last use.
     const isRefused = error instanceof SkeinError && error.code === "unauthorized";
     if (!isRefused || !existsSync(pending)) throw error;
   });
-  if (offered && !offered.invitation) return store(offered, offer.token);
+  if (offered && !offered.invitation) return store(offer, offered, offer.token);
   if (offered?.role === "master") await checkMasterPlace(offer.dataDir, offered.journalId);
   else if (offered) {
     const name = offered.role === "worker" ? id : offered.name;
@@ -87,9 +78,39 @@ export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
     if (!offered) await checkMasterPlace(offer.dataDir, answer.journalId, "used");
     return { kind: "master", answer, stored };
   }
-  const redeemed = await store(answer, token);
+  const redeemed = await store(offer, answer, token);
   stored();
   return redeemed;
+}
+
+async function store(offer: Offer, answer: JoinedView, token: string): Promise<Redeemed> {
+  const { name, role, journalId } = answer;
+  const [masters, invitation] = [listeningUrls(answer), hashOfToken(offer.token)];
+  const host = role === "worker" ? hostOf(offer.env) : undefined;
+  const fields = { name, role, url: offer.url, masters, journalId, invitation, token, host };
+  // Another host may create the file at any moment, so it is chosen again before anything is replaced.
+  const fresh = { ...fields, file: await fileFor(fields, offer) };
+  if (createJoined(fresh)) return { kind: "stored", joined: fresh };
+  const file = await fileFor(fields, offer);
+  // A worker that is invited again, as after --new-key, must not lose its sandbox.
+  const joined = { ...fields, file, workerWords: readIntact([file])[0]?.workerWords };
+  writeJoined(joined);
+  return { kind: "stored", joined };
+}
+
+/** Whether the line can create a worker other than this one. An old line in a unit file cannot. */
+export async function canJoinBeside(
+  worker: Joined,
+  { url, token }: Pick<Offer, "url" | "token">,
+  cli: Cli,
+): Promise<boolean> {
+  if (hashOfToken(token) !== worker.invitation) return true;
+  try {
+    return (await (await clientAt([url], token, cli)).whoami()).invitation;
+  } catch (error) {
+    if (error instanceof SkeinError) return false;
+    throw error;
+  }
 }
 
 /**
@@ -103,7 +124,7 @@ async function joinUnderFreeName(
 ): Promise<JoinedView> {
   const second = `${id}-${hash.slice(0, 6)}`;
   const usual = resolve(defaultDataDir(env));
-  const [first] = usual === resolve(dataDir) ? [] : readIntact([workerFile(usual)]);
+  const [first] = usual === resolve(dataDir) ? [] : readIntact([workerFile(usual, env)]);
   const isTakenHere = first?.name === id && isSameCluster(first.token, token);
   const answer = await joinAs(isTakenHere ? second : id).catch((error: unknown) => {
     if (isTakenHere || !isConflict(error)) throw error;

@@ -10,20 +10,21 @@ import {
   joinedFiles,
   readIntact,
   readJoined,
+  workerFile,
   writeJoined,
   type Joined,
 } from "../../sdk/joined.ts";
-import { workerFile } from "../../sdk/locate.ts";
 import { hashOfToken, listeningUrls } from "../connection/invitation.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
+import { renameHint } from "./own-worker.ts";
 import type { JoinTarget } from "./place.ts";
 import { clientAt, type Offer } from "./redeem.ts";
 
 /** Returns what the same line gave this machine before. With another --id, the line makes a new worker. */
-export function joinedBy({ token, id, dataDir, env }: Offer): Joined | undefined {
+export function joinedBy({ token, id, dataDir, env, chosenFile }: Offer): Joined | undefined {
   const hash = hashOfToken(token);
-  return readIntact(joinedFiles(dataDir, env)).find(
+  return readIntact(joinedFiles(dataDir, env, chosenFile)).find(
     ({ invitation, role, name }) =>
       invitation === hash && (role !== "worker" || name === (id ?? name)),
   );
@@ -32,18 +33,18 @@ export function joinedBy({ token, id, dataDir, env }: Offer): Joined | undefined
 /** Returns the saved membership that `skein join [ADDRESS]` resumes. */
 export async function resume(
   address: string | undefined,
-  { dataDir, env }: JoinTarget,
+  { dataDir, env, chosenFile = workerFile(dataDir, env) }: JoinTarget,
   cli: Cli,
 ): Promise<Joined[]> {
-  const files = joinedFiles(dataDir, env);
+  const files = joinedFiles(dataDir, env, chosenFile);
   if (files.length === 0) {
     throw usageError(
-      `This machine has not joined a cluster: there is no ${workerFile(dataDir)}.`,
-      "Run `skein invite` on a machine in the cluster, and paste the entire line here.",
+      `This machine has not joined a cluster: there is no ${chosenFile}.`,
+      `Run \`skein invite\` on a machine in the cluster, and paste the entire line here.${renameHint(dataDir, env)}`,
     );
   }
   if (address === undefined) {
-    return (existsSync(workerFile(dataDir)) ? [workerFile(dataDir)] : files).map(readJoined);
+    return (existsSync(chosenFile) ? [chosenFile] : files).map(readJoined);
   }
   const intact = readIntact(files);
   const all = intact.length > 0 ? intact : files.map(readJoined);

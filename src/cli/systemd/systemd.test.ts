@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { formatToken } from "../../protocol/access/token.ts";
 import { writeJoined } from "../../sdk/joined.ts";
-import { workerFile } from "../../sdk/locate.ts";
+import { firstWorkerFile } from "../../sdk/locate.ts";
 import { fakeIo } from "../fakes.fixture.ts";
 import { runCli } from "../program.ts";
 import { lasting, logoutWarning } from "./installation.ts";
@@ -50,7 +50,7 @@ test("the stop timeout covers the grace that `join` remembers, unless the unit g
   onTestFinished(() => rmSync(env.SKEIN_DATA, { recursive: true }));
   const token = formatToken({ secret: new Uint8Array(16), pin: undefined });
   const who = { token, name: "w1", role: "worker", url: "http://127.0.0.1:1", masters: [] };
-  writeJoined({ file: workerFile(env.SKEIN_DATA), ...who, workerWords: ["--grace", "10m"] });
+  writeJoined({ file: firstWorkerFile(env.SKEIN_DATA), ...who, workerWords: ["--grace", "10m"] });
   expect((await systemd("join", env)).lines).toContain("TimeoutStopSec=630");
   expect((await systemd("join --grace=5m", env)).lines).toContain("TimeoutStopSec=330");
   expect((await systemd("worker", env)).lines).toContain("TimeoutStopSec=120");

@@ -29,8 +29,8 @@ export function checkPlace(path: string, fileSystemType?: number): FileSystem {
   if (found.kind === "shared") {
     throw unusablePath(path, `${folder} is on a shared file system (${found.name})`, {
       todo:
-        "Put the journal on a local disk; for masters on several machines, use " +
-        "PostgreSQL or etcd",
+        "Put the journal on a local disk, with --data DIR or SKEIN_DATA; for masters on several " +
+        "machines, use PostgreSQL or etcd",
     });
   }
   try {

@@ -120,7 +120,8 @@ function tell(file: string, more = ""): void {
   }
 }
 
-function holderIn(file: string): Omit<LockHeld, "taken"> {
+/** What the last holder has noted, unless it released the lock. */
+export function holderIn(file: string): Omit<LockHeld, "taken"> {
   try {
     const [pid = "", host = "", state = ""] = readFileSync(file, "utf8").trim().split(" ");
     const by = host === "" ? "another process" : `process ${pid} on ${host}`;

@@ -96,6 +96,11 @@ export class WorkerSessions {
     return this.#bound.get(worker)?.phase === "active";
   }
 
+  /** The hash of the token with which the worker is connected. Only the leader knows it. */
+  tokenOf(worker: number): string | undefined {
+    return this.#bound.get(worker)?.token;
+  }
+
   /** The address that the worker's session comes from. Only the leader knows it. */
   remoteOf(worker: number): string | undefined {
     return this.#bound.get(worker)?.connection.remote;

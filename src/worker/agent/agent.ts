@@ -438,7 +438,7 @@ export class Agent {
 
   get attempts(): Pick<
     WorkerAttempts,
-    "held" | "holds" | "known" | "bundles" | "used" | "upcoming"
+    "held" | "holds" | "known" | "ordersReceived" | "bundles" | "used" | "upcoming"
   > {
     return this.#attempts;
   }
@@ -474,6 +474,10 @@ export class Agent {
 
   get draining(): boolean {
     return this.#leaving.draining;
+  }
+
+  get holdsBlobs(): boolean {
+    return this.#ports.blobs?.holdsAny ?? false;
   }
 
   /** Reports that no leader has recorded. */

@@ -65,6 +65,7 @@ export class WorkerAttempts {
   readonly #lanes: SlotLanes;
   readonly #shared: SharedLanes;
   readonly #delay: ReportDelay;
+  #ordersReceived = 0;
 
   constructor(options: AttemptsOptions) {
     const { amounts, hints, onChange } = options;
@@ -115,6 +116,7 @@ export class WorkerAttempts {
 
   accept({ jobs, ranges }: MasterStart): void {
     const { hosted, app } = this.#o;
+    this.#ordersReceived++;
     for (const descriptor of jobs)
       this.#jobs.describe(hosted && app ? asHosted(descriptor, app.manifest.app) : descriptor);
     try {
@@ -360,6 +362,11 @@ export class WorkerAttempts {
   /** The number of attempts that have not ended, or whose outcome the leader has not recorded yet. */
   get known(): number {
     return this.#jobs.count;
+  }
+
+  /** Counts the orders to start attempts, which reveals work that began and ended between two looks. */
+  get ordersReceived(): number {
+    return this.#ordersReceived;
   }
 
   /** The bundles that known attempts may need. */

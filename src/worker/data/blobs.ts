@@ -163,6 +163,11 @@ export class Blobs {
     this.#isRelieved = false;
   }
 
+  /** Whether the cluster may rely on a blob here. Only the leader knows if it does. */
+  get holdsAny(): boolean {
+    return !this.#isCache && this.#index.bytes > 0;
+  }
+
   /** Whether a drain must wait for copies elsewhere (B11). */
   get delaysDrain(): boolean {
     return this.isOn && !this.#isRelieved && this.#index.bytes > 0;

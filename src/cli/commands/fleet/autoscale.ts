@@ -9,7 +9,8 @@ import { PoolServer } from "../../autoscale/serve-pool.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import { invitingAt } from "../../connection/invitation.ts";
 import { listenForShutdown, logOptions, makeLog, type LogFlags } from "../../daemon/daemon.ts";
-import { amountsOf, type WorkerFlags } from "../../daemon/run-worker.ts";
+import { amountsOf } from "../../daemon/offer-flags.ts";
+import type { WorkerFlags } from "../../daemon/run-worker.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, pairs } from "../../invocation/options.ts";
 

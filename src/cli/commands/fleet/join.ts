@@ -1,11 +1,18 @@
 // skein join [ADDRESS] [TOKEN]: joins a cluster, or rejoins the one that this machine has joined.
 
+import { dirname } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
 import { readJoinedMaster, type JoinedMaster } from "../../../lib/joined-master.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { shortAddress, urlOfAddress } from "../../../sdk/address.ts";
-import { clusterName, rememberMasters, urlsOf, type Joined } from "../../../sdk/joined.ts";
-import { defaultDataDir } from "../../../sdk/locate.ts";
+import {
+  clusterName,
+  rememberMasters,
+  urlsOf,
+  writeJoined,
+  type Joined,
+} from "../../../sdk/joined.ts";
+import { defaultDataDir, hostOf } from "../../../sdk/locate.ts";
 import { findCluster } from "../../connection/connection.ts";
 import { hashOfToken, shellWord } from "../../connection/invitation.ts";
 import { logsAsText, makeLog } from "../../daemon/daemon.ts";
@@ -18,8 +25,9 @@ import {
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
 import { hideInvitation, parseJoinLine } from "../../joining/join-line.ts";
-import { renamed } from "../../joining/place.ts";
-import { clientAt, redeem } from "../../joining/redeem.ts";
+import { chooseWorkerFile } from "../../joining/own-worker.ts";
+import { renamed, workerRuns } from "../../joining/place.ts";
+import { canJoinBeside, clientAt, redeem } from "../../joining/redeem.ts";
 import { joinedBy, moveTo, resume } from "../../joining/resume.ts";
 import { rememberedFlags } from "../../joining/worker-words.ts";
 import { exitCodes } from "../../process/exit-codes.ts";
@@ -73,8 +81,14 @@ async function runJoin(command: Command, cli: Cli): Promise<void> {
     );
   }
   hideInvitation();
-  const place = { dataDir: options.data ?? defaultDataDir(env), env, as: options.as };
-  const { dataDir } = place;
+  const dataDir = options.data ?? defaultDataDir(env);
+  const chosenFile = await chooseWorkerFile({
+    dataDir,
+    env,
+    id: options.id,
+    canJoinBeside: async (first) => line.kind === "new" && canJoinBeside(first, line, cli),
+  });
+  const place = { dataDir, env, as: options.as, chosenFile };
   const serve = (joined: JoinedMaster, url?: string) =>
     runJoinedMaster({ dataDir, joined, url, command }, cli);
   const master = readJoinedMaster(dataDir);
@@ -128,11 +142,16 @@ async function proceed(all: readonly Joined[], command: Command, cli: Cli): Prom
   }
 }
 
-async function work(joined: Joined, command: Command, cli: Cli): Promise<void> {
+async function work(stored: Joined, command: Command, cli: Cli): Promise<void> {
   const options = command.opts<JoinOptions>();
   refuseMasterOptions(command);
   const tell = (text: string) =>
     logsAsText(options, cli) ? cli.say(text) : makeLog(options, cli).info(text);
+  const joined = { ...stored, host: hostOf(cli.io.env) };
+  if (stored.host !== joined.host && !(await workerRuns(dirname(joined.file), joined.name))) {
+    if (stored.host) tell(`Continuing as worker ${joined.name}, which last ran on ${stored.host}.`);
+    writeJoined(joined);
+  }
   const flags = await rememberedFlags(joined, command, cli, tell);
   return runWorker({ ...flags, id: joined.name }, cli, {
     masters: urlsOf(joined),

@@ -16,14 +16,16 @@ import {
   readIntact,
   readJoined,
   urlsOf,
+  workerFile,
   type Joined,
 } from "../../../sdk/joined.ts";
-import { defaultDataDir, workerFile } from "../../../sdk/locate.ts";
+import { defaultDataDir } from "../../../sdk/locate.ts";
 import { parseDuration } from "../../../protocol/policy/units.ts";
 import { shellWord } from "../../connection/invitation.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
 import { hasLastCopies, lookAt, lookMs, soon } from "../../joining/last-copies.ts";
+import { chooseWorkerFile, renameHint } from "../../joining/own-worker.ts";
 import { workerRuns } from "../../joining/place.ts";
 import { clientAt } from "../../joining/redeem.ts";
 import { usageError } from "../../text/errors.ts";
@@ -68,7 +70,7 @@ export function defineLeave(leave: Command, cli: Cli): void {
 
 async function runLeave(named: string | undefined, options: LeaveOptions, cli: Cli): Promise<void> {
   const deadlineMs = parseDuration(options.deadline, "--deadline");
-  const file = chooseFile(named, options, cli);
+  const file = await chooseFile(named, options, cli);
   const joined = options.force ? readIntact([file])[0] : readJoined(file);
   const failure =
     joined && (await endToken(joined, { deadlineMs, force: options.force ?? false }, cli));
@@ -90,10 +92,16 @@ async function runLeave(named: string | undefined, options: LeaveOptions, cli: C
   cli.say(`An admin can revoke it with \`skein token revoke ${joined?.name ?? "NAME"}\`.`);
 }
 
-function chooseFile(named: string | undefined, { data }: LeaveOptions, cli: Cli): string {
-  const dataDir = data ?? defaultDataDir(cli.io.env);
-  const isWorker = (file: string) => file === workerFile(dataDir);
-  const all = joinedFiles(dataDir, cli.io.env).filter(
+async function chooseFile(
+  named: string | undefined,
+  { data }: LeaveOptions,
+  cli: Cli,
+): Promise<string> {
+  const { env } = cli.io;
+  const dataDir = data ?? defaultDataDir(env);
+  const ofWorker = (await chooseWorkerFile({ dataDir, env })) ?? workerFile(dataDir, env);
+  const isWorker = (file: string) => file === ofWorker;
+  const all = joinedFiles(dataDir, env, ofWorker).filter(
     (file) => data === undefined || isWorker(file),
   );
   const [file, ...more] = named === undefined ? all : filesNamed(named, all);
@@ -105,7 +113,7 @@ function chooseFile(named: string | undefined, { data }: LeaveOptions, cli: Cli)
   const hint =
     all.length > 0
       ? `Run ${ways.join(" or ")}.`
-      : "If the worker joined with --data, specify the same directory.";
+      : `If the worker joined with --data, specify the same directory.${renameHint(dataDir, env)}`;
   if (file !== undefined) throw usageError("This machine has joined more than once.", hint);
   const journal = readJournalUrl(dataDir);
   if (named === undefined && journal !== undefined) {

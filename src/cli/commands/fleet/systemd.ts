@@ -6,8 +6,8 @@ import { Command, InvalidArgumentError } from "commander";
 import { readJoinedMaster } from "../../../lib/joined-master.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { checkPosix } from "../../../sdk/posix-only.ts";
-import { readIntact } from "../../../sdk/joined.ts";
-import { defaultDataDir, workerFile } from "../../../sdk/locate.ts";
+import { readIntact, workerFile } from "../../../sdk/joined.ts";
+import { defaultDataDir, type Environment } from "../../../sdk/locate.ts";
 import { parseMemoryMiB } from "../../../protocol/policy/units.ts";
 import { checkSharedFlags, type ListenFlags } from "../../daemon/listen-flags.ts";
 import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../../daemon/run-worker.ts";
@@ -89,7 +89,7 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
       user: userName(),
       program: lasting(process.execPath),
       args: [skeinFile(), ...args],
-      remembered: name === "join" ? rememberedWords(dataDir) : [],
+      remembered: name === "join" ? rememberedWords(dataDir, cli.io.env) : [],
       dataDir,
       env: environmentOf(name, cli),
       // A worker would hand this right on to its tasks.
@@ -105,8 +105,8 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
   });
 }
 
-function rememberedWords(dataDir: string): readonly string[] {
-  const joined = readJoinedMaster(dataDir) ?? readIntact([workerFile(dataDir)])[0];
+function rememberedWords(dataDir: string, env: Environment): readonly string[] {
+  const joined = readJoinedMaster(dataDir) ?? readIntact([workerFile(dataDir, env)])[0];
   return joined?.workerWords ?? [];
 }
 
@@ -153,10 +153,11 @@ function environmentOf(name: Service, { io }: Cli): Record<string, string> {
 /** These are not errors, because a script may write the unit before it sets up the rest. */
 function* warnings(name: Service, flags: WorkerFlags, dataDir: string, { io }: Cli) {
   const has = (file: string) => existsSync(join(dataDir, file));
-  if (name === "join" && !existsSync(workerFile(dataDir)) && !readJoinedMaster(dataDir)) {
+  const hasJoined = existsSync(workerFile(dataDir, io.env));
+  if (name === "join" && !hasJoined && !readJoinedMaster(dataDir)) {
     yield `This machine has not joined a cluster with the data directory ${dataDir}. Run \`skein join ADDRESS TOKEN\` before you start the unit.`;
   }
-  if (name === "worker" && flags.tokenFile === undefined && !has("token") && !has("joined")) {
+  if (name === "worker" && flags.tokenFile === undefined && !has("token") && !hasJoined) {
     yield `${dataDir} has no token yet. Start a master there before you start the unit, or use --token-file.`;
   }
   if (name === "gateway" && flags.tokenFile === undefined && !has("token")) {

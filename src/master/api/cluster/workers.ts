@@ -119,7 +119,11 @@ export async function handleDrainWorker(
   call: Call<"drainWorker">,
 ): Promise<WorkerView> {
   const { bearer, params, body } = call;
-  if (body.undo || params.worker !== bearer.name) {
+  const number = await readState(master, (state) => state.workerNumbers.get(params.worker) ?? 0);
+  const isOwn = bearer.shared
+    ? master.sessions.tokenOf(number) === bearer.hash
+    : params.worker === bearer.name;
+  if (body.undo || !isOwn) {
     const act = body.undo ? "undo a drain" : "drain another worker";
     requireAccess(bearer, { may: may.operate, act });
   }
