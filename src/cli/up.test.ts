@@ -54,11 +54,13 @@ describe("a cluster on this machine", () => {
 
   test("passes a worker's options to each of its workers", async () => {
     const flags = "--workers 2 --id desk --cpus 3 --label zone=east --pool lab --idle-exit 1h";
-    await using _up = await startUp("options", flags.split(" "));
+    await using up = await startUp("options", flags.split(" "));
     const { items } = JSON.parse((await skein("options", ["worker", "list", "--json"])).stdout);
     const offer = { id: expect.stringMatching(/^desk-\d$/), labels: { zone: "east" }, pool: "lab" };
     expect(items).toMatchObject([offer, offer]);
     expect((await skein("options", ["worker", "list"])).stdout).toMatch(/ 0\/3 [^]* 0\/3 /);
+    up.child.kill("SIGTERM");
+    expect(await up.exit()).toBe(0);
   });
 
   test("dies with its owner, and with `up` itself, however that dies", async () => {

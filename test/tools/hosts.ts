@@ -44,9 +44,9 @@ export class Network implements AsyncDisposable {
     return new Network(hub);
   }
 
-  /** Boots a host. The first has the address 10.77.0.1, the second 10.77.0.2, and so on. */
-  async add(name: string): Promise<Host> {
-    const host = new Host(this.hub, name, this.hosts.length + 1, join(this.#folder, name));
+  /** Boots a host. The first has the address 10.77.0.1, the second 10.77.0.2, and so on. Hosts may share a home. */
+  async add(name: string, home = join(this.#folder, name)): Promise<Host> {
+    const host = new Host(this.hub, name, this.hosts.length + 1, home);
     this.hosts.push(host);
     await host.boot();
     return host;

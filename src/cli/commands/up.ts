@@ -103,7 +103,7 @@ export function defineUp(up: Command, cli: Cli): void {
     "skein up",
     "skein up --app ./jobs.ts        load an app, and reload it on changes",
     "skein up --listen               let other machines join",
-    "skein up --cpus 4 --label zone=office       options for each worker",
+    "skein up --label zone=office    also --cpus and other worker options",
     "skein up --masters 3            survive the loss of any two masters",
     "skein up --journal postgres://user@host/db    store the state in PostgreSQL",
     "skein up --workers 2 --data /tmp/try --port 0",
