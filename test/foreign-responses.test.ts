@@ -54,7 +54,9 @@ const toMaster: RequestListener = (request, response) => {
 function transportOver(send: typeof fetch): Transport {
   return async ({ url, method, headers, body, stream }) => {
     const sent = stream ? await buffer(stream) : (body ?? null);
-    const response = await send(url, { method, headers, body: sent, redirect: "manual" });
+    // fetch adds the length of a buffer itself, and some versions of undici reject a second one.
+    const { "content-length": _, ...rest } = headers;
+    const response = await send(url, { method, headers: rest, body: sent, redirect: "manual" });
     const bytes = new Uint8Array(await response.arrayBuffer());
     return {
       status: response.status,
