@@ -54,7 +54,7 @@ export function outputStep(
 
 export class JobOutput {
   readonly watch: MapWatch;
-  /** The first command that failed by itself. */
+  /** The first task that failed by itself. */
   failedTask: number | undefined;
   readonly #cli: Cli;
   readonly #skein: Skein;
@@ -89,6 +89,7 @@ export class JobOutput {
     const rows = new TaskRows(client, job.id);
     const show: Show = (outcome) => {
       if (isCommand) this.#note(outcome, job.id);
+      else if (outcome.state === "failed") this.failedTask ??= outcome.task;
       if (!tag && joblog === undefined) return this.#shown(job.id, outcome, signal);
       return async () => {
         const row = await rows.get(outcome.task, this.watch.firstPending, signal);

@@ -223,10 +223,15 @@ export class MapRun {
     failedTask: number | undefined,
     signal: AbortSignal,
   ): Promise<void> {
-    if (!command || failedTask === undefined || this.#isSkipped) return;
+    if (failedTask === undefined || this.#isSkipped) return;
     // Without the input, the other arguments are still worth a look.
     const view = await this.#skein.client.task(job, failedTask, { signal }).catch(() => undefined);
+    const { sayUnsent, unreadPathAdvice } = await import("./unsent-files.ts");
+    if (!command) {
+      const advice = view && unreadPathAdvice(view);
+      return advice ? this.#cli.say(advice) : undefined;
+    }
     const argv = commandArguments(command, JSON.stringify(view?.input ?? null));
-    (await import("./unsent-files.ts")).sayUnsent(argv, this.#options, this.#cli, view?.input);
+    sayUnsent(argv, this.#options, this.#cli, view?.input);
   }
 }
