@@ -108,9 +108,8 @@ export function startFailure(
 function whyMissing(program: string, folder: string | undefined, path: string): string {
   const line = firstLineOf(program, folder ?? ".", path);
   if (line !== undefined) return whyNoInterpreter(line);
-  // The first word of a shell line is a program, but that of a path with spaces is rarely a file.
-  const [first = "", second] = program.split(/\s/);
-  if (second !== undefined && (!isAbsolute(first) || existsSync(first))) {
+  // Spaces alone are common in a path.
+  if (/[|<>;&]|\s-|^[^/\\]*\s[^/\\]*$/.test(program)) {
     const shell = isWindows ? "cmd /c" : "sh -c";
     return `there is no such program, and no shell is involved. To run a shell line, put \`${shell}\` before it`;
   }
