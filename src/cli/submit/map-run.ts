@@ -229,7 +229,8 @@ export class MapRun {
     const { sayUnsent, unreadPathAdvice } = await import("./unsent-files.ts");
     if (!command) {
       const advice = view && unreadPathAdvice(view);
-      return advice ? this.#cli.say(advice) : undefined;
+      if (advice) this.#cli.say(advice);
+      return;
     }
     const argv = commandArguments(command, JSON.stringify(view?.input ?? null));
     sayUnsent(argv, this.#options, this.#cli, view?.input);
