@@ -119,7 +119,7 @@ function jobPage(
   const after = job.after
     .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, on any outcome` : mode})`)
     .join(", ");
-  const { asks, childOf, undoOf, children, discarded, memoryRaisedMiB: raised } = job;
+  const { asks, discarded, memoryRaisedMiB: raised } = job;
   const late = job.cancelledAfterFailure;
   return fieldList(
     [
@@ -159,18 +159,12 @@ function jobPage(
       ["took", between(job.started, job.ended, now)],
       ["labels", labelText(job.labels)],
       ["after", after],
-      ["resumes", job.resumes && shortId(job.resumes)],
       ["app", job.app],
       ["unique", job.unique],
       ["concurrency key", job.concurrencyKey],
       ["tenant", job.tenant],
       ["schedule", job.schedule],
-      ["parent", job.parent ?? undefined],
-      ["child of", childOf && `${shortId(childOf.job)}/${childOf.task}`],
-      ["children", children === undefined ? undefined : count(children)],
-      ["undo of", undoOf && `${shortId(undoOf.job)}/${undoOf.task}`],
-      ["retry of", job.retryOf === null ? undefined : shortId(job.retryOf)],
-      ["retried by", job.retriedBy && shortId(job.retriedBy)],
+      ...relatives(job),
       ["warning", job.retriedBy ? undefined : job.retryWarning],
       [
         "warning",
@@ -181,6 +175,19 @@ function jobPage(
     ],
     style,
   );
+}
+
+function relatives(job: JobView): PageField[] {
+  const { childOf, undoOf, children } = job;
+  return [
+    ["parent", job.parent ?? undefined],
+    ["child of", childOf && `${shortId(childOf.job)}/${childOf.task}`],
+    ["children", children === undefined ? undefined : count(children)],
+    ["undo of", undoOf && `${shortId(undoOf.job)}/${undoOf.task}`],
+    ["retry of", job.retryOf === null ? undefined : shortId(job.retryOf)],
+    ["retried by", job.retriedBy && shortId(job.retriedBy)],
+    ["resumes", job.resumes && shortId(job.resumes)],
+  ];
 }
 
 function steps(job: JobView, from: string | undefined): readonly Suggestion[] {
