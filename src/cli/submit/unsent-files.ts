@@ -57,9 +57,8 @@ export function unreadPathAdvice(task: AnyView<"task">): string | undefined {
   const message = failureOf(task).error?.message ?? "";
   if (command !== undefined || typeof path !== "string" || !message.includes(path))
     return undefined;
-  if (!/ENOENT|no such file|not found|missing|not exist/i.test(message) || !existsSync(path))
-    return undefined;
-  return `The worker does not have your ${shellWord(path)}. With --send, \`skein map\` uploads each file, and the task gets a StoredFile.`;
+  if (!isAbsolute(path) || !existsSync(path)) return undefined;
+  return `A worker that does not share this disk cannot read your ${shellWord(path)}. With --send, \`skein map\` uploads each file, and the task gets a StoredFile.`;
 }
 
 interface FailedInput {
