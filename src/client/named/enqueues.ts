@@ -88,6 +88,8 @@ export class EnqueueSender {
   #queue = new Set<Member>();
   #isScheduled = false;
   #respondedAt = -Infinity;
+  /** The duration of the request that ended last. */
+  #tookMs = 0;
   /** Why the last request failed. It also explains the timeout of a job that waited behind it. */
   #last: SkeinError | undefined;
   /** The controller of a flight that has landed serves the next, because a new one is costly. */
@@ -157,7 +159,7 @@ export class EnqueueSender {
     let bytes = envelopeBytes;
     for (const one of this.#queue) {
       const refusal = this.#refusalOf(one);
-      if (refusal && resendableMs(one.limit, startOf(one)) < 0) {
+      if (refusal && resendableMs(one.limit, startOf(one), this.#tookMs) < 0) {
         this.#queue.delete(one);
         settle(one, refusal);
         continue;
@@ -206,6 +208,7 @@ export class EnqueueSender {
     const flight: Flight = { members, after, order, stop };
     const { signal } = stop;
     this.#flights.push(flight);
+    const sentAt = performance.now();
     try {
       const callMs = Math.min(...members.map(({ limit }) => limit.ms));
       const request = {
@@ -225,6 +228,7 @@ export class EnqueueSender {
       if (!signal.aborted)
         flight.failure = error instanceof Error ? error : new Error(String(error));
     }
+    this.#tookMs = performance.now() - sentAt;
     if (!flight.failure) this.#land(flight);
     const rest = this.#flights;
     if (rest.length === 0 || rest.some(({ failure }) => !failure)) return;

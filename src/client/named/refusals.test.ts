@@ -11,13 +11,13 @@ const full = (retryAfter?: number) =>
 const busy = (retryAfter?: number) =>
   new SkeinError("overloaded", "It is busy.", retryAfter ? { retryAfter } : {});
 
-/** A master that takes 50 ms to refuse each job, or with `isWhole` the request. `sent` has the times by input. */
-function refusing(error: SkeinError, isWhole: boolean) {
+/** A master that takes `ms` to refuse each job, or with `isWhole` the request. `sent` has the times by input. */
+function refusing(error: SkeinError, isWhole: boolean, ms = 50) {
   const sent = new Map<unknown, number[]>();
   const jobs = new NamedJobs(async ({ body = "{}" }, signal) => {
     const items: { input?: unknown }[] = JSON.parse(body).jobs ?? [{}];
     for (const { input } of items) sent.set(input, [...(sent.get(input) ?? []), performance.now()]);
-    await pause(50, signal);
+    await pause(ms, signal);
     if (isWhole) throw error;
     return { items: items.map(() => ({ problem: toProblem(error) })) };
   });
@@ -67,6 +67,17 @@ test.for([
   await vi.advanceTimersByTimeAsync(callTimeout + 1_000);
   expect(await call).toMatchObject({ details: { retryAfter: 5 } });
   expect(sent.get(1)?.map((at) => at - began)).toEqual(times);
+});
+
+test.for([300, 1_600, 2_200, 4_000])("a refusal that takes %i ms is reported too", async (ms) => {
+  const [byJob, whole] = [refusing(full(5), false, ms), refusing(busy(1), true, ms)];
+  const calls = [
+    byJob.jobs.enqueue("mail", 1),
+    whole.jobs.enqueue("mail", 1),
+    whole.jobs.job("mail", "7").send("paid", 1),
+  ].map(codeOf);
+  await vi.advanceTimersByTimeAsync(6_000);
+  expect(await Promise.all(calls)).toEqual(["queue_full", "overloaded", "overloaded"]);
 });
 
 test("a refusal does not hide an earlier try that may have created the job", async () => {

@@ -4,22 +4,28 @@
 // ends with a request in flight has an unknown outcome, so none is resent just before its end.
 
 import { SkeinError } from "../../protocol/errors.ts";
-import { namedRetries, quietMsOf } from "../retry.ts";
 import type { Limit } from "./tries.ts";
 
 const repeatedPauseMs = 5_000;
 /** A call that has no time for its pauses gets two tries more, each after this share of its time. */
 const shortPauseShare = 0.4;
+/** No resend begins in this share of a call's time, up to `reserveMsMax`. */
+const reserveShare = 0.1;
+const reserveMsMax = 3_000;
 
 /** A leader or a router that is out of capacity has changed nothing. After any other failure, the request may have. */
 export function isOutOfCapacity(error: unknown): boolean {
   return error instanceof SkeinError && [429, 507].includes(error.kind.status);
 }
 
-/** The time left in which a resend can expect its response. `began` is by `performance.now()`. */
-export function resendableMs(limit: Limit, began: number): number {
+/**
+ * The time left in which a resend can expect its response. `began` is by `performance.now()`. `tookMs` is the duration
+ * of the last request, because a leader that refuses requests is often slow too.
+ */
+export function resendableMs(limit: Limit, began: number, tookMs = 0): number {
   const endsAt = (limit.runsSince?.() ?? began) + limit.ms;
-  return endsAt - quietMsOf(namedRetries, limit.ms) / 2 - performance.now();
+  const reserveMs = Math.max(Math.min(reserveShare * limit.ms, reserveMsMax), 2 * tookMs);
+  return endsAt - reserveMs - performance.now();
 }
 
 /** The least pause before the next try. `refusals` includes this one. */

@@ -24,6 +24,7 @@ export async function resend<T>(
   let [tries, refusals] = [0, 0];
   try {
     for (;;) {
+      const sentAt = performance.now();
       try {
         tries++;
         // Responses are trusted and not validated.
@@ -32,6 +33,7 @@ export async function resend<T>(
         if (over.signal.aborted || !isRetried(error, limit)) throw error;
         last = error;
       }
+      const tookMs = request.waitMs ? 0 : performance.now() - sentAt;
       if (request.waitMs) {
         // A leader may die at the end of a long wait, so the time to find the next begins only now.
         forget();
@@ -43,7 +45,7 @@ export async function resend<T>(
         ? Math.max(retryDelayMs(0), refusedPauseMs(last, ++refusals, limit, began))
         : backoffMs(last, tries - 1);
       await pause(ms, over.signal);
-      if (refusals === tries && resendableMs(limit, began) < 0) throw last;
+      if (refusals === tries && resendableMs(limit, began, tookMs) < 0) throw last;
     }
   } catch (error) {
     if (!over.signal.aborted) throw error;
