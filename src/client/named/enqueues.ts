@@ -88,8 +88,9 @@ export class EnqueueSender {
   #queue = new Set<Member>();
   #isScheduled = false;
   #respondedAt = -Infinity;
-  /** The duration of the request that ended last. */
+  /** The duration of the request that ended last, and when it ended. */
   #tookMs = 0;
+  #endedAt = -Infinity;
   /** Why the last request failed. It also explains the timeout of a job that waited behind it. */
   #last: SkeinError | undefined;
   /** The controller of a flight that has landed serves the next, because a new one is costly. */
@@ -159,7 +160,9 @@ export class EnqueueSender {
     let bytes = envelopeBytes;
     for (const one of this.#queue) {
       const refusal = this.#refusalOf(one);
-      if (refusal && resendableMs(one.limit, startOf(one), this.#tookMs) < 0) {
+      // A later call must get its try. Otherwise nothing would ever show that the leader has recovered.
+      const tookMs = one.began < this.#endedAt ? this.#tookMs : 0;
+      if (refusal && resendableMs(one.limit, startOf(one), tookMs) < 0) {
         this.#queue.delete(one);
         settle(one, refusal);
         continue;
@@ -228,7 +231,8 @@ export class EnqueueSender {
       if (!signal.aborted)
         flight.failure = error instanceof Error ? error : new Error(String(error));
     }
-    this.#tookMs = performance.now() - sentAt;
+    this.#endedAt = performance.now();
+    this.#tookMs = this.#endedAt - sentAt;
     if (!flight.failure) this.#land(flight);
     const rest = this.#flights;
     if (rest.length === 0 || rest.some(({ failure }) => !failure)) return;

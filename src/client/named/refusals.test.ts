@@ -80,6 +80,16 @@ test.for([300, 1_600, 2_200, 4_000])("a refusal that takes %i ms is reported too
   expect(await Promise.all(calls)).toEqual(["queue_full", "overloaded", "overloaded"]);
 });
 
+test("a call that begins after a slow refusal is still sent", async () => {
+  const { jobs, sent } = refusing(busy(1), true, 3_000);
+  for (const input of [1, 2]) {
+    const call = codeOf(jobs.enqueue("mail", input, { callTimeout: 5_000 }));
+    await vi.advanceTimersByTimeAsync(60_000);
+    expect(await call).toBe("overloaded");
+  }
+  expect([...sent.keys()]).toEqual([1, 2]);
+});
+
 test("a refusal does not hide an earlier try that may have created the job", async () => {
   let tries = 0;
   const jobs = new NamedJobs(async () => {
