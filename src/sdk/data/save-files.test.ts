@@ -1,12 +1,14 @@
 import { hash } from "node:crypto";
 import * as fs from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import fc from "fast-check";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Client } from "../../client/index.ts";
 import { folderWith } from "../../files/folder.fixture.ts";
 import type { LayoutEntry } from "../../protocol/data/layout.ts";
 import { FilesToSave, saveOutputs } from "./save-files.ts";
+import { smallDownloads } from "./small-files.ts";
 
 /** A master that has these texts, and records what it is asked. */
 function masterWith(texts: Readonly<Record<string, string>>, { isOld = false } = {}) {
@@ -41,6 +43,19 @@ test("small files come in groups, and alone from a master that lacks the route",
   const older = masterWith({ a: "1", b: "2" }, { isOld: true });
   await saveOutputs(older.client, older, at("old"), {});
   expect(fs.readdirSync(at("old"))).toEqual(["a", "b"]);
+});
+
+test("a result's only file is synced, even if it comes in a shared request", async () => {
+  const at = await folderWith({ probe: "" });
+  await using handle = await open(at("probe"));
+  const sync = vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, "sync");
+  onTestFinished(() => sync.mockRestore());
+  const { client, outputs, asked } = masterWith({ a: "1" });
+  const files = new FilesToSave(at());
+  files.addOutputs({ outputs });
+  await files.save(client, { onNote: () => {}, downloads: smallDownloads(client, undefined) });
+  expect([asked, fs.readFileSync(at("a"), "utf8")]).toEqual([["together"], "1"]);
+  expect(sync).toHaveBeenCalledOnce();
 });
 
 test("where the disk ignores case, the second name is changed and named, and its link follows", async () => {

@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, extname, join, posix } from "node:path";
+import { Readable } from "node:stream";
 import type { Client } from "../../client/index.ts";
 import { applyLayout, renamedText } from "../../files/apply-layout.ts";
 import { DownloadTimes } from "../../files/download-times.ts";
@@ -176,13 +177,16 @@ export class FilesToSave {
     for (let at = 0; at < files.length; at += limits.smallPayloadsMax) {
       const some = files.slice(at, at + limits.smallPayloadsMax);
       const small = await downloadTogether(client, some, options);
+      // `saveFile` syncs a stream. Only a result with several small files goes without.
+      const isSynced = some.filter(({ hash }) => small.has(hash)).length === 1;
       // An unpacked folder may contain links, so each path is checked again once the files before it are there.
       for (const file of some) {
         const path = await pathBelow(root, file.name);
         const bytes = file.encoding === "tar" ? undefined : small.get(file.hash);
         const isMerged = file.encoding === "tar" && existsSync(path);
         if (bytes) options.onProgress?.(file, bytes.length);
-        if (bytes) await saveFile(bytes, path, false, file.mode);
+        const content = bytes && isSynced ? Readable.from([bytes]) : bytes;
+        if (content) await saveFile(content, path, false, file.mode);
         else await filesOf(client, options)(file).save(path);
         record(file, { isMerged });
       }
