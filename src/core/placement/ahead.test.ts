@@ -76,3 +76,13 @@ test.each([
     expect(cluster.workerOf(cluster.worker("w")).aheadCount).toBe(ahead);
   },
 );
+
+test("tasks that were sent ahead after cache hits make way for another queue once they turn out long", () => {
+  const cluster = new Cluster();
+  const job = cluster.submit({ tasks: 1_000 });
+  job.cached = [900, 0];
+  const worker = cluster.worker("w");
+  measured(job, 60_000_000);
+  cluster.submit({ spec: { queue: "other" } });
+  expect(cluster.recalls).toEqual([{ worker, job: job.number, count: 100 }]);
+});

@@ -217,13 +217,18 @@ export function isRecalled(
   stuck: readonly TaskClass[],
 ): boolean {
   if (sleeps(job) || needsWhatSleepersKeep(state, job, worker)) return true;
-  if (getsOneAhead(state, job)) {
+  if (getsOneAhead(state, job) || hasLongMisses(state, job)) {
     return (
       state.queues.get(job.spec.queue)?.paused === true || isWantedByOthers(state, job, worker)
     );
   }
   const urgent = stuck.slice(0, stuckClassesMax).filter((other) => isMoreUrgent(other, job));
   return urgent.length > 0 && givesWay(state, job, worker, urgent);
+}
+
+/** Whether tasks that were sent ahead after cache hits have turned out long. No more of them are sent. */
+function hasLongMisses(state: State, job: Job): boolean {
+  return job.cached !== undefined && job.runCount > 0 && aheadDepth(state, job) === 0;
 }
 
 function isLessUrgent(other: Pick<TaskClass, "queue" | "priority">, job: Job): boolean {
