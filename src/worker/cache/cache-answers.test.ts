@@ -61,3 +61,11 @@ test("after a failed request, the queued attempts ask again", async () => {
   queue.shift();
   expect(await find(attemptOf(1))).toEqual([1]);
 });
+
+test("an attempt that waits for another's request asks by itself if that fails", async () => {
+  const { asked, find } = leader({ refusals: 1 });
+  const [first, second] = [find(attemptOf(0)), find(attemptOf(1))];
+  await expect(first).rejects.toThrow("no");
+  expect(await second).toEqual([1]);
+  expect(asked).toEqual([[0, 1, 2, 3], [1]]);
+});

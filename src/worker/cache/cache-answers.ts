@@ -35,7 +35,12 @@ export class CacheAnswers {
     const open = questions.filter((_, i) => early[i] === undefined);
     const asked = open.length > 0 ? await this.#ask(open, keyOf, signal) : [];
     let next = 0;
-    return Promise.all(early.map(async (answer) => answer ?? asked[next++]));
+    const answers = await Promise.all(early.map(async (answer) => answer ?? asked[next++]));
+    // An earlier request may fail, or reach its time limit, just after an attempt has begun to wait for it.
+    const unanswered = questions.filter((_, i) => answers[i] === undefined);
+    if (unanswered.length === 0 || open.length === questions.length) return answers;
+    const again = await this.#request(unanswered, signal);
+    return answers.map((answer) => answer ?? again.shift());
   }
 
   #takeEarly(question: CacheQuestion): Promise<CacheAnswer | undefined> | undefined {
