@@ -68,6 +68,14 @@ test("a failed task is known by its input, also after its job has left the state
   });
 });
 
+test("a missing program gives 127, unless a module defines the command", async () => {
+  const job = await world.submit(["a"]);
+  const value = Buffer.from('{"name":"CommandFailed","message":"exit code 127","exitCode":127}');
+  await world.work(worker, job, () => ({ ...exit3, value }));
+  expect((await skein(`output ${job}`)).code).toBe(127);
+  expect((await skein(`output ${job} --results`)).code).toBe(1);
+});
+
 test("every failure in a list has its input, however far apart they are", async () => {
   const job = await world.submit(Array.from({ length: 1_400 }, (_, i) => `line ${i}`));
   await world.work(worker, job, (task) => (task % 20 === 0 ? exit3 : printed("")));

@@ -181,6 +181,8 @@ export class JobOutput {
 
   /** For a map without a success. Returns 126 or 127, like `skein run`, if every task had that code. */
   #exitCode(): number {
+    // The task of a module has always failed with 1, even if it is a command.
+    if (this.#options.shows === "results") return exitCodes.failed;
     const [only, ...others] = this.#failures;
     const isStart = only === exitCodes.noProgram || only === exitCodes.notExecutable;
     return isStart && others.length === 0 ? only : exitCodes.failed;
