@@ -95,15 +95,27 @@ test.each([
   const text = readFileSync(join(folder, name), "utf8");
   const rows: Record<string, string>[] = parse(text, { delimiter, columns: true });
   expect(text.split("\n")).toHaveLength(inputs.length + 2);
-  expect(text).toContain('"a;=3,=4"');
+  expect(text).toContain(`"a;'=3,=4"`);
   // oxfmt-ignore
   expect(rows.map((row) => row["input"])).toEqual([
-    "'=1+1", "' @SUM(A1)", "'-5", "'+a", "a\\tb\\nc", '"=2"', "a;=3,=4", long,
+    "'=1+1", "' @SUM(A1)", "'-5", "'+a", "a\\tb\\nc", `'"=2"`, "a;'=3,=4", long,
   ]);
   const [first = {}, second] = rows;
   expect(first).toMatchObject({ worker: "w1", seconds: "1.500", exit_code: "0" });
   expect(Date.parse(first["ended"] ?? "") - Date.parse(first["started"] ?? "")).toBe(1_500);
   expect(second).toMatchObject({ task: `${job.slice(0, 8)}/1`, state: "failed", exit_code: "3" });
+});
+
+test("the job log marks as text the inputs that a spreadsheet would change, and no others", async () => {
+  // oxfmt-ignore
+  const changed = ["007", "1.10", "1e5", "123456789012", "1/2", "2027-01-02", "5%", "SEPT2", "true"];
+  const kept = ["12", "0.5", "in/007.bam", "march", "rate=0.10", "e5"];
+  const job = await world.submit([...changed, ...kept]);
+  await world.work(worker, job, () => printed(""));
+  await skein(`output ${job} --joblog ${join(folder, "log.csv")}`);
+  const text = readFileSync(join(folder, "log.csv"), "utf8");
+  const rows: Record<string, string>[] = parse(text, { columns: true });
+  expect(rows.map((row) => row["input"])).toEqual([...changed.map((one) => `'${one}`), ...kept]);
 });
 
 test("discarded files are named while the job runs, in the last line, and by job get", async () => {

@@ -12,6 +12,13 @@ import type { TaskRow } from "./task-rows.ts";
 // oxfmt-ignore
 const header = ["task", "input", "worker", "started", "ended", "seconds", "state", "exit_code", "signal", "reason"];
 
+/** A spreadsheet's default format rounds a longer number. */
+const exactCharsMax = 11;
+const plainNumber = /^(0|[1-9]\d*)(\.\d*[1-9])?$/;
+/** The letters of dates, times and exponents, as in `SEPT2`, `5 pm` and `1e5`. */
+const dateWords = /(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*|[ap]m|(?<=\d)[et]/gi;
+const numeric = /^[\d\s.,:/%()+\-\p{Sc}]+$/u;
+
 export class JobLog {
   readonly #path: string;
   readonly #separator: string;
@@ -37,17 +44,17 @@ export class JobLog {
     const exitCode = error ? error.exitCode : isCommand ? 0 : undefined;
     const cells = [
       `${shortId(row.job)}/${row.task}`,
-      inputText(row.inputJson) ?? row.inputLabel,
-      worker,
+      asText(inputText(row.inputJson) ?? row.inputLabel ?? ""),
+      asText(worker ?? ""),
       started?.toISOString(),
       ended,
       hasRun ? (outcome.runMs / 1_000).toFixed(3) : undefined,
       outcome.state,
       exitCode,
-      error?.signal,
+      asText(error?.signal ?? ""),
       error && outcome.reason,
     ];
-    this.#lines += `${cells.map((cell) => textCell(String(cell ?? ""))).join(this.#separator)}\n`;
+    this.#lines += `${cells.map((cell) => quoted(String(cell ?? ""))).join(this.#separator)}\n`;
   }
 
   flush(): void {
@@ -56,12 +63,24 @@ export class JobLog {
   }
 }
 
-/**
- * Keeps a spreadsheet from running a cell as a formula. An import may split at commas and semicolons as well as at
- * tabs, and the rest of such a cell could be a formula too.
- */
-function textCell(text: string): string {
-  const line = visibleText(text);
-  const safe = /^\s*[=+\-@]/.test(line.normalize("NFKC")) ? `'${line}` : line;
-  return /[",;]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
+/** Keeps a spreadsheet from running the text as a formula, or from changing it, as `007` to 7 or `1/2` to a date. */
+function asText(text: string): string {
+  // In many locales, a spreadsheet splits a line at each semicolon, and ignores quotes in the middle of a cell.
+  const parts = visibleText(text).split(";");
+  return parts.map((part) => (isFormula(part) || isConverted(part) ? `'${part}` : part)).join(";");
+}
+
+function isFormula(text: string): boolean {
+  return /^[\s"]*[=+\-@]/.test(text.normalize("NFKC"));
+}
+
+/** A number such as `12` or `0.5` is converted too, but a spreadsheet shows and saves it unchanged. */
+function isConverted(text: string): boolean {
+  if (text.length <= exactCharsMax && plainNumber.test(text)) return false;
+  const rest = text.replaceAll(dateWords, "");
+  return /^(true|false)$/i.test(text.trim()) || (/\d/.test(text) && numeric.test(rest));
+}
+
+function quoted(cell: string): string {
+  return /[",;]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
 }
