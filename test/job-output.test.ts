@@ -127,7 +127,7 @@ test("discarded files are named while the job runs, in the last line, and by job
   await world.report(worker, job, [{ task: 1, ...printed("", { discarded: ["other.npz"] }) }]);
   const { code, stderr } = await skein(`output ${job}`);
   expect(code).toBe(0);
-  expect(stderr).toMatch(/2 tasks wrote files such as "model.npz".*\n$/);
+  expect(stderr).toMatch(/2 tasks wrote files such as "model.npz".*--here.*\n$/);
   world.retire(job);
   expect((await skein(`job get ${job}`)).stdout).toMatch(/warning +Task \w+\/2 wrote "model.npz"/);
 });

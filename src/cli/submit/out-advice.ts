@@ -34,5 +34,5 @@ export function discardedAdvice(
 ): string {
   const files =
     (areExamples ? "files such as " : "") + names.map((name) => quoted(name)).join(", ");
-  return `${who} wrote ${files} to a temporary working directory, which was discarded. To keep a file, write it to $SKEIN_OUT, which is {out} in \`skein map\`, and use --out DIR. On a shared disk, use --cwd . instead.`;
+  return `${who} wrote ${files} to a temporary working directory, which was discarded. To keep a file, write it to $SKEIN_OUT, which is {out} in \`skein map\`, and use --out DIR. On a shared disk, use --here instead.`;
 }
