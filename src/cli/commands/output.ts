@@ -1,11 +1,11 @@
 // skein output JOB: prints what `skein map` prints while it is attached to the job.
 
 import type { Command } from "commander";
-import type { Client, JobView } from "../../client/index.ts";
+import type { JobView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
-import { DecodedBlock, sourceOf, type Outcome } from "../../sdk/results/outcomes.ts";
+import { readOutcomes } from "../../sdk/results/outcomes.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -58,7 +58,9 @@ async function printJob(skein: Skein, job: JobView, options: OutputOptions, cli:
   const signal = AbortSignal.any([cli.io.signal, over.signal]);
   const noticing = noticeAsking(client, job.id, cli, signal);
   try {
-    const outcomes = outcomesOf(client, job.id, { follow, signal }, cli);
+    const outcomes = readOutcomes(client, job.id, { follow, signal }, (task, error) =>
+      sayGone(`${shortId(job.id)}/${task}`, error, cli),
+    );
     await output.follow(skein.job(job.id), signal, outcomes);
   } finally {
     over.abort();
@@ -81,25 +83,9 @@ async function printJob(skein: Skein, job: JobView, options: OutputOptions, cli:
   output.repeatWarning();
 }
 
-/** Unlike a job's handle, this need not wait for the end, and continues past a result that is gone. */
-async function* outcomesOf(
-  client: Client,
-  job: string,
-  reading: { readonly follow: boolean; readonly signal: AbortSignal },
-  cli: Cli,
-): AsyncGenerator<Outcome<unknown>> {
-  for await (const event of client.outcomes(job, reading)) {
-    if (event.kind === "end") continue;
-    const block = new DecodedBlock(event.block, sourceOf(client, reading));
-    for (const [i, task] of block.columns.tasks.entries()) {
-      try {
-        yield await block.outcome(i);
-      } catch (error) {
-        if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
-        cli.exitCode = exitCodes.failed;
-        cli.say(`${cli.err.symbols.fail} Task ${shortId(job)}/${task}: ${error.message}`);
-        yield block.outcomeWith(i, null);
-      }
-    }
-  }
+/** Rethrows an error that the other tasks would meet too. */
+function sayGone(task: string, error: unknown, cli: Cli): void {
+  if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
+  cli.exitCode = exitCodes.failed;
+  cli.say(`${cli.err.symbols.fail} Task ${task}: ${error.message}`);
 }

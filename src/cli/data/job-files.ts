@@ -20,7 +20,7 @@ import {
   type SavedFile,
 } from "../../sdk/data/save-files.ts";
 import { smallDownloads } from "../../sdk/data/small-files.ts";
-import { DecodedBlock, type Outcome, sourceOf } from "../../sdk/results/outcomes.ts";
+import { readOutcomes } from "../../sdk/results/outcomes.ts";
 import { lineageOf, wholeOutcomes } from "../../sdk/results/whole.ts";
 import { asArgument } from "../inputs/input-file.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -147,7 +147,11 @@ export class JobFiles {
         throw new SkeinError("not_found", error.message, { cause: error, hint });
       },
     );
-    for await (const outcome of wholeOutcomes(lineage, (id) => this.#outcomes(id, reading))) {
+    const outcomesOf = (id: string) =>
+      readOutcomes(this.#client, id, reading, (task, error) =>
+        this.#problem(`${shortId(id)}/${task}`, error),
+      );
+    for await (const outcome of wholeOutcomes(lineage, outcomesOf)) {
       if (outcome.state !== "succeeded") continue;
       const { task, ranAs = { job, task }, value = null } = outcome;
       const name = `${shortId(ranAs.job)}/${ranAs.task}`;
@@ -165,22 +169,6 @@ export class JobFiles {
         });
       }
       yield { name, files };
-    }
-  }
-
-  /** Unlike a job's handle, this need not wait for the end, and continues past a result that is gone. */
-  async *#outcomes(job: string, reading: Reading): AsyncGenerator<Outcome<unknown>> {
-    for await (const event of this.#client.outcomes(job, reading)) {
-      if (event.kind === "end") continue;
-      const block = new DecodedBlock(event.block, sourceOf(this.#client, reading));
-      for (const [i, task] of block.columns.tasks.entries()) {
-        try {
-          yield await block.outcome(i);
-        } catch (error) {
-          this.#problem(`${shortId(job)}/${task}`, error);
-          yield block.outcomeWith(i, null);
-        }
-      }
     }
   }
 

@@ -66,6 +66,31 @@ export function firstOutcome(client: Client, encoded: unknown, signal: AbortSign
   return undefined;
 }
 
+/**
+ * Unlike a job's handle, this need not wait for the end, and continues past a result that cannot be read.
+ *
+ * @param onProblem is told of such a result, which then counts as null. It may throw to stop.
+ */
+export async function* readOutcomes(
+  client: Client,
+  job: string,
+  reading: { readonly follow: boolean; readonly signal: AbortSignal },
+  onProblem: (task: number, error: unknown) => void,
+): AsyncGenerator<Outcome<unknown>> {
+  for await (const event of client.outcomes(job, reading)) {
+    if (event.kind === "end") continue;
+    const block = new DecodedBlock(event.block, sourceOf(client, reading));
+    for (const [i, task] of block.columns.tasks.entries()) {
+      try {
+        yield await block.outcome(i);
+      } catch (error) {
+        onProblem(task, error);
+        yield block.outcomeWith(i, null);
+      }
+    }
+  }
+}
+
 /** A decoded block whose values are parsed individually. */
 export class DecodedBlock {
   readonly columns: OutcomeColumns;
