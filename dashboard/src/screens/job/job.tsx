@@ -81,7 +81,7 @@ export function Job() {
     { does: "Its output", command: `skein logs ${id}` },
   ];
   const ofJob = [
-    { does: "Its output", command: `skein output ${id}` },
+    ...(isOne ? [] : [{ does: "Its output", command: `skein output ${id}` }]),
     { does: "Its results", command: `skein results ${id}` },
     ...retryCommands(id, job.data),
     ...(job.data?.children
