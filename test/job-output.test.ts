@@ -109,7 +109,7 @@ test.each([
 test("the job log marks as text the inputs that a spreadsheet would change, and no others", async () => {
   // oxfmt-ignore
   const changed = ["007", "1.10", "1e5", "123456789012", "1/2", "2027-01-02", "5%", "SEPT2", "true"];
-  const kept = ["12", "0.5", "in/007.bam", "march", "rate=0.10", "e5"];
+  const kept = ["12", "0.5", "in/007.bam", "marker1", "rate=0.10", "e5"];
   const job = await world.submit([...changed, ...kept]);
   await world.work(worker, job, () => printed(""));
   await skein(`output ${job} --joblog ${join(folder, "log.csv")}`);

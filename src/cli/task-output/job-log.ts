@@ -16,7 +16,8 @@ const header = ["task", "input", "worker", "started", "ended", "seconds", "state
 const exactCharsMax = 11;
 const plainNumber = /^(0|[1-9]\d*)(\.\d*[1-9])?$/;
 /** The letters of dates, times and exponents, as in `SEPT2`, `5 pm` and `1e5`. */
-const dateWords = /(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*|[ap]m|(?<=\d)[et]/gi;
+const dateWords =
+  /(jan|febr?)(uary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|(sept?|nov|dec)(ember)?|oct(ober)?|[ap]m|(?<=\d)[et]/gi;
 const numeric = /^[\d\s.,:/%()+\-\p{Sc}]+$/u;
 
 export class JobLog {
