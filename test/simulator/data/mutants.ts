@@ -15,7 +15,7 @@ export const dataMutants: readonly Mutant[] = [
     "src/worker/data/blobs.ts",
     "return this.#claims.has(hash) || this.#readers.has(hash);",
     "return this.#readers.has(hash);",
-    1_000_001,
+    1_000_002,
   ),
   one(
     "the leader frees the other copy of an unrecorded result",

@@ -2,8 +2,10 @@
 
 export interface FailureDomain {
   readonly host: string;
-  /** All machines without a zone together form one. */
+  /** All workers without a zone together form one. */
   readonly zone?: string | undefined;
+  /** A master adds a machine but never a zone. Otherwise it would get every blob of a cluster with one zone. */
+  readonly isMaster?: boolean;
 }
 
 /** How well a set of copies is spread. A higher level survives more. */
@@ -20,7 +22,9 @@ export const storePlaces: readonly FailureDomain[] = ["the store", "the store's 
 export function spreadOf(places: readonly FailureDomain[]): number {
   if (places.length < 2) return places.length;
   if (places.every(({ host }) => host === places[0]?.host)) return spread.oneMachine;
-  return places.every(({ zone }) => zone === places[0]?.zone) ? spread.machines : spread.zones;
+  const first = places.find(({ isMaster }) => !isMaster)?.zone;
+  const hasTwoZones = places.some(({ zone, isMaster }) => !isMaster && zone !== first);
+  return hasTwoZones ? spread.zones : spread.machines;
 }
 
 /** The number of copies that a blob needs: 1 for scratch data, and 0 if nothing needs it. */

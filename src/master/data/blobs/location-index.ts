@@ -9,6 +9,9 @@ import { Holders } from "./holders.ts";
 import type { Holder } from "./holder.ts";
 import { Membership } from "./membership.ts";
 
+/** A standby counts only beside the leader's own copy, so it does not matter which other machine it is on. */
+const farStandby: FailureDomain = { host: "another master's machine", isMaster: true };
+
 export class LocationIndex {
   readonly ports: BlobPorts;
   readonly term: number;
@@ -147,10 +150,9 @@ export class LocationIndex {
     return this.#masters(this.ports.master.farStandbys().length > 0);
   }
 
-  /** A standby counts only beside the leader's own copy. Its zone is unknown, so it adds only a machine. */
   #masters(withFarStandby: boolean): FailureDomain[] {
-    const leader = { host: this.ports.master.host, zone: this.membership.leaderZone };
-    return withFarStandby ? [leader, { ...leader, host: "another master's machine" }] : [leader];
+    const leader = { host: this.ports.master.host, isMaster: true };
+    return withFarStandby ? [leader, farStandby] : [leader];
   }
 
   /** Whether the blob is in all places that the masters offer. */

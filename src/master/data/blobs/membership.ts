@@ -19,7 +19,6 @@ export class Membership {
   #serial = 0;
   #isReady = false;
   #takers: readonly Holder[] = [];
-  #leaderZone: string | undefined;
 
   constructor(ports: BlobPorts) {
     this.#ports = ports;
@@ -61,11 +60,6 @@ export class Membership {
     return this.#takers;
   }
 
-  /** A master has no labels, so it is in the zone of the workers on its machine. */
-  get leaderZone(): string | undefined {
-    return this.#leaderZone;
-  }
-
   /** Whether the worker's drain has to wait for copies, or for the list that would tell. */
   handsOver(number: number): boolean {
     const holder = this.#latest.get(number);
@@ -91,7 +85,6 @@ export class Membership {
     if (before && before !== holder) this.close(before);
     holder.number = number;
     this.#latest.set(number, holder);
-    if (holder.host === this.#ports.master.host) this.#leaderZone = holder.zone ?? this.#leaderZone;
   }
 
   close(holder: Holder): void {

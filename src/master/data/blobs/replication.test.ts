@@ -40,16 +40,13 @@ test("machines without a zone together form one zone", () => {
   expect([...west.ordered(), ...near.ordered()]).toEqual([hashOf(1)]);
 });
 
-test("a master is in the zone of the workers on its machine, and otherwise has none", () => {
+test("a master takes no copy only because all workers are in one zone", () => {
   const [a, b] = [world.join("a", { zone: "x" }), world.join("b", { zone: "x" })];
   a.made(hash);
+  expect(b.ordered()).toEqual([hash]);
+  b.have([hash]);
   world.pass(10);
-  expect([b.ordered(), [...world.master.has]]).toEqual([[], [hash]]);
-  const beside = world.join("c", { host: world.master.host, zone: "x" });
-  a.made(hashOf(1));
-  world.pass(10);
-  expect([...b.ordered(), ...beside.ordered()]).toEqual([hashOf(1)]);
-  expect([...world.master.has]).toEqual([hash]);
+  expect([a.hashesIn("secured"), [...world.master.has]]).toEqual([[hash], []]);
 });
 
 test("scratch data is secured at once", () => {
