@@ -478,7 +478,7 @@ export const routes = {
     method: "POST",
     path: "/v1/workers/:worker/drain",
     may: [...may.operate, "worker"],
-    only: "A worker may drain only the workers that use its token, and cannot undo a drain.",
+    only: "A worker may drain only itself, and cannot undo a drain.",
     summary: "Let a worker finish its tasks without assigning it new ones",
     params: workerPath,
     body: z
@@ -486,6 +486,8 @@ export const routes = {
         deadlineMs: milliseconds.default(3_600_000),
         exit: z.boolean().default(true),
         undo: z.boolean().default(false),
+        /** Limits the request to this process. A worker with a shared token must name its own. */
+        incarnation: z.string().optional(),
         reason,
       })
       .default({ deadlineMs: 3_600_000, exit: true, undo: false }),

@@ -142,7 +142,7 @@ export async function runWorker(
   void connected.then(() => (isReady = true));
   announce(worker, connected, { options, cli, log, cluster });
   using tokenWatch = watchTokenFile({ ...common, file: cluster.tokenFile }, () => worker.stop());
-  const requestDrain = drainRequester(id, () => ({ masters, token, dialer }));
+  const requestDrain = drainRequester(worker, () => ({ masters, token, dialer }));
   using lifetime = new WorkerLifetime({ ...limits, clock: systemClock, log, worker, requestDrain });
   await runUntilClosed(worker, options, cli, () => {
     if (tokenWatch.hasStopped) return tokenReplaced;
@@ -175,14 +175,18 @@ function announce(
 }
 
 function drainRequester(
-  id: string,
+  worker: RunningWorker,
   current: () => { masters: readonly string[]; token: string; dialer: Dialer },
 ) {
   return async (deadlineMs: number, reason: string, signal: AbortSignal) => {
     const { createClient } = await import("../../client/client.ts");
     const { masters, token, dialer } = current();
     const client = createClient({ masters, token, transport: httpTransportBy(dialer) });
-    return client.drainWorker(id, { deadlineMs, exit: true, reason }, { signal });
+    const { id, incarnation } = worker.info;
+    // Only a shared token needs the incarnation, and leaders before 0.10.0 reject it.
+    const { shared } = await client.whoami({ signal });
+    const body = { deadlineMs, exit: true, reason, ...(shared && { incarnation }) };
+    return client.drainWorker(id, body, { signal });
   };
 }
 

@@ -83,7 +83,7 @@ export interface DrainRequest {
   /** The reason that the user gave. */
   readonly reason?: string | undefined;
   /** Limits the request to this process. Without it, the request applies to the machine. */
-  readonly incarnation?: string;
+  readonly incarnation?: string | undefined;
 }
 
 export function drain(turn: Turn, request: DrainRequest): Answer {

@@ -119,15 +119,23 @@ export async function handleDrainWorker(
   call: Call<"drainWorker">,
 ): Promise<WorkerView> {
   const { bearer, params, body } = call;
-  const number = await readState(master, (state) => state.workerNumbers.get(params.worker) ?? 0);
-  const isOwn = bearer.shared
-    ? master.sessions.tokenOf(number) === bearer.hash
-    : params.worker === bearer.name;
+  const isOwn = params.worker === bearer.name || (await isOwnProcess(master, call));
   if (body.undo || !isOwn) {
     const act = body.undo ? "undo a drain" : "drain another worker";
     requireAccess(bearer, { may: may.operate, act });
   }
   return drain(master, call, body);
+}
+
+/** A shared token does not say which of its workers is calling, so the worker names its incarnation. */
+async function isOwnProcess(master: Master, call: Call<"drainWorker">): Promise<boolean> {
+  const { bearer, params, body } = call;
+  if (!bearer.shared) return false;
+  return readState(master, (state) => {
+    const worker = state.workers.get(state.workerNumbers.get(params.worker) ?? 0);
+    if (!worker || worker.info.incarnation !== body.incarnation) return false;
+    return master.sessions.tokenOf(worker.number) === bearer.hash;
+  });
 }
 
 /** A cordon is a drain without a deadline, after which the worker keeps running. */

@@ -220,6 +220,18 @@ describe("a shared token", () => {
     expect(told.map(({ kind }) => kind)).toContain("verdict");
   });
 
+  test("drains only the process that the caller names", async () => {
+    const [fleet, other] = [await share("fleet"), await share("other")];
+    const [ofA, ofB] = ["a".repeat(16), "b".repeat(16)];
+    await sessionOf(world, fleet, "a");
+    const drain = async (body: object, who: Holder) =>
+      (await world.post("/v1/workers/a/drain", body, who)).status;
+    expect(await drain({}, fleet)).toBe(403);
+    expect(await drain({ incarnation: ofB }, fleet)).toBe(403);
+    expect(await drain({ incarnation: ofA }, other)).toBe(403);
+    expect(await drain({ incarnation: ofA }, fleet)).toBe(200);
+  });
+
   test.each([
     ["pod", 200, 1],
     ["w1", 403, 0],
