@@ -79,6 +79,13 @@ test.each([
   },
 );
 
+test("a drain that is copying blobs keeps the grace period before a time limit", async () => {
+  const { agent, acts, pass } = start({ timeLimit: "100s" });
+  agent.holdsBlobs = agent.draining = true;
+  await pass(100);
+  expect(acts).toEqual(["85 s: drains 1", "95 s: stops"]);
+});
+
 test("a limit does not extend the deadline of a drain that has begun", async () => {
   const { agent, acts, pass } = start({ timeLimit: "100s" });
   agent.drainLeftMs = 2_000;

@@ -88,7 +88,13 @@ export class WorkerLifetime implements Disposable {
     const reason = "its time limit is near";
     const drain = async () => {
       this.hasExpired = true;
-      if (worker.agent.holdsBlobs && (await this.#askLeader(leftMs(), reason))) return;
+      const { holdsBlobs, draining, attempts } = worker.agent;
+      // An earlier drain may still be copying blobs, and the worker's own drain would not wait for that.
+      if (holdsBlobs && draining && attempts.known === 0) {
+        const cancel = at(killAt, () => this.#drainItself(leftMs(), reason));
+        return void this.#timers.set("drain", cancel);
+      }
+      if (holdsBlobs && (await this.#askLeader(leftMs(), reason))) return;
       this.#drainItself(leftMs(), reason);
     };
     this.#timers.set(
