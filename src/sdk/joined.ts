@@ -59,7 +59,10 @@ export function workerFile(dataDir: string, env: Environment): string {
 
 /** A worker is named after its host by default, which also identifies the host of an earlier release's worker. */
 export function isOfThisHost({ host, name }: Joined, env: Environment): boolean {
-  return [host, name, name.replace(/-[\da-f]{6}$/, "")].includes(hostOf(env));
+  const names = [name, name.replace(/-[\da-f]{6}$/, "")];
+  // The default name ignores SKEIN_HOSTNAME.
+  if (host === undefined && names.includes(hostOf({}))) return true;
+  return [host, ...names].includes(hostOf(env));
 }
 
 /** Lists the person's files, and then the worker's. */

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { takeFileLock } from "../../lib/files/file-lock.ts";
 import { newToken } from "../../protocol/access/token.ts";
 import { workerFile, writeJoined } from "../../sdk/joined.ts";
+import { hostOf } from "../../sdk/locate.ts";
 import { chooseWorkerFile } from "./own-worker.ts";
 
 const usual = {
@@ -47,6 +48,7 @@ test.each([
   ["a container with a network volume", { isInHome: false, isOnNetwork: true }],
   ["a host that names the worker", { id: "old", isOnNetwork: true, isInvited: true }],
   ["the host of a released worker", { name: "new-3fa9c1", host: undefined, isInvited: true }],
+  ["that host with SKEIN_HOSTNAME", { name: hostOf({}), host: undefined, isInvited: true }],
   [
     "a host that resumes a released worker",
     { host: undefined, isOnNetwork: true, hasNeighbor: true },
