@@ -7,6 +7,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { fakeIo, run, wordsOf, type FakeOptions } from "../../src/cli/fakes.fixture.ts";
 import { runCli } from "../../src/cli/program.ts";
 import { folderWith } from "../../src/files/folder.fixture.ts";
+import { defer } from "../../src/sdk/deferred.ts";
 
 let cluster: TestCluster;
 const root = process.cwd();
@@ -100,6 +101,28 @@ test("resumes attach to the running job with their inputs, and wait for one with
   expect(await Promise.all(all.map(({ code }) => code))).toEqual([0, 0, 0]);
   expect(all.map(({ io }) => io.text.stdout)).toEqual([outOf(1, 2), outOf(1, 2), outOf(3, 2, 1)]);
   expect(await ran()).toBe("1,2,3");
+});
+
+test("a resume says that it waits for a running job that has not received all its inputs", async () => {
+  await writeFile("wait-2", "");
+  const sent = defer<void>();
+  const stdin = {
+    isTTY: false,
+    async *[Symbol.asyncIterator]() {
+      yield "1\n2\n";
+      await sent.promise;
+    },
+  };
+  const io = { ...fakeIo({ env: envOf() }), stdin };
+  const first = runCli(wordsOf("map --here --input - -- sh job.sh"), io);
+  await expect.poll(ran, { timeout: 20_000 }).toBe("1,2");
+  const second = start("--resume --input 1..3");
+  const said = () => second.io.text.stderr.replaceAll(/\s+/g, " ");
+  await expect.poll(said, { timeout: 20_000 }).toContain("has not received all its inputs");
+  sent.resolve();
+  await rm("wait-2");
+  expect(await Promise.all([first, second.code])).toEqual([0, 0]);
+  expect([second.io.text.stdout, await ran()]).toEqual([outOf(1, 2, 3), "1,2,3"]);
 });
 
 test("--out restores the files of skipped inputs, and a changed file runs again", async () => {

@@ -86,12 +86,14 @@ async function awaitInputs(
   { labels, signal }: SubmitSettings,
 ): Promise<void> {
   // A request that names the job would count as a sign of life from its submitter.
-  const filter = `${isTerm(labelPrefix + resumeLabel, labels?.[resumeLabel] ?? "")} state:open`;
+  const sameLabel = isTerm(labelPrefix + resumeLabel, labels?.[resumeLabel] ?? "");
+  // `state:open` would miss an open job whose tasks are running.
+  const filter = `${sameLabel} state:unfinished`;
   for (let looks = 0; ; looks++) {
     await delay(lookMs, signal);
     const { items } = await client.jobs({ filter }, { signal });
     const job = items.find((one) => one.id === id);
-    if (!job) return;
+    if (!job?.open) return;
     const isAbandoned = (job.silentMs ?? 0) >= limits.resumeSilenceMs;
     if (isAbandoned && job.counts.ready + job.counts.assigned === 0) {
       const reason = "its client stopped before it had sent all inputs";
