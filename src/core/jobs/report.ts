@@ -422,7 +422,9 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
   }
   for (const hash of entry.payloads ?? []) useStored(state, job, hash);
   const reused = entry.facts ? applyFacts(job, entry, effects) : 0;
-  noteRuns(job, micros, columns.count - reused);
+  // The results that a resumed map copies may be cache hits, or those of its shortest tasks (K17).
+  const areCopies = entry.facts?.some(({ reusedFrom }) => reusedFrom !== undefined) === true;
+  if (!areCopies) noteRuns(job, micros, columns.count - reused);
   if (over > 0 && worker) {
     unbook(state, worker, job, over);
     noteEnds(worker, state.time, over);

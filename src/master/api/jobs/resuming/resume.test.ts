@@ -87,6 +87,16 @@ test("a skipped input names the task that ran it, even after the job in between 
   expect(page["items"]).toMatchObject([{ task: 2, worker: "w1" }]);
 });
 
+test("skipped inputs do not count as runs, so they do not make the rest look short", async () => {
+  await run(["a", "b", "c"], ["c"]);
+  const job = await resume(["a", "b", "c"]);
+  const measured = world.master.loop.peek(({ jobs, jobNumbers }) => {
+    const found = jobs.get(jobNumbers.get(job) ?? 0);
+    return [found?.runCount, found?.runMicros];
+  });
+  expect(measured).toEqual([0, 0]);
+});
+
 test("rows match by the cells that the command uses", async () => {
   const spec = { code: { ...code, argv: ["echo", "{a}"], fill: "fields" } };
   const first = await run([{ a: 1, note: "x" }], [], spec);
