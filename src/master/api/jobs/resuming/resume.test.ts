@@ -155,10 +155,12 @@ test("simultaneous resumes create one job, whose inputs the others can compare",
   const answers = await Promise.all([1, 2, 3].map(() => world.post("/v1/jobs", body)));
   const jobs = new Set(answers.map(({ json }) => String(json["id"])));
   expect(jobs.size).toBe(1);
+  const inputsHash = hash("sha256", '"a"\n"b"\n');
+  const others = answers.filter(({ json }) => json["skipped"] === true);
+  expect(others.map(({ json }) => json["inputsHash"])).toEqual([inputsHash, inputsHash]);
   const [job = ""] = jobs;
   await work(job);
   const late = await world.post("/v1/jobs", body);
-  const inputsHash = hash("sha256", '"a"\n"b"\n');
   expect(late.json).toMatchObject({ id: job, skipped: true, inputsHash });
   const next = await resume(["b"], { resumes: job });
   expect((await world.get(`/v1/jobs/${next}`)).json).toMatchObject({ state: "succeeded" });

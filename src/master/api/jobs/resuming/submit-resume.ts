@@ -46,9 +46,12 @@ export async function submitResume<Decision extends SubmitRequest>(
     return create({ ...decision, spec, open: true });
   };
   const lock = `/resume ${fresh.by} ${fresh.labels[resumeLabel]}`;
-  const accepted = await idLocks.holding([lock], decide);
-  if (!decision.open && !accepted.skipped) await closeResumed(context, accepted.job);
-  return accepted;
+  return idLocks.holding([lock], async () => {
+    const accepted = await decide();
+    // The next submit can attach only to a closed job. If it had to come back, the job might have failed by then.
+    if (!decision.open && !accepted.skipped) await closeResumed(context, accepted.job);
+    return accepted;
+  });
 }
 
 function checkResumable({ spec, parent }: SubmitRequest): void {
