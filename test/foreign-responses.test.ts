@@ -53,7 +53,8 @@ const toMaster: RequestListener = (request, response) => {
 /** A transport as an application writes it, which passes on only the status, the headers and the body. */
 function transportOver(send: typeof fetch): Transport {
   return async ({ url, method, headers, body, stream }) => {
-    const sent = stream ? await buffer(stream) : (body ?? null);
+    const given = stream ? await buffer(stream) : (body ?? null);
+    const sent = given instanceof Uint8Array ? new Uint8Array(given) : given;
     // fetch adds the length of a buffer itself, and some versions of undici reject a second one.
     const { "content-length": _, ...rest } = headers;
     const response = await send(url, { method, headers: rest, body: sent, redirect: "manual" });

@@ -117,5 +117,7 @@ export async function workerLock(dataDir: string, id: string): Promise<LockHeld 
   if (!existsSync(file)) return undefined;
   const { takeFileLock } = await import("../../lib/files/file-lock.ts");
   const lock = takeFileLock(file);
-  return lock.taken ? void lock.release() : lock;
+  if (!lock.taken) return lock;
+  lock.release();
+  return undefined;
 }

@@ -16,10 +16,11 @@ export function smallUploads(client: Client, signal: AbortSignal | undefined): S
 }
 
 /** A response has the bytes by their verified hash. It omits the files that are not on the master's disk. */
-export type SmallDownloads = SharedRequests<string, ReadonlyMap<string, Uint8Array>>;
+export type SmallDownloads = SharedRequests<string, Found>;
+type Found = ReadonlyMap<string, Uint8Array>;
 
 export function smallDownloads(client: Client, signal: AbortSignal | undefined): SmallDownloads {
-  return new SharedRequests(limits.smallPayloadsMax, async (hashes) => {
+  return new SharedRequests<string, Found>(limits.smallPayloadsMax, async (hashes) => {
     const answer = await client.smallPayloads?.(hashes, { signal, retryMs: 0 });
     const found = answer?.payloads.map((text) => Buffer.from(text, "base64"));
     return found && new Map(found.map((bytes) => [hash("sha256", bytes), bytes]));

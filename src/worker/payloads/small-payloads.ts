@@ -23,10 +23,11 @@ export function smallUploads(http: MasterHttp, signal: AbortSignal): SmallUpload
 }
 
 /** A response has the bytes by their verified hash. It omits the payloads that are not on the leader's disk. */
-export type SmallDownloads = SharedRequests<string, ReadonlyMap<string, Uint8Array>>;
+export type SmallDownloads = SharedRequests<string, Found>;
+type Found = ReadonlyMap<string, Uint8Array>;
 
 export function smallDownloads(http: MasterHttp, signal: AbortSignal): SmallDownloads {
-  return new SharedRequests(limits.smallPayloadsMax, async (hashes) => {
+  return new SharedRequests<string, Found>(limits.smallPayloadsMax, async (hashes) => {
     const request = { method: "GET", path: `${path}?hashes=${hashes.join(",")}`, signal } as const;
     const answer = await askLeader<{ payloads: readonly string[] }>(http, request);
     const found = answer?.payloads.map((text) => Buffer.from(text, "base64"));
