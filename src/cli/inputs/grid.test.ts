@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
+import { commandArguments } from "../../protocol/data/command-input.ts";
 import { crossed, parseGrid } from "./grid.ts";
 import type { MapInputs } from "./inputs.ts";
+import { fillCommand } from "./placeholders.ts";
 
 async function rowsOf(words: readonly string[], isCommand = true, inputs?: MapInputs) {
   const rows: unknown[] = [];
@@ -29,6 +31,15 @@ test("the last name changes fastest, and the other inputs slowest", async () => 
     { id: "y", a: 1, b: 3 },
     { id: "y", a: 2, b: 3 },
   ]);
+});
+
+test("{} remains the input in a command that uses no name of the grid", async () => {
+  const { items } = crossed({ items: ["a b"], size: 1 }, parseGrid(["run=1..2"], true), true);
+  const command = await fillCommand(["echo", "{}"], items, { appended: ["", "run"] });
+  const values: unknown[] = [];
+  for await (const input of command.items)
+    values.push(commandArguments(command, JSON.stringify(input))[1]);
+  expect(values).toEqual(["a b", "a b"]);
 });
 
 test("a huge grid knows its size without generating its rows", () => {

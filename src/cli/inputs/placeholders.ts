@@ -38,7 +38,7 @@ export interface FilledCommand {
 export interface FillOptions {
   readonly hasOut?: boolean;
   readonly hasFiles?: boolean;
-  /** The placeholders to append to a command that has none. */
+  /** The placeholders to append to a command that has none. They include the names of a grid. */
   readonly appended?: readonly string[];
   /** The values of --in that have placeholders. */
   readonly ownPaths?: readonly OwnPath[];
@@ -106,7 +106,9 @@ export async function fillCommand(
   const absent = isLine ? marksIn(argv.slice(2, 3)) : hasCells(ahead[0]) ? unknown : [];
   const rows = again(ahead, items);
   const all = absent.length > 0 ? checked(rows, absent) : rows;
-  const isPlain = !hasFiles && ownPaths.length === 0 && known.every((mark) => mark === "");
+  // A grid makes each input a row, so a worker that replaced {} by itself would insert the row as JSON.
+  const isWhole = [...known, ...appended].every((mark) => mark === "");
+  const isPlain = isWhole && !hasFiles && ownPaths.length === 0;
   const command = { argv, notices, usesOut };
   const watch = scriptWatch(scripted, options.warn);
   if (isPlain) return { ...command, fill: undefined, items: watch ? watched(all, watch) : all };
