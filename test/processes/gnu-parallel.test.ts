@@ -129,7 +129,9 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, () => {
     ];
     const grid = ["--grid", `word=${list}`, "--grid", "rate=0.9..1.1..0.1"];
     const ours = ["--tag", "--input", "-", ...grid, "--shell", line];
-    await expectEqual(["--tag", "--header", ":", line, ...sources], ours, inputs.join("\n"));
+    // --header would split values at tabs. No generated value has an @.
+    const header = ["--header", ":", "--colsep", "@", "--trim", "n"];
+    await expectEqual(["--tag", ...header, line, ...sources], ours, inputs.join("\n"));
   });
 
   test.each([
