@@ -65,6 +65,12 @@ test("an empty cell sends nothing, and a folder includes the files in it", async
   expect(files).toEqual({ r: "work/r" });
 });
 
+test("an empty cell in place of a file's name does not send the folder around it", async () => {
+  const row = { a: "a.fq", b: "", d: "s" };
+  const { files } = await planned(await tree(), "{a}", "r/{a} r/{b} {d}/{b}/", row);
+  expect(files).toEqual({ "r/a.fq": "work/r/a.fq" });
+});
+
 test.each([
   ["{a}.csi", 'input 1: there is no file or directory "r/a.fq.csi"'],
   ["{b}", "no column for {b}"],

@@ -54,8 +54,9 @@ export function ownFilesOf(paths: readonly OwnPath[], input: FilledInput, cwd: s
   for (const { template, isOptional } of paths) {
     const [, mark] = /^\{([^{}]*)\}/.exec(template) ?? [];
     const first = mark === undefined ? undefined : input.valueOf(mark);
-    // A sample may lack its second file.
-    if (first?.text === "") continue;
+    const [, last] = /\/\{([^{}]*)\}\/*$/.exec(template) ?? [];
+    // A sample may lack its second file. Then reads/{r2} must not send all of reads/.
+    if (first?.text === "" || (last !== undefined && input.valueOf(last).text === "")) continue;
     const local = fill(template, true);
     const path = absolute(local, cwd);
     if (isOptional && !existsSync(path)) continue;
