@@ -43,6 +43,12 @@ test("a cell that is absolute or has .. is rewritten for the command and for its
   }
 });
 
+test("the source of a file does not depend on the cells that an earlier --in rewrote", async () => {
+  const at = await tree();
+  const { files } = await planned(at, "{a}", "{a} {d}/{a}.bai", { a: "../far/a.fq", d: at("far") });
+  expect(Object.values(files)).toEqual(["far/a.fq", "far/a.fq.bai"]);
+});
+
 test(".. after a link leads where it does for the system", async () => {
   const at = await tree();
   await symlink(at("far/d"), at("work/r/link"));

@@ -49,7 +49,8 @@ export function ownFilesOf(paths: readonly OwnPath[], input: FilledInput, cwd: s
   const fill = (template: string, isLocal: boolean) =>
     template.replace(/\{([^{}]*)\}/g, (_, mark: string, at: number) => {
       const { text, file, part } = input.valueOf(mark);
-      return part(isLocal && at === 0 ? (file?.path ?? text) : (moved.get(text) ?? text));
+      if (!isLocal) return part(moved.get(text) ?? text);
+      return part(at === 0 ? (file?.path ?? text) : text);
     });
   for (const { template, isOptional } of paths) {
     const [, mark] = /^\{([^{}]*)\}/.exec(template) ?? [];
