@@ -55,6 +55,11 @@ test.each<[readonly [string, ...string[]] | string, string, boolean]>([
   ["sh -c 'cat \"$1\"' sh {}", "a b", false],
   ["sh -c 'cat {}'", "a b", true],
   ["eval cat {}", "a b", true],
+  ["eval 'cd d; cat {}'", "a b", true],
+  ["eval 'cd d'; cat {}", "a b", false],
+  ["trap 'rm -f {}.tmp' EXIT", "a b", true],
+  ["v={}; trap 'rm -f \"$v\"' EXIT; cat {}", "a b", false],
+  ['x=$(sh -c "echo \\"a b\\" {}")', "a b", true],
 ])("%j with the value %j gets a warning: %s", async (typed, value, isUnsafe) => {
   const warnings = await warningsOf(typed, ["plain", value, value]);
   expect(warnings).toEqual(isUnsafe ? [expect.stringContaining("For input 2,")] : []);

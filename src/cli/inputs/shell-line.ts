@@ -134,7 +134,7 @@ export interface ScriptPlaceholder {
 }
 
 const shells =
-  /(?:^|[\s/])(?:a|ba|da|k|z)?sh\s+(?:(?:-\w*o\s+\w+|--?\w+)\s+)*-\w*c\w*\s+(?:--\s+)?/;
+  /(?:^|[\s/;&|(])(?:a|ba|da|k|z)?sh\s+(?:(?:-\w*o\s+\w+|--?\w+)\s+)*-\w*c\w*\s+(?:--\s+)?/;
 const unquoted = /[\s|&;<>()$`\\"'*?[]|^[#~]|\{.*(?:,|\.\.).*\}/;
 const unsafeIn = { none: unquoted, single: /'/, double: /["$`\\]/ };
 
@@ -157,9 +157,14 @@ export function scriptPlaceholders(
     );
 }
 
-/** Finds the placeholders that a line of --shell hands to `eval` or to another shell. */
+const quotedText = /\\.|'[^']*'|"(?:\\.|[^"\\])*"/;
+const openQuote = /'[^']*|"(?:\\.|[^"\\])*/;
+
+/** Finds the placeholders that a line of --shell hands to `eval`, to `trap` or to another shell. */
 export function nestedPlaceholders(line: string, known: readonly string[]): ScriptPlaceholder[] {
-  const inScript = new RegExp(`(?:\\beval\\s[^;&|\\n]*|${shells.source}(?:"[^"]*|'[^']*|\\S*))$`);
+  const ofBuiltin = `\\b(?:eval|trap)\\s(?:${quotedText.source}|[^;&|\\n'"\\\\])*`;
+  const ofShell = `${shells.source}(?:${quotedText.source}|[^;&|\\s'"\\\\])*`;
+  const inScript = new RegExp(`(?:${ofBuiltin}|${ofShell})(?:${openQuote.source})?$`, "s");
   return usesIn(line, known)
     .filter(({ at }) => inScript.test(line.slice(0, at)))
     .map(({ mark }) => ({ mark, unsafe: unquoted }));
@@ -167,5 +172,5 @@ export function nestedPlaceholders(line: string, known: readonly string[]): Scri
 
 export function changedScriptWarning(mark: string, value: string, input: number): string {
   const shown = shellWord(value.length > 60 ? `${value.slice(0, 60)}…` : value);
-  return `For input ${input}, {${mark}} is ${shown}, which the shell will read as part of its script. To pass values safely, use --shell 'LINE' without an inner sh -c or eval, or refer to "$1" in the script and append: sh {${mark}}`;
+  return `For input ${input}, {${mark}} is ${shown}, which the shell will read as part of its script. To pass values safely, use --shell 'LINE' without an inner sh -c, eval or trap, or refer to "$1" in the script and append: sh {${mark}}`;
 }
