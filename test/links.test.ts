@@ -27,8 +27,13 @@ import { waiting } from "../src/master/api/tokens/holders.fixture.ts";
 import type { Producer } from "../src/producer/index.ts";
 import { createProducer } from "../src/producer/node.ts";
 import { SkeinError } from "../src/protocol/errors.ts";
-import { pulsedLinesType, pulseHeader, pulseMs } from "../src/protocol/headers/own-headers.ts";
-import { idleMs, linkHeader, unusedMsMax } from "../src/protocol/routes/link.ts";
+import {
+  idleMs,
+  pulsedLinesType,
+  pulseHeader,
+  pulseMs,
+} from "../src/protocol/headers/own-headers.ts";
+import { linkHeader, unusedMsMax } from "../src/protocol/routes/link.ts";
 import { StepLink } from "../src/sdk/flows/step-link.ts";
 import { AttemptTransports } from "../src/worker/hosted/attempt-transports.ts";
 import { Random } from "./simulator/random.ts";

@@ -7,7 +7,6 @@ import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";
 import { described, passOptionsDown, showOptions, subcommand } from "./invocation/options.ts";
-import { parallelHint } from "./invocation/parallel-flags.ts";
 
 type Define = (command: Command, cli: Cli) => void;
 
@@ -266,9 +265,9 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
     checkVerb(argv);
     if (argv.some((word) => /^--database(=|$)/.test(word)))
       (await import("./invocation/database-flag.ts")).prepareForDatabase(program, argv, cli);
-    await program.parseAsync(argv, { from: "user" }).catch((error: unknown) => {
+    await program.parseAsync(argv, { from: "user" }).catch(async (error: unknown) => {
       if (!(error instanceof CommanderError)) throw error;
-      throw brokenToken(error, argv) ?? fromCommander(error, calledOf(program, argv));
+      throw brokenToken(error, argv) ?? (await fromCommander(error, calledOf(program, argv)));
     });
     // A failed write to a file is reported on the next turn of the event loop.
     await new Promise((resolve) => setImmediate(resolve));
@@ -479,7 +478,7 @@ function brokenToken({ code }: CommanderError, argv: readonly string[]): Error |
 }
 
 /** Converts a Commander error into a clean exit (for --help) or a usage error with a hint. */
-function fromCommander({ code, message }: CommanderError, called: string): Error {
+async function fromCommander({ code, message }: CommanderError, called: string): Promise<Error> {
   if (code === "commander.helpDisplayed" || code === "commander.version") {
     return new Quit(exitCodes.ok);
   }
@@ -498,8 +497,10 @@ function fromCommander({ code, message }: CommanderError, called: string): Error
   const typed = `${called} ${word}`.slice("skein ".length);
   if (Object.hasOwn(suggestions, typed))
     return usageError(`Unknown ${kind} '${word}'.`, `Did you mean ${suggestions[typed]}?`);
-  const equivalent = called === "skein map" && kind === "option" && parallelHint(word);
-  if (equivalent) return usageError(`Unknown option '${word}'.`, equivalent);
+  if (called === "skein map" && kind === "option") {
+    const equivalent = (await import("./invocation/parallel-flags.ts")).parallelHint(word);
+    if (equivalent) return usageError(`Unknown option '${word}'.`, equivalent);
+  }
   const hint = suggestion === "" ? `\`${called} --help\` shows the usage.` : suggestion;
   return usageError(`${what[0]?.toUpperCase()}${what.slice(1).replace(/\.$/, "")}.`, hint);
 }

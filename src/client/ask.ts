@@ -8,7 +8,8 @@ import type { AsOf } from "../protocol/past/as-of.ts";
 import type { RouteName, routes } from "../protocol/routes.ts";
 import type { Caller, CallOptions } from "./calls.ts";
 import type { At } from "./call-options.ts";
-import { newKey, type NamedRequest } from "./named/tries.ts";
+import type { NamedRequest } from "./named/tries.ts";
+import { newKey } from "./retry.ts";
 import { addresses, pathOf, type Values } from "./paths.ts";
 
 type Routes = typeof routes;

@@ -40,12 +40,11 @@ import { addresses } from "./paths.ts";
 import { tokenTraits } from "../protocol/access/token.ts";
 import { asWaiting, isFull, isOutage, SkeinError, waitsRetryMs } from "../protocol/errors.ts";
 import type { ErrorCode } from "../protocol/errors.ts";
-import { positionHeader, seenHeader } from "../protocol/headers/own-headers.ts";
+import { idleMs, positionHeader, seenHeader } from "../protocol/headers/own-headers.ts";
 import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
 import { pulseHeader, receiptsHeader } from "../protocol/headers/own-headers.ts";
 import { asBlockedRoute, ForeignResponse, foreignResponseHint } from "../protocol/responses.ts";
 import { isSuccess, mockedRefusal, refusalIn } from "../protocol/responses.ts";
-import { idleMs } from "../protocol/routes/link.ts";
 import {
   asRefusal,
   isSilence,

@@ -41,7 +41,7 @@ import type {
 } from "./call-options.ts";
 import type { Caller, CallOptions } from "./calls.ts";
 import type { IdempotencyKeys } from "./keys.ts";
-import { newKey } from "./named/tries.ts";
+import { newKey } from "./retry.ts";
 import { pathOf, addresses } from "./paths.ts";
 import { closable } from "./resume.ts";
 import type { OutcomeEvent } from "./streams.ts";

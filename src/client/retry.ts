@@ -82,3 +82,16 @@ export function retryDelayMs(tries: number, msMax = backoffMsMaxDefault): number
 export function jittered(ms: number): number {
   return ms * (0.75 + Math.random() / 2);
 }
+
+/** An Idempotency-Key for one request, in the form that is reserved for Skein's clients. */
+export function newKey(): string {
+  return `skein:${randomId()}:1`;
+}
+
+/** `crypto.randomUUID` is missing on pages that are not secure. */
+export function randomId(): string {
+  let id = "";
+  for (const word of crypto.getRandomValues(new Uint32Array(4)))
+    id += word.toString(16).padStart(8, "0");
+  return id;
+}

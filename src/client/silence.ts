@@ -11,7 +11,7 @@
 // A stream that has begun is not duplicated. It carries heartbeats, and its reader reopens it after `idleMs` of silence.
 
 import type { SkeinError } from "../protocol/errors.ts";
-import { idleMs } from "../protocol/routes/link.ts";
+import { idleMs } from "../protocol/headers/own-headers.ts";
 import { budgetOf, noteResponse } from "./duplicate-budget.ts";
 import { isRetryable, jittered } from "./retry.ts";
 import type { Alarm, RequestOrder, TransportRequest } from "./transport.ts";

@@ -7,7 +7,7 @@
 
 import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { withUserAgent } from "../protocol/headers/user-agent.ts";
+import { withUserAgent } from "../protocol/headers/own-headers.ts";
 import { isSuccess, refusalIn } from "../protocol/responses.ts";
 
 export interface TransportRequest {

@@ -4,7 +4,7 @@
 // Node's modules are not imported, because a bundler may choose Node's entry point for a runtime that lacks them.
 
 import type { Socket } from "node:net";
-import { userAgent } from "../protocol/headers/user-agent.ts";
+import { userAgent } from "../protocol/headers/own-headers.ts";
 import { linkHeader, linkPath } from "../protocol/routes/link.ts";
 
 export interface Dial {

@@ -2,11 +2,10 @@
 
 import type { Transport, TransportResponse } from "../client/transport.ts";
 import { HttpPool } from "../lib/http/pool.ts";
-import type { HttpResponse } from "../lib/http/exchange.ts";
-import { headOf } from "../lib/http/response-head.ts";
+import { headOf, type HttpResponse } from "../lib/http/exchange.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { idleMs } from "../protocol/routes/link.ts";
+import { idleMs } from "../protocol/headers/own-headers.ts";
 
 export type HttpTransport = Transport & { readonly close: () => void };
 

@@ -8,8 +8,8 @@
 import type { Socket } from "node:net";
 import type { Sending } from "../client/silence.ts";
 import { abortReason, onAbort } from "../client/wait.ts";
-import { pulseMs } from "../protocol/headers/own-headers.ts";
-import { idleMs, isWaitPath, linkedRouteOf, linkMessage } from "../protocol/routes/link.ts";
+import { idleMs, pulseMs } from "../protocol/headers/own-headers.ts";
+import { isWaitPath, linkedRouteOf, linkMessage } from "../protocol/routes/link.ts";
 import { unusedMsMax, type ResponseHead } from "../protocol/routes/link.ts";
 import {
   binaryFrame,

@@ -15,12 +15,15 @@ import { streamSilenceMs } from "../client/task-stream.ts";
 import { jobLineParser, type OnLines, type OpenWait } from "../client/wait-stream.ts";
 import { atLimit, onAbort } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { pulsedLinesType, pulseHeader } from "../protocol/headers/own-headers.ts";
+import {
+  idleMs,
+  withUserAgent,
+  pulsedLinesType,
+  pulseHeader,
+} from "../protocol/headers/own-headers.ts";
 import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
-import { withUserAgent } from "../protocol/headers/user-agent.ts";
 import { asBlockedRoute, ForeignResponse, foreignResponseHint } from "../protocol/responses.ts";
 import { isSuccess, refusalIn } from "../protocol/responses.ts";
-import { idleMs } from "../protocol/routes/link.ts";
 import { isPlainLoopback, type ClusterAddress } from "./place.ts";
 
 /** A wait has no time limit as a call. So its request ends this long after it should have, at the latest. */

@@ -22,7 +22,7 @@ import { discardedAdvice } from "../submit/out-advice.ts";
 import { fieldList, state, type PageField } from "../text/render.ts";
 import { askingSteps, heldText, failedSteps, hasEnded, jobCountsText } from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
-import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-named.ts";
+import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-steps.ts";
 import { adviceText, useLines } from "../../protocol/compute/use-text.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";

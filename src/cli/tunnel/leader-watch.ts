@@ -8,7 +8,7 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { linkAbortController } from "../../lib/abort.ts";
 import { requestOnce } from "../../lib/http/pool.ts";
-import { errorCharsMax, headOf } from "../../lib/http/response-head.ts";
+import { errorCharsMax, headOf } from "../../lib/http/exchange.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import { isFromMaster } from "../../protocol/responses.ts";
 

@@ -15,11 +15,11 @@
 
 import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts";
 import { producerPaths } from "../paths.ts";
-import { backoffMs, failsOver, namedRetries, retryDelayMs } from "../retry.ts";
+import { newKey, backoffMs, failsOver, namedRetries, retryDelayMs } from "../retry.ts";
 import type { RequestOrder } from "../transport.ts";
 import { abortReason, atLimit, pause } from "../wait.ts";
 import { isOutOfCapacity, refusedPauseMs, resendableMs } from "./refusals.ts";
-import { isRetried, newKey, whyOver, type Limit, type Send } from "./tries.ts";
+import { isRetried, whyOver, type Limit, type Send } from "./tries.ts";
 import type { Enqueued } from "./types.ts";
 
 export interface EncodedJob {

@@ -14,7 +14,8 @@ import type { WaitOptions, WaitParticipant } from "../wait-multiplexer.ts";
 import { checkPlain, toPlain } from "../../protocol/data/plain-json.ts";
 import { checkSegment, timeText } from "./plain-json.ts";
 import { resend, unanswered } from "./resend.ts";
-import { isRetried, newKey } from "./tries.ts";
+import { isRetried } from "./tries.ts";
+import { newKey } from "../retry.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
 import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts";
 

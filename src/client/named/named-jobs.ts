@@ -12,7 +12,8 @@ import { namedJob, type Line } from "./named-job.ts";
 import { streamBy } from "./named-stream.ts";
 import { checkedJob, JsonText } from "./plain-json.ts";
 import { resend } from "./resend.ts";
-import { isRetried, limitOf as usualLimitOf, randomId, type NamedRequest } from "./tries.ts";
+import { isRetried, limitOf as usualLimitOf, type NamedRequest } from "./tries.ts";
+import { randomId } from "../retry.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "./types.ts";
 import type { NamedCallOptions, NamedJob } from "./types.ts";
 

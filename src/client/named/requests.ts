@@ -2,7 +2,8 @@
 
 import { queryText, type Values } from "../paths.ts";
 import { checkPlain } from "../../protocol/data/plain-json.ts";
-import { newKey, type SendNamed } from "./tries.ts";
+import type { SendNamed } from "./tries.ts";
+import { newKey } from "../retry.ts";
 import type { NamedCallOptions } from "./types.ts";
 
 export interface Page<Item> {

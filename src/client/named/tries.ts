@@ -60,16 +60,3 @@ export function whyOver({ ms, signal }: Limit, last: SkeinError | undefined): st
   const end = signal?.aborted ? "the call was aborted." : `no leader responded within ${ms} ms.`;
   return last ? `${end} Last error: ${last.message}` : end;
 }
-
-/** An Idempotency-Key for one request, in the form that is reserved for Skein's clients. */
-export function newKey(): string {
-  return `skein:${randomId()}:1`;
-}
-
-/** `crypto.randomUUID` is missing on pages that are not secure. */
-export function randomId(): string {
-  let id = "";
-  for (const word of crypto.getRandomValues(new Uint32Array(4)))
-    id += word.toString(16).padStart(8, "0");
-  return id;
-}

@@ -9,7 +9,7 @@ import type { WebSocket } from "ws";
 import type { Dialer } from "../tls/dialer.ts";
 import { InstalledWebSocket } from "./installed-ws.ts";
 import { requestOnce } from "./pool.ts";
-import { errorCharsMax, headOf } from "./response-head.ts";
+import { errorCharsMax, headOf } from "./exchange.ts";
 
 interface WebSocketRequest {
   readonly origin: string;

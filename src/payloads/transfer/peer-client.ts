@@ -4,10 +4,9 @@
 // machine (D5).
 
 import { Readable } from "node:stream";
-import type { HttpResponse } from "../../lib/http/exchange.ts";
+import { headOf, type HttpResponse } from "../../lib/http/exchange.ts";
 import { HttpPool } from "../../lib/http/pool.ts";
 import type { HttpRequest } from "../../lib/http/request.ts";
-import { headOf } from "../../lib/http/response-head.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import type { Trusted } from "../../lib/tls/pinned.ts";
 import type { Peer } from "../../protocol/data/blob-messages.ts";
@@ -15,7 +14,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { errorIn, ForeignResponse } from "../../protocol/responses.ts";
-import { idleMs } from "../../protocol/routes/link.ts";
+import { idleMs } from "../../protocol/headers/own-headers.ts";
 import type { BlobId } from "../blobs/blob-files.ts";
 import type { Expected } from "../blobs/blob-store.ts";
 import type { PayloadRange } from "../payload-store.ts";

@@ -19,6 +19,8 @@ export const receiptsHeader = "skein-receipts";
 /** This stream carries data or a heartbeat every `pulseMs`, so silence means a dead connection (I15). */
 export const pulseHeader = "skein-pulse";
 export const pulseMs = 1_500;
+/** A client reuses no HTTP connection that has been idle for this long, because a router may have forgotten it. */
+export const idleMs = 4_000;
 /** A reader that accepts this type gets spaces between lines as heartbeats. They could break other readers. */
 export const pulsedLinesType = "application/x-ndjson;pulse=1";
 
@@ -61,4 +63,20 @@ export function clientKeyText({ client, n }: ClientKey): string {
 export function parseClientKey(text: string): ClientKey | undefined {
   const [, client, n] = clientKey.exec(text) ?? [];
   return client === undefined ? undefined : { client, n: Number(n) };
+}
+
+/**
+ * Common firewalls block a request without a User-Agent. A producer cannot read package.json, so a test compares this
+ * version with it.
+ */
+export const userAgent = "skein/0.10.0";
+
+/** A browser sends its own, and would ask another master for permission to replace it. */
+export function withUserAgent(
+  headers: Readonly<Record<string, string>>,
+): Readonly<Record<string, string>> {
+  // This layer has no types for any runtime.
+  const { navigator } = globalThis as { navigator?: { userAgent?: string } };
+  if (navigator?.userAgent?.startsWith("Mozilla/")) return headers;
+  return { "user-agent": userAgent, ...headers };
 }

@@ -38,9 +38,6 @@ export function linkedRouteOf(path: string): LinkedRoute | undefined {
   return path.startsWith("/v1/jobs:wait") ? "waitJobs" : "attemptSteps";
 }
 
-/** A client reuses no HTTP connection that has been idle for this long, because a router may have forgotten it. */
-export const idleMs = 4_000;
-
 export interface RequestHead {
   /** It increases with each request of a link. */
   readonly id: number;

@@ -14,7 +14,7 @@ import { Batcher } from "../../client/batcher.ts";
 import type { JobLine, LinesSubmit, SubmitOptions, WholeClient } from "../../client/index.ts";
 import { revoke, type GroupClient, type OwnGroupOptions } from "../../client/job-calls.ts";
 import type { IdempotencyKeys } from "../../client/keys.ts";
-import { newKey } from "../../client/named/tries.ts";
+import { newKey } from "../../client/retry.ts";
 import { hasGivenUp, OlderMasters, onGone, type Participant } from "../../client/participant.ts";
 import { onAbort, type OutageTolerance } from "../../client/wait.ts";
 import { fromProblem, type Problem } from "../../protocol/errors.ts";

@@ -10,7 +10,7 @@ import { networkId } from "../../lib/network-id.ts";
 import { Dialer, isLoopback } from "../../lib/tls/dialer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { idleMs } from "../../protocol/routes/link.ts";
+import { idleMs } from "../../protocol/headers/own-headers.ts";
 import type { GatewaysView } from "../../protocol/services/gateway-views.ts";
 
 export interface Link {

@@ -3,10 +3,10 @@
 // It uses separate connections so that task output never delays a result.
 
 import { HttpPool } from "../../lib/http/pool.ts";
-import { errorCharsMax, headOf } from "../../lib/http/response-head.ts";
+import { errorCharsMax, headOf } from "../../lib/http/exchange.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import { isSuccess, refusalIn } from "../../protocol/responses.ts";
-import { idleMs } from "../../protocol/routes/link.ts";
+import { idleMs } from "../../protocol/headers/own-headers.ts";
 
 export type Pushed =
   | { readonly kind: "stored"; readonly afterMs: number }

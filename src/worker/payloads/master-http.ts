@@ -10,12 +10,12 @@ import { backoffMs } from "../../lib/backoff.ts";
 import { HttpPool } from "../../lib/http/pool.ts";
 import type { HttpRequest } from "../../lib/http/request.ts";
 import type { ResponseBody } from "../../lib/http/response-body.ts";
-import { errorCharsMax, headOf } from "../../lib/http/response-head.ts";
+import { errorCharsMax, headOf } from "../../lib/http/exchange.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isSuccess, refusalIn } from "../../protocol/responses.ts";
-import { idleMs } from "../../protocol/routes/link.ts";
+import { idleMs } from "../../protocol/headers/own-headers.ts";
 
 export interface MasterUrls {
   /** Where the leader is reached, if one is known. */

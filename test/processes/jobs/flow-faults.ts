@@ -4,7 +4,7 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { createProducer, SkeinError } from "skein/producer";
-import { idleMs } from "../../../src/protocol/routes/link.ts";
+import { idleMs } from "../../../src/protocol/headers/own-headers.ts";
 import { away, type Fault } from "../../tools/bucket-proxy.ts";
 import type { Front } from "../../tools/link-front.ts";
 import type { Postgres } from "../../tools/postgres.ts";

@@ -17,7 +17,7 @@ import { HttpPool } from "../../../lib/http/pool.ts";
 import type { HttpHeaders } from "../../../lib/http/request.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { idleMs } from "../../../protocol/routes/link.ts";
+import { idleMs } from "../../../protocol/headers/own-headers.ts";
 import { freshLeader, holdsLease } from "../../masters/leading/known-leader.ts";
 import { isLinked } from "../../masters/peers/addresses.ts";
 import type { Master } from "../../wiring/parts.ts";

@@ -5,7 +5,7 @@ import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { offersWebSocket, upgradingOnly } from "../../../lib/port/upgrade-offers.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { idleMs } from "../../../protocol/routes/link.ts";
+import { idleMs } from "../../../protocol/headers/own-headers.ts";
 import { problemType } from "./problems.ts";
 import { continueUnlessUpload, isUploading } from "./upload-body.ts";
 

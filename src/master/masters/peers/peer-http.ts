@@ -2,11 +2,11 @@
 
 import { Readable } from "node:stream";
 import { HttpPool } from "../../../lib/http/pool.ts";
-import { errorCharsMax, headOf } from "../../../lib/http/response-head.ts";
+import { errorCharsMax, headOf } from "../../../lib/http/exchange.ts";
 import type { Dialer } from "../../../lib/tls/dialer.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { ForeignResponse, isFromMaster, isSuccess } from "../../../protocol/responses.ts";
-import { idleMs } from "../../../protocol/routes/link.ts";
+import { idleMs } from "../../../protocol/headers/own-headers.ts";
 
 /** With this header a master answers from its own disk only, and asks nobody else. */
 export const fromPeerHeader = "skein-from-master";
