@@ -29,7 +29,7 @@ export const absentFields = {
     "database",
     "store",
   ],
-  jobs: [],
+  jobs: inItems(["silentMs"]),
   job: [],
   tasks: inItems(ofTask),
   findTasks: inItems(ofTask),
