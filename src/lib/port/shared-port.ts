@@ -15,6 +15,7 @@ import { fixedServerName } from "../tls/certificate.ts";
 import { isLoopback } from "../tls/dialer.ts";
 import { OpenConnections } from "../tls/open-connections.ts";
 import { handshakeRecord } from "../tls/opening.ts";
+import { HandshakeQueue } from "./handshake-queue.ts";
 import { listenOn } from "./listen-on.ts";
 import { inUrl } from "./own-address.ts";
 import type { KeyPair } from "./own-certificate.ts";
@@ -42,6 +43,7 @@ export class SharedPort {
   readonly #options: SharedPortOptions;
   readonly #connections: OpenConnections;
   readonly #tls: TlsServer;
+  readonly #handshakes: HandshakeQueue;
   readonly #redirects = createHttpServer(redirect);
   readonly #listeners: Server[] = [];
   /** Each resolves when the last connection of a listener has closed. */
@@ -61,6 +63,7 @@ export class SharedPort {
       },
     });
     this.#tls.on("secureConnection", (socket) => this.#handOn(socket));
+    this.#handshakes = new HandshakeQueue(clock, (socket) => this.#tls.emit("connection", socket));
     const spoke = ({ socket }: IncomingMessage) => this.#connections.spoke(socket);
     http.prependListener("request", spoke).prependListener("upgrade", spoke);
     // A first listener for this event would keep Node from answering 100 by itself.
@@ -127,7 +130,7 @@ export class SharedPort {
     }
     socket.once("data", (first: Buffer) => {
       socket.pause().unshift(first);
-      if (first[0] === handshakeRecord) return void this.#tls.emit("connection", socket);
+      if (first[0] === handshakeRecord) return this.#handshakes.add(socket);
       if (this.#options.isPlainForAll || isLoopback(from)) this.#handOn(socket);
       else this.#redirects.emit("connection", socket);
       socket.resume();
