@@ -40,7 +40,7 @@ export function parseRange(text: string, keepsZeros: boolean, flag = "--input"):
 
 const decimals = /^(?=.*\d\.\d)(-?\d+(?:\.\d+)?)\.\.(-?\d+(?:\.\d+)?)(?:\.\.-?(\d+(?:\.\d+)?))?$/;
 
-/** Counts in integers, so there is no rounding. As text, all values have as many decimals as the longest number. */
+/** Uses scaled integers to avoid rounding errors. With `asText`, every value is padded to the same decimal places. */
 export function parseDecimalRange(text: string, asText: boolean, flag: string): Range | undefined {
   const [, from, to, by = "0"] = decimals.exec(text) ?? [];
   if (from === undefined || to === undefined) return undefined;
