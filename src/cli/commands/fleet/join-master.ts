@@ -110,7 +110,7 @@ export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void>
   const hasLevel = command.getOptionValueSource("logLevel") === "cli";
   const logLevel: string = hasLevel ? command.getOptionValue("logLevel") : "warn";
   if (joined.payloadsLacking === undefined && !json) cli.say("Copying the cluster's data…");
-  const { runUp } = await import("../up.ts");
+  const { runUp } = await import("../../daemon/run-up.ts");
   const usual = { listen: true, port: 7420, masters: 1, workers: 1, restart: true } as const;
   const own = {
     data: dataDir,
