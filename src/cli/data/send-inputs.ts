@@ -1,7 +1,6 @@
 // Uploads the files among a map's inputs, a few ahead of the submit, so that tasks start meanwhile.
 
-import { accessSync, constants, existsSync } from "node:fs";
-import { basename, dirname, resolve } from "node:path";
+import { accessSync, constants } from "node:fs";
 import type { Client } from "../../client/index.ts";
 import { checkFileName } from "../../files/file-name.ts";
 import { quoted } from "../../lib/tar/format.ts";
@@ -10,8 +9,8 @@ import { limits } from "../../protocol/limits.ts";
 import { filesIn, InputFile, replaceFiles } from "../inputs/input-file.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { isRow, iterate } from "../inputs/placeholders.ts";
+import { comesWithJob } from "../inputs/shared-files.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { usageError } from "../text/errors.ts";
 import type { FileFlags } from "./command-files.ts";
 import { Transfer } from "./transfer.ts";
 
@@ -90,21 +89,4 @@ async function* storedInOrder(
     input.catch(() => {});
     if (ahead.push(input) === uploadsAhead) yield await ahead.shift();
   }
-}
-
-/** Whether --in or --dir brings this very file. Another one in its place is refused, because {} would name that. */
-function comesWithJob({ path, name }: InputFile, flags: FileFlags): boolean {
-  const { in: sent = [], dir, exclude = [] } = flags;
-  const parts = name.split("/");
-  const isExcluded = parts.some((part) => exclude.includes(part));
-  const top = sent.map((one) => resolve(one)).find((one) => basename(one) === parts[0]);
-  const base = top === undefined ? dir : dirname(top);
-  if (base === undefined) return false;
-  const other = resolve(base, name);
-  if (!top && (isExcluded || parts.includes(".git") || !existsSync(other))) return false;
-  if (other === path && !isExcluded) return true;
-  throw usageError(
-    `The input ${quoted(name)} and ${top ? "--in" : "--dir"} have the same path in the task's directory.`,
-    "Rename or omit one of them.",
-  );
 }

@@ -5,9 +5,10 @@ import { listed } from "../../protocol/text.ts";
 import { usageError } from "../text/errors.ts";
 
 const shownMax = 12;
-const awkStatement = /^(?:print|printf|next|nextfile|exit|getline|break|continue)(?: |$)/;
-/** jq's objects and Python's format strings look exactly like placeholders. */
-const otherBraces = /\b[jy]q\b|(?<![\w$.-])f["']|\.format\(/;
+/** A statement of awk, such as {print} or {n--}, or a range of bash, such as {a..z}. */
+const code = /^(?:print|printf|next|nextfile|exit|getline|break|continue)(?: |$)|--$|\.\.\w/;
+/** jq's objects, Python's format strings and JavaScript's destructuring look exactly like placeholders. */
+const otherBraces = /\b(?:[jy]q|gojq|jaq)\b|(?<![\w$.-])f["']|\.format\(|\b(?:const|let|import) \{/;
 
 interface Braces {
   readonly known: readonly string[];
@@ -22,8 +23,7 @@ export function checkColumns(typed: readonly string[], braces: Braces): string[]
   if (names.length === 0) return [];
   const mayBeOther = typed.some((word) => otherBraces.test(word));
   for (const mark of mayBeOther ? [] : names) {
-    const words = typed.filter((word) => mayBePlaceholder(mark, word));
-    if (words.length === 0 || awkStatement.test(mark)) continue;
+    if (!typed.some((word) => mayBePlaceholder(mark, word)) || code.test(mark)) continue;
     const [, name = "", part = ""] = /^(.*?)([./]*)$/.exec(mark) ?? [];
     const meant = columns.find((column) => isNear(name, column));
     if (meant !== undefined) {
@@ -32,11 +32,9 @@ export function checkColumns(typed: readonly string[], braces: Braces): string[]
         `If {${mark}} is meant literally, pass that text with --env or in a file.`,
       );
     }
-    // Without any placeholder, the command would get the row as JSON, which a script may expect.
-    const isArgument = words.some((word) => !/[\s(]/.test(word));
+    // An Illumina sample sheet begins with [Header], and has its real columns further down.
     const hasTitle = /^\[.+\]$/.test(columns[0] ?? "");
-    if (known.length === 0 && mark !== "out" && (isArgument || hasTitle))
-      throw noColumn(mark, columns);
+    if (known.length === 0 && mark !== "out" && hasTitle) throw noColumn(mark, columns);
   }
   const left = names.map((mark) => `{${mark}}`).join(", ");
   return [`${left} is left unchanged: the rows have no column of that name.`];
@@ -52,10 +50,10 @@ export function noColumn(mark: string, columns: readonly string[]) {
   );
 }
 
-/** Rules out ${name}, %{name}, @{name}, {{name}}, Perl's $hash{name} and TeX's \macro{name}. */
+/** Rules out ${name}, %{name}, @{name}, #{name}, {{name}}, git's HEAD^{tree}, Perl's $hash{name} and ->{name}, and TeX's \macro{name}. */
 function mayBePlaceholder(mark: string, word: string): boolean {
   const before = word.split(`{${mark}}`).slice(0, -1);
-  return before.some((text) => !/(?:[$\\]\w*|[%@{])$/.test(text));
+  return before.some((text) => !/(?:[$\\]\w*|[%@#{]|\w\^|->)$/.test(text));
 }
 
 /** Short names often differ by one character, such as x and y, so they must be equal but for case and punctuation. */

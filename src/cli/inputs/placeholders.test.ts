@@ -3,6 +3,8 @@ import { expect, test } from "vitest";
 import { commandArguments } from "../../protocol/data/command-input.ts";
 import { encodeValue } from "../../protocol/data/encode.ts";
 import { objectInOrder } from "../../protocol/data/exact-json.ts";
+import { inputTag } from "../../protocol/data/input-label.ts";
+import { crossed, parseGrid } from "./grid.ts";
 import { fillCommand } from "./placeholders.ts";
 
 /** Returns the arguments that a worker would run for each input. */
@@ -61,17 +63,39 @@ test.each([
   ["curl", "%{samples}"],
   ["docker", "{{Text}}"],
   ["tiles", "{y}"],
+  ["awk", "/a/{x--}"],
+  ["gojq", "{Sample}"],
+  ["bash", "echo {t..xt}"],
+  ["git", "HEAD^{test}"],
+  ["perl", "print $row->{Sample}"],
+  ["ruby", 'puts "#{Sample}"'],
+  ["node", "const {samples} = data"],
 ])("the braces in %s %s are left to that program", async (program, word) => {
   const { all } = await ran([program, word, "{text}"], [sample]);
   expect(all).toEqual([[program, word, "c"]]);
 });
 
-test("a command whose placeholders name no column at all is refused, unless it may read the row", async () => {
-  await expect(ran(["x", "{id}"], [sample])).rejects.toThrow("no column for {id}");
+test.each([
+  ["node", "const {argv} = process"],
+  ["train", "--save=ckpt-{epoch}"],
+  ["grep", "^[0-9]{3}$"],
+  ["sed", "/x/{d}"],
+  ["find", "-regex=.*a{2}"],
+])("%s %s names no column, and gets the row as JSON", async (program, word) => {
+  expect((await ran([program, word], [{ n: 1 }])).all).toEqual([[program, word, '{"n":1}']]);
+});
+
+test("a table whose header is the title of a section is refused if no column is used", async () => {
   const sheet = [{ "[Header]": "Date" }];
   await expect(ran(["x", "echo {Sample_ID}"], sheet)).rejects.toThrow("no column");
-  const { all } = await ran(["node", "const {argv} = process"], [{ n: 1 }]);
-  expect(all).toEqual([["node", "const {argv} = process", '{"n":1}']]);
+});
+
+test("a tag has each cell once, even if a row without a header equals the grid's value", async () => {
+  const grid = crossed({ items: [["1", "b"]], size: 1 }, parseGrid(["k=1"], true), true);
+  const { items } = await fillCommand(["x", "{1}", "{3}"], grid.items, { appended: ["", "k"] });
+  const tags: unknown[] = [];
+  for await (const input of items) tags.push(inputTag(encodeValue(input)));
+  expect(tags).toEqual(["1 b 1"]);
 });
 
 test("a placeholder that may be a shell variable or a repetition is replaced with a warning", async () => {
@@ -120,7 +144,7 @@ test("a key that only the first row lacks is refused as well, however late it ap
   const long = { a: "x".repeat(5 * 2 ** 20) };
   const late = ran(["mv", "{a}", "{b}"], [long, { a: "y", b: 3 }]);
   await expect(late).rejects.toThrow('Input 2 has the key "b"');
-  await expect(ran(["rm", "{b}"], [long, { b: 3 }])).rejects.toThrow("no column for {b}");
+  await expect(ran(["rm", "{b}"], [long, { b: 3 }])).rejects.toThrow('Input 2 has the key "b"');
 });
 
 test("a number means the same column in rows that order their keys differently", async () => {

@@ -9,7 +9,7 @@
 // so that a retried task runs the same command even if a new job gives it another number.
 
 import { withSlashes } from "../../lib/platform/paths.ts";
-import { crossedInputKey, sentFileKey } from "../../protocol/data/command-input.ts";
+import { columnsKey, crossedInputKey, sentFileKey } from "../../protocol/data/command-input.ts";
 import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
 import { ambiguousPlaceholders } from "../../sdk/submit/ambiguous-placeholders.ts";
 import { usageError } from "../text/errors.ts";
@@ -249,7 +249,12 @@ function knownBy(item: unknown, hasOwnFiles: boolean): Row {
   if (Array.isArray(item)) return Object.fromEntries(item.map((cell, i) => [i + 1, cell]));
   if (!isRow(item)) return item instanceof InputFile && !hasOwnFiles ? {} : { "": textOf(item) };
   const whole = wholeOf(item);
-  return whole === item ? item : { ...item, [crossedInputKey]: textOf(whole) };
+  const columns = Object.keys(item);
+  return {
+    ...item,
+    ...(whole !== item && { [crossedInputKey]: textOf(whole) }),
+    ...(columns.some((name) => /^\d+$/.test(name)) && { [columnsKey]: columns }),
+  };
 }
 
 /** What `{}` stands for. */

@@ -21,6 +21,17 @@ test("a dry run prints each command and its files, and creates nothing", async (
   expect(existsSync(at("out"))).toBe(false);
 });
 
+test("a dry run refuses a task's file that has the path of another, shared file", async () => {
+  const at = await folderWith({ LICENSE: "", "other/LICENSE": "" });
+  const refused = { code: 2, stderr: expect.stringContaining("have the same path") };
+  const own = "map --dry-run --grid a=LICENSE --in {a}";
+  expect(await run(`${own} --in ${at("LICENSE")} -- wc`)).toMatchObject(refused);
+  expect(await run(`${own} --dir ${at()} -- wc`)).toMatchObject(refused);
+  const matched = `map --dry-run --send --input ${at("other/L*")}`;
+  expect(await run(`${matched} --in LICENSE -- wc`)).toMatchObject(refused);
+  expect((await run(`${own} --in LICENSE -- wc`)).code).toBe(0);
+});
+
 test("--send sends the files that lines name, and a dry run lists them as JSON", async () => {
   const { stdout } = await run("map --dry-run --json --input - --send -- wc", { stdin: "LICENSE" });
   expect(JSON.parse(stdout)).toMatchObject({

@@ -8,6 +8,7 @@ import { crossed, parseGrid } from "../inputs/grid.ts";
 import { allOf, type MapInputs, readInputs, readRowFiles } from "../inputs/inputs.ts";
 import type { OwnPath } from "../inputs/own-files.ts";
 import { again, fillCommand, marksIn } from "../inputs/placeholders.ts";
+import { withoutClashes } from "../inputs/shared-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { type CommandFlags, commandTask } from "./command-options.ts";
@@ -118,10 +119,12 @@ async function mappedCommand(
   }
   // The SDK would otherwise repeat those about ambiguous placeholders.
   for (const notice of notices) warnOnce(notice, (text) => cli.say(text));
+  const mayClash = sends && (options.in ?? options.dir) !== undefined;
+  const checked = mayClash ? withoutClashes(items, { ...options, in: shared }) : items;
   const isChecked = inputs.hasOwnFiles && !inputs.isLive;
   return {
     task: commandTask(argv, options, { fill }),
-    inputs: { ...inputs, items: isChecked ? await readAhead(items) : items },
+    inputs: { ...inputs, items: isChecked ? await readAhead(checked) : checked },
     shows: "output",
     sharedPaths: shared?.length ? shared : undefined,
   };

@@ -13,6 +13,9 @@ export const sentFileKey = "{file}";
 /** The field for a path or a line that `--grid` has made into a row. */
 export const crossedInputKey = "{input}";
 
+/** The field that lists a row's columns if any is named by a number, like the field of a placeholder such as `{2}`. */
+export const columnsKey = "{columns}";
+
 /**
  * Substitutes a task's input, which is a line of JSON, into the command's arguments.
  *

@@ -5,7 +5,7 @@
 
 import { sizeText } from "../text.ts";
 import { visibleText } from "../visible-text.ts";
-import { crossedInputKey, sentFileKey } from "./command-input.ts";
+import { columnsKey, crossedInputKey, sentFileKey } from "./command-input.ts";
 import { shownInput } from "./decode.ts";
 import { JsonNumber, parseWith, stringifyExact } from "./exact-json.ts";
 
@@ -69,7 +69,13 @@ function cellsOf(json: string): readonly Cell[] | undefined {
   const pairs = Object.entries(value).filter(
     ([name, one]) => name !== sentFileKey || !Array.isArray(one),
   );
-  return cellsOfFields(new Map(pairs.map(([name, one]) => [name, textOf(one)])));
+  const fields = new Map(pairs.map(([name, one]) => [name, textOf(one)]));
+  const columns: unknown = Reflect.get(value, columnsKey);
+  if (!Array.isArray(columns)) return cellsOfFields(fields);
+  return columns
+    .map(textOf)
+    .filter((name) => name !== "")
+    .map((name) => ({ name, text: fields.get(name) ?? "" }));
 }
 
 function cellsOfFields(fields: ReadonlyMap<string, string>): readonly Cell[] {
