@@ -479,7 +479,7 @@ export interface CommandResult {
   readonly exitCode: 0;
   /** The tail of stdout, at most 4 KiB. */
   readonly stdout: string;
-  /** The size of all of stdout. Set only if `stdout` lacks its beginning, or if it was not UTF-8. The log has all bytes. */
+  /** The size of all of stdout. Set only if `stdout` has reached its limit, or was not UTF-8. The log has all bytes. */
   readonly stdoutBytes?: number | undefined;
   /** Files left in $SKEIN_OUT: name → stored payload. */
   readonly outputs: Readonly<Record<string, StoredPayload>>;

@@ -5,7 +5,12 @@ import type { Effect } from "../../core/effect.ts";
 import { mayWrite } from "../../core/masters/level-table.ts";
 import type { Job, State } from "../../core/state.ts";
 import { discardedIn } from "../../protocol/data/command-result.ts";
-import { decodeOutcomes, outcomeItem } from "../../protocol/outcome-block.ts";
+import {
+  decodeOutcomes,
+  outcomeItem,
+  storedBit,
+  storedExcerpt,
+} from "../../protocol/outcome-block.ts";
 import { wholeJob, type FactsRecorded } from "../storage/archive/attempt-facts.ts";
 
 /** Inside a string, the quotes would be escaped. */
@@ -24,7 +29,8 @@ export function discardsOf(
   const columns = decodeOutcomes(block);
   for (let i = 0; i < columns.count; i++) {
     const { task, code, value } = outcomeItem(columns, i);
-    const files = code === 0 ? filesIn(bufferOf(value)) : undefined;
+    if ((code & ~storedBit) !== 0) continue;
+    const files = filesIn(bufferOf(code === storedBit ? storedExcerpt(value) : value));
     if (!files) continue;
     noted.add(job);
     const facts = [{ task: wholeJob, attempt: 0, discarded: { task, files: [...files] } }];

@@ -19,8 +19,10 @@ export function discardedIn(result: unknown): readonly string[] | undefined {
 /** Whether the result's `stdout` differs from what the command printed. */
 export function hasPartialStdout(result: unknown): boolean {
   const { stdout, stdoutBytes } = fieldsOf(result);
-  // Workers up to version 0.9.0 do not say.
-  return stdoutBytes !== undefined || (typeof stdout === "string" && isFullTail(stdout));
+  if (typeof stdout !== "string") return false;
+  // Workers up to version 0.9.0 never report the size.
+  if (stdoutBytes === undefined) return isFullTail(stdout);
+  return stdoutBytes !== new TextEncoder().encode(stdout).length || stdout.includes("\ufffd");
 }
 
 /** A tail does not begin in the middle of a character, so a full one may be three bytes short. */

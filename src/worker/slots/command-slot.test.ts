@@ -42,6 +42,16 @@ describe("a command", () => {
     expect((await trial.output(0)).startsWith("1\n2\n3\n")).toBe(true);
   });
 
+  test("reports the size of a complete stdout that fills the result's tail", async () => {
+    await using trial = new Trial({ command: shell("printf %4094s x") });
+    expect((await trial.one()).value).toMatchObject({ stdoutBytes: 4_094 });
+  });
+
+  test("names its discarded files beside a result that is stored separately", async () => {
+    await using trial = new Trial({ command: shell("head -c 4000 /dev/zero; touch model") });
+    expect(await trial.one()).toMatchObject({ stored: true, excerpt: '{"discarded":["model"]}' });
+  });
+
   test("fails with its exit code and its last output", async () => {
     await using trial = new Trial({ command: shell("echo out; echo err >&2; exit 3") });
     const { reason, value } = await trial.one();

@@ -9,7 +9,7 @@ import { isWindows } from "../../../lib/platform.ts";
 import { invocationOf, ownGroup } from "../../../lib/platform/programs.ts";
 import { mergeVariables, variableIn } from "../../../lib/platform/variables.ts";
 import { commandArguments } from "../../../protocol/data/command-input.ts";
-import { outputTailBytes } from "../../../protocol/data/command-result.ts";
+import { isFullTail, outputTailBytes } from "../../../protocol/data/command-result.ts";
 import { mayHaveLayout } from "../../../protocol/data/layout.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -352,8 +352,9 @@ class CommandRun {
       return this.fail(endReasons.badResult, (error as Error).message);
     }
     const discarded = this.#findWrites?.() ?? [];
+    const mayBePartial = !this.#stdout.isWhole || isFullTail(stdout);
     const more = {
-      ...(!this.#stdout.isWhole && { stdoutBytes: this.#stdout.totalBytes }),
+      ...(mayBePartial && { stdoutBytes: this.#stdout.totalBytes }),
       ...(discarded.length > 0 && { discarded }),
     };
     if (left.files.length + left.layout.length > 0)

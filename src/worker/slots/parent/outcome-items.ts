@@ -3,6 +3,7 @@
 import { delay } from "../../../lib/abort.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import type { Log } from "../../../lib/log.ts";
+import { discardedIn } from "../../../protocol/data/command-result.ts";
 import type { AttemptUse } from "../../../protocol/compute/use-view.ts";
 import { unusableIn, unusableText } from "../../../protocol/data/unusable.ts";
 import { type FileRef, fileTag } from "../../../protocol/data/values.ts";
@@ -229,7 +230,14 @@ async function valueItem(
   const stored = await ("file" in value
     ? storeFile(value.file, "json", context)
     : store(value, "json", context));
-  return outcomeItem(entry, storedBit, micros, encodeStored(stored));
+  return outcomeItem(entry, storedBit, micros, encodeStored(stored, excerptOf(entry, value)));
+}
+
+/** A master notes a command's discarded files for `skein job get`, but does not read a stored result. */
+function excerptOf({ job }: SentAttempt, value: SlotValue["value"]): Uint8Array | undefined {
+  if (job.code.kind !== "command" || !("bytes" in value)) return undefined;
+  const discarded = discardedIn(JSON.parse(Buffer.from(value.bytes).toString()));
+  return discarded && Buffer.from(JSON.stringify({ discarded }));
 }
 
 function storeFile(
