@@ -1,5 +1,6 @@
 // What the CLI shows of a job's output and inputs, against the real API.
 
+import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,6 +10,7 @@ import { run } from "../src/cli/fakes.fixture.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { holder } from "../src/master/api/tokens/holders.fixture.ts";
 import { endReasons } from "../src/protocol/model.ts";
+import { encodeStored, storedBit } from "../src/protocol/outcome-block.ts";
 
 let world: ApiWorld;
 let worker: number;
@@ -66,6 +68,38 @@ test("a failed task is known by its input, also after its job has left the state
   expect((await world.get(`/v1/jobs/${job}/errors`)).json).toMatchObject({
     groups: [{ first: { task: 1, inputLabel: label } }],
   });
+});
+
+async function retried(job: string): Promise<string> {
+  const { stderr } = await skein(`job retry ${job}`);
+  const [, retry = ""] = /skein output (\w+) -f/.exec(stderr) ?? [];
+  return JSON.parse((await skein(`job get ${retry} --json`)).stdout).id;
+}
+
+test("the output of a retry includes the earlier successes, in the order of the original inputs", async () => {
+  const job = await world.submit(["a", "b", "c", "d"]);
+  await world.work(worker, job, (task) => (task % 2 === 0 ? printed(`first ${task}\n`) : exit3));
+  const retry = await retried(job);
+  await world.report(worker, retry, [{ task: 0, ...printed("second\n") }]);
+  const stdout = "a\tfirst 0\nb\tsecond\nc\tfirst 2\n";
+  const part = await skein(`output ${retry} --tag`);
+  expect(part).toMatchObject({ code: 6, stdout });
+  expect(part.stderr).toMatch(/^This is the output of the first 3 of 4 tasks/);
+  await world.report(worker, retry, [{ task: 1, ...exit3 }]);
+  const failed = await skein(`output ${retry} --tag`);
+  expect(failed).toMatchObject({ code: 1, stdout });
+  expect(failed.stderr).toContain(`${retry.slice(0, 8)}/1 failed: exit code 3\n  input: d\n`);
+  const last = await retried(retry);
+  await world.work(worker, last, () => printed("third\n"));
+  const all = { code: 0, stdout: `${stdout}d\tthird\n`, stderr: "" };
+  expect(await skein(`output ${last} --tag`)).toEqual(all);
+});
+
+test("output suggests --send for a local file that a failed command has lacked", async () => {
+  const code = { kind: "command", argv: ["wc", "{}"], env: {} };
+  const job = await world.submit(["LICENSE"], {}, { code });
+  await world.work(worker, job, () => exit3);
+  expect((await skein(`output ${job}`)).stderr).toMatch(/without your LICENSE[^]*--send/);
 });
 
 test("a missing program gives 127, unless a module defines the command", async () => {
@@ -132,9 +166,24 @@ test("discarded files are named while the job runs, in the last line, and by job
   expect((await skein(`job get ${job}`)).stdout).toMatch(/warning +Task \w+\/2 wrote "model.npz"/);
 });
 
+test("job get names the discarded files of a result that is stored separately", async () => {
+  const job = await world.submit(["a"]);
+  const bytes = Buffer.from(JSON.stringify({ stdout: "\0".repeat(4_096) }));
+  const [hash, size] = [createHash("sha256").update(bytes).digest("hex"), bytes.length];
+  await world.master.payloads.put(hash, bytes, { maxBytes: size, bytes: size });
+  const value = encodeStored(
+    { hash, size, encoding: "json" },
+    Buffer.from('{"discarded":["model.npz"]}'),
+  );
+  await world.work(worker, job, () => ({ code: storedBit, value }));
+  expect((await skein(`job get ${job}`)).stdout).toMatch(/warning +Task \w+\/0 wrote "model.npz"/);
+});
+
 test("results says that it has only the end of stdout, even if an older worker has not", async () => {
-  const job = await world.submit(["a", "b", "c"]);
-  const results = [printed("a"), printed("x".repeat(4_096)), printed("\ufffd", { stdoutBytes: 1 })];
+  const job = await world.submit(["a", "b", "c", "d"]);
+  const full = "x".repeat(4_096);
+  const complete = [printed("a"), printed(full, { stdoutBytes: 4_096 })];
+  const results = [...complete, printed(full), printed("\ufffd", { stdoutBytes: 3 })];
   await world.work(worker, job, (task) => results[task] ?? {});
   const { code, stdout, stderr } = await skein(`results ${job}`);
   expect([code, stdout]).toEqual([0, results.map(({ value }) => `${String(value)}\n`).join("")]);

@@ -290,7 +290,7 @@ describe("job cancel and retry", () => {
     expect(await cluster.run("job retry aaaa")).toMatchInlineSnapshot(`
       {
         "code": 0,
-        "stderr": "✔ Job bbbb91c0 retries 10 tasks of 4f2a91c0.   watch: skein watch bbbb91c0   all results: skein results bbbb91c0 -f --whole
+        "stderr": "✔ Job bbbb91c0 retries 10 tasks of 4f2a91c0.   watch: skein watch bbbb91c0   all output: skein output bbbb91c0 -f
       ",
         "stdout": "",
       }

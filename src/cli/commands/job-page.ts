@@ -194,12 +194,9 @@ function steps(job: JobView, from: string | undefined): readonly Suggestion[] {
   const id = shortId(job.id);
   if (job.retriedBy) return [["its retry", `skein job get ${shortId(job.retriedBy)}`]];
   if (job.state === "succeeded") {
+    if (job.kind === "command") return [["output", `skein output ${id}`]];
     const whole: Suggestion = ["all results", `skein results ${id} --whole`];
-    const own: Suggestion =
-      job.kind === "command"
-        ? ["output", `skein output ${id}`]
-        : ["results", `skein results ${id}`];
-    return [own, ...(job.retryOf === null ? [] : [whole])];
+    return [["results", `skein results ${id}`], ...(job.retryOf === null ? [] : [whole])];
   }
   const why: Suggestion = ["why", `skein why ${id}`];
   if (hasEnded(job)) return [why, ...failedSteps(job, from)];

@@ -306,7 +306,7 @@ function sayStillBlocked(old: JobView, { id, reason }: JobView, cli: Cli): void 
 function retriedSteps(old: JobView, { id }: JobView): readonly Suggestion[] {
   const watch: Suggestion = ["watch", `skein watch ${shortId(id)}`];
   if (id === old.id || old.callerId !== undefined) return [watch];
-  const whole: Suggestion = ["all results", `skein results ${shortId(id)} -f --whole`];
+  const whole: Suggestion = ["all output", `skein output ${shortId(id)} -f`];
   return old.counts.succeeded > 0 || old.retryOf !== null ? [watch, whole] : [watch];
 }
 

@@ -1,11 +1,12 @@
 // skein output JOB: prints what `skein map` prints while it is attached to the job.
 
 import type { Command } from "commander";
-import type { JobView } from "../../client/index.ts";
+import type { Client, JobView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
 import { readOutcomes } from "../../sdk/results/outcomes.ts";
+import { lineageOf, wholeOutcomes } from "../../sdk/results/whole.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -13,6 +14,7 @@ import { jobArgument } from "../invocation/id-arguments.ts";
 import { clusterOptions, described, outputFlags } from "../invocation/options.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { JobOutput, outputStep, type OutputFlags } from "../submit/job-output.ts";
+import type { TaskAddress } from "../task-output/follow-task.ts";
 import { noticeAsking } from "../task-output/say-asking.ts";
 import { hasEnded, incompleteText } from "../text/job-text.ts";
 
@@ -23,7 +25,7 @@ interface OutputOptions extends ClusterOptions, OutputFlags {
 
 const about = `Print what \`skein map\` prints for a job, with the same exit code.
 
-That is each command's entire output, or each TypeScript task's result as a line of JSON, in input order. Without -f, it stops at the first unfinished task and exits with 6.`;
+That is each command's entire output, or each TypeScript task's result as a line of JSON, in input order. Without -f, it stops at the first unfinished task and exits with 6. For a retry, it includes the tasks that succeeded in the earlier jobs.`;
 
 export function defineOutput(output: Command, cli: Cli): void {
   described(output, about, [
@@ -46,21 +48,17 @@ async function printJob(skein: Skein, job: JobView, options: OutputOptions, cli:
   const isCommand = job.kind === "command";
   const shows = isCommand && !options.results ? "output" : "results";
   const shown = { ...options, shows, isCommand } as const;
-  const size = job.open ? undefined : job.tasks;
+  const lineage = await retriedJobs(client, job, cli);
+  const original =
+    lineage[0] === job.id ? undefined : await client.job(lineage[0], { signal: cli.io.signal });
+  const size = original?.tasks ?? (job.open ? undefined : job.tasks);
   const output = new JobOutput(cli, skein, { ...shown, size, isChild: job.childOf !== undefined });
-  if (job.retryOf !== null && !job.childOf) {
-    const earlier = shortId(job.retryOf);
-    const text = `Job ${shortId(job.id)} is a retry, so it has only the tasks that did not succeed in job ${earlier}.`;
-    cli.sayNext(text, ["the others", `skein output ${earlier}`]);
-  }
   const follow = options.follow === true || hasEnded(job);
   const over = new AbortController();
   const signal = AbortSignal.any([cli.io.signal, over.signal]);
   const noticing = noticeAsking(client, job.id, cli, signal);
   try {
-    const outcomes = readOutcomes(client, job.id, { follow, signal }, (task, error) =>
-      sayGone(`${shortId(job.id)}/${task}`, error, cli),
-    );
+    const outcomes = latestOutcomes(client, lineage, { follow, signal }, cli);
     await output.follow(skein.job(job.id), signal, outcomes);
   } finally {
     over.abort();
@@ -68,10 +66,11 @@ async function printJob(skein: Skein, job: JobView, options: OutputOptions, cli:
   }
   const now = hasEnded(job) ? job : await client.job(job.id, { signal: cli.io.signal });
   const { firstPending: printed } = output.watch;
+  const { tasks } = original ?? now;
   output.mentionFiles(job.id);
-  if (now.ended === null || printed < now.tasks) {
+  if (now.ended === null || printed < tasks) {
     cli.exitCode = exitCodes.timeout;
-    const text = `This is the output of the first ${count(printed)} of ${plural(now.tasks, "task")}, because job ${shortId(job.id)} was still ${shownState(job)}.`;
+    const text = `This is the output of the first ${count(printed)} of ${plural(tasks, "task")}, because job ${shortId(job.id)} was still ${shownState(job)}.`;
     cli.sayNext(text, outputStep(job.id, shown));
   } else {
     if (now.incomplete) {
@@ -80,7 +79,38 @@ async function printJob(skein: Skein, job: JobView, options: OutputOptions, cli:
     }
     output.conclude(job.id, Date.parse(now.ended) - Date.parse(now.created));
   }
+  if (output.failedTask) await sayUnsent(client, output.failedTask, cli);
   output.repeatWarning();
+}
+
+/** The original job and its retries, up to this one. A child that runs again has all its tasks itself. */
+async function retriedJobs(client: Client, job: JobView, cli: Cli): ReturnType<typeof lineageOf> {
+  if (job.retryOf === null || job.childOf) return [job.id];
+  try {
+    return await lineageOf(client, job.id, { signal: cli.io.signal });
+  } catch (error) {
+    if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
+    cli.exitCode = exitCodes.failed;
+    cli.say(`${cli.err.symbols.fail} ${error.message} Only the retried tasks are printed.`);
+    return [job.id];
+  }
+}
+
+async function* latestOutcomes(
+  client: Client,
+  lineage: readonly string[],
+  reading: { readonly follow: boolean; readonly signal: AbortSignal },
+  cli: Cli,
+) {
+  const outcomesOf = (job: string) =>
+    readOutcomes(client, job, reading, (task, error) =>
+      sayGone(`${shortId(job)}/${task}`, error, cli),
+    );
+  for await (const outcome of wholeOutcomes(lineage, outcomesOf)) {
+    // An earlier failure is not final while its retry is unfinished.
+    const isFinal = outcome.state === "succeeded" || outcome.ranAs?.job === lineage.at(-1);
+    if (isFinal || reading.follow) yield outcome;
+  }
 }
 
 /** Rethrows an error that the other tasks would meet too. */
@@ -88,4 +118,10 @@ function sayGone(task: string, error: unknown, cli: Cli): void {
   if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
   cli.exitCode = exitCodes.failed;
   cli.say(`${cli.err.symbols.fail} Task ${task}: ${error.message}`);
+}
+
+async function sayUnsent(client: Client, { job, task }: TaskAddress, cli: Cli): Promise<void> {
+  // The output is complete, so a failure of this extra read is not an error.
+  const view = await client.task(job, task, { signal: cli.io.signal }).catch(() => undefined);
+  if (view) cli.raw((await import("../submit/unsent-files.ts")).missingFilesAdvice(view, cli));
 }

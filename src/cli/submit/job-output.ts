@@ -11,6 +11,7 @@ import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
+import type { TaskAddress } from "../task-output/follow-task.ts";
 import { JobLog } from "../task-output/job-log.ts";
 import { printOutput } from "../task-output/print-output.ts";
 import { ReusedTasks } from "../task-output/reused-tasks.ts";
@@ -19,7 +20,7 @@ import { failedSteps } from "../text/job-text.ts";
 import { isOwnExit } from "../text/task-error.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { replacedText } from "./flow-submit.ts";
-import { MapWatch, resultLine, type Show } from "./map-watch.ts";
+import { addressOf, MapWatch, resultLine, type Show } from "./map-watch.ts";
 import { discardedAdvice } from "./out-advice.ts";
 
 export interface OutputFlags {
@@ -55,7 +56,7 @@ export function outputStep(
 export class JobOutput {
   readonly watch: MapWatch;
   /** The first task that failed by itself. */
-  failedTask: number | undefined;
+  failedTask: TaskAddress | undefined;
   readonly #cli: Cli;
   readonly #skein: Skein;
   readonly #options: OutputOptions;
@@ -86,16 +87,19 @@ export class JobOutput {
   ): Promise<void> {
     const { client } = this.#skein;
     const { tag, joblog, isCommand } = this.#options;
-    const rows = new TaskRows(client, job.id);
+    const rowsByJob = new Map<string, TaskRows>();
     const show: Show = (outcome) => {
-      if (isCommand) this.#note(outcome, job.id);
-      else if (outcome.state === "failed") this.failedTask ??= outcome.task;
-      if (!tag && joblog === undefined) return this.#shown(job.id, outcome, signal);
+      const address = addressOf(outcome, job.id);
+      if (isCommand) this.#note(outcome, address);
+      else if (outcome.state === "failed") this.failedTask ??= address;
+      if (!tag && joblog === undefined) return this.#shown(address, outcome, signal);
       return async () => {
-        const row = await rows.get(outcome.task, this.watch.firstPending, signal);
+        const rows = rowsByJob.get(address.job) ?? new TaskRows(client, address.job);
+        rowsByJob.set(address.job, rows);
+        const row = await rows.get(address.task, this.watch.firstPending - outcome.task, signal);
         this.#log?.add(row, outcome, { isCommand });
         const prefix = tag ? (inputTag(row.inputJson) ?? String(outcome.task + 1)) : undefined;
-        const shown = this.#shown(job.id, outcome, signal, prefix);
+        const shown = this.#shown(address, outcome, signal, prefix);
         if (typeof shown !== "string") await shown();
         else if (shown !== "" && !this.#cli.print(shown)) await this.#cli.io.stdout.drained();
       };
@@ -103,16 +107,16 @@ export class JobOutput {
     return this.watch.follow(job, signal, {
       outcomes,
       show,
-      labelOf: (task) => fetchLabel(client, { job: job.id, task }, signal),
+      labelOf: (address) => fetchLabel(client, address, signal),
       onWritten: () => this.#log?.flush(),
     });
   }
 
   /** Sees each command's outcome as it arrives, which may be long before its turn. */
-  #note(outcome: Outcome<unknown>, job: string): void {
+  #note(outcome: Outcome<unknown>, address: TaskAddress): void {
     if (outcome.state !== "succeeded") {
       this.#failures.add(outcome.error.exitCode);
-      if (outcome.state === "failed" && isOwnExit(outcome.reason)) this.failedTask ??= outcome.task;
+      if (outcome.state === "failed" && isOwnExit(outcome.reason)) this.failedTask ??= address;
       this.#hasBuildFailed ||= outcome.reason === "environment_failed";
       return;
     }
@@ -123,18 +127,17 @@ export class JobOutput {
     if (!names) return;
     this.#discarded ??= { tasks: 0, names };
     if (++this.#discarded.tasks > 1) return;
-    const text = discardedAdvice(names, `Task ${shortId(job)}/${outcome.task}`);
+    const text = discardedAdvice(names, `Task ${shortId(address.job)}/${address.task}`);
     this.#cli.say(`${this.#cli.err.symbols.warn} ${text}`);
   }
 
-  #shown(job: string, outcome: Outcome<unknown>, signal: AbortSignal, tag?: string) {
+  #shown(own: TaskAddress, outcome: Outcome<unknown>, signal: AbortSignal, tag?: string) {
     if (this.#options.shows === "results")
       return tag === undefined ? resultLine(outcome) : `${tag}\t${resultLine(outcome)}`;
     // The error has shown the build's last lines, and the logs of the tasks that waited for it would repeat them.
     if (this.#hasBuildFailed && outcome.state !== "succeeded") return "";
     if (outcome.attempt === 0 || outcome.logBytes === 0) return "";
     return async () => {
-      const own = { job, task: outcome.task };
       const address = (await this.#reused?.ranAs(own, signal)) ?? own;
       await printOutput(this.#skein.client, address, outcome, this.#cli, { signal, tag });
     };

@@ -7,6 +7,7 @@ import type { Task } from "../../sdk/task.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
+import type { TaskAddress } from "../task-output/follow-task.ts";
 import { noticeAsking } from "../task-output/say-asking.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -117,7 +118,7 @@ export class MapRun {
         await sayRaised(job, cli, signal);
       if (this.#isSkipped) await this.#checkComplete(job, signal);
       output.conclude(job.id, performance.now() - begin);
-      await this.#sayUnsent(task, job.id, output.failedTask, signal);
+      await this.#sayUnsent(task, output.failedTask, signal);
       output.repeatWarning();
     } catch (error) {
       if (started) await watched.promise.catch(() => {});
@@ -219,13 +220,14 @@ export class MapRun {
 
   async #sayUnsent(
     { command }: Task<unknown, unknown>,
-    job: string,
-    failedTask: number | undefined,
+    failed: TaskAddress | undefined,
     signal: AbortSignal,
   ): Promise<void> {
-    if (failedTask === undefined || this.#isSkipped) return;
+    if (failed === undefined || this.#isSkipped) return;
     // Without the input, the other arguments are still worth a look.
-    const view = await this.#skein.client.task(job, failedTask, { signal }).catch(() => undefined);
+    const view = await this.#skein.client
+      .task(failed.job, failed.task, { signal })
+      .catch(() => undefined);
     const { sayUnsent, unreadPathAdvice } = await import("./unsent-files.ts");
     if (!command) {
       const advice = view && unreadPathAdvice(view);

@@ -8,7 +8,7 @@ import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { count, duration, shortId } from "../../protocol/text.ts";
 import { visibleLines } from "../../protocol/visible-text.ts";
-import { waitingLine, whyAfterMs } from "../task-output/follow-task.ts";
+import { type TaskAddress, waitingLine, whyAfterMs } from "../task-output/follow-task.ts";
 import { bar } from "../text/render.ts";
 import { describeTaskError } from "../text/task-error.ts";
 
@@ -19,7 +19,7 @@ export interface Watched {
   readonly outcomes: AsyncIterable<Outcome<unknown>>;
   readonly show: Show;
   /** Finds the input of a task that has failed. */
-  readonly labelOf: (task: number) => Promise<string | undefined>;
+  readonly labelOf: (address: TaskAddress) => Promise<string | undefined>;
   /** Called whenever some outcomes have had their turn. */
   readonly onWritten: () => void;
 }
@@ -85,8 +85,10 @@ export class MapWatch {
     try {
       for await (const outcome of watched.outcomes) {
         // The first failure is reported immediately, because the rest of the job may take hours.
-        if (outcome.state === "failed" && this.tally.failed === 0)
-          this.#tellFailure(outcome, job.id, await watched.labelOf(outcome.task));
+        if (outcome.state === "failed" && this.tally.failed === 0) {
+          const address = addressOf(outcome, job.id);
+          this.#tellFailure(outcome, address, await watched.labelOf(address));
+        }
         this.#take(outcome, watched.show);
         if (this.#readyChars >= flushCharsMin) await flush();
         else if (this.#ready.length > 0) setImmediate(() => void flush().catch(() => {}));
@@ -121,9 +123,9 @@ export class MapWatch {
     return ready;
   }
 
-  #tellFailure(outcome: Outcome<unknown>, job: string, input: string | undefined): void {
+  #tellFailure(outcome: Outcome<unknown>, { job, task }: TaskAddress, input?: string): void {
     if (outcome.state === "succeeded") return;
-    const { error, reason, task, attempt } = outcome;
+    const { error, reason, attempt } = outcome;
     const name = `${shortId(job)}/${task}`;
     const { dim, symbols } = this.#cli.err;
     const place = error.stack?.split("\n").find((line) => /^\s+at /.test(line));
@@ -212,6 +214,11 @@ export class MapWatch {
     if (!first || now - first.at < drawMs) return 0;
     return ((this.done - first.done) / (now - first.at)) * 1_000;
   }
+}
+
+/** The merged outcomes of a retry have the task numbers of the original job. */
+export function addressOf({ ranAs, task }: Outcome<unknown>, job: string): TaskAddress {
+  return ranAs ?? { job, task };
 }
 
 /** Prints null for a task that did not succeed, so that line n belongs to input n. */

@@ -38,8 +38,13 @@ export function sayUnsent(
 
 /** The advice for a task that has failed: that of its error, or the local files that its command lacked. */
 export function failureAdvice(task: AnyView<"task">, cli: Cli): string {
-  const { error, reason } = failureOf(task);
-  if (error?.hint) return linesOf(error.hint, cli.out);
+  const { hint } = failureOf(task).error ?? {};
+  return hint ? linesOf(hint, cli.out) : missingFilesAdvice(task, cli);
+}
+
+/** For a task whose command line is known only from the cluster. */
+export function missingFilesAdvice(task: AnyView<"task">, cli: Cli): string {
+  const { reason } = failureOf(task);
   const { command, sent } = task;
   const ofFunction = unreadPathAdvice(task);
   if (ofFunction) return linesOf(ofFunction, cli.out);

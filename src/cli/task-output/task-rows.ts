@@ -2,6 +2,7 @@
 
 import type { Client, TaskView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { isEndState } from "../../protocol/model.ts";
 import { labelOf, previewCharsMax } from "../../protocol/summary-text.ts";
 import type { TaskAddress } from "./follow-task.ts";
 
@@ -22,11 +23,12 @@ export class TaskRows {
     this.#job = job;
   }
 
-  /** Call this in task order. `end` is the first task that may still be unfinished. */
-  async get(task: number, end: number, signal: AbortSignal): Promise<TaskRow> {
+  /** Call this in task order. At most `wanted` tasks, including this one, are worth reading now. */
+  async get(task: number, wanted: number, signal: AbortSignal): Promise<TaskRow> {
     if (!this.#page.has(task)) {
-      const items = await this.#list(task, Math.min(pageTasksMax, end - task), signal);
-      this.#page = new Map(items.map((item) => [item.task, item]));
+      const items = await this.#list(task, Math.min(pageTasksMax, wanted), signal);
+      const ended = items.filter((item) => item.task === task || isEndState(item.state));
+      this.#page = new Map(ended.map((item) => [item.task, item]));
     }
     const listed = this.#page.get(task);
     const inputJson = listed?.inputJson ?? wholeJson(listed?.inputText);

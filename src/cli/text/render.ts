@@ -103,7 +103,13 @@ function fit<Row>(
   if (missing >= 0)
     return column?.align === "right" ? " ".repeat(missing) + text : text + " ".repeat(missing);
   if (overflows(text, style)) return text;
-  const end = column?.shrinks === "middle" ? endOf(text, Math.floor(width / 2)) : "";
+  return (column?.shrinks === "middle" ? truncateMiddle : truncate)(text, width, style);
+}
+
+/** For a text without colors whose end matters, such as a path. */
+export function truncateMiddle(text: string, width: number, style: Style): string {
+  if (widthOf(text) <= width) return text;
+  const end = endOf(text, Math.max(1, Math.floor(width / 2)));
   return truncate(text, width - widthOf(end), style) + end;
 }
 

@@ -13,7 +13,7 @@ import { servicesQueue } from "../../protocol/model/services.ts";
 import { replicasText, worstFirst } from "../../protocol/services/service-words.ts";
 import { serviceTable } from "../services/service-text.ts";
 import { between, count, duration, plural, shortId } from "../../protocol/text.ts";
-import { bar, sparkline, truncate, state } from "../text/render.ts";
+import { bar, sparkline, truncate, truncateMiddle, state } from "../text/render.ts";
 import { widthOf, type Style } from "../text/style.ts";
 import { heldText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import type { ScreenSize } from "./screen.ts";
@@ -269,7 +269,7 @@ export function jobFrame(
     "",
     `${style.dim("tasks".padEnd(labelColumns))}${jobCountsText(job, style)}`,
     `${style.dim("done".padEnd(labelColumns))}${sparkline(ended, Math.min(sparkMax, columns - 30), style)}  ${rateText(rate)}`,
-    ...errorLines(job, errors, style),
+    ...errorLines(job, errors, columns, style),
     ...(asking ? askingLines(asking, style) : []),
   ];
   const steps = ["", style.dim(stepsOf(job))];
@@ -283,12 +283,21 @@ function stepsOf(job: JobView): string {
   return `q quits; the job keeps running.   cancel: skein job cancel ${id}`;
 }
 
-function errorLines(job: JobView, errors: ErrorGroupsView | undefined, style: Style): string[] {
-  return (errors?.groups ?? []).slice(0, groupsMax).map((group, i) => {
+function errorLines(
+  job: JobView,
+  errors: ErrorGroupsView | undefined,
+  columns: number,
+  style: Style,
+): string[] {
+  return (errors?.groups ?? []).slice(0, groupsMax).flatMap((group, i) => {
     const [line = ""] = (group.message || group.reason).split("\n");
     const name = style.dim((i === 0 ? "errors" : "").padEnd(labelColumns));
     const where = style.dim(`  skein logs ${shortId(job.id)}/${group.first.task}`);
-    return `${name}${style.red(`${count(group.count)} x`)} ${line}${where}`;
+    const error = `${name}${style.red(`${count(group.count)} x`)} ${line}${where}`;
+    const { inputLabel } = group.first;
+    if (inputLabel === undefined) return error;
+    const lead = `${" ".repeat(labelColumns)}${group.count > 1 ? "first input" : "input"}: `;
+    return [error, style.dim(lead) + truncateMiddle(inputLabel, columns - lead.length, style)];
   });
 }
 

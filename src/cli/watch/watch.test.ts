@@ -220,6 +220,13 @@ describe("the picture of a job", () => {
     `);
   });
 
+  test("names the input of a failure, and keeps the end of a long path", () => {
+    const inputLabel = `/${"data/".repeat(20)}frame17.exr`;
+    const groups = errors.groups.map((one) => ({ ...one, first: { ...one.first, inputLabel } }));
+    const lines = jobFrame({ ...seen, errors: { ...errors, groups } }, small, 0, plain);
+    expect(text(lines, small)).toMatch(/\n +first input: \/data\S+…\S+\/frame17\.exr\n/);
+  });
+
   test("has a form of plain characters, in which no mark is lost", () => {
     const shown = text(
       jobFrame({ ...seen, errors: undefined }, small, Date.parse(noon), ascii),
