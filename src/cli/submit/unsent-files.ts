@@ -49,8 +49,8 @@ export function missingFilesAdvice(task: AnyView<"task">, cli: Cli): string {
   const ofFunction = unreadPathAdvice(task);
   if (ofFunction) return linesOf(ofFunction, cli.out);
   if (!isOwnExit(reason) || command === undefined || sent === undefined) return "";
-  // The rest of the line is read like a script.
-  const [program = "", ...rest] = command.split(" ");
+  // The rest of the line is read like a script. Quoting must not hide an input with an apostrophe.
+  const [program = "", ...rest] = command.replaceAll("'\\''", "'").split(" ");
   const advice = unsentAdvice([program, rest.join(" ")], { in: sent }, { input: task.input });
   return advice ? linesOf(advice.text, cli.out) + cli.steps(advice.steps) : "";
 }
