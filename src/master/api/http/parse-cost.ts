@@ -15,8 +15,9 @@ const sharedClassesMax = 1_000;
 /** A key such as "34" gives its object an array of that length. */
 const indexBytes = 256;
 
-/** The cost of the worst text, which is `[[[[`, per character. */
-export const parseCostPerCharMax = containerBytes + charBytes;
+/** The cost per character of the worst text that a parser would keep reading, which repeats `{"1":`. */
+export const parseCostPerCharMax =
+  (containerBytes + stringBytes + indexBytes + classBytes) / '{"1":'.length + charBytes;
 
 /** The hash of the keys so far, for each open object. Deeper levels wrap around, which only raises the estimate. */
 const shapes = new Int32Array(256);

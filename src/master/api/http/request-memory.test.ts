@@ -11,7 +11,7 @@ import { routes } from "../../../protocol/routes.ts";
 import { linkPath } from "../../../protocol/routes/link.ts";
 import { ApiWorld, token } from "../api-world.fixture.ts";
 import { holder, upgrade } from "../tokens/holders.fixture.ts";
-import { parseCost } from "./parse-cost.ts";
+import { parseCost, parseCostPerCharMax } from "./parse-cost.ts";
 import { MemoryClaim } from "./request-memory.ts";
 
 const mib = 2 ** 20;
@@ -143,3 +143,11 @@ test.each(["{}", "0", "[0]", '"a"', '{"x":1,"y":2}', "[12.345678,45.678901]"])(
     expect(share).toBeLessThan(120 * mib);
   },
 );
+
+test("no text costs more per character than the bound by which the estimate is skipped", () => {
+  const nested = (key: (level: number) => string) =>
+    Array.from({ length: 2_000 }, (_, level) => `{"${key(level)}":`).join("");
+  const texts = [nested(() => ""), nested((level) => `${level % 10}`), "[".repeat(2_000)];
+  for (const text of texts)
+    expect(parseCost(text) / text.length).toBeLessThanOrEqual(parseCostPerCharMax);
+});

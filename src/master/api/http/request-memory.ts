@@ -68,6 +68,16 @@ export class MemoryClaim {
   }
 }
 
+/** For JSON that is dropped before another request runs. @throws SkeinError `too_large`, `overloaded` */
+export function checkRoomToParse(all: RequestMemory, json: string, isParsedTwice: boolean): void {
+  // The estimate reads the whole text, which is needless if even the worst text of this length fits.
+  const bytesMax = 2 * json.length * parseCostPerCharMax;
+  if (all.parsedBytes + bytesMax <= all.budget.parsedBytesMax) return;
+  const claim = new MemoryClaim(all);
+  claim.holdJson(json, () => isParsedTwice);
+  claim.release();
+}
+
 /** For stored JSON that a response can omit. A view parses it twice only to resolve its tags. */
 export function fitsHeap({ parsedBytesMax }: Budget, json: string): boolean {
   return heapFor(json, mayHaveTags) <= parsedBytesMax;

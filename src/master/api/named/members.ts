@@ -20,7 +20,7 @@ import { withOlderNames } from "../../../protocol/policy/older-names.ts";
 import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
 import { checkNames, checkFitsNamed, givenSpec } from "../../../protocol/policy/policy-spec.ts";
 import { parseDelay, type Duration } from "../../../protocol/data/duration.ts";
-import { MemoryClaim, type RequestMemory } from "../http/request-memory.ts";
+import { checkRoomToParse, type RequestMemory } from "../http/request-memory.ts";
 import { isDeeper, isObject, parseBody, parseText } from "../http/validation.ts";
 import { refuseTags, textOf } from "../http/validation.ts";
 import { toLargeInput, type LargeInput } from "./large-inputs.ts";
@@ -99,18 +99,12 @@ interface Parsed<Value = unknown> {
   readonly exact: Value;
 }
 
-/** A member keeps only bytes, so the claim need not outlast the parsing. */
+/** A member keeps only bytes, so it needs no claim that outlasts the parsing. */
 function parseTwice(json: string, memory: RequestMemory): Parsed {
   const isLossy = losesDigits(json);
-  checkRoomFor(json, memory, isLossy);
+  checkRoomToParse(memory, json, isLossy);
   const given = parseText(json);
   return { given, exact: isLossy ? parseExact(json) : given };
-}
-
-function checkRoomFor(json: string, memory: RequestMemory, isLossy: boolean): void {
-  const claim = new MemoryClaim(memory);
-  claim.holdJson(json, () => isLossy);
-  claim.release();
 }
 
 /** No later member may overtake one that only has to wait for memory. */
@@ -133,7 +127,7 @@ export function readRow(
     const exact = losesDigits(row.options) ? (parseExact(row.options) as Fields) : options; // the same object
     const given = withSqlValues(options, exact, reading.wall);
     const isLossy = losesDigits(`[${row.input}`);
-    checkRoomFor(row.input, memory, isLossy);
+    checkRoomToParse(memory, row.input, isLossy);
     const member = { ...given, task: row.task, id: row.id, input: JSON.parse(row.input) };
     // PostgreSQL takes JSON that is too deep for the exact parser.
     const isPlain = !isLossy || isDeeper(member, limits.nestingMax + 1);

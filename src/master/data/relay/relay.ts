@@ -4,7 +4,7 @@
 // Owns: the connections to the workers' ports, and the watch on the folders of stopped workers.
 
 import { setMaxListeners } from "node:events";
-import { statfs } from "node:fs/promises";
+import { statfsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { linkAbortController } from "../../../lib/abort.ts";
 import { asError } from "../../../lib/as-error.ts";
@@ -114,7 +114,8 @@ export class Relay {
     let trouble = "";
     while (!signal.aborted) {
       try {
-        const { blocks, bavail, bsize } = await statfs(this.#options.dir);
+        // This runs at rest, where an asynchronous call would wake two threads.
+        const { blocks, bavail, bsize } = statfsSync(this.#options.dir);
         this.#roomBytes = bavail * bsize - Math.min(blocks * bsize * reserveShare, reserveBytesMax);
         this.#askOtherMasters();
         await this.leftovers.look();

@@ -1,8 +1,9 @@
 // Measures the disk of a master's data directory, and how much of it Skein takes. Adding up Skein's files is slow,
-// so that happens only while the disk is a trouble, and at most once a minute.
+// so that happens only while the disk is a trouble, and at most once a minute. The calls that run at rest are
+// synchronous, because each asynchronous one would wake two threads.
 
-import { existsSync } from "node:fs";
-import { lstat, opendir, statfs } from "node:fs/promises";
+import { existsSync, statfsSync } from "node:fs";
+import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../lib/clock.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
@@ -58,7 +59,7 @@ export class DiskSpace {
   async #measure(isTrouble: boolean): Promise<void> {
     // A copy may grow or be deleted between the two measurements, so it is measured before and after.
     const before = await temporaryBytesIn(this.#ownDir);
-    const { blocks, bfree, bavail, bsize } = await statfs(this.#dir);
+    const { blocks, bfree, bavail, bsize } = statfsSync(this.#dir);
     // Some file systems do not tell their size.
     if (blocks === 0) return;
     const temporaryBytes = Math.max(before, await temporaryBytesIn(this.#ownDir));
@@ -71,7 +72,7 @@ export class DiskSpace {
 
 async function temporaryBytesIn(dir: string): Promise<number> {
   let bytes = 0;
-  // These folders exist only while they are in use. Each asynchronous call would wake two threads to find that out.
+  // These folders exist only while they are in use.
   const folders = temporaryNames.map((name) => join(dir, name)).filter((one) => existsSync(one));
   for (const folder of folders) bytes += (await bytesUnder(folder).catch(() => 0)) ?? 0;
   return bytes;

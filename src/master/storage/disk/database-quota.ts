@@ -4,7 +4,7 @@
 
 import type { TableBytes, TableUsage } from "../../../journal/postgres/usage.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
-import { IdleBackoff } from "../../../lib/deadline.ts";
+import { IdleBackoff, onNextTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
@@ -132,8 +132,12 @@ export class DatabaseQuota {
     if (this.#isStopped) return;
     const isBusy = clock.now() - this.#checkpointAt < busyMs;
     const restMs = this.#hasFailed || isBusy ? 0 : (clock.now() - began) * pauseFactor;
-    const ms = Math.max(restMs, leads() ? lookMs.leader : lookMs.standby);
-    this.#cancel = clock.after(Math.min(ms, lookMs.most), () => void this.watch());
+    const periodMs = leads() ? lookMs.leader : lookMs.standby;
+    const again = () => void this.watch();
+    this.#cancel =
+      restMs > periodMs
+        ? clock.after(Math.min(restMs, lookMs.most), again)
+        : onNextTick(clock, periodMs, again);
   }
 
   stop(): void {
