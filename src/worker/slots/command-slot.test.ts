@@ -194,6 +194,36 @@ describe("a command", () => {
     await trial.until(() => folders(trial).length === 0);
   });
 
+  test("finds nothing of the commands before it, whatever they did to their folders", async () => {
+    const look = `cd ..; find . -printf '%p %y %m\\n' | sort; cat input.json; cd work`;
+    await using trial = new Trial({
+      command: shell("", { argv: ["sh", "-c", `${look}; eval "$1"`, "sh", "{}"] }),
+    });
+    const kept = join(trial.dataDir, "kept");
+    const scripts = [
+      "mkdir -p a/b; touch a/b/c $TMPDIR/d ../e",
+      "touch $(seq 100)",
+      "chmod 700 . $TMPDIR",
+      "rmdir ../tmp",
+      `mkdir ${kept}; ln $SKEIN_INPUT ${kept}/input; ln -s ${kept} link`,
+      `rmdir ../tmp; ln -s ${kept} ../tmp`,
+      "true",
+    ];
+    const ends = await trial.run(...scripts);
+    const [listing] = (ends[0]?.value.stdout ?? "").split('"');
+    expect(listing).toContain("./work d");
+    expect(ends.map(({ value }) => value.stdout)).toEqual(
+      scripts.map((script) => `${listing}${JSON.stringify(script)}\n`),
+    );
+    expect(JSON.parse(readFileSync(join(kept, "input"), "utf8"))).toBe(scripts[4]);
+  });
+
+  test("that fails does not pass its directories on to the next", async () => {
+    await using trial = new Trial({ command: shell("stat -c '%i %w' .; exit 1") });
+    const [first, second] = await trial.run(1, 2);
+    expect(first?.value.tail).not.toBe(second?.value.tail);
+  });
+
   test("that replaces its folder with a link loses nothing behind that link", async () => {
     const script = `own=$(dirname "$PWD"); mv "$own" "$1"; ln -s "$1" "$own"`;
     await using trial = new Trial({

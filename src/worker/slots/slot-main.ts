@@ -194,9 +194,10 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   leave(message, { confirms: false });
 }
 
-function replaceIfUnfit({ isSpoiled }: Runner): void {
+function replaceIfUnfit({ isSpoiled, runsCommands }: Runner): void {
   if (isSpoiled) leave("a task could not read a file, and its module may have cached the failure");
-  else if (room.isUsedUp()) leave("earlier tasks retained too much memory for the next one");
+  else if (!runsCommands && room.isUsedUp())
+    leave("earlier tasks retained too much memory for the next one");
 }
 
 /** The signal may also end the attempt or its children. The worker decides whether that is a failure. */

@@ -20,7 +20,7 @@ export function parseProgress(line: string): ProgressLine | undefined {
   return Number.isFinite(percent) ? { percent } : undefined;
 }
 
-/** Calls `onProgress` for progress lines. Most other lines are rejected by their first byte. */
+/** Calls `onProgress` for progress lines. A chunk without one is skipped without visiting its lines. */
 export class ProgressScanner {
   readonly #onProgress: (line: ProgressLine) => void;
   #rest: Uint8Array | undefined;
@@ -34,8 +34,9 @@ export class ProgressScanner {
   push(chunk: Uint8Array): void {
     const bytes = this.#rest ? Buffer.concat([this.#rest, chunk]) : chunk;
     this.#rest = undefined;
-    let start = 0;
-    for (let end = bytes.indexOf(newline); end >= 0; end = bytes.indexOf(newline, start)) {
+    let start = hasMark(bytes) ? 0 : bytes.lastIndexOf(newline) + 1;
+    if (start > 0) this.#skipping = false;
+    for (let end = bytes.indexOf(newline, start); end >= 0; end = bytes.indexOf(newline, start)) {
       if (!this.#skipping) this.#line(bytes.subarray(start, end));
       this.#skipping = false;
       start = end + 1;
@@ -52,6 +53,11 @@ export class ProgressScanner {
     const progress = parseProgress(Buffer.from(line).toString("utf8"));
     if (progress) this.#onProgress(progress);
   }
+}
+
+function hasMark({ buffer, byteOffset, length }: Uint8Array): boolean {
+  const bytes = Buffer.from(buffer, byteOffset, length);
+  return bytes.includes("skein_") || bytes.includes("openjd_");
 }
 
 /** The last bytes of a stream, as text. */

@@ -63,9 +63,15 @@ const nonsense = "was killed: it wrote to file descriptor 3 or 4, which are pipe
 /**
  * A slot forks for each command, which takes longer the more memory it has mapped. A small young generation, and one
  * helper thread with its malloc arena in place of four, keep it at 30 MiB instead of 50. On Node 20, the first flag
- * invalidates the code cache of the built-in modules, which adds about 45 ms to the slot's start.
+ * invalidates the code cache of the built-in modules, which adds about 45 ms to the slot's start. The slot's
+ * code runs only once per command, so optimizing it, or waking that thread to collect garbage, costs more than it saves.
  */
-const commandFlags = ["--max-semi-space-size=1", "--v8-pool-size=1"];
+const commandFlags = [
+  "--max-semi-space-size=1",
+  "--v8-pool-size=1",
+  "--no-opt",
+  "--single-threaded",
+];
 
 export class SlotChild<From = FromSlot, To = ToSlot> {
   readonly pid: number | undefined;
