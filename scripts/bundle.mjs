@@ -1,15 +1,15 @@
 // Bundles each frequently started entry point into one file, because Node takes about 1 ms to load each module.
 // src/cli/main.ts loads a command's bundle, and `runnableFile` in src/lib/thread.ts finds the others.
 //
-// A bundle has its own copy of every class. So a command that loads a user's module must not be listed here:
-// `instanceof` would not recognize its errors.
+// A bundle has its own copy of every class. So a command that imports a user's module directly must not be listed
+// here: `instanceof` would not recognize its errors. `skein map` bundles a module first, with another copy anyway.
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { bundleCommonjs } from "./bundle-commonjs.mjs";
 import { bundle, compact, root } from "./bundle-file.mjs";
 
 /** The commands of one list share a bundle, because they consist of nearly the same modules. */
-const commands = [["run"], ["status"], ["job"], ["data"], ["task", "logs", "results", "why", "queue", "events"]];
+const commands = [["run"], ["map"], ["status"], ["job"], ["data"], ["task", "logs", "results", "why", "queue", "events"]];
 const daemons = [["master"], ["worker", "join"], ["gateway"], ["up"]];
 /** The entry points of threads and child processes, which share no objects with their parents. */
 const children = [

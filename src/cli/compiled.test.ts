@@ -140,7 +140,7 @@ describe("a start loads little:", () => {
     expect(files.length, files.join("\n")).toBeLessThanOrEqual(filesMax);
   });
 
-  test.each(["--help", "run --help", "status", "job list"])(
+  test.each(["--help", "run --help", "map --help", "status", "job list"])(
     "skein %s: no module besides its bundle (needs `npm run build`)",
     async (line) => {
       const loaded = await loadedBy(line.split(" "));
