@@ -51,7 +51,9 @@ import { runWork } from "./work/main.ts";
 
 // pg-boss needs the newest Node of all peers. The suites that include it run every system on that version.
 const bossNode = 22;
-const hasBoss = ["published", "production", "day", "cloud"].includes(process.argv[2] ?? "");
+const hasBoss =
+  ["published", "production", "day", "cloud"].includes(process.argv[2] ?? "") &&
+  !process.argv.includes("commands");
 if (hasBoss && Number.parseInt(process.versions.node) < bossNode) {
   const args = [...process.execArgv, ...process.argv.slice(1)];
   process.exit(spawnSync(findNode(bossNode), args, { stdio: "inherit" }).status ?? 1);

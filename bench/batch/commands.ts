@@ -16,18 +16,16 @@ const lines = {
   spawn: (count: number) => `'${process.execPath}' '${spawnLoop}' ${count} ${cores}`,
 };
 
-export async function shortCommands(plan: Plan): Promise<Row[]> {
+export async function shortCommands(plan: Plan, { withRelease = true } = {}): Promise<Row[]> {
   await using open = new Closer();
   const world = open.use(await startWorld());
-  const peers = plan.withPeers ? await openPeers(open, world) : [];
+  const peers = plan.withPeers ? peersIn(world) : [];
+  if (plan.withPeers && withRelease) peers.push(await openRelease(open));
   return await contest("short commands", plan, rateOf(world, lines.skein), peers);
 }
 
-async function openPeers(open: Closer, world: World): Promise<Contestant[]> {
+function peersIn(world: World): Contestant[] {
   const parallel = findPeer("GNU parallel");
-  const installed = installForBench();
-  open.defer(() => installed[Symbol.dispose]());
-  const released = open.use(await startWorld(installed.cli));
   const goal = { atLeast: 1.2, target: 2 };
   return [
     ...(parallel
@@ -35,8 +33,14 @@ async function openPeers(open: Closer, world: World): Promise<Contestant[]> {
       : []),
     { name: "xargs", rate: rateOf(world, lines.xargs) },
     { name: "a spawn loop", rate: rateOf(world, lines.spawn), goal: { atLeast: 0.7 } },
-    { name: lastRelease, rate: rateOf(released, lines.skein) },
   ];
+}
+
+async function openRelease(open: Closer): Promise<Contestant> {
+  const installed = installForBench();
+  open.defer(() => installed[Symbol.dispose]());
+  const released = open.use(await startWorld(installed.cli));
+  return { name: lastRelease, rate: rateOf(released, lines.skein) };
 }
 
 function rateOf({ type }: World, lineOf: (count: number) => string): Contestant["rate"] {

@@ -43,15 +43,18 @@ export async function tinyFiles(plan: Plan): Promise<Row[]> {
 /** Shows whether the cost per file grows with their number. */
 export async function tenTimesTheFiles({ count }: Plan): Promise<Row[]> {
   await using world = await startWorld();
-  const rows: Row[] = [];
-  for (const isCached of [false, true]) {
-    const few = await copy(world, lines.skein, count, isCached);
-    const many = await copy(world, lines.skein, 10 * count, isCached);
-    const what = `time for ten times the files, ${isCached ? "cached rerun" : "first run"}`;
-    const value = (10 * few.rate) / many.rate;
-    rows.push({ what, unit: "×", value, samples: [value], goal: { atMost: 11 } });
-  }
-  return rows;
+  const runTwice = async (files: number) => ({
+    "first run": await copy(world, lines.skein, files),
+    "cached rerun": await copyAgain(world, lines.skein, files),
+  });
+  const [few, many] = [await runTwice(count), await runTwice(10 * count)];
+  return (["first run", "cached rerun"] as const).map((run) => {
+    const value = (10 * few[run].rate) / many[run].rate;
+    const title = `tiny files, ${run}, ${(10 * count).toLocaleString("en-US")} in one round`;
+    const measured = { what: title, unit: "/s", samples: { Skein: [many[run].rate] } };
+    const what = `time for ten times the files, ${run}`;
+    return { what, unit: "×", value, samples: [value], goal: { atMost: 11 }, measured };
+  });
 }
 
 interface Copied {
@@ -62,10 +65,15 @@ interface Copied {
 
 /** With `isRerun`, it measures a second run, which must save all files again. */
 async function copy(world: World, line: string, count: number, isRerun = false): Promise<Copied> {
-  const [from, to] = [join(world.dir, "in"), join(world.dir, "out")];
+  const from = join(world.dir, "in");
   makeEmpty(from);
   for (let n = 0; n < count; n++) writeFileSync(join(from, `${n}.txt`), `${randomUUID()}\n`);
   if (isRerun) await world.type(line);
+  return await copyAgain(world, line, count);
+}
+
+async function copyAgain(world: World, line: string, count: number): Promise<Copied> {
+  const [from, to] = [join(world.dir, "in"), join(world.dir, "out")];
   makeEmpty(to);
   const before = ticksByProcess(world);
   const { seconds } = await world.type(line);

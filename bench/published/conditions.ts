@@ -10,20 +10,22 @@ import type { Conditions } from "./results.ts";
 
 export function requireConditions(): Conditions {
   const onPostgres = productionConditions();
-  const programs = [findPeer("GNU parallel"), findPeer("Dask")];
-  if (programs.includes(undefined)) throw new Error("Install the missing peers as shown above.");
+  const dask = requirePeer("Dask");
   const peers = [
     onPostgres.peers,
     `graphile-worker ${peerVersion("graphile-worker")}`,
     `Redis ${serverVersion("redis-server", "redis-server")}`,
-    ...programs,
+    dask,
   ].join(", ");
   return { ...onPostgres, peers };
 }
 
+export function commandConditions(): Conditions {
+  return conditionsWith(requirePeer("GNU parallel"));
+}
+
 /** A production day needs only PostgreSQL and packages from npm. */
 export function productionConditions(): Conditions {
-  if (describeStorage() !== "") throw new Error(`Commits must reach a disk${describeStorage()}.`);
   requireLastRelease();
   ensurePeersInstalled(console.error);
   const peers = [
@@ -32,7 +34,18 @@ export function productionConditions(): Conditions {
     `DBOS ${peerVersion("@dbos-inc/dbos-sdk")}`,
     `PostgreSQL ${serverVersion("postgres", "postgresql")}`,
   ].join(", ");
+  return conditionsWith(peers);
+}
+
+function conditionsWith(peers: string): Conditions {
+  if (describeStorage() !== "") throw new Error(`Commits must reach a disk${describeStorage()}.`);
   return { version: skeinVersion(), machine: describeMachine(), lastRelease, peers };
+}
+
+function requirePeer(name: Parameters<typeof findPeer>[0]): string {
+  const version = findPeer(name);
+  if (version === undefined) throw new Error("Install the missing peer as shown above.");
+  return version;
 }
 
 function requireLastRelease(): void {

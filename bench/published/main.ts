@@ -8,10 +8,11 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { checkOnly, suiteOptions } from "../suite.ts";
-import { requireConditions } from "./conditions.ts";
+import { commandConditions, requireConditions } from "./conditions.ts";
 import { cellOf, withFigures, withSpeed } from "./pages.ts";
 import { partsOf } from "./parts.ts";
-import { partNames, pendingParts, readResults, resultsFile } from "./results.ts";
+import { partNames, pendingParts, readResults, resultsFile, separatePart } from "./results.ts";
+import type { PartName } from "./results.ts";
 
 const root = new URL("../../", import.meta.url);
 const pages = { "README.md": withSpeed, "docs/performance.md": withFigures };
@@ -21,12 +22,15 @@ export async function runPublished(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: { quick, only } });
   const chosen = values.only?.split(",");
   checkOnly(chosen ?? [], partNames);
-  const conditions = requireConditions();
+  const separate = commandConditions();
+  const common = values.only === separatePart ? separate : requireConditions();
+  const conditionsOf = (name: PartName) => (name === separatePart ? separate : common);
   const target = values.quick ? new URL("out/bench/", root) : root;
   const file = values.quick ? new URL("results.json", target) : resultsFile;
   mkdirSync(new URL("docs", target), { recursive: true });
-  const results = readResults(file);
-  const wanted = chosen ?? pendingParts(results, conditions);
+  // A quick run of some parts takes the others from the published results.
+  const results = { ...(chosen && readResults()), ...readResults(file) };
+  const wanted = chosen ?? pendingParts(results, conditionsOf);
   const parts = partsOf(values.quick);
   for (const name of partNames.filter((one) => wanted.includes(one))) {
     console.error(`published: ${name} …`);
@@ -36,7 +40,7 @@ export async function runPublished(args: readonly string[]): Promise<void> {
       console.error(`published: ${name} FAILED`, error);
       return [];
     });
-    results[name] = { conditions, date: new Date().toISOString(), lines };
+    results[name] = { conditions: conditionsOf(name), date: new Date().toISOString(), lines };
     writeFileSync(file, `${JSON.stringify(results, null, 2)}\n`);
     for (const line of lines) {
       const cells = Object.keys(line.samples).map((one) => `${one} ${cellOf(line, one)}`);

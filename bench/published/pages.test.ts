@@ -25,6 +25,15 @@ test("a production day names its own conditions, and survives a rewrite of the o
   expect(text).toContain("Version 3.0.0, measured on");
 });
 
+test("the table of commands may be of a newer version, and says so", () => {
+  const commands = { ...part, conditions: { ...conditions, version: "3.0.0" }, date: "2031-01-02" };
+  const text = withFigures(page, { ...complete, commands });
+  expect(text).toContain("version 2.0.0, measured on 2030-01-02. Machine");
+  expect(text).toContain(
+    "| jobs | 1,230/s | – | – | – |\n\nVersion 3.0.0, measured on 2031-01-02.",
+  );
+});
+
 test.each<[string, Partial<Part>]>([
   ["is of another version", { conditions: { ...conditions, version: "1.9.0" } }],
   ["is from another machine", { conditions: { ...conditions, machine: "a server" } }],
@@ -35,5 +44,5 @@ test.each<[string, Partial<Part>]>([
   const results = { ...complete, functions: { ...part, ...change } };
   expect(() => withFigures(page, results)).toThrow("newest: functions.");
   expect(() => withSpeed("", results)).toThrow("newest: functions.");
-  expect(pendingParts(results, conditions)).toEqual(["functions"]);
+  expect(pendingParts(results, () => conditions)).toEqual(["functions"]);
 });

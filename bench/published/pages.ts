@@ -3,6 +3,8 @@ import { figure, type Measured } from "../rows.ts";
 import { median } from "../statistics.ts";
 import {
   commonConditions,
+  commonParts,
+  separatePart,
   tables,
   type Conditions,
   type PartName,
@@ -24,16 +26,24 @@ const headlines: readonly (readonly [string, PartName, RegExp, ...peers: string[
 
 export function withFigures(page: string, results: Results): string {
   const { version, machine, lastRelease, peers } = commonConditions(results);
-  const days = new Set(Object.values(results).map(({ date }) => date.slice(0, 10)));
+  const days = new Set(commonParts(results).map(({ date }) => date.slice(0, 10)));
   const when = [...days].toSorted().join(" and ");
-  const origin = `All figures are of version ${version}, measured on ${when}. Machine: ${machine}.\nPeers: ${peers}.`;
-  const heads: Record<string, string> = { hosted: "Skein", "--app": "`--app`", last: lastRelease };
+  const origin = `Unless a table states otherwise, figures are of version ${version}, measured on ${when}. Machine: ${machine}.\nPeers: ${peers}.`;
+  const heads: Record<string, string> = {
+    hosted: "Skein",
+    "--app": "`--app`",
+    last: lastRelease,
+    "a spawn loop": "`spawn` loop",
+  };
   let text = withSection(page, "version", origin);
-  for (const [name, { parts, columns }] of Object.entries(tables)) {
-    const lines = parts.flatMap((part) => results[part]?.lines ?? []);
+  for (const [name, table] of Object.entries(tables)) {
+    const columns = [...table.columns, ...("sparse" in table ? table.sparse : [])];
+    const lines = table.parts.flatMap((part) => results[part]?.lines ?? []);
     const rows = lines.map((line) => [line.what, ...columns.map((one) => cellOf(line, one))]);
     const titles = columns.map((one) => heads[one] ?? one);
-    text = withSection(text, name, tableOf(["what", ...titles], rows));
+    const own = name === separatePart ? results[name] : undefined;
+    const below = own ? `\n\n${originOf(own.conditions, own.date)}` : "";
+    text = withSection(text, name, tableOf(["what", ...titles], rows) + below);
   }
   return text;
 }
@@ -46,9 +56,12 @@ export function withProductionDay(
 ): string {
   const columns = Object.keys(lines[0]?.samples ?? {});
   const rows = lines.map((line) => [line.what, ...columns.map((one) => cellOf(line, one))]);
-  const when = new Date().toISOString().slice(0, 10);
-  const origin = `Version ${of.version}, measured on ${when}. Machine: ${of.machine}.\nPeers: ${of.peers}.`;
+  const origin = originOf(of, new Date().toISOString());
   return withSection(page, "production", `${tableOf(["what", ...columns], rows)}\n\n${origin}`);
+}
+
+function originOf({ version, machine, peers }: Conditions, date: string): string {
+  return `Version ${version}, measured on ${date.slice(0, 10)}. Machine: ${machine}.\nPeers: ${peers}.`;
 }
 
 export function withSpeed(readme: string, results: Results): string {
@@ -57,13 +70,17 @@ export function withSpeed(readme: string, results: Results): string {
     const line = results[part]?.lines.find(({ what }) => pattern.test(what));
     if (!line) throw new Error(`The results of ${part} have no line that matches ${pattern}.`);
     const own = cellOf(line, "hosted" in line.samples ? "hosted" : "Skein");
-    return [title, own, peers.map((peer) => `${peer} ${cellOf(line, peer)}`).join(", ")];
+    const measured = results[part]?.conditions.version;
+    const what = measured === version ? title : `${title} (${measured})`;
+    return [what, own, peers.map((peer) => `${peer} ${cellOf(line, peer)}`).join(", ")];
   });
   return withSection(readme, "speed", tableOf(["median", `Skein ${version}`, "others"], rows));
 }
 
 export function cellOf({ samples, unit }: Measured, column: string): string {
-  return `${figure(median(samples[column] ?? []))}${/^[a-z]/i.test(unit) ? " " : ""}${unit}`;
+  const rounds = samples[column];
+  if (!rounds) return "–";
+  return `${figure(median(rounds))}${/^[a-z]/i.test(unit) ? " " : ""}${unit}`;
 }
 
 function tableOf(head: readonly string[], rows: readonly string[][]): string {

@@ -2,13 +2,13 @@
 import { Closer } from "../../src/lib/closer.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { shortCommands } from "../batch/commands.ts";
-import { tinyFiles } from "../batch/files.ts";
+import { tenTimesTheFiles, tinyFiles } from "../batch/files.ts";
 import { mapOfFunctions } from "../batch/functions.ts";
 import { idleLoad } from "../cloud/masters.ts";
 import { atRate, atRest } from "../day/parts.ts";
 import { makeTemporaryDirectory } from "../peers/cleanup.ts";
 import { afterBurst, beforeCheckpoint } from "../restore/main.ts";
-import type { Measured, Row } from "../rows.ts";
+import { formatRows, type Measured, type Row } from "../rows.ts";
 import { restMs } from "../usage.ts";
 import { costsOf } from "../waiting/main.ts";
 import { Pile, type Contents } from "../waiting/pile.ts";
@@ -47,7 +47,13 @@ export function partsOf(quick: boolean): Record<PartName, () => Promise<Measured
     workflows: () => workflowRates(plan),
     async commands() {
       const batch = { ...plan, count: 1_000 * scale };
-      return linesOf([...(await shortCommands(batch)), ...(await tinyFiles(batch))]);
+      const rows = [
+        ...(await shortCommands(batch, { withRelease: false })),
+        ...(await tinyFiles(batch)),
+        ...(await tenTimesTheFiles(batch)),
+      ];
+      console.error(formatRows(rows));
+      return linesOf(rows);
     },
     functions: () => mapOfFunctions({ ...plan, count: 3_000 * scale }).then(linesOf),
     map: () => largeMap(rounds, 200_000 * scale),
