@@ -180,15 +180,16 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
     id: "input",
     from: 640,
     head: "Input",
-    width: "minmax(110px, 2fr)",
+    width: "minmax(110px, 3fr)",
     cell: (task) => {
       const label = labelOf(task);
-      return label === undefined ? (
-        <span className="dim">–</span>
-      ) : (
-        <bdi dir="auto" title={label}>
-          {label}
-        </bdi>
+      if (label === undefined) return <span className="dim">–</span>;
+      // Paths differ at the end, and a right-to-left box puts its ellipsis at the start.
+      const isPath = /^[^=]*\//.test(label);
+      return (
+        <span className="name" dir={isPath ? "rtl" : "ltr"} title={label}>
+          <bdi dir="auto">{label}</bdi>
+        </span>
       );
     },
   },
