@@ -19,6 +19,7 @@ interface Braces {
 /** Throws if a placeholder is mistyped. Returns notices about the doubtful ones. */
 export function checkColumns(typed: readonly string[], braces: Braces): string[] {
   const { known, unknown, columns } = braces;
+  checkQuoted(typed, columns);
   const names = unknown.filter((mark) => /^[\p{L}\p{N}_][\p{L}\p{N}_ .-]*[./]*$/u.test(mark));
   if (names.length === 0) return [];
   const mayBeOther = typed.some((word) => otherBraces.test(word));
@@ -38,6 +39,16 @@ export function checkColumns(typed: readonly string[], braces: Braces): string[]
   }
   const left = names.map((mark) => `{${mark}}`).join(", ");
   return [`${left} is left unchanged: the rows have no column of that name.`];
+}
+
+/** The shell splits an unquoted {Sample ID} into two arguments. */
+function checkQuoted(typed: readonly string[], columns: readonly string[]): void {
+  const line = typed.join(" ");
+  const split = columns.find(
+    (name) => line.includes(`{${name}}`) && !typed.some((word) => word.includes(`{${name}}`)),
+  );
+  if (split === undefined) return;
+  throw usageError(`Your shell has split {${split}} at its spaces.`, `Quote it: '{${split}}'.`);
 }
 
 export function noColumn(mark: string, columns: readonly string[]) {

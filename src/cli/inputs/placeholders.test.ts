@@ -190,3 +190,9 @@ test("each cell arrives unchanged by its name and by its number, whatever it hol
   });
   await fc.assert(property);
 });
+
+test("a placeholder that the shell has split at its space is refused", async () => {
+  const rows = [{ "Sample ID": "s1" }];
+  await expect(ran(["x", "{Sample", "ID}.bam"], rows)).rejects.toThrow("has split {Sample ID}");
+  expect((await ran(["x", "{Sample ID}.bam"], rows)).all).toEqual([["x", "s1.bam"]]);
+});

@@ -41,6 +41,7 @@ interface Delivery {
 
 /** How long to wait for a second Ctrl-C. */
 const secondMs = 3_000;
+const resumeAdvice = "If you repeat this command, add --resume, or every input runs again.";
 
 export class MapRun {
   readonly #cli: Cli;
@@ -188,6 +189,7 @@ export class MapRun {
       `\nNo longer watching: job ${id} keeps running (${state}). ${asks ? soon : ""}`.trimEnd(),
     );
     cli.raw(stepsText([...stepsOf(job.id), ["cancel", `skein job cancel ${id}`]], cli.err));
+    if (this.#shows === "output" && !this.#isSkipped) cli.say(resumeAdvice);
     output.repeatWarning();
     if (!asks) return;
     await delay(secondMs, this.#second.signal).catch(() => {});

@@ -14,6 +14,7 @@ import { usageError } from "../text/errors.ts";
 import { type CommandFlags, commandTask } from "./command-options.ts";
 import { loadTask } from "./load-task.ts";
 import { checkNotShellLine } from "./one-argument.ts";
+import { inOwnDirectory } from "./out-advice.ts";
 
 export interface MapFlags extends CommandFlags {
   readonly input?: readonly string[];
@@ -113,8 +114,8 @@ async function mappedCommand(
   });
   if (usesOut && options.cwd !== undefined) {
     throw usageError(
-      "{out} cannot be combined with --cwd, because it is relative to the task's own directory.",
-      "Omit --cwd, or run the command with sh -c and write to $SKEIN_OUT.",
+      "{out} cannot be combined with --cwd or --here, because it is relative to the task's own directory.",
+      `${inOwnDirectory} To use --out, run the command with sh -c and write to $SKEIN_OUT.`,
     );
   }
   // The SDK would otherwise repeat those about ambiguous placeholders.

@@ -10,12 +10,20 @@ const inShell = isWindows
   ? "cmd /c PROGRAM %SKEIN_OUT%\\FILE"
   : `sh -c 'PROGRAM "$SKEIN_OUT/FILE"'`;
 
-/** `argv` has its placeholders filled in, and `out` is the value of --out. */
-export function outAdvice(argv: readonly string[], out: string | undefined): string | undefined {
+export const inOwnDirectory =
+  "With --here or --cwd, files stay where the command writes them, so replace {out} with a directory.";
+
+/** `argv` has its placeholders filled in. */
+export function outAdvice(
+  argv: readonly string[],
+  { out, cwd }: { readonly out?: string | undefined; readonly cwd?: string | undefined },
+): string | undefined {
   // In a script, the same text may be a variable.
   const words = argv.slice(1).filter((argument) => !/\s/.test(argument));
-  if (words.some((word) => /(?<!\$)\{out\}(\/|$)/.test(word)))
+  if (words.some((word) => /(?<!\$)\{out\}(\/|$)/.test(word))) {
+    if (cwd !== undefined) return `{out} was not expanded. ${inOwnDirectory}`;
     return `{out} was not expanded. With \`skein map\`, add --out DIR. With \`skein run\`, write \`${inShell}\`.`;
+  }
   if (words.some((word) => word.startsWith("$SKEIN_OUT")))
     return `$SKEIN_OUT was not expanded, because no shell is involved. Write \`${inShell}\`.`;
   if (argv.some((word) => word.includes("SKEIN_OUT") || word.includes(outFolder))) return undefined;

@@ -25,7 +25,7 @@ export function sayUnsent(
   cli: Cli,
   input?: unknown,
 ): void {
-  const misplaced = outAdvice(argv, flags.out);
+  const misplaced = outAdvice(argv, flags);
   if (misplaced !== undefined) {
     cli.say(misplaced);
     // A file that is here may be an input, or the output of an earlier run.

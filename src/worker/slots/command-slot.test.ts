@@ -124,6 +124,10 @@ describe("a command", () => {
       127,
       expect.stringMatching(/in \/etc/),
     ]);
+    expect(await one("hosts", { cwd: "/etc" })).toEqual([
+      127,
+      expect.stringMatching(/Write \.\/hosts$/),
+    ]);
     expect(await one("pwd", { cwd: "/none" })).toEqual([
       126,
       expect.stringMatching(/directory \/none does not exist/),

@@ -1,7 +1,7 @@
 // Builds the environment of a command, and explains why it could not start. Tasks and replicas share both.
 
 import { existsSync } from "node:fs";
-import { isAbsolute } from "node:path";
+import { isAbsolute, join, sep } from "node:path";
 import { isWindows } from "../../../lib/platform.ts";
 import { withSlashes } from "../../../lib/platform/paths.ts";
 import { mergeVariables, temporaryVariables } from "../../../lib/platform/variables.ts";
@@ -114,6 +114,8 @@ function whyMissing(program: string, folder: string | undefined, path: string): 
     return `there is no such program, and no shell is involved. To run a shell line, put \`${shell}\` before it`;
   }
   if (!withSlashes(program).includes("/")) {
+    if (folder !== undefined && existsSync(join(folder, program)))
+      return `it is in the working directory, but not on the PATH. Write .${sep}${program}`;
     const shown = path.length > pathCharsMax ? `${path.slice(0, pathCharsMax)}…` : path;
     const other = isWindows ? "put `cmd /c` before a built-in command" : "add --conda PACKAGE";
     const hint = `Install it on this worker, ${other}, or specify its path (PATH is ${shown})`;
@@ -123,6 +125,6 @@ function whyMissing(program: string, folder: string | undefined, path: string): 
   if (folder !== undefined) return `there is no such file in ${folder} on this worker`;
   return (
     "it runs in its own empty directory on a worker. " +
-    "Use an absolute path, send its directory (skein run --dir), or set the working directory (--cwd)"
+    "Send the file (--in) or its directory (--dir), or use a shared disk (--here or --cwd)"
   );
 }
