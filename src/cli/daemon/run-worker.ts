@@ -80,7 +80,6 @@ export function workerOptions(command: Command): Command {
 }
 
 const tokenReplaced = { code: exitCodes.failed, reason: "its token was replaced" };
-const neverConnected = { code: exitCodes.unreachable, reason: "it never reached a leader" };
 
 /** Resolves when the worker has exited, and sets the exit code. */
 export async function runWorker(
@@ -144,10 +143,9 @@ export async function runWorker(
   using tokenWatch = watchTokenFile({ ...common, file: cluster.tokenFile }, () => worker.stop());
   const requestDrain = drainRequester(worker, () => ({ masters, token, dialer }));
   using lifetime = new WorkerLifetime({ ...limits, clock: systemClock, log, worker, requestDrain });
-  await runUntilClosed(worker, options, cli, () => {
-    if (tokenWatch.hasStopped) return tokenReplaced;
-    return lifetime.hasExpired && !isReady ? neverConnected : undefined;
-  });
+  await runUntilClosed(worker, options, cli, () =>
+    tokenWatch.hasStopped ? tokenReplaced : lifetime.failure(isReady),
+  );
 }
 
 function announce(
@@ -203,12 +201,15 @@ async function runUntilClosed(
   let wasTold = false;
   void shutdown.asked.then(() => (wasTold = true));
   const exit = await worker.closed;
-  const { code, reason } = failure() ?? exit;
+  const failed = failure();
+  const { code, reason } = failed ?? exit;
   cli.exitCode = code;
-  // The cluster drained this worker, so `skein up` must not restart it.
-  if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
+  // The worker was drained or has reached its limit, so `skein up` must not restart it.
+  const hasLeft = exit.code === 0 && !wasTold && failed !== tokenReplaced;
+  if (options.exitWithStdin && hasLeft) cli.jsonLine({ left: true });
   if (code !== 0 && logsAsText(options, cli))
     cli.say(`${cli.err.red("error:")} the worker stopped: ${reason}`);
+  else if (failed) makeLog(options, cli).error("the worker stopped", { reason });
 }
 
 async function openHealthPort({ healthPort: port, listen }: WorkerFlags, isReady: () => boolean) {

@@ -10,6 +10,7 @@ function start(flags: LifetimeFlags) {
   const agent = {
     attempts: { known: 0, ordersReceived: 0 },
     holdsBlobs: false,
+    awaitsCopies: false,
     draining: false,
     drainLeftMs: undefined as number | undefined,
   };
@@ -84,6 +85,16 @@ test("a drain that is copying blobs keeps the grace period before a time limit",
   agent.holdsBlobs = agent.draining = true;
   await pass(100);
   expect(acts).toEqual(["85 s: drains 1", "95 s: stops"]);
+});
+
+test("a worker fails if its time limit comes before its blobs are copied", async () => {
+  const { agent, lifetime, pass } = start({ timeLimit: "100s" });
+  agent.holdsBlobs = agent.awaitsCopies = true;
+  expect(lifetime.failure(true)).toBeUndefined();
+  await pass(100);
+  expect(lifetime.failure(true)).toEqual({ code: 1, reason: expect.stringContaining("last copy") });
+  agent.awaitsCopies = false;
+  expect(lifetime.failure(true)).toBeUndefined();
 });
 
 test("a limit does not extend the deadline of a drain that has begun", async () => {

@@ -7,6 +7,8 @@ import { asError } from "../../lib/as-error.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { timeSpan } from "../../protocol/text.ts";
+import type { WorkerExit } from "../../worker/incarnations.ts";
+import { exitCodes } from "../process/exit-codes.ts";
 import type { Lifetime } from "./lifetime-flags.ts";
 
 export interface LifetimeOptions extends Lifetime {
@@ -19,6 +21,7 @@ export interface LifetimeOptions extends Lifetime {
     readonly agent: {
       readonly attempts: { readonly known: number; readonly ordersReceived: number };
       readonly holdsBlobs: boolean;
+      readonly awaitsCopies: boolean;
       readonly draining: boolean;
       readonly drainLeftMs: number | undefined;
     };
@@ -38,9 +41,18 @@ const exitMs = 15_000;
 const requestMs = 5_000;
 const idleLookMs = 1_000;
 
+const neverConnected = { code: exitCodes.unreachable, reason: "it never reached a leader" };
+const blobsLeft = {
+  code: exitCodes.failed,
+  reason:
+    "its time limit came before its blobs were copied, so it may have the last copy of a result. " +
+    "Keep its data directory, and start it again if `skein status` reports missing data. " +
+    "To prevent this, raise --grace or use --data-max 0.",
+};
+
 export class WorkerLifetime implements Disposable {
   /** Whether the worker has reached one of its limits. */
-  hasExpired = false;
+  #hasExpired = false;
   readonly #o: LifetimeOptions;
   readonly #timers = new Map<"idle" | "drain" | "stop", CancelTimer>();
   readonly #closing = new AbortController();
@@ -49,6 +61,13 @@ export class WorkerLifetime implements Disposable {
     this.#o = options;
     if (options.idleMs !== undefined) this.#watchIdleness(options.idleMs);
     if (options.limitMs !== undefined) this.#planEnd(options.limitMs);
+  }
+
+  /** Call this once the worker has exited. Returns undefined unless a limit has ended it too early. */
+  failure(hasConnected: boolean): WorkerExit | undefined {
+    if (!this.#hasExpired) return undefined;
+    if (!hasConnected) return neverConnected;
+    return this.#o.worker.agent.awaitsCopies ? blobsLeft : undefined;
   }
 
   #watchIdleness(idleMs: number): void {
@@ -72,7 +91,7 @@ export class WorkerLifetime implements Disposable {
   async #leaveIdle(reason: string): Promise<void> {
     const { worker } = this.#o;
     if (worker.agent.holdsBlobs) return void (await this.#askLeader(0, reason));
-    this.hasExpired = true;
+    this.#hasExpired = true;
     this.#drainItself(0, reason);
   }
 
@@ -87,7 +106,7 @@ export class WorkerLifetime implements Disposable {
     const leftMs = () => Math.max(1, Math.round(killAt - clock.now()));
     const reason = "its time limit is near";
     const drain = async () => {
-      this.hasExpired = true;
+      this.#hasExpired = true;
       const { holdsBlobs, draining, attempts } = worker.agent;
       // An earlier drain may still be copying blobs, and the worker's own drain would not wait for that.
       if (holdsBlobs && draining && attempts.known === 0) {

@@ -480,6 +480,11 @@ export class Agent {
     return this.#ports.blobs?.holdsAny ?? false;
   }
 
+  /** Whether the leader has yet to confirm that the blobs here have enough copies elsewhere. */
+  get awaitsCopies(): boolean {
+    return this.holdsBlobs && this.#ports.blobs?.delaysDrain === true;
+  }
+
   /** Reports that no leader has recorded. */
   get unrecorded(): readonly WorkerReport[] {
     return this.#reports.all();
