@@ -59,8 +59,8 @@ export type SubmittedView = JobView & {
   readonly isNew?: false;
   /** With `overlap: "skip"`: this is the earlier job. Do not send it parts, and do not close it. */
   readonly skipped?: true;
-  /** With `resumes` and `skipped`: the SHA-256 of the job's input lines, unless it is open. */
-  readonly inputsHash?: string;
+  /** With `resume` and `skipped`. It is absent if the inputs could not be compared yet. */
+  readonly hasSameInputs?: boolean;
 };
 
 /** A submit in wire format: a head (`submitSchema` without `inputs`) and verbatim input lines. */

@@ -229,10 +229,6 @@ export const jobSpecSchema = z.strictObject({
   undo: z.boolean().optional(),
   /** The retry policy of the undo. Without it, the undo has the task's. */
   undoRetry: undoRetrySchema.optional(),
-  resumes: z.string().max(64).optional().meta({
-    description:
-      "Set by `skein map --resume`. It is empty, or the id of a finished job whose inputs the client has found to differ.",
-  }),
 } satisfies Record<Exclude<FieldName, FieldName<"master">>, z.ZodType>);
 
 type Shape = typeof jobSpecSchema.shape;
@@ -260,6 +256,18 @@ export const takesSchema = z.object({
 
 export type JobSpecInput = z.input<typeof jobSpecSchema>;
 
+const resumeSchema = z.strictObject({
+  elapsedMs: z.int().min(0).meta({
+    description:
+      "The time since the command started. A job that has ended since then may be shared.",
+  }),
+  inputsHash: hash.optional().meta({
+    description: "The SHA-256 of all input lines. It is needed only after a skipped submit.",
+  }),
+});
+
+export type Resume = z.output<typeof resumeSchema>;
+
 /**
  * The body of POST /v1/jobs. As application/x-ndjson, the first line is this object without `inputs`, and
  * each following line is one input, kept verbatim.
@@ -275,6 +283,10 @@ export const submitSchema = z.strictObject({
   outlive: z.boolean().optional(),
   /** The hashes of stored payloads that the inputs reference. */
   payloads: z.array(hash).max(100_000).default([]),
+  resume: resumeSchema.optional().meta({
+    description:
+      "Set by `skein map --resume`. The job stays open until it has its earlier results, so repeat the close while it is open.",
+  }),
 });
 
 export type SubmitInput = z.input<typeof submitSchema>;

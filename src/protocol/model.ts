@@ -275,7 +275,7 @@ export interface JobSpec {
   readonly parentRank?: number | undefined;
   /** For every later run of a submitted child: the id of its first run. A run with `childOf` has all of its tasks (F2). */
   readonly firstRun?: JobId | undefined;
-  /** For a resumed map: the newest of the jobs whose results it reuses (K17). */
+  /** For a resumed map: the newest of the jobs whose results it reuses, or "" if there is none (K17). */
   readonly resumes?: string | undefined;
 }
 

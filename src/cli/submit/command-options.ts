@@ -114,7 +114,6 @@ const flagsOfFields: Readonly<Record<string, string>> = {
   overlap: "--unique",
   on: "--after-end",
   undoRetry: "undoRetry",
-  resumes: "--resume",
 };
 
 /** This command sends only valid fields, so a master that lacks one is older. Rethrows other errors. */

@@ -1,5 +1,5 @@
-// `skein map --resume` (K17). The leader finds the earlier jobs and reuses their results. While one of them is unfinished,
-// it returns that job instead, and this file decides whether to attach to it, wait for it or cancel it.
+// `skein map --resume` (K17). The leader finds the earlier jobs and reuses their results. If one of them is concurrent,
+// it returns that job instead, and this file attaches to it, waits for it or cancels it.
 
 import { createHash } from "node:crypto";
 import type { Client, JobView, SubmittedView } from "../../client/index.ts";
@@ -7,6 +7,7 @@ import { delay } from "../../lib/abort.ts";
 import { resumeLabel } from "../../protocol/compute/resume.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
+import type { Resume } from "../../protocol/job-spec.ts";
 import { limits } from "../../protocol/limits.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
 import { fileMaker } from "../../sdk/results/outcomes.ts";
@@ -20,6 +21,7 @@ const lookMs = 500;
 
 /** Reads all inputs first, because the submit may have to be repeated. */
 export async function resumingSubmit(cli: Cli, given: MapWork): Promise<MapSubmit> {
+  const startedAt = performance.now();
   const items: unknown[] = [];
   for await (const item of given.inputs.items) {
     if (items.push(item) <= limits.resumeTasksMax) continue;
@@ -30,52 +32,68 @@ export async function resumingSubmit(cli: Cli, given: MapWork): Promise<MapSubmi
   const { skein } = work;
   return async (settings) => {
     const { signal, onJob } = settings;
-    for (let compared = ""; ;) {
-      const { handle, job } = await submitOnce(work, settings, compared);
+    let hash: string | undefined;
+    const resume = () => ({
+      elapsedMs: Math.floor(performance.now() - startedAt),
+      inputsHash: hash,
+    });
+    for (;;) {
+      const job = await submitOnce(cli, work, settings, resume);
       if (!job.skipped) {
         cli.say(skippedText(job));
-        return handle;
+        return skein.job(job.id);
       }
-      if (job.inputsHash === undefined) {
-        await awaitInputs(cli, skein.client, job, settings);
-        continue;
-      }
-      const mayFit = job.reason === null && job.tasks === items.length;
-      if (mayFit && job.inputsHash === (await inputsHash(work, signal))) {
-        if (job.ended === null) cli.say(attachedText(job));
+      if (job.hasSameInputs) {
+        if (job.state !== "succeeded") cli.say(attachedText(job));
         cli.say(skippedText(job));
         const same = skein.job(job.id);
         onJob?.(same);
         return same;
       }
-      if (job.ended === null) await awaitEnd(cli, skein, job, signal);
-      compared = job.id;
+      if (hash === undefined) hash = await inputsHash(work, signal);
+      else if (job.hasSameInputs === undefined) await awaitInputs(cli, skein.client, job, settings);
+      else if (job.ended === null) await awaitEnd(cli, skein, job, signal);
     }
   };
 }
 
-/** The SDK has no option for this. `job` is the view from just before the first task could start. */
-async function submitOnce(work: MapWork, settings: SubmitSettings, resumes: string) {
+/** The SDK has no option for this. The view of a new job is from just before its first task could start. */
+async function submitOnce(
+  cli: Cli,
+  work: MapWork,
+  settings: SubmitSettings,
+  resume: () => Resume,
+): Promise<SubmittedView> {
   const { client } = work.skein;
   let job: SubmittedView | undefined;
   const resuming: Client = {
     ...client,
     submit: async (body, options) => {
       if (!("head" in body)) throw new TypeError("a map sends its inputs as lines");
-      const head = { ...body.head, spec: { ...body.head.spec, resumes } };
+      const head = { ...body.head, resume: resume() };
       return (job = await client.submit({ ...body, head }, options));
     },
     close: async (...args) => (job = await client.close(...args)),
   };
   const { items } = await work.send(work.inputs);
-  const handle = await new Skein(resuming, async () => {}).map(work.task, items, {
+  // Until it is closed, it cancels the job if the signal is aborted.
+  await using skein = new Skein(resuming, async () => {});
+  await skein.map(work.task, items, {
     ...settings,
     onJob: ({ id }) => {
       if (!job?.skipped) settings.onJob?.(work.skein.job(id));
     },
   });
   if (!job) throw new TypeError("the map was not submitted");
-  return { handle: work.skein.job(handle.id), job };
+  return job.skipped ? job : await awaitCopy(cli, client, job, settings.signal);
+}
+
+/** The leader holds each close until the copy is done, or for a few seconds. */
+async function awaitCopy(cli: Cli, client: Client, submitted: JobView, signal: AbortSignal) {
+  let job = submitted;
+  if (job.open) cli.say(`Copying the earlier results into job ${shortId(job.id)}.`);
+  while (job.open) job = await client.close(job.id, {}, { signal });
+  return job;
 }
 
 /** Waits until the job is closed. If its submitter is gone, it cancels the job once nothing is left to run. */
@@ -134,8 +152,9 @@ function sayWaiting(cli: Cli, { id }: JobView, why: string): void {
   );
 }
 
-function attachedText({ id }: JobView): string {
-  return `Attached to job ${shortId(id)}, which has the same inputs and is still running. It keeps its own options.`;
+function attachedText({ id, ended }: JobView): string {
+  const state = ended === null ? "is still running. It keeps its own options" : "has just failed";
+  return `Attached to job ${shortId(id)}, which has the same inputs and ${state}.`;
 }
 
 function skippedText({ counts: { succeeded }, tasks }: JobView): string {

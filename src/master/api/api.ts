@@ -93,8 +93,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const { allowedHosts } = settings;
   const auth = { token, allowedHosts, newId, login, bearers, passes, refusals, others };
   const checkAuth = createAuthCheck({ ...auth, ownDatabase: master.ownDatabase });
-  const takesTokens = () => master.loop.peek(({ pin, tokens }) => Boolean(pin) || tokens.size > 0);
-  const dashboard = new Dashboard({ dir: options.dashboardDir, others, takesTokens });
+  const dashboard = dashboardOf(master, options.dashboardDir);
   const context: ApiContext = {
     master,
     clock,
@@ -108,6 +107,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     memory: { budget: master.memory, bodyBytes: 0, parsedBytes: 0 },
     poisoned: new PoisonedBodies(clock),
     idLocks: new IdLocks(),
+    resultCopies: new Map(),
     receipts: new Receipts(clock),
     searches: new Searches(),
     reads: new Reads(master, clock),
@@ -150,6 +150,11 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
 function requestIds(incarnation: string): () => string {
   let count = 0;
   return () => `${incarnation.slice(0, 8)}-${(++count).toString(36)}`;
+}
+
+function dashboardOf(master: Master, dir: ApiOptions["dashboardDir"]): Dashboard {
+  const takesTokens = () => master.loop.peek(({ pin, tokens }) => Boolean(pin) || tokens.size > 0);
+  return new Dashboard({ dir, others: () => otherOrigins(master), takesTokens });
 }
 
 /** The origins that serve the other masters' dashboards. */

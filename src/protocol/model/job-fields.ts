@@ -105,7 +105,7 @@ export const jobFields = {
   callKey: { scope: "job", source: "master", level: 8 },
   parentRank: { scope: "job", source: "master", level: 9 },
   firstRun: { scope: "job", source: "master", level: 10 },
-  resumes: { scope: "job", source: "body", level: 10 },
+  resumes: { scope: "job", source: "master", level: 10 },
   parent: { scope: "job", source: "body", level: 1 },
   retryOf: { scope: "job", source: "master", level: 1 },
 } as const satisfies Record<keyof JobSpec, Field>;

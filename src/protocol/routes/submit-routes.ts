@@ -16,8 +16,8 @@ const submittedSchema = jobSchema.extend({
   isNew: z.literal(false).optional(),
   /** With `overlap: "skip"`: this is the earlier job. Do not send it parts, and do not close it. */
   skipped: z.literal(true).optional(),
-  /** With `resumes` and `skipped`: the SHA-256 of the job's input lines, unless it is open. */
-  inputsHash: z.string().optional(),
+  /** With `resume` and `skipped`. It is absent if the inputs could not be compared yet. */
+  hasSameInputs: z.boolean().optional(),
 });
 
 const groupedSubmitSchema = z.strictObject({

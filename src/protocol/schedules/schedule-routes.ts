@@ -22,7 +22,7 @@ const zonedTime = z
     "must be a time with a zone, such as 2027-03-01T01:30:00Z",
   );
 
-const specSchema = jobSpecSchema.omit({ after: true, overlap: true, resumes: true });
+const specSchema = jobSpecSchema.omit({ after: true, overlap: true });
 
 export const scheduleSettingsSchema = z.strictObject({
   /** Specify either `cron` or `everyMs`. */

@@ -43,6 +43,8 @@ export interface ApiContext {
   readonly memory: RequestMemory;
   readonly poisoned: PoisonedBodies;
   readonly idLocks: IdLocks;
+  /** The resumed maps that are getting their earlier results, by job number. */
+  readonly resultCopies: Map<number, Promise<void>>;
   readonly receipts: Receipts;
   readonly searches: Searches;
   readonly reads: Reads;

@@ -5,7 +5,12 @@ import { z } from "zod";
 import type { Parent } from "../../../core/flows/flow.ts";
 import { mayRound, parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { jobSpecSchema, optionalShape, submitSchema } from "../../../protocol/job-spec.ts";
+import {
+  jobSpecSchema,
+  optionalShape,
+  submitSchema,
+  type Resume,
+} from "../../../protocol/job-spec.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
   commandsLabel,
@@ -38,6 +43,7 @@ export interface SubmitHead {
   /** What a child takes from its parent, because the submit does not name it. */
   readonly inherits: Parent["inherits"];
   readonly outlive: boolean;
+  readonly resume: Resume | undefined;
 }
 
 export interface SubmitBody {
@@ -149,10 +155,10 @@ function nameOf(commonText: string, by: string): string {
 
 function withOwn(known: Common, head: unknown): SubmitHead {
   const parsed = parseBody(ownHeadSchema, head);
-  const { key, open, payloads, outlive = false } = parsed;
+  const { key, open, payloads, outlive = false, resume } = parsed;
   const given = known.given && Object.assign({ ...known.given }, parsed.spec);
   const spec = given ? known.spec : Object.assign({ ...known.spec }, parsed.spec);
-  return { spec, given, key, open, payloads, inherits: known.inherits, outlive };
+  return { spec, given, key, open, payloads, inherits: known.inherits, outlive, resume };
 }
 
 function isNamed(head: unknown): boolean {
@@ -161,18 +167,19 @@ function isNamed(head: unknown): boolean {
 }
 
 function parseNamedHead(value: unknown, by: string): SubmitHead {
-  const { spec: sent, key, open, payloads, outlive = false } = parseBody(namedHeadSchema, value);
+  const parsed = parseBody(namedHeadSchema, value);
+  const { spec: sent, key, open, payloads, outlive = false, resume } = parsed;
   const { task, code: _code, ...given } = sent;
   const defaults = defaultsSchema.parse({ task });
   const spec: JobSpec = { ...defaults, code: { kind: "app", app: "" }, by, retryOf: null };
   const inherits = { queue: given.queue === undefined, priority: given.priority === undefined };
-  return { spec, given, key, open, payloads, inherits, outlive };
+  return { spec, given, key, open, payloads, inherits, outlive, resume };
 }
 
 function parseHead(value: unknown, by: string): SubmitHead {
   if (isNamed(value)) return parseNamedHead(value, by);
   const parsed = parseBody(headSchema, value);
-  const { key, open, outlive = false } = parsed;
+  const { key, open, outlive = false, resume } = parsed;
   const { environment, ...plain } = parsed.spec;
   const spec = { ...plain, ...(environment && { environment: hashLayers(environment) }) };
   // The schema has filled in defaults. The cast is safe, because it has also found a spec there.
@@ -200,6 +207,7 @@ function parseHead(value: unknown, by: string): SubmitHead {
     payloads,
     inherits: { queue: given.queue === undefined, priority: given.priority === undefined },
     outlive,
+    resume,
   };
 }
 

@@ -12,6 +12,7 @@ import type { Request } from "../../../core/machine.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { clientKeyPrefix } from "../../../protocol/headers/own-headers.ts";
+import type { Resume } from "../../../protocol/job-spec.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { type JobSpec, environmentHash } from "../../../protocol/model.ts";
 import { outsideSteps } from "../../../protocol/model/steps.ts";
@@ -167,7 +168,8 @@ async function decide<Answer>(
     return onAccepted({ ok: true, job, isNew: false, skipped: true });
   }
   const proposal = { decision, bytes, isOwn, span };
-  return (spec.resumes === undefined ? propose : proposeResume)(context, proposal, onAccepted);
+  if (head.resume) return proposeResume(context, proposal, head.resume, onAccepted);
+  return propose(context, proposal, onAccepted);
 }
 
 interface Proposal extends Pick<ReturnType<typeof traceSubmit>, "span"> {
@@ -215,9 +217,10 @@ function propose<Answer>(
 async function proposeResume<Answer>(
   context: ApiContext,
   proposal: Proposal,
+  resume: Resume,
   onAccepted: (accepted: AcceptedJob) => Answer | Promise<Answer>,
 ): Promise<Answer> {
-  const accepted = await submitResume(context, proposal.decision, (decision) =>
+  const accepted = await submitResume(context, proposal.decision, resume, (decision) =>
     propose(context, { ...proposal, decision }, (created) => created),
   );
   if (accepted.skipped) proposal.span?.end();
@@ -328,12 +331,12 @@ let idsLeft = 0;
 /** The job's view, after its end if the caller waits. Call it inside `onAccepted`. */
 export function answerOf(
   context: ApiContext,
-  { job, isNew, skipped, inputsHash }: AcceptedJob,
+  { job, isNew, skipped, hasSameInputs }: AcceptedJob,
   wait?: Pick<JobWait, "ms" | "response">,
 ): Promise<JsonText> {
   const known: Known | undefined = isNew
     ? undefined
-    : { isNew, ...(skipped && { skipped, inputsHash }) };
+    : { isNew, ...(skipped && { skipped, hasSameInputs }) };
   if (wait && context.master.loop.peek(({ jobs }) => jobs.get(job)?.ended === "")) {
     return waitForOutcome(context, { job, ms: wait.ms, response: wait.response }, known);
   }
@@ -347,7 +350,7 @@ export function answerOf(
 interface Known {
   readonly isNew: false;
   readonly skipped?: true;
-  readonly inputsHash?: string | undefined;
+  readonly hasSameInputs?: boolean | undefined;
 }
 
 function peekJob({ loop }: Master, number: number): JobView | undefined {

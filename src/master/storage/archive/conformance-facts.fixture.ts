@@ -16,6 +16,23 @@ function cachedJob(job: number, origin?: CacheOrigin): ArchiveEvent[] {
 
 export const factCases: readonly ArchiveCase[] = [
   {
+    name: "the origins of reused results outlast a restart and their job, and are read by range, in task order",
+    async run({ open }) {
+      const reused = (task: number) => ({ task, attempt: 1, reusedFrom: { job: "one", task: 7 } });
+      const facts = [3, 0, 2, 1].map(reused);
+      const first = await open();
+      first.add(1, 5, cachedJob(1));
+      first.add(2, 6, [jobEvent(2), { kind: "facts", job: 2, by: "ana", facts, payloads: [] }]);
+      first.add(3, 7, [{ kind: "deleted", job: 1 }]);
+      await first.flush();
+      await first[Symbol.asyncDispose]();
+      await using archive = await open();
+      deepEqual(await archive.facts(2, 1, 2), [1, 2].map(reused));
+      deepEqual(await archive.facts(2, 3), [reused(3)]);
+      deepEqual(await archive.facts(2, 4, 2), []);
+    },
+  },
+  {
     name: "a cached result outlasts a restart, moves with a hit, and goes only with the newer job",
     async run({ open }) {
       const first = await open();
@@ -40,8 +57,6 @@ export const factCases: readonly ArchiveCase[] = [
       archive.add(2, 6, [...cachedJob(2), ...cachedJob(3, old?.origin)]);
       equal((await archive.cached("ana", key))?.job, 2);
       equal((await archive.facts(3, 0)).length, 1);
-      equal((await archive.facts(3, -1, 2)).length, 1);
-      deepEqual(await archive.facts(3, 1, 2), []);
       await archive.prune({ endedBefore: 10 });
       equal(await archive.cached("ana", key), undefined);
       deepEqual(await archive.facts(3, 0), []);

@@ -39,7 +39,22 @@ async function run(inputs: readonly unknown[], failing: readonly unknown[] = [],
 }
 
 function resume(inputs: readonly unknown[], spec = {}, more = {}): Promise<string> {
-  return world.submit(inputs, more, { ...map, resumes: "", ...spec });
+  const inputsHash = hashOf(inputs);
+  return world.submit(
+    inputs,
+    { resume: { elapsedMs: 0, inputsHash }, ...more },
+    { ...map, ...spec },
+  );
+}
+
+function hashOf(inputs: readonly unknown[]): string {
+  return hash("sha256", inputs.map((input) => `${JSON.stringify(input)}\n`).join(""));
+}
+
+/** Submits as a CLI that started `elapsedMs` ago, and has hashed its inputs. */
+async function ask(inputs: readonly unknown[], elapsedMs = 0) {
+  const body = { spec: map, inputs, resume: { elapsedMs, inputsHash: hashOf(inputs) } };
+  return (await world.post("/v1/jobs", body)).json;
 }
 
 async function resultsOf(job: string): Promise<unknown[]> {
@@ -99,8 +114,8 @@ test("skipped inputs do not count as runs, so they do not make the rest look sho
 
 test("rows match by the cells that the command uses", async () => {
   const spec = { code: { ...code, argv: ["echo", "{a}"], fill: "fields" } };
-  const first = await run([{ a: 1, note: "x" }], [], spec);
-  const second = await resume([{ a: 2 }, { note: "y", a: 1 }], { ...spec, resumes: first });
+  await run([{ a: 1, note: "x" }], [], spec);
+  const second = await resume([{ a: 2 }, { note: "y", a: 1 }], spec);
   expect(await work(second)).toEqual([{ a: 2 }]);
 });
 
@@ -149,26 +164,86 @@ test("a resumed job in parts starts when it is closed, and loses nothing if it i
   expect(await work(job)).toEqual(["b"]);
 });
 
-test("simultaneous resumes create one job, whose inputs the others can compare", async () => {
+test("simultaneous resumes create one job, which the others share once they have sent a hash", async () => {
   await run(["a", "b"], ["b"]);
-  const body = { spec: { ...map, resumes: "" }, inputs: ["a", "b"] };
+  const body = { spec: map, inputs: ["a", "b"], resume: { elapsedMs: 0 } };
   const answers = await Promise.all([1, 2, 3].map(() => world.post("/v1/jobs", body)));
   const jobs = new Set(answers.map(({ json }) => String(json["id"])));
   expect(jobs.size).toBe(1);
-  const inputsHash = hash("sha256", '"a"\n"b"\n');
   const others = answers.filter(({ json }) => json["skipped"] === true);
-  expect(others.map(({ json }) => json["inputsHash"])).toEqual([inputsHash, inputsHash]);
+  expect(others.map(({ json }) => json["hasSameInputs"])).toEqual([undefined, undefined]);
   const [job = ""] = jobs;
+  const shared = { id: job, skipped: true, hasSameInputs: true };
+  expect(await ask(["a", "b"])).toMatchObject(shared);
   await work(job);
-  const late = await world.post("/v1/jobs", body);
-  expect(late.json).toMatchObject({ id: job, skipped: true, inputsHash });
-  const next = await resume(["b"], { resumes: job });
-  expect((await world.get(`/v1/jobs/${next}`)).json).toMatchObject({ state: "succeeded" });
+  expect(await ask(["a", "b"])).toMatchObject(shared);
+  expect(await ask(["b"])).toMatchObject({ state: "succeeded", resumes: job });
+});
+
+test.each(["continue", "stop"])(
+  "a failed job is shared only with a resume that had started before its end (onFailure: %s)",
+  async (onFailure) => {
+    const job = await run(["a", "b"], ["b"], { onFailure });
+    await world.pass(1_000);
+    expect(await ask(["a", "b"], 1_500)).toMatchObject({ id: job, hasSameInputs: true });
+    expect(await ask(["a", "b"], 500)).toMatchObject({ resumes: job });
+  },
+);
+
+test("even the first resume of a command starts no task before it has all inputs", async () => {
+  const job = await resume(["a"], {}, { open: true });
+  expect(await work(job)).toEqual([]);
+  await world.post(`/v1/jobs/${job}/close`, {});
+  expect(await work(job)).toEqual(["a"]);
+});
+
+test("a cancelled job is never shared", async () => {
+  const job = await world.submit(["a"], {}, { ...map, delayMs: 60_000 });
+  await world.post(`/v1/jobs/${job}/cancel`, {});
+  await world.pass(1_000);
+  expect(await ask(["a"], 5_000)).toMatchObject({ resumes: job });
+});
+
+test("of several unfinished jobs, a resume gets the one with its inputs, or else one that is open", async () => {
+  const same = await world.submit(["a"], {}, map);
+  const open = await world.submit(["b"], { open: true }, map);
+  const newest = await world.submit(["c"], {}, map);
+  expect(await ask(["a"])).toMatchObject({ id: same, hasSameInputs: true });
+  const { id, hasSameInputs } = await ask(["b"]);
+  expect([id, hasSameInputs]).toEqual([open, undefined]);
+  await world.post(`/v1/jobs/${open}/close`, {});
+  expect(await ask(["d"])).toMatchObject({ id: newest, hasSameInputs: false });
+});
+
+test("a new leader completes a copy that the old one began", async () => {
+  const inputs = Array.from({ length: 1_500 }, (_, i) => i);
+  const first = await world.submit(inputs, {}, map);
+  await world.work(worker, first, (task) =>
+    task === 7 ? failure : { text: `"${"x".repeat(200)}"` },
+  );
+  const results = world.archive.results.bind(world.archive);
+  const stopped = new Promise<void>((resolve) => {
+    world.archive.results = (job, query) =>
+      query.from === 0 ? results(job, query) : new Promise(() => resolve());
+  });
+  const submitted = resume(inputs.toReversed());
+  await stopped;
+  await world.pass(5_000);
+  const job = await submitted;
+  const { json: halfway } = await world.get(`/v1/jobs/${job}`);
+  expect(halfway).toMatchObject({ open: true, attempts: 0 });
+  expect(halfway["counts"]).not.toMatchObject({ succeeded: 0 });
+  world.archive.results = results;
+  await world.restartApi();
+  const { json } = await world.post(`/v1/jobs/${job}/close`, {});
+  expect(json).toMatchObject({ open: false, counts: { succeeded: 1_499 } });
+  const { json: failed } = await world.get(`/v1/jobs/${job}/tasks/${inputs.length - 1 - 7}`);
+  expect(failed["state"]).toBe("ready");
 });
 
 test("a resent submit gets its own job", async () => {
   await run(["a", "b"], ["b"]);
-  const body = { spec: { ...map, resumes: "" }, inputs: ["a", "b"] };
+  const body = { spec: map, inputs: ["a", "b"], resume: { elapsedMs: 0 } };
   const send = () => world.post("/v1/jobs", body, { headers: { "idempotency-key": "k" } });
   const [{ json: first }, { json: again }] = [await send(), await send()];
   expect([again["id"], again["skipped"]]).toEqual([first["id"], undefined]);
@@ -178,7 +253,7 @@ test("an input whose output file is gone runs again", async () => {
   const first = await world.submit(["a", "b"], {}, map);
   const file = fileTag({ hash: "a".repeat(64), size: 1, encoding: "bytes", name: "f" });
   await world.work(worker, first, (task) => ({ text: JSON.stringify(task === 0 ? file : 1) }));
-  expect(await work(await resume(["a", "b"], { resumes: first }))).toEqual(["a"]);
+  expect(await work(await resume(["b", "a"]))).toEqual(["a"]);
 });
 
 test("a list shows how long an open job's client has been silent, and does not reset that", async () => {

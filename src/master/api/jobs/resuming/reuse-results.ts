@@ -40,38 +40,56 @@ const tasksAtOnce = 1_000;
 /** What a result's origin, or one of its files, adds to a batch. */
 const referenceBytes = 140;
 const readMs = 10_000;
+/** A client takes a longer silence for a dead master. */
+const copyWaitMs = 5_000;
 
 /**
- * Returns false unless the job is a resumed map that is open and has all its parts. The request that repeats an
- * interrupted call assigns the same results again, and the core ignores those that it has.
+ * Starts or joins the copy that closes the job. Its duration grows with the inputs of all earlier jobs, so it continues
+ * after this call, and the client repeats its close while the job is open. After a failover, that assigns the same
+ * results again, and the core ignores those that it has.
+ *
+ * Returns false unless the job is a resumed map that is open and has all its parts.
  */
-export function closeResumed(
+export async function closeResumed(
   context: ApiContext,
   number: number,
   parts: number | null = null,
 ): Promise<boolean> {
-  const { master, idLocks, watch } = context;
-  return idLocks.holding([`/start ${number}`], async () => {
-    const own = await readState(master, ({ jobs }) => {
-      const job = jobs.get(number);
-      if (job?.spec.resumes === undefined || !awaitsInputs(job)) return undefined;
-      const isComplete = (parts ?? job.parts.length) === job.parts.length;
-      return isComplete ? { number, tasks: job.tasks.count, spec: wholeSpec(job) } : undefined;
-    });
-    if (!own) return false;
-    const release = watch.hold(number);
-    try {
-      for await (const { results, bytes } of inSlices(reusedResults(context, own))) {
-        const payloads = [...new Set(results.flatMap((one) => one.payloads))];
-        const progress = { kind: "progress", job: number, results, steps: [], payloads } as const;
-        await propose(master, progress, bytes);
-      }
-      await propose(master, { kind: "close", job: number, parts });
-      return true;
-    } finally {
-      release();
-    }
+  const { master, clock, resultCopies } = context;
+  const own = await readState(master, ({ jobs }) => {
+    const job = jobs.get(number);
+    if (job?.spec.resumes === undefined || !awaitsInputs(job)) return undefined;
+    if ((parts ?? job.parts.length) !== job.parts.length) return undefined;
+    return { number, tasks: job.tasks.count, spec: wholeSpec(job) };
   });
+  if (!own) return false;
+  const copy =
+    resultCopies.get(number) ??
+    copyAndClose(context, own, parts).finally(() => resultCopies.delete(number));
+  resultCopies.set(number, copy);
+  // If the copy fails between two requests, the next one repeats it.
+  await new Promise<void>((resolve, reject) => {
+    const cancel = clock.after(copyWaitMs, resolve);
+    void copy.then(resolve, reject).finally(cancel);
+  });
+  return true;
+}
+
+async function copyAndClose(context: ApiContext, own: MapJob, parts: number | null): Promise<void> {
+  const { master, watch } = context;
+  const { number: job } = own;
+  const release = watch.hold(job);
+  try {
+    for await (const { results, bytes } of inSlices(reusedResults(context, own))) {
+      // The job has been cancelled.
+      if (!master.loop.peek(({ jobs }) => jobs.get(job)?.open)) return;
+      const payloads = [...new Set(results.flatMap((one) => one.payloads))];
+      await propose(master, { kind: "progress", job, results, steps: [], payloads }, bytes);
+    }
+    await propose(master, { kind: "close", job, parts });
+  } finally {
+    release();
+  }
 }
 
 async function* inSlices(all: AsyncIterable<Reused>) {

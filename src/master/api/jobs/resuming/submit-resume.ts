@@ -1,5 +1,5 @@
-// Decides the submit of a resumed map (K17). It returns the same job if that is unfinished, and otherwise creates one.
-// Equal submits take turns, so the second finds the job of the first.
+// Decides the submit of a resumed map (K17). It returns a job to share or to wait for, and otherwise creates one.
+// Equal submits are decided one at a time, so the second finds the job of the first.
 
 import { createHash } from "node:crypto";
 import type { SubmitRequest } from "../../../../core/jobs/create.ts";
@@ -7,6 +7,7 @@ import { findKey } from "../../../../core/jobs/keys.ts";
 import type { Submitted } from "../../../../core/jobs/submit.ts";
 import { resumeLabel } from "../../../../protocol/compute/resume.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
+import type { Resume } from "../../../../protocol/job-spec.ts";
 import { jobStates } from "../../../../protocol/model.ts";
 import { readState, type Accepted } from "../../../deciding/loop/propose.ts";
 import type { Archive } from "../../../storage/archive/archive.ts";
@@ -16,48 +17,71 @@ import { liveStates } from "../list.ts";
 import { closeResumed } from "./reuse-results.ts";
 import { sameJobs } from "./same-jobs.ts";
 
-/** `inputsHash` lets the client of a skipped submit compare its inputs with those of the job. */
-export type AcceptedJob = Accepted<Submitted> & { readonly inputsHash?: string };
+export type AcceptedJob = Accepted<Submitted> & { readonly hasSameInputs?: boolean };
 
-/** A short job may succeed before a simultaneous submit arrives, which then needs no job of its own. */
+/** A short job may succeed before a simultaneous command has even started, which then needs no job of its own. */
 const recentMs = 60_000;
 
 export async function submitResume<Decision extends SubmitRequest>(
   context: ApiContext,
   decision: Decision,
+  resume: Resume,
   create: (decision: Decision) => Promise<AcceptedJob>,
 ): Promise<AcceptedJob> {
   const { master, idLocks, clock } = context;
-  const { resumes: compared, ...fresh } = decision.spec;
+  const { spec, key } = decision;
   checkResumable(decision);
+  const now = clock.wall();
+  const isConcurrent = ({ ended, state }: JobJson) =>
+    ended === null ||
+    now - Date.parse(ended) < Math.max(resume.elapsedMs, state === "succeeded" ? recentMs : 0);
   const decide = async (): Promise<AcceptedJob> => {
-    const { key } = decision;
     if (key && (await readState(master, (state) => findKey(state, key)))) return create(decision);
+    const jobs = new Map<number, JobJson>();
+    for await (const job of sameJobs(context, spec, liveStates)) jobs.set(job.number, job);
     // A job that ends between these reads is found by the second.
-    const unfinished = await firstOf(sameJobs(context, fresh, liveStates));
-    const job = unfinished ?? (await firstOf(sameJobs(context, fresh, jobStates)));
-    if (!job) return create({ ...decision, spec: fresh });
-    const isRecent = job.ended !== null && clock.wall() - Date.parse(job.ended) < recentMs;
-    if (job.ended === null || (job.state === "succeeded" && isRecent && job.id !== compared)) {
-      const skipped = { ok: true, job: job.number, isNew: false, skipped: true } as const;
-      return job.open ? skipped : { ...skipped, inputsHash: await inputsHash(master.archive, job) };
-    }
-    const spec = { ...fresh, resumes: job.id, ifClientGone: "cancel" } as const;
-    return create({ ...decision, spec, open: true });
+    const newest = await firstOf(sameJobs(context, spec, jobStates));
+    if (newest) jobs.set(newest.number, newest);
+    const concurrent = [...jobs.values()].filter(isConcurrent);
+    // Even a first job waits for all its inputs. If a failure stopped it sooner, no other resume could recognize it.
+    const resumed = { ...spec, resumes: newest?.id ?? "", ifClientGone: "cancel" } as const;
+    const skipped = await skipFor(master.archive, concurrent, resume);
+    return skipped ?? create({ ...decision, spec: resumed, open: true });
   };
-  const lock = `/resume ${fresh.by} ${fresh.labels[resumeLabel]}`;
-  return idLocks.holding([lock], async () => {
-    const accepted = await decide();
-    // The next submit can attach only to a closed job. If it had to come back, the job might have failed by then.
-    if (!decision.open && !accepted.skipped) await closeResumed(context, accepted.job);
-    return accepted;
-  });
+  const accepted = await idLocks.holding(
+    [`/resume ${spec.by} ${spec.labels[resumeLabel]}`],
+    decide,
+  );
+  if (!decision.open && !accepted.skipped) await closeResumed(context, accepted.job);
+  return accepted;
+}
+
+/** Prefers a job with the same inputs, then one that may still get them, and then any that is unfinished. */
+async function skipFor(
+  archive: Archive,
+  jobs: readonly JobJson[],
+  { inputsHash: wanted }: Resume,
+): Promise<AcceptedJob | undefined> {
+  const skip = ({ number }: JobJson) =>
+    ({ ok: true, job: number, isNew: false, skipped: true }) as const;
+  // Hashing needs a second pass over the inputs and their files, so the client first sees whether it must.
+  if (wanted === undefined) return jobs[0] && skip(jobs[0]);
+  for (const job of jobs) {
+    const mayShare =
+      !job.open && !job.incomplete && (job.reason === null || job.state === "failed");
+    if (mayShare && (await inputsHash(archive, job)) === wanted)
+      return { ...skip(job), hasSameInputs: true };
+  }
+  const open = jobs.find((job) => job.open);
+  if (open) return skip(open);
+  const other = jobs.find((job) => job.ended === null);
+  return other && { ...skip(other), hasSameInputs: false };
 }
 
 function checkResumable({ spec, parent }: SubmitRequest): void {
   const isMap = spec.code.kind === "command" && !spec.gang && resumeLabel in spec.labels;
   if (isMap && !parent && spec.unique === undefined) return;
-  const message = `\`resumes\` requires a command with the label ${resumeLabel} that is not a gang, a child or a unique job.`;
+  const message = `\`resume\` requires a command with the label ${resumeLabel} that is not a gang, a child or a unique job.`;
   throw new SkeinError("invalid", message, { hint: "Use `skein map --resume`." });
 }
 
