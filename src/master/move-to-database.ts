@@ -19,6 +19,7 @@ import { endOfSqliteJournal } from "../journal/sqlite/end.ts";
 import { journalFile, readMovedTo, writeMovedTo } from "../lib/journal-file.ts";
 import { foldersIn, mastersDir } from "../lib/master-addresses.ts";
 import { listBlobFiles } from "../payloads/blobs/blob-files.ts";
+import { listPacked } from "../payloads/packs.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { plural, sizeText } from "../protocol/text.ts";
@@ -88,9 +89,10 @@ async function checkValues(state: State, id: string, options: CompleteMoveOption
   if (force) return;
   const workers = join(dataDir, "workers");
   const dirs = foldersIn(workers).map((worker) => join(workers, worker, "blobs"));
-  dirs.push(join(mastersDir(dataDir), id, "payloads"));
-  const files = (await Promise.all(dirs.map(listBlobFiles))).flat();
-  const sizes = new Map(files.map(({ hash, size }) => [hash, size]));
+  const own = join(mastersDir(dataDir), id, "payloads");
+  const files = (await Promise.all([...dirs, own].map(listBlobFiles))).flat();
+  const sizes = await listPacked(own);
+  for (const { hash, size } of files) sizes.set(hash, size);
   let left = 0;
   for (const [hash, use] of state.payloads) {
     if (use.uses === 0 || state.store.objects.has(hash)) continue;

@@ -1,6 +1,7 @@
 // The layout of payloads on disk, and the file operations that must survive a crash.
 //
 //   <dir>/ab/abcdef….<size>     a payload, named by its SHA-256 and its size
+//   <dir>/packs/…               small payloads that share a file (packs.ts)
 //   <dir>/incoming/…            drafts; any found at startup were left by a crash
 //   <dir>/damaged/…             files whose bytes do not match their name
 //
@@ -21,6 +22,7 @@ import { sizeText } from "../protocol/text.ts";
 
 export interface Places {
   readonly dir: string;
+  readonly packs: string;
   readonly incoming: string;
   readonly damaged: string;
 }
@@ -29,14 +31,18 @@ const namePattern = /^([0-9a-f]{64})\.(\d{1,15})$/;
 
 /** Durably creates all folders up front, so that `put` never has to. */
 export async function makePlaces(dir: string): Promise<Places> {
-  const places = { dir, incoming: join(dir, "incoming"), damaged: join(dir, "damaged") };
   mkdirSync(dir, { recursive: true });
   const there = new Set(readdirSync(dir));
   const names = Array.from({ length: 256 }, (_, i) => folderName(i));
-  const missing = ["incoming", "damaged", ...names].filter((name) => !there.has(name));
+  const missing = ["packs", "incoming", "damaged", ...names].filter((name) => !there.has(name));
   for (const name of missing) mkdirSync(join(dir, name));
   if (missing.length > 0) await syncFolder(dir);
-  return places;
+  const packs = packsFolder(dir);
+  return { dir, packs, incoming: join(dir, "incoming"), damaged: join(dir, "damaged") };
+}
+
+export function packsFolder(dir: string): string {
+  return join(dir, "packs");
 }
 
 /** Returns the size of every stored payload by hash. Sets aside and logs files with a wrong name or size. */

@@ -3,13 +3,13 @@
 // One store in one process owns the folder. The store does not decide which payloads to free (a journal entry
 // does), and it does not copy them to other masters.
 //
-// - When `put` resolves, the payload matches its hash and is fsynced under its final name.
+// - When `put` resolves, the payload matches its hash and is fsynced under its final name, or in a pack.
 // - A `put` that fails or crashes leaves nothing that `has` would report.
 // - A slow client cannot block a fast one. Each `put` writes its own draft, the first to finish wins, and the
 //   others only drain their source.
 // - Renames and deletions of one hash are serialized, so freeing an old copy never removes a new one.
 
-import { createHash } from "node:crypto";
+import { createHash, hash as hashOf } from "node:crypto";
 import { existsSync } from "node:fs";
 import { link, open, rm, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
@@ -19,6 +19,7 @@ import { renameDurably } from "../lib/files/whole-file.ts";
 import { silentLog, type Log } from "../lib/log.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
+import { packBytesMax, packPayloadsMax, Packs } from "./packs.ts";
 import { checkPayloadSpace, diskError, makePlaces, payloadFile } from "./payload-files.ts";
 import { scanPlaces, setAside, type Places } from "./payload-files.ts";
 
@@ -40,6 +41,8 @@ export interface PayloadStore {
   size(hash: PayloadHash): number | undefined;
   /** Resolves with the size once the payload is durable. Closes a source that it only partly reads. */
   put(hash: PayloadHash, source: PayloadSource, options: PutOptions): Promise<number>;
+  /** Resolves with the hashes once all payloads are durable. */
+  addAll(all: readonly Uint8Array[], options: AddAllOptions): Promise<PayloadHash[]>;
   /** Stores bytes whose hash is not known yet. */
   add(
     source: AsyncIterable<Uint8Array>,
@@ -68,6 +71,12 @@ export interface PutOptions {
   readonly bytes?: number;
 }
 
+export interface AddAllOptions {
+  readonly maxBytes: number;
+  /** Lets the payloads share a file, which versions before 0.10.0 cannot read. */
+  readonly mayPack: boolean;
+}
+
 export interface PayloadStoreOptions {
   readonly dir: string;
   readonly log?: Log;
@@ -77,7 +86,10 @@ export async function openPayloadStore(options: PayloadStoreOptions): Promise<Pa
   const log = options.log ?? silentLog;
   try {
     const places = await makePlaces(options.dir);
-    return new DiskStore(places, log, await scanPlaces(places, log));
+    const sizes = await scanPlaces(places, log);
+    const packs = new Packs(places, log);
+    await packs.scan(sizes);
+    return new DiskStore(places, packs, log, sizes);
   } catch (cause) {
     throw diskError(cause, `The payload store at ${options.dir} cannot be opened`);
   }
@@ -90,6 +102,7 @@ const unnamed = "data";
 
 class DiskStore implements PayloadStore {
   readonly #places: Places;
+  readonly #packs: Packs;
   readonly #log: Log;
   readonly #sizes: Map<PayloadHash, number>;
   /** Running puts from memory. They cannot stall, so puts of the same hash share one write. */
@@ -99,8 +112,9 @@ class DiskStore implements PayloadStore {
   #bytes = 0;
   #drafts = 0;
 
-  constructor(places: Places, log: Log, sizes: Map<PayloadHash, number>) {
+  constructor(places: Places, packs: Packs, log: Log, sizes: Map<PayloadHash, number>) {
     this.#places = places;
+    this.#packs = packs;
     this.#log = log;
     this.#sizes = sizes;
     for (const size of sizes.values()) this.#bytes += size;
@@ -166,6 +180,33 @@ class DiskStore implements PayloadStore {
     } finally {
       await draft?.discard();
     }
+  }
+
+  async addAll(all: readonly Uint8Array[], { maxBytes, mayPack }: AddAllOptions) {
+    if (all.some(({ length }) => length > maxBytes)) throw tooLarge(unnamed, maxBytes);
+    const named = all.map((bytes) => [hashOf("sha256", bytes), bytes] as const);
+    const fresh = new Map(named.filter(([hash]) => !this.has(hash)));
+    const total = [...fresh.values()].reduce((sum, { length }) => sum + length, 0);
+    if (mayPack && fresh.size > 1 && fresh.size <= packPayloadsMax && total <= packBytesMax)
+      await this.#pack(fresh);
+    // This stores what was not packed, and what was freed meanwhile.
+    await Promise.all(named.map(([hash, bytes]) => this.put(hash, bytes, { maxBytes })));
+    return named.map(([hash]) => hash);
+  }
+
+  async #pack(content: ReadonlyMap<PayloadHash, Uint8Array>): Promise<void> {
+    const file = await this.#packs.write(content).catch((cause: unknown) => {
+      throw diskError(cause, "Failed to store a payload");
+    });
+    // Pruning drops whatever is not adopted yet, so all payloads are adopted in one step, once no rename is under way.
+    const pending = () => [...content.keys()].flatMap((hash) => this.#settling.get(hash) ?? []);
+    while (pending().length > 0) await Promise.allSettled(pending());
+    const fresh = [...content].filter(([hash]) => !this.has(hash));
+    for (const [hash, { length }] of fresh) {
+      this.#packs.adopt(hash, file);
+      this.#remember(hash, length);
+    }
+    if (fresh.length < content.size) await this.#packs.prune(file);
   }
 
   async add(
@@ -236,6 +277,10 @@ class DiskStore implements PayloadStore {
       await rm(file, { force: true }).catch(() => {});
       throw diskError(cause, `Payload ${hash} cannot be stored`);
     }
+    this.#remember(hash, size);
+  }
+
+  #remember(hash: PayloadHash, size: number): void {
     this.#sizes.set(hash, size);
     this.#bytes += size;
   }
@@ -245,10 +290,16 @@ class DiskStore implements PayloadStore {
     range: Partial<PayloadRange> = {},
   ): Promise<PayloadRead | undefined> {
     const size = this.#sizes.get(hash);
-    const handle = await this.#open(hash);
-    if (size === undefined || !handle) return undefined;
+    if (size === undefined) return undefined;
     const end = Math.min(range.end ?? size, size);
     const start = Math.min(Math.max(range.start ?? 0, 0), end);
+    if (this.#packs.has(hash)) {
+      const bytes = await this.bytes(hash);
+      const chunks = bytes && slices(Buffer.from(bytes.subarray(start, end)));
+      return chunks && { size, start, end, stream: Readable.from(chunks, { objectMode: false }) };
+    }
+    const handle = await this.#open(hash);
+    if (!handle) return undefined;
     if (start < end) {
       const stream = handle.createReadStream({ start, end: end - 1, highWaterMark: sliceBytes });
       return { size, start, end, stream };
@@ -275,6 +326,7 @@ class DiskStore implements PayloadStore {
     hash: PayloadHash,
     take: (chunk: Uint8Array) => void,
   ): Promise<"intact" | "damaged" | "missing"> {
+    if (this.#packs.has(hash)) return this.#checkPacked(hash, take);
     const size = this.#sizes.get(hash);
     const handle = await this.#open(hash);
     if (size === undefined || !handle) return "missing";
@@ -302,8 +354,23 @@ class DiskStore implements PayloadStore {
     return "damaged";
   }
 
+  async #checkPacked(hash: PayloadHash, take: (bytes: Uint8Array) => void) {
+    const file = this.#packs.fileOf(hash);
+    const bytes = await this.#packs.read(hash).catch((cause: unknown) => {
+      throw diskError(cause, `Payload ${hash} cannot be read`);
+    });
+    if (bytes && hashOf("sha256", bytes) === hash) {
+      take(bytes);
+      return "intact";
+    }
+    if (this.#packs.fileOf(hash) !== file) return "missing";
+    this.#log.error("corrupt payload deleted; treating it as missing", { hash, file });
+    await this.delete([hash]);
+    return "damaged";
+  }
+
   async #setAside(hash: PayloadHash, size: number): Promise<void> {
-    if (this.#sizes.get(hash) !== size) return;
+    if (this.#sizes.get(hash) !== size || this.#packs.has(hash)) return;
     this.#forget(hash, size);
     await setAside(
       this.#places,
@@ -317,6 +384,7 @@ class DiskStore implements PayloadStore {
   async delete(hashes: Iterable<PayloadHash>): Promise<number> {
     let freed = 0;
     const removals: Promise<void>[] = [];
+    const packs = new Set<string>();
     for (const hash of hashes) {
       const size = this.#sizes.get(hash);
       if (size === undefined) continue;
@@ -328,9 +396,11 @@ class DiskStore implements PayloadStore {
         if (this.#sizes.has(hash)) return;
         await rm(payloadFile(this.#places, hash, size), { force: true });
       };
-      removals.push(this.#alone(hash, remove));
+      const pack = this.#packs.forget(hash);
+      if (pack === undefined) removals.push(this.#alone(hash, remove));
+      else packs.add(pack);
     }
-    await Promise.all(removals);
+    await Promise.all([...removals, ...[...packs].map((pack) => this.#packs.prune(pack))]);
     return freed;
   }
 
@@ -352,7 +422,8 @@ class DiskStore implements PayloadStore {
   }
 
   async #missed(hash: PayloadHash, size: number): Promise<void> {
-    if (!this.has(hash) || existsSync(payloadFile(this.#places, hash, size))) return;
+    if (!this.has(hash) || this.#packs.has(hash)) return;
+    if (existsSync(payloadFile(this.#places, hash, size))) return;
     this.#log.error("payload missing from disk", { hash });
     this.#forget(hash, size);
   }

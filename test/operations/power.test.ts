@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { openPayloadStore } from "../../src/payloads/payload-store.ts";
 import { processesIn } from "../processes/tools.ts";
 import { LoopDisk, mayPlugIn } from "../tools/loop-disk.ts";
 import { Machine, mayBoot } from "../tools/machine.ts";
@@ -36,5 +37,26 @@ test.skipIf(!mayPlugIn)(
     disk.mount();
     expect(readFileSync(safe, "utf8")).toBe("safe");
     expect(existsSync(lost) && readFileSync(lost, "utf8")).not.toBe("lost");
+  },
+);
+
+test.skipIf(!mayPlugIn)(
+  "payloads that share a pack survive, also after one was deleted (needs root and loop devices)",
+  async () => {
+    await using disk = LoopDisk.make(32);
+    const dir = join(disk.path, "payloads");
+    const store = await openPayloadStore({ dir });
+    const add = (...texts: string[]) =>
+      store.addAll(
+        texts.map((text) => Buffer.from(text)),
+        { maxBytes: 1, mayPack: true },
+      );
+    const [freed = "", ...kept] = await add("a", "b", "c");
+    await store.delete([freed]);
+    kept.push(...(await add("d", "e")));
+    await disk.losePower();
+    disk.mount();
+    const again = await openPayloadStore({ dir });
+    for (const hash of kept) expect(await again.verify(hash)).toBe("intact");
   },
 );

@@ -13,7 +13,8 @@ import { mkdir, open, readdir, readFile, stat, unlink, writeFile } from "node:fs
 import type { FileHandle } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { asError } from "../../lib/as-error.ts";
-import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
+import { unlessMissing } from "../../lib/files/missing.ts";
+import { isNoSpace } from "../../lib/files/no-space.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern } from "../../protocol/ids.ts";
 import { bufferBytes, BlockHasher, sumsLength, withBuffer, type Measured } from "./blocks.ts";
@@ -77,13 +78,6 @@ async function blobsIn(dir: string, prefix: string): Promise<BlobId[]> {
 
 async function namesIn(folder: string): Promise<string[]> {
   return (await unlessMissing(readdir(folder))) ?? [];
-}
-
-export function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
-  return work.catch((error: unknown) => {
-    if (["ENOENT", "ENOTDIR"].includes(systemCode(error))) return undefined;
-    throw error;
-  });
 }
 
 /** Hashing a small blob again costs less than a second file. */

@@ -8,6 +8,7 @@
 import { constants, createReadStream } from "node:fs";
 import { copyFile, link, mkdir, open, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { unlessMissing } from "../../lib/files/missing.ts";
 import { writeAt } from "../../lib/files/write-at.ts";
 import { renameDurably, syncFolder } from "../../lib/files/whole-file.ts";
 import { silentLog, type Log } from "../../lib/log.ts";
@@ -15,7 +16,7 @@ import { isWindows } from "../../lib/platform.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { PayloadRange, PayloadSource } from "../payload-store.ts";
 import { blobFile, isUntouched, listBlobFiles, loadSums, measureFile } from "./blob-files.ts";
-import { removeBlobFile, saveSums, stamp, throwDiskError, unlessMissing } from "./blob-files.ts";
+import { removeBlobFile, saveSums, stamp, throwDiskError } from "./blob-files.ts";
 import { type BlobId } from "./blob-files.ts";
 import { blockBytes, inBuffers, BlockHasher, type Measured } from "./blocks.ts";
 import { Draft } from "./draft.ts";

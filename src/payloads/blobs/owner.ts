@@ -6,10 +6,11 @@
 
 import { link, mkdir, readFile, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { unlessMissing } from "../../lib/files/missing.ts";
 import { systemCode } from "../../lib/files/no-space.ts";
 import { syncFolder, writeWhole } from "../../lib/files/whole-file.ts";
 import type { Log } from "../../lib/log.ts";
-import { blobFile, listBlobFiles, unlessMissing, type BlobId } from "./blob-files.ts";
+import { blobFile, listBlobFiles, type BlobId } from "./blob-files.ts";
 
 const ownerFile = (workerDir: string): string => join(workerDir, "blobs-owner");
 

@@ -1,0 +1,107 @@
+import { hash } from "node:crypto";
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { truncateSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { listPacked } from "./packs.ts";
+import { openPayloadStore, type PayloadStore } from "./payload-store.ts";
+
+const sha = (content: string) => hash("sha256", content);
+
+function add(store: PayloadStore, contents: readonly string[], mayPack = true) {
+  const all = contents.map((content) => Buffer.from(content));
+  return store.addAll(all, { maxBytes: 100, mayPack });
+}
+
+async function contentOf(store: PayloadStore, content: string) {
+  const bytes = await store.bytes(sha(content));
+  return bytes && Buffer.from(bytes).toString();
+}
+
+async function storeWith(...contents: string[]) {
+  const dir = mkdtempSync(join(tmpdir(), "skein-packs-"));
+  onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
+  const store = await openPayloadStore({ dir });
+  expect(await add(store, contents)).toEqual(contents.map(sha));
+  const packs = () => readdirSync(join(dir, "packs")).map((name) => join(dir, "packs", name));
+  return { dir, store, packs, pack: packs()[0] ?? "", reopen: () => openPayloadStore({ dir }) };
+}
+
+test("payloads that arrive together share a file, and read like any other", async () => {
+  const { dir, store, packs, reopen } = await storeWith("first", "", "second", "first");
+  expect(packs()).toHaveLength(1);
+  for (const each of [store, await reopen()]) {
+    expect(each.usage()).toEqual({ payloads: 3, bytes: 11 });
+    expect([await contentOf(each, ""), await contentOf(each, "first")]).toEqual(["", "first"]);
+    const part = await each.read(sha("second"), { start: 1, end: 4 });
+    expect([part?.size, part && (await text(part.stream))]).toEqual([6, "eco"]);
+  }
+  expect((await listPacked(dir)).get(sha("second"))).toBe(6);
+});
+
+test("while an older version must be able to read the folder, each payload has its own file", async () => {
+  const { dir, store, packs } = await storeWith();
+  await add(store, ["a", "b"], false);
+  expect(packs()).toEqual([]);
+  expect(readFileSync(join(dir, sha("a").slice(0, 2), `${sha("a")}.1`), "utf8")).toBe("a");
+});
+
+test("a payload that is too large refuses the whole group", async () => {
+  const { store } = await storeWith();
+  await expect(add(store, ["a", "b".repeat(101)])).rejects.toMatchObject({ code: "too_large" });
+  expect(store.usage().payloads).toBe(0);
+});
+
+test("a deleted payload's bytes leave the disk, and the pack goes with its last payload", async () => {
+  const { store, pack, packs, reopen } = await storeWith("secret", "public", "other");
+  const [freed, during] = await Promise.all([
+    store.delete([sha("secret")]),
+    contentOf(store, "public"),
+  ]);
+  expect([freed, during]).toEqual([6, "public"]);
+  expect(readFileSync(pack, "latin1")).not.toContain("secret");
+  expect([...(await reopen()).hashes()]).toEqual([sha("public"), sha("other")]);
+  await store.delete([sha("public"), sha("other")]);
+  expect(packs()).toEqual([]);
+});
+
+test("a payload that is stored several times at once, or again while it is freed, has one copy", async () => {
+  const { store, packs, reopen } = await storeWith("a", "b");
+  await Promise.all([
+    store.delete([sha("a")]),
+    add(store, ["a", "c", "d"]),
+    add(store, ["c", "d", "e"]),
+    store.put(sha("d"), Buffer.from("d"), { maxBytes: 1 }),
+  ]);
+  expect(store.usage()).toEqual({ payloads: 5, bytes: 5 });
+  for (const content of "abcde") expect(await contentOf(store, content)).toBe(content);
+  await store.delete([...store.hashes()]);
+  expect([packs(), (await reopen()).usage().payloads]).toEqual([[], 0]);
+});
+
+test("the drafts and second copies that a crash has left are removed", async () => {
+  const { dir, pack, packs, reopen } = await storeWith("a", "b");
+  copyFileSync(pack, join(dir, "packs", "twin.pack"));
+  writeFileSync(`${pack}.draft`, "half");
+  expect((await reopen()).usage()).toEqual({ payloads: 2, bytes: 2 });
+  expect(packs()).toHaveLength(1);
+});
+
+test("a flipped byte costs only its own payload, which can be stored again", async () => {
+  const { store, pack } = await storeWith("first", "second");
+  writeFileSync(pack, readFileSync(pack, "latin1").replace("second", "sEcond"), "latin1");
+  expect(await store.verify(sha("second"))).toBe("damaged");
+  expect([store.has(sha("second")), await contentOf(store, "first")]).toEqual([false, "first"]);
+  await add(store, ["second"]);
+  expect(await store.verify(sha("second"))).toBe("intact");
+});
+
+test("a truncated pack is set aside at open, and a removed one counts as missing", async () => {
+  const { dir, store, pack, reopen } = await storeWith("first", "second");
+  truncateSync(pack, 80);
+  expect((await reopen()).usage().payloads).toBe(0);
+  expect(readdirSync(join(dir, "damaged"))).toHaveLength(1);
+  expect([await store.read(sha("first")), store.has(sha("first"))]).toEqual([undefined, false]);
+});

@@ -1,0 +1,167 @@
+// Keeps small payloads that arrive together in one file, so that they share its two fsyncs (A1).
+//
+//   <dir>/packs/<uuid>.pack    the number of payloads, then the hash and size of each, then their bytes in that order
+//
+// A pack is never changed in place. To remove payloads, it is replaced atomically with one that lacks them, so a crash
+// cannot damage the others, and the bytes of a deleted job do not stay behind.
+
+import { randomUUID } from "node:crypto";
+import { open, readdir, readFile, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { unlessMissing } from "../lib/files/missing.ts";
+import { writeWhole } from "../lib/files/whole-file.ts";
+import type { Log } from "../lib/log.ts";
+import type { PayloadHash } from "../protocol/ids.ts";
+import { packsFolder, type Places, setAside } from "./payload-files.ts";
+
+export type PackContent = ReadonlyMap<PayloadHash, Uint8Array>;
+type PackIndex = ReadonlyMap<PayloadHash, number>;
+
+/** Reading one payload reads its entire pack. */
+export const packBytesMax = 1024 * 1024;
+/** With this many payloads, the index fills one block. */
+export const packPayloadsMax = 113;
+
+const countBytes = 4;
+const hashBytes = 32;
+const entryBytes = hashBytes + 4;
+const extension = ".pack";
+
+export class Packs {
+  readonly #places: Places;
+  readonly #log: Log;
+  /** The pack of each payload. A payload in any other pack is dropped when that pack is pruned. */
+  readonly #files = new Map<PayloadHash, string>();
+  /** A request for many payloads reads each pack once. */
+  readonly #reading = new Map<string, Promise<PackContent | undefined>>();
+  #pruning = Promise.resolve();
+
+  constructor(places: Places, log: Log) {
+    this.#places = places;
+    this.#log = log;
+  }
+
+  /** Adds the packed payloads to `sizes`, and removes what a crash has left. */
+  async scan(sizes: Map<PayloadHash, number>): Promise<void> {
+    for (const name of await readdir(this.#places.packs)) {
+      const file = join(this.#places.packs, name);
+      if (name.endsWith(".draft")) {
+        await rm(file, { force: true });
+        continue;
+      }
+      const index = await readIndex(file);
+      if (!index) await setAside(this.#places, file, "it is not a valid pack", this.#log);
+      const fresh = [...(index ?? [])].filter(([hash]) => !sizes.has(hash));
+      for (const [hash, size] of fresh) {
+        sizes.set(hash, size);
+        this.adopt(hash, file);
+      }
+      if (index && fresh.length < index.size) await this.prune(file);
+    }
+  }
+
+  has(hash: PayloadHash): boolean {
+    return this.#files.has(hash);
+  }
+
+  fileOf(hash: PayloadHash): string | undefined {
+    return this.#files.get(hash);
+  }
+
+  /** Resolves with the path of a new, durable pack. The caller adopts its payloads, or prunes it. */
+  async write(content: PackContent): Promise<string> {
+    const file = join(this.#places.packs, randomUUID() + extension);
+    await writeWhole(file, encode(content));
+    return file;
+  }
+
+  adopt(hash: PayloadHash, file: string): void {
+    this.#files.set(hash, file);
+  }
+
+  /** Returns the pack that the caller must prune, if the payload was in one. */
+  forget(hash: PayloadHash): string | undefined {
+    const file = this.#files.get(hash);
+    this.#files.delete(hash);
+    return file;
+  }
+
+  /** The bytes are not verified. They are undefined if the pack is missing or damaged. */
+  async read(hash: PayloadHash): Promise<Uint8Array | undefined> {
+    const file = this.#files.get(hash);
+    if (file === undefined) return undefined;
+    const reading =
+      this.#reading.get(file) ?? readPack(file).finally(() => this.#reading.delete(file));
+    this.#reading.set(file, reading);
+    return (await reading)?.get(hash);
+  }
+
+  /**
+   * Drops the payloads that no longer belong to the pack. Never rejects: on a full disk they stay, are found again at the
+   * next start, and are then freed like any payload that no entry names.
+   */
+  prune(file: string): Promise<void> {
+    this.#pruning = this.#pruning
+      .then(() => this.#rewrite(file))
+      .catch((error: unknown) => this.#log.warn("failed to delete payloads", { file, error }));
+    return this.#pruning;
+  }
+
+  async #rewrite(file: string): Promise<void> {
+    const content = await readPack(file);
+    const kept = new Map([...(content ?? [])].filter(([hash]) => this.#files.get(hash) === file));
+    if (kept.size === 0) await rm(file, { force: true });
+    else if (kept.size !== content?.size) await writeWhole(file, encode(kept));
+  }
+}
+
+/** Lists the packed payloads of a store that is not open. */
+export async function listPacked(dir: string): Promise<Map<PayloadHash, number>> {
+  const folder = packsFolder(dir);
+  const sizes = new Map<PayloadHash, number>();
+  // A store that only older versions have opened lacks the folder.
+  for (const name of (await unlessMissing(readdir(folder))) ?? []) {
+    const index = name.endsWith(extension) ? await readIndex(join(folder, name)) : undefined;
+    for (const [hash, size] of index ?? []) sizes.set(hash, size);
+  }
+  return sizes;
+}
+
+function encode(content: PackContent): Buffer {
+  const head = Buffer.alloc(headBytes(content.size));
+  head.writeUInt32LE(content.size);
+  for (const [i, [hash, { length }]] of [...content].entries()) {
+    head.write(hash, headBytes(i), "hex");
+    head.writeUInt32LE(length, headBytes(i) + hashBytes);
+  }
+  return Buffer.concat([head, ...content.values()]);
+}
+
+function headBytes(count: number): number {
+  return countBytes + count * entryBytes;
+}
+
+async function readIndex(file: string): Promise<PackIndex | undefined> {
+  await using handle = await open(file);
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(headBytes(packPayloadsMax)));
+  return indexIn(buffer.subarray(0, bytesRead), (await handle.stat()).size);
+}
+
+async function readPack(file: string): Promise<PackContent | undefined> {
+  const bytes = await unlessMissing(readFile(file));
+  const index = bytes && indexIn(bytes, bytes.length);
+  if (!index) return undefined;
+  let end = headBytes(index.size);
+  return new Map([...index].map(([hash, size]) => [hash, bytes.subarray(end, (end += size))]));
+}
+
+/** Returns undefined unless the sizes add up to that of the file. */
+function indexIn(head: Buffer, fileBytes: number): PackIndex | undefined {
+  const count = head.length < countBytes ? Infinity : head.readUInt32LE();
+  if (headBytes(count) > head.length) return undefined;
+  const index = new Map<PayloadHash, number>();
+  for (let at = countBytes; at < headBytes(count); at += entryBytes)
+    index.set(head.toString("hex", at, at + hashBytes), head.readUInt32LE(at + hashBytes));
+  const total = [...index.values()].reduce((sum, size) => sum + size, headBytes(index.size));
+  return total === fileBytes ? index : undefined;
+}
