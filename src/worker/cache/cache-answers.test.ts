@@ -12,20 +12,21 @@ const attemptOf = (task: number, input = `${task}`) => ({
 });
 
 /** Tasks 1 to 3 are queued. The leader's answer names the task that it is for. */
-function leader({ refusals = 0 } = {}) {
+function leader({ refusals = 0, value = "" } = {}) {
   const asked: number[][] = [];
   const timers: (() => void)[] = [];
   const request = async ({ body }: { body: () => string }) => {
     const attempts: CacheQuestion[] = JSON.parse(body()).attempts;
     if (asked.push(attempts.map(({ task }) => task)) <= refusals)
       return { kind: "refused", message: "no" };
-    return { kind: "ok", value: { answers: attempts.map(({ task }) => ({ origin: { task } })) } };
+    const answers = attempts.map(({ task }) => ({ origin: { task }, value, payloads: [] }));
+    return { kind: "ok", value: { answers } };
   };
   const queue = [1, 2, 3].map((task) => attemptOf(task));
   const options = {
     http: { request },
     clock: { after: (_ms: number, fire: () => void) => timers.push(fire) },
-    attempts: () => ({ upcoming: () => queue }),
+    attempts: () => ({ upcoming: (count: number) => queue.slice(0, count) }),
   };
   // These are all the calls that it makes.
   const answers = new CacheAnswers(options as unknown as CacheAnswersOptions);
@@ -68,4 +69,16 @@ test("an attempt that waits for another's request asks by itself if that fails",
   await expect(first).rejects.toThrow("no");
   expect(await second).toEqual([1]);
   expect(asked).toEqual([[0, 1, 2, 3], [1]]);
+});
+
+test.each([
+  [100, 128],
+  [90_000, 6],
+])("with answers of %i bytes, a job's second request covers %i attempts", async (bytes, count) => {
+  const { asked, queue, find, expire } = leader({ value: "x".repeat(bytes) });
+  for (let task = 4; task < 200; task++) queue.push(attemptOf(task));
+  await find(attemptOf(0));
+  expire();
+  await find(attemptOf(0));
+  expect(asked.map(({ length }) => length)).toEqual([9, count]);
 });

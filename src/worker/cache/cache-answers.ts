@@ -13,6 +13,10 @@ import type { MasterHttp } from "../payloads/master-http.ts";
 import { type KeyOf, questionOf } from "./cache-key.ts";
 
 const freshMs = 1_000;
+/** A response must arrive within `cacheAnswerMs` on a slow link too, and one answer can have 90 KB. */
+const responseBytes = 512 * 1_024;
+/** How many queued attempts a request covers until the size of the job's answers is known. */
+const firstAhead = 8;
 
 export interface CacheAnswersOptions {
   readonly http: Pick<MasterHttp, "request">;
@@ -24,6 +28,8 @@ export class CacheAnswers {
   readonly #o: CacheAnswersOptions;
   /** Each has the answer to the question whose JSON is its key, or undefined if its request has failed. */
   readonly #early = new Map<string, Promise<CacheAnswer | undefined>>();
+  /** The size of the largest answer so far to the job that was looked up last. */
+  #largest = { job: -1, bytes: 0 };
 
   constructor(options: CacheAnswersOptions) {
     this.#o = options;
@@ -51,9 +57,11 @@ export class CacheAnswers {
   }
 
   #ask(own: readonly CacheQuestion[], keyOf: KeyOf, signal: AbortSignal) {
+    const { job: known, bytes } = this.#largest;
+    const ahead = known === own[0]?.job ? Math.floor(responseBytes / bytes) : firstAhead;
     const more = this.#o
       .attempts()
-      .upcoming(limits.cacheQuestionsMax - own.length)
+      .upcoming(Math.min(ahead, limits.cacheQuestionsMax - own.length))
       // The key of a reference is that of the input which it stands for.
       .filter(({ job, input }) => job.number === own[0]?.job && !isReferenceLine(input))
       .map((one) => questionOf(one, keyOf))
@@ -79,6 +87,15 @@ export class CacheAnswers {
       (sent) => sent.json() as Promise<{ answers: CacheAnswer[] }>, // see the route
     );
     if (response.kind !== "ok") throw new Error(response.message);
-    return response.value.answers;
+    const { answers } = response.value;
+    const job = attempts[0]?.job ?? -1;
+    const before = this.#largest.job === job ? this.#largest.bytes : 1;
+    this.#largest = { job, bytes: Math.max(before, ...answers.map(bytesOf)) };
+    return answers;
   }
+}
+
+function bytesOf(answer: CacheAnswer): number {
+  const hashBytes = 67;
+  return "miss" in answer ? 0 : answer.value.length + hashBytes * answer.payloads.length;
 }
