@@ -3,11 +3,13 @@
 // - Bytes go to a hidden draft first, so a failed download leaves the destination as it was.
 // - A link in the destination is never followed, so nothing is written outside it.
 
-import { createHash, randomBytes } from "node:crypto";
-import { chmodSync, lstatSync, renameSync, type Stats, writeFileSync } from "node:fs";
+import { hash, randomUUID } from "node:crypto";
+import { chmodSync, closeSync, fsync, lstatSync, open, renameSync } from "node:fs";
+import { type Stats, writeFileSync } from "node:fs";
 import { readdir, rename, rm, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, join, resolve } from "node:path";
+import { promisify } from "node:util";
 import { makeDir } from "../lib/files/make-dir.ts";
 import { backFromNow, shortStepSeconds } from "../lib/tar/ages.ts";
 import { TarError } from "../lib/tar/format.ts";
@@ -18,16 +20,21 @@ import { checkFileName } from "./file-name.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
 
-/**
- * A folder is merged into an existing one, as by `tar x`. Bytes in memory are one of many small files, so
- * they are written at once and without a sync, like the files of a folder.
- */
+interface SmallFile {
+  readonly bytes: Uint8Array;
+  readonly isSynced: boolean;
+}
+
+let hostMark: string | undefined;
+
+/** A folder is merged into an existing one, as by `tar x`. A file from a stream is synced before it gets its name. */
 export async function saveFile(
-  bytes: Bytes | Uint8Array,
+  content: Bytes | SmallFile,
   path: string,
   isFolder: boolean,
   mode?: number,
 ): Promise<void> {
+  const bytes = "isSynced" in content ? content.bytes : content;
   const target = resolve(path);
   const old = whatIsAt(target);
   // Renaming would replace the device or the pipe itself.
@@ -46,7 +53,7 @@ export async function saveFile(
     }
     const replacing = old?.isFile() ? modeOver(old.mode, mode) : undefined;
     const options = { flag: "wx", mode: replacing ?? mode };
-    if (bytes instanceof Uint8Array) writeFileSync(draft, bytes, options);
+    if ("isSynced" in content) await writeSmall(draft, content, options.mode);
     else await writeFile(draft, bytes, { ...options, flush: true });
     if (replacing !== undefined) chmodSync(draft, replacing);
     checkReplaceable(path, whatIsAt(target), false);
@@ -62,16 +69,25 @@ export async function saveFile(
   }
 }
 
+/** Only the slow calls go to the thread pool. Syncs that overlap there can share a commit of the file system. */
+async function writeSmall(path: string, { bytes, isSynced }: SmallFile, mode?: number) {
+  if (!isSynced) return writeFileSync(path, bytes, { flag: "wx", mode });
+  const handle = await promisify(open)(path, "wx", mode);
+  try {
+    writeFileSync(handle, bytes);
+    await promisify(fsync)(handle);
+  } finally {
+    closeSync(handle);
+  }
+}
+
 export function draftIn(folder: string): string {
-  return join(
-    folder,
-    `.skein-${hostMark()}-${process.pid}-${randomBytes(6).toString("hex")}.draft`,
-  );
+  return join(folder, `.skein-${markOfHost()}-${process.pid}-${randomUUID().slice(-12)}.draft`);
 }
 
 /** Removes the drafts that killed processes of this machine have left in a folder. */
 export async function sweepDrafts(folder: string): Promise<void> {
-  const draft = new RegExp(`^\\.skein-${hostMark()}-(\\d+)-\\w+\\.draft$`);
+  const draft = new RegExp(`^\\.skein-${markOfHost()}-(\\d+)-\\w+\\.draft$`);
   // A folder that is missing, or a draft of another user, is no reason not to save.
   for (const name of await readdir(folder).catch(() => [])) {
     const [, pid] = draft.exec(name) ?? [];
@@ -81,8 +97,8 @@ export async function sweepDrafts(folder: string): Promise<void> {
 }
 
 /** On a shared disk, a process id says nothing about the drafts of other machines. */
-function hostMark(): string {
-  return createHash("sha256").update(hostname()).digest("hex").slice(0, 8);
+function markOfHost(): string {
+  return (hostMark ??= hash("sha256", hostname()).slice(0, 8));
 }
 
 /** A private file stays private when it is replaced. Without a mode of its own, a file gets the old one. */

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { SharedRequests } from "./shared-requests.ts";
 
@@ -13,4 +14,17 @@ test("after a failure, the items go alone, and no further request is tried for a
   const requests = new SharedRequests(2, () => Promise.reject(new Error(`try ${++tries}`)));
   const responses = await Promise.all(["a", "b", "c"].map((item) => requests.add(item, 1)));
   expect([responses, tries]).toEqual([[undefined, undefined, undefined], 1]);
+});
+
+test("while more items are expected, the first waits until enough have come or its time is up", async () => {
+  const send = async (items: readonly string[]) => items.join("");
+  const gathering = { areMoreExpected: () => true, ms: 3_600_000, count: 2 };
+  const requests = new SharedRequests(9, send, gathering);
+  const first = requests.add("a", 1);
+  await nextTurn();
+  await nextTurn();
+  expect(await Promise.all([first, requests.add("b", 1)])).toEqual(["ab", "ab"]);
+  expect(await new SharedRequests(9, send, { ...gathering, ms: 1 }).add("c", 1)).toBe("c");
+  const last = new SharedRequests(9, send, { ...gathering, areMoreExpected: () => false });
+  expect(await last.add("d", 1)).toBe("d");
 });

@@ -16,15 +16,30 @@ interface Waiting<Item, Response> {
   readonly done: (response: Response | undefined) => void;
 }
 
+/** Lets the first item wait for others, if they arrive too slowly to meet during a request. */
+export interface Gathering {
+  readonly areMoreExpected: () => boolean;
+  readonly ms: number;
+  /** This many items end the wait early. */
+  readonly count: number;
+}
+
 export class SharedRequests<Item, Response> {
   readonly #countMax: number;
   readonly #send: (items: readonly Item[]) => Promise<Response | undefined>;
+  readonly #gathering: Gathering | undefined;
   readonly #waiting: Waiting<Item, Response>[] = [];
+  #onGathered: (() => void) | undefined;
   #isSending = false;
   #failedAt = -Infinity;
 
   /** `send` fails by rejecting, or by resolving with undefined. */
-  constructor(countMax: number, send: (items: readonly Item[]) => Promise<Response | undefined>) {
+  constructor(
+    countMax: number,
+    send: (items: readonly Item[]) => Promise<Response | undefined>,
+    gathering?: Gathering,
+  ) {
+    this.#gathering = gathering;
     this.#countMax = countMax;
     this.#send = send;
   }
@@ -34,11 +49,13 @@ export class SharedRequests<Item, Response> {
     return new Promise((done) => {
       this.#waiting.push({ item, bytes, done });
       if (!this.#isSending) void this.#sendAll();
+      else if (!this.#wantsMore()) this.#onGathered?.();
     });
   }
 
   async #sendAll(): Promise<void> {
     this.#isSending = true;
+    if (this.#wantsMore()) await this.#gather();
     await nextTurn();
     while (this.#waiting.length > 0) {
       const group = this.#take();
@@ -49,6 +66,20 @@ export class SharedRequests<Item, Response> {
       for (const { done } of group) done(response);
     }
     this.#isSending = false;
+  }
+
+  #wantsMore(): boolean {
+    const gathering = this.#gathering;
+    return !!gathering && this.#waiting.length < gathering.count && gathering.areMoreExpected();
+  }
+
+  async #gather(): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    await new Promise<void>((resolve) => {
+      this.#onGathered = resolve;
+      timer = setTimeout(resolve, this.#gathering?.ms);
+    });
+    clearTimeout(timer);
   }
 
   #take(): Waiting<Item, Response>[] {

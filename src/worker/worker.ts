@@ -9,6 +9,7 @@ import { ConservativeClock } from "../lib/conservative-clock.ts";
 import { openFilesLimit } from "../lib/proc.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken } from "../protocol/access/token.ts";
+import { limits } from "../protocol/limits.ts";
 import type { MasterWelcome } from "../protocol/messages.ts";
 import type { JournalPosition } from "../protocol/model/cluster.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
@@ -38,6 +39,7 @@ import { hashesIn } from "./reports/reports.ts";
 import { FileSpool, type FoundSpool, loadSpool } from "./reports/spool.ts";
 import { SeenPosition } from "./sessions/seen.ts";
 import type { WorkerIdentity } from "./sessions/session.ts";
+import { uploadsMax } from "./slots/executor.ts";
 import { vacateLeftovers } from "./slots/parent/device-records.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
 import { buildOnlyNames } from "./slots/common/kept-environment.ts";
@@ -177,6 +179,12 @@ class WorkerProcess implements Life {
       log,
       signal,
       found: parts.results,
+      // A request and its fsyncs cost more than a short command. The wait ends before any slot would stop for it.
+      gathering: {
+        areMoreExpected: () => this.agent.attempts.upcoming(1).length > 0,
+        ms: limits.aheadMs / 2,
+        count: uploadsMax,
+      },
     });
     this.#data = this.#createData();
     this.#bundles = new Bundles({

@@ -9,8 +9,7 @@ import type { Client } from "../../client/index.ts";
 import { DownloadTimes } from "../../files/download-times.ts";
 import { quoted } from "../../lib/tar/format.ts";
 import { shellWord } from "../../protocol/command-line.ts";
-import { encodeValue } from "../../protocol/data/encode.ts";
-import { BadValue, type FileRef } from "../../protocol/data/values.ts";
+import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { count, plural, shortId, sizeText } from "../../protocol/text.ts";
 import {
@@ -148,15 +147,20 @@ export class JobFiles {
       },
     );
     const outcomesOf = (id: string) =>
-      readOutcomes(this.#client, id, reading, (task, error) =>
+      readOutcomes(this.#client, id, { ...reading, asText: true }, (task, error) =>
         this.#problem(`${shortId(id)}/${task}`, error),
       );
     for await (const outcome of wholeOutcomes(lineage, outcomesOf)) {
       if (outcome.state !== "succeeded") continue;
-      const { task, ranAs = { job, task }, value = null } = outcome;
+      const { task, ranAs = { job, task }, value } = outcome;
       const name = `${shortId(ranAs.job)}/${ranAs.task}`;
       const files = new FilesToSave(this.#folder.replaceAll("{#}", String(task + 1)));
-      if (!ArrayBuffer.isView(value)) addValue(withOutputsAsFiles(encodeValue(value)), files);
+      try {
+        if (typeof value === "string") addValue(withOutputsAsFiles(value), files);
+      } catch (error) {
+        this.#problem(name, error);
+        continue;
+      }
       if (files.isEmpty) continue;
       this.#isEmpty = false;
       if (claims) {
@@ -174,12 +178,10 @@ export class JobFiles {
 
   /** Rethrows an error that the other tasks would meet too. */
   #problem(task: string, error: unknown): void {
-    const isOfTask =
-      error instanceof BadValue || (error instanceof SkeinError && taskProblems.has(error.code));
-    if (!isOfTask) throw error;
+    if (!(error instanceof SkeinError && taskProblems.has(error.code))) throw error;
     if (++this.#unsaved > namedMax) return;
-    const hint = error instanceof SkeinError ? ` ${error.hint}` : "";
-    this.#cli.say(oneLine(`Not all files from task ${task} were saved: ${error.message}${hint}`));
+    const { message, hint } = error;
+    this.#cli.say(oneLine(`Not all files from task ${task} were saved: ${message} ${hint}`));
   }
 
   #progress(file: FileRef, bytes: number): void {

@@ -8,11 +8,12 @@ import type { Client } from "../../client/index.ts";
 import { retryDelayMs } from "../../client/retry.ts";
 import { pause } from "../../client/wait.ts";
 import { saveFile } from "../../files/save.ts";
+import type { SmallDownloads } from "../../files/small-downloads.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { Semaphore } from "./semaphore.ts";
-import { type SmallDownloads, smallDownloads } from "./small-files.ts";
+import { smallDownloads } from "./small-files.ts";
 
 export interface DownloadOptions {
   readonly signal?: AbortSignal | undefined;

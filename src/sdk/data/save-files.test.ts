@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
-import * as fs from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -46,10 +46,13 @@ test("small files come in groups, and alone from a master that lacks the route",
 });
 
 test("a result's only file is synced, even if it comes in a shared request", async () => {
-  const at = await folderWith({ probe: "" });
-  await using handle = await open(at("probe"));
-  const sync = vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, "sync");
-  onTestFinished(() => sync.mockRestore());
+  const at = await folderWith();
+  const sync = vi.spyOn(fs, "fsync");
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    sync.mockRestore();
+    syncBuiltinESMExports();
+  });
   const { client, outputs, asked } = masterWith({ a: "1" });
   const files = new FilesToSave(at());
   files.addOutputs({ outputs });

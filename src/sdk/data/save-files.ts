@@ -3,7 +3,6 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, extname, join, posix } from "node:path";
-import { Readable } from "node:stream";
 import type { Client } from "../../client/index.ts";
 import { applyLayout, renamedText } from "../../files/apply-layout.ts";
 import { DownloadTimes } from "../../files/download-times.ts";
@@ -15,6 +14,7 @@ import {
   sweepDrafts,
   whatIsAt,
 } from "../../files/save.ts";
+import type { SmallDownloads } from "../../files/small-downloads.ts";
 import { openSource, readSmallFile } from "../../files/source.ts";
 import { checkFileName, numberedName } from "../../files/file-name.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
@@ -24,7 +24,6 @@ import type { FileRef } from "../../protocol/data/values.ts";
 import { limits } from "../../protocol/limits.ts";
 import { type DownloadOptions, downloadTogether } from "./download.ts";
 import { filesOf } from "./files.ts";
-import type { SmallDownloads } from "./small-files.ts";
 
 export interface SavedFile extends FileRef {
   readonly path: string;
@@ -177,7 +176,7 @@ export class FilesToSave {
     for (let at = 0; at < files.length; at += limits.smallPayloadsMax) {
       const some = files.slice(at, at + limits.smallPayloadsMax);
       const small = await downloadTogether(client, some, options);
-      // `saveFile` syncs a stream. Only a result with several small files goes without.
+      // Only a result with several small files goes without a sync, like the files of a folder.
       const isSynced = some.filter(({ hash }) => small.has(hash)).length === 1;
       // An unpacked folder may contain links, so each path is checked again once the files before it are there.
       for (const file of some) {
@@ -185,8 +184,7 @@ export class FilesToSave {
         const bytes = file.encoding === "tar" ? undefined : small.get(file.hash);
         const isMerged = file.encoding === "tar" && existsSync(path);
         if (bytes) options.onProgress?.(file, bytes.length);
-        const content = bytes && isSynced ? Readable.from([bytes]) : bytes;
-        if (content) await saveFile(content, path, false, file.mode);
+        if (bytes) await saveFile({ bytes, isSynced }, path, false, file.mode);
         else await filesOf(client, options)(file).save(path);
         record(file, { isMerged });
       }

@@ -39,6 +39,8 @@ export type Outcome<Output> =
 export interface ValueSource {
   readonly fetch: (hash: string) => Promise<Uint8Array>;
   readonly makeFile: MakeFile;
+  /** Leaves each result as its JSON text. Errors are still parsed. */
+  readonly asText?: boolean | undefined;
 }
 
 export function sourceOf(client: Client, { signal }: CallOptions): ValueSource {
@@ -74,12 +76,15 @@ export function firstOutcome(client: Client, encoded: unknown, signal: AbortSign
 export async function* readOutcomes(
   client: Client,
   job: string,
-  reading: { readonly follow: boolean; readonly signal: AbortSignal },
+  {
+    asText,
+    ...reading
+  }: { readonly follow: boolean; readonly signal: AbortSignal } & Pick<ValueSource, "asText">,
   onProblem: (task: number, error: unknown) => void,
 ): AsyncGenerator<Outcome<unknown>> {
   for await (const event of client.outcomes(job, reading)) {
     if (event.kind === "end") continue;
-    const block = new DecodedBlock(event.block, sourceOf(client, reading));
+    const block = new DecodedBlock(event.block, { ...sourceOf(client, reading), asText });
     for (const [i, task] of block.columns.tasks.entries()) {
       try {
         yield await block.outcome(i);
@@ -122,6 +127,7 @@ export class DecodedBlock {
     if ((codes[i] ?? 0) >= storedBit) return this.#stored(bytes.subarray(from, to));
     if (from === to) return undefined;
     const text = this.#text?.slice(from, to) ?? textOf(bytes.subarray(from, to));
+    if (this.#source.asText && this.succeeded(i)) return text;
     return this.#hasTags ? decodeValue(text, this.#source.makeFile) : JSON.parse(text);
   }
 
@@ -162,7 +168,8 @@ export class DecodedBlock {
   async #stored(value: Uint8Array): Promise<unknown> {
     const { hash, encoding } = decodeStored(value);
     const bytes = await this.#source.fetch(hash).catch(rethrowGone);
-    return encoding === "json" ? decodeValue(textOf(bytes), this.#source.makeFile) : bytes;
+    if (encoding !== "json") return bytes;
+    return this.#source.asText ? textOf(bytes) : decodeValue(textOf(bytes), this.#source.makeFile);
   }
 }
 

@@ -7,6 +7,7 @@ import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { chmod, copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { SmallDownloads } from "../../files/small-downloads.ts";
 import { isNoSpace } from "../../lib/files/no-space.ts";
 import { limits } from "../../protocol/limits.ts";
 import { filesIn } from "../../protocol/lines.ts";
@@ -14,7 +15,6 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import { busyController } from "../payloads/busy-signal.ts";
 import type { InputResolver } from "../payloads/inputs.ts";
 import { linkOrCopy, type Results, type StoreResultOptions } from "../payloads/results.ts";
-import type { SmallDownloads } from "../payloads/small-payloads.ts";
 import {
   NoInputError,
   type NeedOptions,
@@ -49,6 +49,9 @@ interface Put extends BlobRef {
 
 /** A request for a small file also brings those of this many queued attempts, but not more than this many files. */
 const lookAhead = 64;
+
+/** Shared, because an error for each attempt would capture a stack. */
+const attemptEnded = new Error("the attempt has ended");
 
 export class AttemptFiles implements TaskFiles {
   readonly #s: FileServices;
@@ -151,7 +154,7 @@ export class AttemptFiles implements TaskFiles {
   }
 
   release(): void {
-    this.#ending.abort(new Error("the attempt has ended"));
+    this.#ending.abort(attemptEnded);
     for (const put of this.#puts.values()) drop(put);
     this.#puts.clear();
   }

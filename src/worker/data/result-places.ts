@@ -5,12 +5,11 @@
 // - Everything else goes to the leader (../payloads/results.ts): a small result, any result of a worker that
 //   keeps no blobs, and a blob that this worker cannot store.
 
-import { stat } from "node:fs/promises";
 import { unlessAborted } from "../../lib/abort.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { ResultKeeper, Results, StoreResultOptions } from "../payloads/results.ts";
-import type { ResultSource } from "../payloads/upload.ts";
+import { type ResultSource, sizeOf } from "../payloads/upload.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import type { Blobs, SecureOutcome } from "./blobs.ts";
 import type { BlobRef } from "./ports.ts";
@@ -52,7 +51,7 @@ export class ResultPlaces implements ResultKeeper {
   async putBlob(source: ResultSource): Promise<BlobRef | undefined> {
     const { blobs, thread, log } = this.#o;
     if (!blobs.isOn) return undefined;
-    const size = "file" in source ? (await stat(source.file)).size : source.bytes.length;
+    const size = await sizeOf(source);
     if (size <= limits.blobBytesAbove) return undefined;
     if (size > blobs.allowedBytes - this.#puttingBytes) return undefined;
     this.#puttingBytes += size;

@@ -8,6 +8,7 @@
 
 import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
+import type { SmallDownloads } from "../../files/small-downloads.ts";
 import { unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
 import type { ResponseBody as Body } from "../../lib/http/response-body.ts";
@@ -33,7 +34,6 @@ import {
 } from "../sessions/splice.ts";
 import { busyController } from "./busy-signal.ts";
 import { GoneError, type MasterHttp, type MasterRequest } from "./master-http.ts";
-import type { SmallDownloads } from "./small-payloads.ts";
 import { NoInputError, type WantedFile } from "./task-files.ts";
 
 export type ResolvedInput =

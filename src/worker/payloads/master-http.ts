@@ -69,6 +69,8 @@ const retry = { firstMs: 200, maxMs: 5_000 };
 const silenceMs = 30_000;
 const leaderLookMs = 50;
 const chunkBytes = 256 * 1_024;
+/** Without a reason, each abort would create a DOMException with a stack. */
+const requestEnded = new Error("the request has ended");
 const passing = new Set([401, 403, 408, 421, 425, 429]);
 
 export class MasterHttp implements AsyncDisposable {
@@ -129,7 +131,7 @@ export class MasterHttp implements AsyncDisposable {
     }, leaderLookMs);
     const end = () => {
       clearInterval(timer);
-      own.abort();
+      own.abort(requestEnded);
     };
     return { signal: own.signal, [Symbol.dispose]: end };
   }

@@ -8,12 +8,24 @@
 //   not block other work.
 // - A result that is lost here too does not block its report. The leader decides what happens to the outcome.
 
-import { copyFile, link, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
+import {
+  copyFile,
+  link,
+  mkdir,
+  readdir,
+  rename,
+  rm,
+  stat,
+  unlink,
+  writeFile,
+} from "node:fs/promises";
 import { join } from "node:path";
 import { unlessAborted } from "../../lib/abort.ts";
 import { type Clock, systemClock } from "../../lib/clock.ts";
+import { unlessMissing } from "../../lib/files/missing.ts";
 import type { Log } from "../../lib/log.ts";
 import { Semaphore } from "../../lib/semaphore.ts";
+import type { Gathering } from "../../lib/shared-requests.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import { busyController } from "./busy-signal.ts";
@@ -46,6 +58,7 @@ export interface ResultKeeperOptions {
   readonly signal: AbortSignal;
   readonly found: readonly FoundResult[];
   readonly clock?: Clock;
+  readonly gathering?: Gathering;
 }
 
 /** Options for storing one result. */
@@ -58,7 +71,7 @@ export interface StoreResultOptions {
   readonly onWaits?: (why: string) => void;
   /** One copy of a blob is enough. */
   readonly scratch?: boolean;
-  /** Called when a blob is on this worker's disk, and only its second copy or its object in the store is missing. */
+  /** Called when a result is on this worker's disk, and only its other copy or its object in the store is missing. */
   readonly onCopying?: () => void;
   /** Other small results may be stored at the same time, and can share a request. */
   readonly isOneOfMany?: boolean;
@@ -101,8 +114,8 @@ interface RetainedResult {
   source: ResultSource | undefined;
   /** Resolves when the local copy is written or has failed. */
   keeping: Promise<void>;
-  /** Aborts a running upload. */
-  readonly ended: AbortController;
+  /** Aborts a repeated upload. */
+  ended?: AbortController;
   /** The leader responded that it cannot store the result. */
   isUnstored: boolean;
 }
@@ -126,12 +139,11 @@ export class Results implements ResultKeeper {
 
   constructor(options: ResultKeeperOptions) {
     this.#o = options;
-    this.#small = smallUploads(options.http, options.signal);
+    this.#small = smallUploads(options.http, options.signal, options.gathering);
     for (const { hash, claims, size } of options.found) {
       const source = { file: this.#file(hash) };
       const keeping = Promise.resolve();
-      const ended = new AbortController();
-      this.#kept.set(hash, { claims, size, source, keeping, ended, isUnstored: false });
+      this.#kept.set(hash, { claims, size, source, keeping, isUnstored: false });
       this.#bytes += size;
     }
   }
@@ -153,12 +165,11 @@ export class Results implements ResultKeeper {
   async store(source: ResultSource, wishes: StoreResultOptions = {}): Promise<StoredResult> {
     const stored = await identify(source);
     const kept = this.#claim(stored, source);
-    const signal = AbortSignal.any([this.#o.signal, ...(wishes.signal ? [wishes.signal] : [])]);
     try {
       await kept.keeping;
       const session = this.#session;
       if (session === undefined || !this.#had.has(stored.hash)) {
-        await this.#upload(stored, kept, source, { ...wishes, signal });
+        await this.#upload(stored, kept, source, wishes);
         // If the session changed during the upload, it is unknown which master received the result.
         if (session !== undefined && session === this.#session) this.#had.add(stored.hash);
       }
@@ -173,16 +184,10 @@ export class Results implements ResultKeeper {
     stored: StoredResult,
     kept: RetainedResult,
     source: ResultSource,
-    {
-      signal,
-      patienceMs,
-      onWaits,
-      onCopying,
-      isOneOfMany,
-    }: StoreResultOptions & { readonly signal: AbortSignal },
+    { signal: wish, patienceMs, onWaits, onCopying, isOneOfMany }: StoreResultOptions,
   ): Promise<void> {
     const isSmall = isOneOfMany === true && stored.size <= limits.blobBytesAbove;
-    const hashes = isSmall ? await unlessAborted(this.#small.add(source, stored.size), signal) : [];
+    const hashes = isSmall ? await unlessAborted(this.#small.add(source, stored.size), wish) : [];
     if (hashes?.includes(stored.hash)) return this.#setUnstored(kept, false);
     const { http, clock = systemClock } = this.#o;
     const patience = new StoreDeadline({
@@ -201,6 +206,7 @@ export class Results implements ResultKeeper {
       this.#setUnstored(kept, true);
       onCopying?.();
     };
+    const signal = AbortSignal.any([this.#o.signal, ...(wish ? [wish] : [])]);
     await upload(http, stored, source, { signal, onFailed });
     this.#setUnstored(kept, false);
   }
@@ -220,13 +226,11 @@ export class Results implements ResultKeeper {
       known.keeping = known.keeping.then(() => this.#keep(hash, known, source));
       return known;
     }
-    const ended = new AbortController();
     const kept: RetainedResult = {
       claims: 1,
       size,
       source: undefined,
       keeping: Promise.resolve(),
-      ended,
       isUnstored: false,
     };
     this.#kept.set(hash, kept);
@@ -253,7 +257,7 @@ export class Results implements ResultKeeper {
   }
 
   async #remove(hash: string): Promise<void> {
-    if (this.#o.folder !== undefined) await rm(this.#file(hash), { force: true });
+    if (this.#o.folder !== undefined) await unlessMissing(unlink(this.#file(hash)));
   }
 
   #file(hash: string): string {
@@ -321,12 +325,14 @@ export class Results implements ResultKeeper {
     const { http, log } = this.#o;
     if (await this.#asks.run(() => isStored(http, hash, signal))) return;
     const kept = this.#kept.get(hash);
+    const ended = new AbortController();
+    if (kept) kept.ended = ended;
     await kept?.keeping;
     if (!kept?.source) throw new Error("its bytes are no longer on this worker");
     const { source, size } = kept;
     await this.#uploads.run(async () => {
       // Stop when the session ends or all outcomes with this result are recorded.
-      const ends = AbortSignal.any([signal, kept.ended.signal]);
+      const ends = AbortSignal.any([signal, ended.signal]);
       const here = await identify(source).catch(() => undefined);
       if (here?.hash !== hash) {
         kept.source = undefined;
@@ -346,7 +352,7 @@ export class Results implements ResultKeeper {
       this.#had.delete(hash);
       this.#bytes -= kept.size;
       this.#setUnstored(kept, false);
-      kept.ended.abort(new Error("the result is recorded"));
+      kept.ended?.abort(new Error("the result is recorded"));
       const removing = kept.keeping
         .then(() => this.#remove(hash))
         .catch((error: unknown) =>

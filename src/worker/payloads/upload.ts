@@ -7,7 +7,9 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { LeaderFailure, MasterHttp } from "./master-http.ts";
 
-export type ResultSource = { readonly file: string } | { readonly bytes: Uint8Array };
+export type ResultSource =
+  | { readonly file: string; readonly size?: number }
+  | { readonly bytes: Uint8Array };
 
 export interface StoredResult {
   readonly hash: string;
@@ -16,10 +18,14 @@ export interface StoredResult {
 
 /** Computes a result's hash and size. The leader decides whether it is too large. */
 export async function identify(source: ResultSource): Promise<StoredResult> {
-  const size = "file" in source ? (await stat(source.file)).size : source.bytes.length;
+  const size = await sizeOf(source);
   // A stream costs several times as much as reading a small file.
   const isSmall = size <= limits.blobBytesAbove;
   return { hash: await hashOf(isSmall ? { bytes: bytesOf(source) } : source), size };
+}
+
+export async function sizeOf(source: ResultSource): Promise<number> {
+  return "bytes" in source ? source.bytes.length : (source.size ?? (await stat(source.file)).size);
 }
 
 export function bytesOf(source: ResultSource): Uint8Array {

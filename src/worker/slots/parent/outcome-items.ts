@@ -183,6 +183,10 @@ export async function outputsItem(
     const isSmall = ([, { size = Infinity }]: Numbered) => size <= limits.blobBytesAbove;
     const all = [...files.entries()];
     const small = all.filter(isSmall);
+    // The lane need not wait for a small upload. But if its next command kills the worker, this attempt is charged (W9),
+    // which must not happen to a task twice.
+    if (small.length === all.length && entry.given.attempt === 1)
+      queueMicrotask(() => context.wishes.onCopying?.());
     // One group gathers while the one before it is sent.
     await storeAll(small, { ...context.wishes, isOneOfMany: true }, 2 * limits.smallPayloadsMax);
     await storeAll(
@@ -245,7 +249,7 @@ function storeFile(
   encoding: "json" | "bytes",
   context: StoreContext,
 ): Promise<StoredPayload> {
-  return withSlotFile(context, named, (file) => store({ file }, encoding, context));
+  return withSlotFile(context, named, (file, size) => store({ file, size }, encoding, context));
 }
 
 async function store(

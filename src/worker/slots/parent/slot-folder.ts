@@ -9,9 +9,9 @@
 // no path below that folder: in a sandbox, a link there could lead it to the files that the task must not see.
 
 import { randomUUID } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { lstatSync, mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { rmSync, statSync, writeFileSync } from "node:fs";
-import { lstat, rename, unlink } from "node:fs/promises";
+import { rename, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import type { Log } from "../../../lib/log.ts";
 import { bootId, startTime } from "../../../lib/proc.ts";
@@ -57,13 +57,14 @@ export function inputsFolder(dataDir: string): string {
 export async function withSlotFile<T>(
   { folder, log }: { readonly folder: string; readonly log: Log },
   named: string,
-  use: (path: string) => Promise<T>,
+  use: (path: string, size: number) => Promise<T>,
 ): Promise<T> {
   const path = join(dirname(folder), `taken-${randomUUID()}`);
   await rename(directlyIn(folder, named), path);
   try {
-    if (!(await lstat(path)).isFile()) throw new Error(`${named} is not a regular file`);
-    return await use(path);
+    const found = lstatSync(path);
+    if (!found.isFile()) throw new Error(`${named} is not a regular file`);
+    return await use(path, found.size);
   } finally {
     // A folder stays until the worker's next start, because the task may still be working inside it.
     await unlink(path).catch((error: unknown) => log.warn(notRemoved, { path, error }));
