@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { truncateSync, writeFileSync } from "node:fs";
+import { mkdirSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -65,6 +65,19 @@ test("a deleted payload's bytes leave the disk, and the pack goes with its last 
   expect([...(await reopen()).hashes()]).toEqual([sha("public"), sha("other")]);
   await store.delete([sha("public"), sha("other")]);
   expect(packs()).toEqual([]);
+});
+
+test("if a pack cannot be rewritten, the deleted bytes leave the disk at the next retry", async () => {
+  const { store, pack } = await storeWith("secret", "public");
+  // Like a full disk, this prevents the draft from being written.
+  mkdirSync(`${pack}.draft`);
+  await store.delete([sha("secret")]);
+  await store.retryDeletions();
+  expect(readFileSync(pack, "latin1")).toContain("secret");
+  rmSync(`${pack}.draft`, { recursive: true });
+  await store.retryDeletions();
+  expect(readFileSync(pack, "latin1")).not.toContain("secret");
+  expect(await contentOf(store, "public")).toBe("public");
 });
 
 test("a payload that is stored several times at once, or again while it is freed, has one copy", async () => {

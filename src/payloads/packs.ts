@@ -34,6 +34,8 @@ export class Packs {
   readonly #files = new Map<PayloadHash, string>();
   /** A request for many payloads reads each pack once. */
   readonly #reading = new Map<string, Promise<PackContent | undefined>>();
+  /** The packs that still hold dropped payloads, because their last rewrite failed. */
+  readonly #unpruned = new Set<string>();
   #pruning = Promise.resolve();
 
   constructor(places: Places, log: Log) {
@@ -96,18 +98,23 @@ export class Packs {
     return (await reading)?.get(hash);
   }
 
-  /**
-   * Drops the payloads that no longer belong to the pack. Never rejects: on a full disk they stay, are found again at the
-   * next start, and are then freed like any payload that no entry names.
-   */
+  /** Drops the payloads that no longer belong to the pack. Never rejects: on a full disk they stay until `pruneAgain`. */
   prune(file: string): Promise<void> {
     this.#pruning = this.#pruning
       .then(() => this.#rewrite(file))
-      .catch((error: unknown) => this.#log.warn("failed to delete payloads", { file, error }));
+      .catch((error: unknown) => {
+        this.#unpruned.add(file);
+        this.#log.warn("failed to delete payloads; will retry", { file, error });
+      });
     return this.#pruning;
   }
 
+  async pruneAgain(): Promise<void> {
+    await Promise.all([...this.#unpruned].map((file) => this.prune(file)));
+  }
+
   async #rewrite(file: string): Promise<void> {
+    this.#unpruned.delete(file);
     const content = await readPack(file);
     const kept = new Map([...(content ?? [])].filter(([hash]) => this.#files.get(hash) === file));
     if (kept.size === 0) await rm(file, { force: true });

@@ -58,6 +58,8 @@ export interface PayloadStore {
   verify(hash: PayloadHash): Promise<"intact" | "damaged" | "missing">;
   /** Returns the number of bytes freed. Skips unknown hashes. */
   delete(hashes: Iterable<PayloadHash>): Promise<number>;
+  /** Removes the bytes of deleted payloads whose pack could not be rewritten, as on a full disk. */
+  retryDeletions(): Promise<void>;
   /** Lists all stored hashes, for comparison with the state after a restart. */
   hashes(): IterableIterator<PayloadHash>;
   usage(): { readonly payloads: number; readonly bytes: number };
@@ -402,6 +404,10 @@ class DiskStore implements PayloadStore {
     }
     await Promise.all([...removals, ...[...packs].map((pack) => this.#packs.prune(pack))]);
     return freed;
+  }
+
+  retryDeletions(): Promise<void> {
+    return this.#packs.pruneAgain();
   }
 
   #forget(hash: PayloadHash, size: number): void {

@@ -40,7 +40,7 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
     history: { prune: async () => ({ segments: 0, bytes: 0 }) },
     inputs: { prune: async () => {} },
     snapshots: { takeIfWanted() {} },
-    payloads: { hashes: () => ["orphan", "wanted"].values() },
+    payloads: { hashes: () => ["orphan", "wanted"].values(), retryDeletions: async () => {} },
     copies: {
       wantedSince: (hash, at) => hash === "wanted" && wantedAt >= at,
       forgetWanted: () => {},
@@ -84,7 +84,7 @@ test("a queue's jobs expire by the clock that doubts a jump, and an idle master 
     logs: { prune },
     history: { prune },
     snapshots: { takeIfWanted },
-    payloads: { hashes: () => [] },
+    payloads: { hashes: () => [], retryDeletions: async () => {} },
     copies: { forgetWanted() {} },
   } as unknown as RetentionOptions);
   clock.pass(10 * 60_000);
@@ -107,6 +107,7 @@ test("a small disk is blamed only once jobs are removed, even by a clock that ha
     logs: { prune },
     history: { prune },
     snapshots: { takeIfWanted() {} },
+    payloads: { retryDeletions: async () => {} },
     copies: { forgetWanted() {} },
   } as unknown as RetentionOptions);
   await retention.run();

@@ -23,7 +23,7 @@ export interface RetentionOptions {
   readonly archive: Archive;
   readonly archiveLimit: () => ArchiveLimit;
   readonly isArchiveCrowded: () => boolean;
-  readonly payloads: Pick<PayloadStore, "hashes">;
+  readonly payloads: Pick<PayloadStore, "hashes" | "retryDeletions">;
   readonly copies: Pick<PayloadCopies, "wantedSince" | "forgetWanted">;
   readonly logs: Pick<LogStore, "prune">;
   readonly history: Pick<History, "prune">;
@@ -125,6 +125,7 @@ export class MasterRetention {
     if (this.#pruned.jobs > 0) log.info("removed old jobs from the archive", this.#pruned);
     this.#pruned = { jobs: 0, bytes: 0 };
     await logs.prune();
+    await this.#options.payloads.retryDeletions();
     // A lone master without work appends nothing, and only a new batch would otherwise lead to these two.
     await this.#options.history.prune();
     this.#options.snapshots.takeIfWanted();
