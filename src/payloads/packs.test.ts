@@ -118,3 +118,10 @@ test("a truncated pack is set aside at open, and a removed one counts as missing
   expect(readdirSync(join(dir, "damaged"))).toHaveLength(1);
   expect([await store.read(sha("first")), store.has(sha("first"))]).toEqual([undefined, false]);
 });
+
+test("a pack that cannot be read is set aside, and the store opens with the others", async () => {
+  const { dir, reopen } = await storeWith("first", "second");
+  mkdirSync(join(dir, "packs", "unreadable.pack"));
+  expect((await reopen()).usage().payloads).toBe(2);
+  expect(readdirSync(join(dir, "damaged"))).toHaveLength(1);
+});

@@ -6,9 +6,12 @@
 // cannot damage the others, and the bytes of a deleted job do not stay behind.
 
 import { randomUUID } from "node:crypto";
-import { open, readdir, readFile, rm } from "node:fs/promises";
+import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { unlessMissing } from "../lib/files/missing.ts";
+import { systemCode } from "../lib/files/no-space.ts";
 import { writeWhole } from "../lib/files/whole-file.ts";
 import type { Log } from "../lib/log.ts";
 import type { PayloadHash } from "../protocol/ids.ts";
@@ -26,6 +29,7 @@ const countBytes = 4;
 const hashBytes = 32;
 const entryBytes = hashBytes + 4;
 const extension = ".pack";
+const packsPerTurn = 256;
 
 export class Packs {
   readonly #places: Places;
@@ -45,13 +49,14 @@ export class Packs {
 
   /** Adds the packed payloads to `sizes`, and removes what a crash has left. */
   async scan(sizes: Map<PayloadHash, number>): Promise<void> {
-    for (const name of await readdir(this.#places.packs)) {
+    for (const [i, name] of (await readdir(this.#places.packs)).entries()) {
+      if ((i + 1) % packsPerTurn === 0) await nextTurn();
       const file = join(this.#places.packs, name);
       if (name.endsWith(".draft")) {
         await rm(file, { force: true });
         continue;
       }
-      const index = await readIndex(file);
+      const index = readIndex(file);
       if (!index) await setAside(this.#places, file, "it is not a valid pack", this.#log);
       const fresh = [...(index ?? [])].filter(([hash]) => !sizes.has(hash));
       for (const [hash, size] of fresh) {
@@ -128,7 +133,7 @@ export async function listPacked(dir: string): Promise<Map<PayloadHash, number>>
   const sizes = new Map<PayloadHash, number>();
   // A store that only older versions have opened lacks the folder.
   for (const name of (await unlessMissing(readdir(folder))) ?? []) {
-    const index = name.endsWith(extension) ? await readIndex(join(folder, name)) : undefined;
+    const index = name.endsWith(extension) ? readIndex(join(folder, name)) : undefined;
     for (const [hash, size] of index ?? []) sizes.set(hash, size);
   }
   return sizes;
@@ -148,10 +153,19 @@ function headBytes(count: number): number {
   return countBytes + count * entryBytes;
 }
 
-async function readIndex(file: string): Promise<PackIndex | undefined> {
-  await using handle = await open(file);
-  const { buffer, bytesRead } = await handle.read(Buffer.alloc(headBytes(packPayloadsMax)));
-  return indexIn(buffer.subarray(0, bytesRead), (await handle.stat()).size);
+/** Blocks, because a start reads every index, and the thread pool would cost far more than the reads. */
+function readIndex(file: string): PackIndex | undefined {
+  const handle = openSync(file, "r");
+  try {
+    const head = Buffer.alloc(headBytes(packPayloadsMax));
+    return indexIn(head.subarray(0, readSync(handle, head)), fstatSync(handle).size);
+  } catch (error) {
+    // One bad sector, or a stray folder, must not keep the master from starting.
+    if (["EIO", "EISDIR"].includes(systemCode(error))) return undefined;
+    throw error;
+  } finally {
+    closeSync(handle);
+  }
 }
 
 async function readPack(file: string): Promise<PackContent | undefined> {
