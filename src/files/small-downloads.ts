@@ -13,6 +13,10 @@ export function sharedDownloads(
 ): SmallDownloads {
   return new SharedRequests(limits.smallPayloadsMax, async (hashes: readonly string[]) => {
     const found = (await get(hashes))?.payloads.map((text) => Buffer.from(text, "base64"));
-    return found && new Map(found.map((bytes) => [hash("sha256", bytes), bytes]));
+    return found && byHash(found);
   });
+}
+
+function byHash(all: readonly Uint8Array[]): ReadonlyMap<string, Uint8Array> {
+  return new Map(all.map((bytes) => [hash("sha256", bytes), bytes]));
 }
