@@ -222,12 +222,6 @@ describe("a command", () => {
     expect(JSON.parse(readFileSync(join(kept, "input"), "utf8"))).toBe(scripts[4]);
   });
 
-  test("that fails does not pass its directories on to the next", async () => {
-    await using trial = new Trial({ command: shell("stat -c '%i %w' .; exit 1") });
-    const [first, second] = await trial.run(1, 2);
-    expect(first?.value.tail).not.toBe(second?.value.tail);
-  });
-
   test("that replaces its folder with a link loses nothing behind that link", async () => {
     const script = `own=$(dirname "$PWD"); mv "$own" "$1"; ln -s "$1" "$own"`;
     await using trial = new Trial({

@@ -2,6 +2,7 @@
 // None of its processes outlive the attempt.
 
 import { closeSync, openSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { systemClock } from "../../../lib/clock.ts";
 import { isWindows } from "../../../lib/platform.ts";
@@ -25,7 +26,7 @@ import { phase } from "../common/rows.ts";
 import { MaskedOutput, type Print, type SecretMask } from "../common/secret-mask.ts";
 import { errorJson } from "../common/task-errors.ts";
 import type { SlotAbort, SlotCode, SlotJob } from "../common/wire.ts";
-import { CommandFolder, pathIn } from "./command-folder.ts";
+import { createFolder, pathIn, removeFolder } from "./command-folder.ts";
 import { awaitLeftovers, findLeftovers, isOfCommand, type Leftovers } from "./command-leftovers.ts";
 import { findOutputs, handOver, type Outputs } from "./command-outputs.ts";
 import { commandEnvironment, startFailure } from "./command-start.ts";
@@ -33,6 +34,7 @@ import { watchForWrites } from "./discarded-files.ts";
 import type { AttemptMirrors } from "./mirror-input.ts";
 import type { ProcessCensus } from "./process-census.ts";
 import { firstLineOf, isWindowsShebang, windowsLineEndings } from "./shebang.ts";
+import { slotFolder } from "../child/own-folder.ts";
 import { sendProgress } from "../child/slot-context.ts";
 import { endWithText } from "../child/slot-result.ts";
 import type { RunnerAttempt } from "../child/slot-attempt.ts";
@@ -80,14 +82,14 @@ export class CommandPerformer implements AttemptPerformer {
   perform(attempt: RunnerAttempt): void {
     // The command may kill this process, and the oldest attempt without an outcome is blamed for that.
     this.#runner.outbox.flush();
+    const folder = join(slotFolder, `a${attempt.seq}`);
     attempt.trace = traceAttempt(this.#job, attempt);
     const { input } = attempt;
     const mayHaveFiles =
       this.#code.files !== undefined || mayHaveTags(input) || mayHaveLayout(input);
     if (mayHaveFiles) this.#runner.enter(phase.files);
-    let folder: CommandFolder;
     try {
-      folder = new CommandFolder(this.#job.job, attempt.seq);
+      createFolder(folder);
     } catch (error) {
       return this.#cannotWrite(error);
     }
@@ -96,31 +98,26 @@ export class CommandPerformer implements AttemptPerformer {
   }
 
   /** The time that the files take does not count as run time. */
-  async #startWithFiles(attempt: RunnerAttempt, folder: CommandFolder): Promise<void> {
+  async #startWithFiles(attempt: RunnerAttempt, folder: string): Promise<void> {
     const runner = this.#runner;
     const { placeFiles } = await (commandInputs ??= import("./command-inputs.ts"));
     const { files = [], isBuild, cwd } = this.#code;
-    const work = isBuild && cwd ? cwd : pathIn(folder.path, "work");
+    const work = isBuild && cwd ? cwd : pathIn(folder, "work");
     const placed = await placeFiles(runner.files, work, files, attempt.input);
-    if (runner.endsUnstarted(attempt)) return folder.remove();
+    if (runner.endsUnstarted(attempt)) return removeFolder(folder);
     runner.begin(attempt);
     if (placed.kind === "placed") {
       for (const note of placed.notes)
         this.#options.print("stderr", Buffer.from(`skein: ${note}\n`));
       return this.#start(attempt, folder, placed.input, placed.mirrors);
     }
-    void folder.remove();
+    void removeFolder(folder);
     runner.end(attempt, placed.reason.code, errorJson(placed.error));
   }
 
-  #start(
-    attempt: RunnerAttempt,
-    folder: CommandFolder,
-    input: string,
-    mirrors?: AttemptMirrors,
-  ): void {
+  #start(attempt: RunnerAttempt, folder: string, input: string, mirrors?: AttemptMirrors): void {
     try {
-      writeFileSync(pathIn(folder.path, "input.json"), `${input}\n`);
+      writeFileSync(pathIn(folder, "input.json"), `${input}\n`);
     } catch (error) {
       return this.#cannotWrite(error);
     }
@@ -141,7 +138,7 @@ export class CommandPerformer implements AttemptPerformer {
 class CommandRun {
   readonly #runner: Runner;
   readonly #attempt: RunnerAttempt;
-  readonly #folder: CommandFolder;
+  readonly #folder: string;
   readonly #options: CommandRunOptions;
   readonly #mask: SecretMask;
   readonly #tail = new OutputTail(outputTailBytes);
@@ -159,14 +156,12 @@ class CommandRun {
   #wasSignalled = false;
   /** The processes that were killed after it had exited. */
   #left: Leftovers | undefined;
-  /** It has succeeded quickly, and provably left no process. */
-  #isClean = false;
   #ended = false;
 
   constructor(
     runner: Runner,
     attempt: RunnerAttempt,
-    options: CommandRunOptions & { folder: CommandFolder; mask: SecretMask },
+    options: CommandRunOptions & { folder: string; mask: SecretMask },
   ) {
     this.#runner = runner;
     this.#attempt = attempt;
@@ -186,7 +181,7 @@ class CommandRun {
     this.#isBuild = code.isBuild === true;
     this.#hasFiles = code.files !== undefined;
     // Stdin is a file, as with `<` in a shell. It can be reopened as /dev/stdin and needs no writer.
-    const input = code.stdin === "input" ? pathIn(this.#folder.path, "input.json") : undefined;
+    const input = code.stdin === "input" ? pathIn(this.#folder, "input.json") : undefined;
     const file = code.stdinFile ?? input;
     let stdin: number | "ignore" = "ignore";
     let piped: Piped;
@@ -194,17 +189,17 @@ class CommandRun {
       if (file !== undefined) stdin = openSync(file, "r");
       // A build serves many jobs, and has no reservation of its own.
       const cpus = code.isBuild ? undefined : job.cpus;
-      const variables = commandEnvironment(job.job, env, this.#attempt, this.#folder.path, cpus);
+      const variables = commandEnvironment(job.job, env, this.#attempt, this.#folder, cpus);
       if (code.cwd === undefined && !code.isBuild)
-        this.#findWrites = watchForWrites(pathIn(this.#folder.path, "work"), mirrors);
+        this.#findWrites = watchForWrites(pathIn(this.#folder, "work"), mirrors);
       this.#options.census.begin();
-      const place = { cwd: code.cwd ?? pathIn(this.#folder.path, "work"), env: variables };
+      const place = { cwd: code.cwd ?? pathIn(this.#folder, "work"), env: variables };
       const invocation = invocationOf(program, args, place);
       piped = this.#options.pipes.spawn(invocation.file, invocation.args, {
         ...place,
         ...ownGroup,
         windowsVerbatimArguments: invocation.windowsVerbatimArguments,
-        folder: this.#folder.path,
+        folder: this.#folder,
         stdin,
       });
     } catch (error) {
@@ -224,7 +219,7 @@ class CommandRun {
 
   /** A script with `#!/usr/bin/env` does start, and `env` then fails to find the interpreter. */
   #noteLineEndings(program: string): void {
-    const folder = this.#cwd ?? pathIn(this.#folder.path, "work");
+    const folder = this.#cwd ?? pathIn(this.#folder, "work");
     const line = firstLineOf(program, folder, this.#path ?? process.env["PATH"] ?? "");
     if (isWindowsShebang(line ?? ""))
       this.#options.print("stderr", Buffer.from(`[skein] ${program}: ${windowsLineEndings}.\n`));
@@ -268,13 +263,9 @@ class CommandRun {
   #endRest(pid: number, exitCode: number | null, done: () => void): void {
     const { census } = this.#options;
     const isOver = () => this.#attempt.abort !== undefined;
-    if (census.rulesOutLeftovers(pid, (other) => isOfCommand(other, pid)) && !isOver()) {
-      // A command that has failed may have been the client of something that still runs, such as a container.
-      this.#isClean = exitCode === 0;
-      return done();
-    }
     const find = () => {
-      const left = findLeftovers(pid, census.before, this.#folder.path);
+      if (census.rulesOutLeftovers(pid, (other) => isOfCommand(other, pid))) return undefined;
+      const left = findLeftovers(pid, census.before, this.#folder);
       // A failure has no outputs, so it waits only briefly, for the last lines of its log.
       return exitCode === 0 ? left : left && { ...left, writers: [] };
     };
@@ -356,7 +347,7 @@ class CommandRun {
     if (job.isCached && !this.#stdout.isWhole) this.#runner.outbox.uncacheable(seq, "stdout");
     let left: Outputs;
     try {
-      left = findOutputs(pathIn(this.#folder.path, "out"));
+      left = findOutputs(pathIn(this.#folder, "out"));
     } catch (error) {
       return this.fail(endReasons.badResult, (error as Error).message);
     }
@@ -378,7 +369,7 @@ class CommandRun {
     const runner = this.#runner;
     const attempt = this.#attempt;
     const micros = (performance.now() - attempt.startedAt) * 1_000;
-    const outputs = { stdout, micros, folder: this.#folder.path, ...left };
+    const outputs = { stdout, micros, folder: this.#folder, ...left };
     // The command is gone, and its pid may be reused.
     attempt.onAbort = undefined;
     runner.outbox.flush();
@@ -408,7 +399,7 @@ class CommandRun {
       this.#ended = true;
       return this.#options.onBroken(`the machine cannot start more processes: ${error.message}`);
     }
-    const work = this.#hasFiles ? pathIn(this.#folder.path, "work") : undefined;
+    const work = this.#hasFiles ? pathIn(this.#folder, "work") : undefined;
     const { message, exitCode } = startFailure(program, error, this.#cwd ?? work, this.#path);
     this.fail(endReasons.load, message, { exitCode });
   }
@@ -423,7 +414,7 @@ class CommandRun {
 
   #cleanUp(): Promise<void> {
     this.#mirrors?.keep();
-    return this.#isClean ? this.#folder.passOn() : this.#folder.remove();
+    return removeFolder(this.#folder);
   }
 }
 
