@@ -125,6 +125,6 @@ function whyMissing(program: string, folder: string | undefined, path: string): 
   if (folder !== undefined) return `there is no such file in ${folder} on this worker`;
   return (
     "it runs in its own empty directory on a worker. " +
-    "Send the file (--in) or its directory (--dir), or use a shared disk (--here or --cwd)"
+    "Send the file (--in, or --send if it is an input) or its directory (--dir), or use a shared disk (--here or --cwd)"
   );
 }
