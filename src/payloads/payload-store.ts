@@ -20,6 +20,7 @@ import { silentLog, type Log } from "../lib/log.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { packBytesMax, packPayloadsMax, Packs } from "./packs.ts";
+import { PayloadDraft } from "./payload-draft.ts";
 import { checkPayloadSpace, diskError, makePlaces, payloadFile } from "./payload-files.ts";
 import { scanPlaces, setAside, type Places } from "./payload-files.ts";
 
@@ -98,7 +99,6 @@ export async function openPayloadStore(options: PayloadStoreOptions): Promise<Pa
 }
 
 const sliceBytes = 256 * 1024;
-const chunksMax = 256;
 /** Stands for the hash in messages about an upload that has none yet. */
 const unnamed = "data";
 
@@ -260,10 +260,10 @@ class DiskStore implements PayloadStore {
     return size;
   }
 
-  async #openDraft(hash: PayloadHash): Promise<Draft> {
+  async #openDraft(hash: PayloadHash): Promise<PayloadDraft> {
     const path = join(this.#places.incoming, `${hash}.${++this.#drafts}`);
     try {
-      return new Draft(path, await open(path, "wx"));
+      return new PayloadDraft(path, await open(path, "wx"));
     } catch (cause) {
       throw diskError(cause, `Payload ${hash} cannot be stored`);
     }
@@ -444,66 +444,6 @@ class DiskStore implements PayloadStore {
     } finally {
       if (this.#settling.get(hash) === running) this.#settling.delete(hash);
     }
-  }
-}
-
-/** A file in `incoming` and the hash of what was written to it. */
-class Draft {
-  readonly path: string;
-  readonly #handle: FileHandle;
-  readonly #hasher = createHash("sha256");
-  readonly #chunks: Uint8Array[] = [];
-  #chunkBytes = 0;
-  #writing: Promise<void> | undefined;
-  #closed = false;
-
-  constructor(path: string, handle: FileHandle) {
-    this.path = path;
-    this.#handle = handle;
-  }
-
-  async write(chunk: Uint8Array): Promise<void> {
-    this.#hasher.update(chunk);
-    this.#chunks.push(chunk);
-    this.#chunkBytes += chunk.length;
-    // TLS delivers 16 KiB at a time. A write for each would spend most of its time waking threads.
-    if (this.#chunkBytes >= sliceBytes || this.#chunks.length >= chunksMax) await this.#flush();
-  }
-
-  /** Waits for the previous write and starts the next, so that receiving and writing overlap. */
-  async #flush(): Promise<void> {
-    const bytes = Buffer.concat(this.#chunks.splice(0));
-    this.#chunkBytes = 0;
-    await this.#writing;
-    this.#writing = this.#handle.appendFile(bytes).catch((cause: unknown) => {
-      throw diskError(cause, "Failed to store a payload");
-    });
-    // The next flush or `finish` throws the error.
-    this.#writing.catch(() => {});
-  }
-
-  digest(): string {
-    return this.#hasher.digest("hex");
-  }
-
-  async finish(): Promise<void> {
-    try {
-      await this.#flush();
-      await this.#writing;
-      await this.#handle.sync();
-      this.#closed = true;
-      await this.#handle.close();
-    } catch (cause) {
-      throw diskError(cause, "Failed to store a payload");
-    }
-  }
-
-  /** Removes the draft unless it was renamed. Never throws, so that it cannot mask another error. */
-  async discard(): Promise<undefined> {
-    if (!this.#closed) await this.#handle.close().catch(() => {});
-    this.#closed = true;
-    await rm(this.path, { force: true }).catch(() => {});
-    return undefined;
   }
 }
 
