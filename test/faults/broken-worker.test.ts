@@ -5,6 +5,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { startTestCluster, type TestCluster } from "skein/testing";
+import { protocolVersion } from "../../src/protocol/messages.ts";
 import { square } from "./fault-tasks.ts";
 
 let cluster: TestCluster;
@@ -83,9 +84,16 @@ async function worksOn(): Promise<void> {
   expect(await job.results()).toEqual([4, 9]);
 }
 
+const newer = [protocolVersion + 1, protocolVersion + 3];
+
 test.each([
   ["an older protocol", { protocol: [0, 0], version: "0.0.1" }, "protocol_version", "0 to 0"],
-  ["a newer protocol", { protocol: [7, 9], version: "9.0.0" }, "protocol_version", "7 to 9"],
+  [
+    "a newer protocol",
+    { protocol: newer, version: "9.0.0" },
+    "protocol_version",
+    newer.join(" to "),
+  ],
   ["another journal", { journalId: "z".repeat(20) }, "foreign_journal", "its own data directory"],
 ])("a worker of %s is refused, with the reason", async (_, hello, code, words) => {
   const { messages } = await worker({ hello });
