@@ -1,4 +1,4 @@
-import { afterEach, expect, it } from "vitest";
+import { afterEach, expect, it, onTestFinished } from "vitest";
 import { createClient } from "../../client/index.ts";
 import { FakeMaster } from "../../client/fake-master.fixture.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
@@ -17,7 +17,10 @@ afterEach(async () => {
 async function idle() {
   const master = await new FakeMaster().start();
   open.push(master);
-  const client = createClient({ masters: [master.url], token: "secret" });
+  // A poll that is in flight at the end would otherwise be retried during the tests of other files.
+  const over = new AbortController();
+  onTestFinished(() => over.abort());
+  const client = createClient({ masters: [master.url], token: "secret", lifetime: over.signal });
   const clock = new HandClock();
   const code = { kind: "command" as const, argv: ["cat"] };
   const writer = new JobWriter(client, new Uploads(client), {
