@@ -120,7 +120,8 @@ describe("a process that an earlier worker wrote down", () => {
 });
 
 describe("files that cannot be removed", () => {
-  const entry = { given: { task: 5, attempt: 1 }, logBytes: 0 } as SentAttempt;
+  const job = { code: { kind: "function" } };
+  const entry = { job, given: { task: 5, attempt: 1 }, logBytes: 0 } as SentAttempt;
   const context: StoreContext = {
     get folder() {
       return slot;
