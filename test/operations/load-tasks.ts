@@ -1,5 +1,5 @@
 // Tasks that put a cluster under load in the operations tests.
-import { existsSync } from "node:fs";
+import { constants, existsSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask } from "skein";
@@ -9,8 +9,9 @@ export const gatedSquare = defineTask({
   name: "gated-square",
   run: async ({ n, gate }: { n: number; gate: string | null }) => {
     if (gate === null) return n * n;
-    // The write fails once the gate's folder is gone.
-    await appendFile(gate, `${process.pid}\n`).catch(() => {});
+    // The write must fail once the gate is gone, instead of creating it again.
+    const flag = constants.O_WRONLY | constants.O_APPEND;
+    await appendFile(gate, `${process.pid}\n`, { flag }).catch(() => {});
     while (existsSync(gate)) await sleep(20);
     return n * n;
   },
