@@ -193,6 +193,13 @@ test("the items of a list whose order varies keep their own instances", async ()
   expect(warnings).toEqual([expect.stringContaining("parsed input differently")]);
 });
 
+test("a replay gets the Map that a schema has made of a list of texts", async () => {
+  const list = z.array(z.string());
+  const schema = list.transform((all) => new Map(all.map((sku, i) => [`line ${i}`, `${sku}!`])));
+  const { inputs, warnings } = await seenBy(schema, ["pear", "plum"]);
+  expect([new Set(inputs).size, warnings]).toEqual([1, []]);
+});
+
 test("a replay does not write into an object that a transform shares with other jobs", async () => {
   const schema = made(() => Object.assign(plans.gold, { cents: next() }));
   const { inputs } = await seenBy(schema, { v: "gold" });

@@ -87,9 +87,16 @@ class ChangeSearch {
 
   #compareItems(before: unknown, list: unknown, kind: ListKind): void {
     const [old, items] = [itemsOf(before), itemsOf(list)];
+    const start = this.found.length;
     if (kind !== kindOf(before) || items.length !== old.length)
       this.#add([this.#here(), null, kind, items.length]);
     for (let i = 0; i < items.length; i++) this.#compareAt(i, old[i], items[i]);
+    // A rebuilt Map cannot hold a placeholder in place of a pair.
+    const isHashedItem = ({ change: [path, , how] }: FoundChange) =>
+      how === "hash" && path.length === this.#path.length + 1;
+    if (kind !== "map" || !this.found.slice(start).some(isHashedItem)) return;
+    this.found.length = start;
+    this.#addHash(list);
   }
 
   #compareFields(before: unknown, owner: object, isEntity: boolean): void {
