@@ -5,6 +5,7 @@ import { isFileName } from "./data/values.ts";
 import { concurrencyKey, hash, jobRef, labels, milliseconds, name } from "./fields.ts";
 import { limits } from "./limits.ts";
 import { backoffMaxDefaultMs, failureModes, overlaps, uniqueScopes } from "./model.ts";
+import { backoffWith, defaultBackoff } from "./model/backoff.ts";
 import { plainNames, type FieldName } from "./model/job-fields.ts";
 import { unlimitedAttempts } from "./model/unlimited-attempts.ts";
 
@@ -86,6 +87,7 @@ export const retryFields = {
   attempts: z.int().min(1).max(attemptsMax),
   backoffMs: milliseconds,
   backoffMaxMs: milliseconds,
+  backoffListMs: z.array(milliseconds).min(1).max(limits.backoffListMax).readonly().optional(),
   finalErrors: z.array(z.string().max(128)).max(64),
   memoryMax: z
     .int()
@@ -100,6 +102,9 @@ const retryShape = {
   backoffMaxMs: milliseconds.optional().meta({
     default: backoffMaxDefaultMs,
     description: "The maximum backoff. If omitted, it is at least backoffMs.",
+  }),
+  backoffListMs: retryFields.backoffListMs.meta({
+    description: "The delay after each failure; the last one repeats. It overrides backoffMs.",
   }),
   finalErrors: retryFields.finalErrors.default([]),
 };
@@ -122,17 +127,17 @@ const undoRetrySchema = z
       .meta({ description: `At most ${attemptsMax}, or ${unlimitedAttempts} for no limit.` }),
   })
   .refine(
-    ({ attempts, backoffMs, backoffMaxMs }) =>
-      attempts !== unlimitedAttempts || (backoffMs > 0 && backoffMaxMs !== 0),
+    ({ attempts, backoffMs, backoffMaxMs, backoffListMs }) =>
+      attempts !== unlimitedAttempts ||
+      ((backoffListMs?.at(-1) ?? backoffMs) > 0 && backoffMaxMs !== 0),
     "a policy with a backoff above 0, because its attempts are unlimited",
   )
   .transform(withBackoffMax);
 
-/** In its result, `backoffMs` is never above `backoffMaxMs`. */
 function withBackoffMax<Given extends z.output<z.ZodObject<typeof retryShape>>>(given: Given) {
-  const { attempts, backoffMs, backoffMaxMs: stated, ...rest } = given;
-  const backoffMaxMs = stated ?? Math.max(backoffMs, backoffMaxDefaultMs);
-  return { attempts, backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs, ...rest };
+  const { attempts, backoffMs, backoffMaxMs, backoffListMs, ...rest } = given;
+  const backoff = backoffWith(defaultBackoff, { backoffMs, backoffMaxMs, backoffListMs });
+  return { attempts, ...backoff, ...rest };
 }
 
 /** The compiler requires exactly the fields of `jobFields` that a client can set. */

@@ -25,11 +25,17 @@ export interface Timeouts {
   readonly silenceMs: number;
 }
 
-export interface Retry {
-  /** The total number of attempts; 1 means no retry. Only the task's own failures count. */
-  readonly attempts: number;
+/** The delays between attempts. Without a list, they double from `backoffMs` up to `backoffMaxMs`. */
+export interface Backoff {
   readonly backoffMs: number;
   readonly backoffMaxMs: number;
+  /** The delay after each failure; the last one repeats. The other two fields are then its first and longest delay. */
+  readonly backoffListMs?: readonly number[] | undefined;
+}
+
+export interface Retry extends Backoff {
+  /** The total number of attempts; 1 means no retry. Only the task's own failures count. */
+  readonly attempts: number;
   /** Names of errors that are never retried. */
   readonly finalErrors: readonly string[];
   /** After an `out_of_memory`, the job's memory doubles up to this amount. */

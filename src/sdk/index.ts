@@ -27,6 +27,7 @@ export type {
   TaskConcurrency,
   TaskNeeds,
   TaskPolicy,
+  RetryPolicy,
   TaskRetry,
   UndoRetry,
   TaskTimeouts,

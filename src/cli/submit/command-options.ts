@@ -114,6 +114,7 @@ const flagsOfFields: Readonly<Record<string, string>> = {
   overlap: "--unique",
   on: "--after-end",
   undoRetry: "undoRetry",
+  backoffListMs: "backoff lists",
 };
 
 /** This command sends only valid fields, so a master that lacks one is older. Rethrows other errors. */

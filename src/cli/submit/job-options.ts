@@ -1,6 +1,7 @@
 // The scheduling, retry and timeout options that `run` and `map` share.
 
 import { InvalidArgumentError, Option, type Command } from "commander";
+import { msOfWords } from "../../protocol/data/duration.ts";
 import { parseRate } from "../../protocol/data/rate.ts";
 import { limits } from "../../protocol/limits.ts";
 import { overlaps, uniqueScopes } from "../../protocol/model.ts";
@@ -85,7 +86,7 @@ export function jobOptions(command: Command, { manyTasks = false } = {}): Comman
         wholeNumber(1, 1_000),
       ),
     )
-    .addOption(option("--backoff <time>", "first retry delay, which then doubles (default: 1s)"))
+    .addOption(option("--backoff <time>", "first retry delay, which then doubles (default: 1s), or a list: 10s,1m,1h"))
     .addOption(option("--backoff-max <time>", "maximum retry delay (default: 1m, or --backoff)"))
     .addOption(option("--memory-max <size>", "on out-of-memory, double the memory up to this size"))
     .addOption(option("--timeout <time>", "time limit for one attempt: 90s, 10m"))
@@ -177,11 +178,20 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
     }),
     retry: set({
       attempts: options.attempts,
-      backoff: options.backoff,
+      backoff: backoffOf(options.backoff),
       backoffMax: options.backoffMax,
       memoryMax: memoryOf(options.memoryMax),
     }),
   };
+}
+
+/** Commas separate the delays of a list. But "1 hour, 30 minutes", whose units shrink, is one duration. */
+function backoffOf(text: string | undefined): string | string[] | undefined {
+  if (!text?.includes(",")) return text;
+  const parts = text.split(",").map((part) => part.trim());
+  const units = parts.map((part) => msOfWords(part.replace(/^(?:and +)?[\d.]+/, "1")) ?? 0);
+  const doUnitsShrink = units.every((unit, at) => unit < (units[at - 1] ?? Infinity));
+  return doUnitsShrink && msOfWords(text.trim()) !== undefined ? text : parts;
 }
 
 function idleMs({ idleTimeout, silence }: JobOptions): number | undefined {

@@ -1,5 +1,6 @@
 // The part of a job's policy that is read for each attempt. For a named job it follows the deploys of its app (U3).
 
+import { backoffWith } from "../../protocol/model/backoff.ts";
 import { unlimitedAttempts } from "../../protocol/model/unlimited-attempts.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, type JobSpec, type Retry, type Some } from "../../protocol/model.ts";
@@ -39,14 +40,10 @@ export function hasUnlimitedAttempts(state: State, { spec }: Job): boolean {
   return spec.undoOf !== undefined && policyOf(state, spec).retry.attempts === unlimitedAttempts;
 }
 
-/** A first backoff that the enqueue gave is not cut to the definition's longest. */
 function retryWith(defined: Retry, given: Some<Retry>): Retry {
   const { attempts = defined.attempts, finalErrors = defined.finalErrors } = given;
-  const { backoffMs = defined.backoffMs } = given;
-  const { backoffMaxMs = Math.max(backoffMs, defined.backoffMaxMs) } = given;
   const { memoryMax = defined.memoryMax } = given;
-  const first = Math.min(backoffMs, backoffMaxMs);
-  return { attempts, backoffMs: first, backoffMaxMs, finalErrors, memoryMax };
+  return { attempts, ...backoffWith(defined, given), finalErrors, memoryMax };
 }
 
 /**

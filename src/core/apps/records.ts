@@ -148,6 +148,8 @@ export function levelOfApp(app: App): number {
   const versions = [...app.versions.values()];
   if (versions.some(({ byName }) => [...byName.values()].some((task) => task.undoRetry)))
     return tenthLevel;
+  if (versions.some(({ byName }) => [...byName.values()].some(({ retry }) => retry.backoffListMs)))
+    return tenthLevel;
   if (versions.some(isRanked)) return ninthLevel;
   return hasHosted(app) ? levelOf("workerRegistered", 2) : levelOf("appSet");
 }

@@ -53,6 +53,8 @@ export function checkManifest(state: State, id: string, manifest: Manifest): Ref
 function checkManifestLevel(state: State, { tasks }: Manifest): Refusal | undefined {
   if (tasks.some(({ undoRetry }) => undoRetry))
     return checkLevel(state, tenthLevel, "tasks with undoRetry");
+  if (tasks.some(({ retry }) => retry.backoffListMs))
+    return checkLevel(state, tenthLevel, "backoff lists");
   if (tasks.some(({ concurrency }) => concurrency?.hold))
     return checkLevel(state, ninthLevel, "held concurrency keys");
   for (const { concurrency } of tasks) {

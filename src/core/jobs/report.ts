@@ -61,7 +61,7 @@ import { wakePaired, wakePairedLater, stopJob, sweep } from "./stop.ts";
 import { noteSlotDeath } from "./suspects.ts";
 import { heedRetryAfter, noteRetryLater } from "../rates/retry-later.ts";
 import { mayFitOtherVersion, policyOf } from "../apps/policy.ts";
-import type { Retry } from "../../protocol/model.ts";
+import type { Backoff } from "../../protocol/model.ts";
 import type { FollowUp } from "../../protocol/model/steps.ts";
 import { limits } from "../../protocol/limits.ts";
 import { awaitConfirmation, heedFollowUps, suspensionMs } from "../steps/suspensions.ts";
@@ -366,16 +366,17 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem, isFre
 }
 
 /**
- * Exponential backoff, between 50% and 100% of its ceiling, but never less than the job asked for. The jitter
- * is a hash of job, task, and attempt.
+ * The delay after this many failures. A list gives it exactly. An exponential backoff is between 50% and 100% of its
+ * ceiling, but never less than the job asked for. The jitter is a hash of job, task, and attempt.
  */
 export function backoff(
   job: Job,
   task: number,
   attempt: number,
   failures: number,
-  { backoffMs, backoffMaxMs }: Retry,
+  { backoffMs, backoffMaxMs, backoffListMs: list }: Backoff,
 ): number {
+  if (list) return list[Math.min(failures, list.length) - 1] ?? backoffMs;
   // Up to 0.6.0, jobs and schedules with a longer backoff were stored with the default maximum.
   if (backoffMaxMs === backoffMaxDefaultMs && backoffMs > backoffMaxMs) return backoffMs;
   const least = Math.min(backoffMs, backoffMaxMs);

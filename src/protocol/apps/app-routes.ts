@@ -26,6 +26,8 @@ const retrySchema = z.object({
   attempts: z.int(),
   backoffMs: z.int(),
   backoffMaxMs: z.int(),
+  /** The delay after each failure, if the backoff is a list. The two fields above are then its first and longest delay. */
+  backoffListMs: z.array(z.int()).readonly().optional(),
   finalErrors: z.array(z.string()),
 });
 

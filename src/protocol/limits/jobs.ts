@@ -57,6 +57,12 @@ export const jobLimits = {
    */
   nestingMax: 256,
   /**
+   * Maximum number of delays in a `backoff` list. The last delay repeats, so a list can be shorter than `attempts`.
+   * @reached `invalid`.
+   * @user
+   */
+  backoffListMax: 100,
+  /**
    * Size of the pieces in which a command's stdin is stored, so that no process holds all of it in memory. At most
    * one piece is written back to a pipe for its next reader.
    * @reached A new piece is started, and nothing is written back to the pipe.

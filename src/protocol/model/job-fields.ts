@@ -41,7 +41,11 @@ type Source =
 
 export const jobFields = {
   task: { scope: "kind", source: "body", level: 1 },
-  code: { scope: "kind", source: "body", level: ({ code }) => (code.kind === "app" ? 7 : 1) },
+  code: { scope: "kind", source: "body", level: ({ code }) => {
+      if (code.kind !== "app") return 1;
+      return code.retry?.backoffListMs ? 10 : 7;
+    },
+  },
   encoding: { scope: "kind", source: "body", level: 1 },
   ifClientGone: { scope: "kind", source: "body", level: 1 },
   namespace: { scope: "kind", source: "body", level: 1 },
@@ -61,7 +65,7 @@ export const jobFields = {
     scope: "kind",
     source: "policy",
     level: ({ retry }) => {
-      if (retry.attempts === unlimitedAttempts) return 10;
+      if (retry.attempts === unlimitedAttempts || retry.backoffListMs) return 10;
       return retry.memoryMax === undefined ? 1 : 7;
     },
   },

@@ -8,6 +8,7 @@ import { limits } from "../limits.ts";
 import type { Concurrency, JobSpec, Labels } from "../model.ts";
 import { anyNumber, overrideConcurrency } from "../model/concurrency.ts";
 import { plainNames, type FieldName } from "../model/job-fields.ts";
+import { parseBackoff } from "./backoff.ts";
 import type { TaskConcurrency, TaskNeeds, TaskPolicy, UndoRetry } from "./policy.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 import { memoryMaxFault } from "../compute/memory-max.ts";
@@ -41,6 +42,8 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   }
   const timeouts = merged(policy.timeouts, options.timeouts);
   const retry = merged(policy.retry, options.retry);
+  // The definition's maximum was chosen for its own backoff, and would cut the list unnoticed.
+  const backoffMax = (Array.isArray(options.retry?.backoff) ? options.retry : retry).backoffMax;
   const needs = merged(policy.needs, options.needs);
   checkNames("timeouts.", timeouts, ["queued", "run", "idle"], ["silence"]);
   checkNames("retry.", retry, [...retryNames, "memoryMax"]);
@@ -63,7 +66,7 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   }
   if (isSet(retry)) {
     spec.retry = defined({
-      ...retrySpec(retry, "retry"),
+      ...retrySpec({ ...retry, backoffMax }, "retry"),
       memoryMax:
         retry.memoryMax === undefined ? undefined : memory(retry.memoryMax, "retry.memoryMax"),
     });
@@ -88,13 +91,9 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
 
 const retryNames = ["attempts", "backoff", "backoffMax", "finalErrors"];
 
-function retrySpec({ attempts, backoff, backoffMax, finalErrors }: UndoRetry, name: string) {
-  return {
-    attempts,
-    backoffMs: ms(backoff, `${name}.backoff`),
-    backoffMaxMs: ms(backoffMax, `${name}.backoffMax`),
-    finalErrors: finalErrors && [...finalErrors],
-  };
+function retrySpec(retry: UndoRetry, name: string) {
+  const { attempts, finalErrors } = retry;
+  return { attempts, ...parseBackoff(retry, name), finalErrors: finalErrors && [...finalErrors] };
 }
 
 /** The members that `defineTask` adds to the policy of a task with an undo. No submit can set them. */

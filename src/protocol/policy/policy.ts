@@ -35,13 +35,16 @@ export interface TaskTimeouts {
   readonly silence?: Duration | undefined;
 }
 
-/** The retry policy for a failed task. */
-export interface TaskRetry {
+/** The fields of a retry policy. */
+export interface RetryPolicy {
   /** The total number of attempts. Defaults to 1, which means no retry. Losing a worker never counts. */
   readonly attempts?: number | undefined;
-  /** The delay before the second attempt, which doubles with each failure up to `backoffMax`. Defaults to "1s". */
-  readonly backoff?: Duration | undefined;
-  /** The maximum delay. Defaults to "1m", or to `backoff` if that is longer. */
+  /**
+   * The delay before the second attempt, which doubles with each failure up to `backoffMax`. Defaults to "1s". A list
+   * such as ["10s", "1m", "1h"] gives the exact delay after each failure, and its last delay repeats.
+   */
+  readonly backoff?: Duration | readonly Duration[] | undefined;
+  /** The maximum delay. Defaults to "1m", or to the longest delay in `backoff` if that is longer. */
   readonly backoffMax?: Duration | undefined;
   /** Errors that are never retried, by their `name` or the name of their own class. */
   readonly finalErrors?: readonly string[] | undefined;
@@ -49,8 +52,17 @@ export interface TaskRetry {
   readonly memoryMax?: Size | number | undefined;
 }
 
+/** Programs from before lists of delays read the backoff as one duration. `RetryPolicy` still checks what is written. */
+interface BackoffAsDuration {
+  // oxlint-disable-next-line typescript/no-explicit-any -- No other type takes a list and reads as a duration.
+  readonly backoff?: any;
+}
+
+/** The retry policy for a failed task. Its fields are those of `RetryPolicy`. */
+export type TaskRetry = RetryPolicy & BackoffAsDuration;
+
 /** The retry policy of a task's undo. A field that is omitted has its default, not the value in the task's `retry`. */
-export interface UndoRetry extends Omit<TaskRetry, "attempts" | "memoryMax"> {
+export interface UndoRetry extends Omit<RetryPolicy, "attempts" | "memoryMax"> {
   /** The total number of attempts: at most 1000, or `Infinity` to retry until the undo succeeds. Defaults to 1. */
   readonly attempts?: number | undefined;
 }

@@ -101,6 +101,8 @@ function settingsOf(task: Task, { current }: AppView): string[] {
   ].flat();
 }
 
-function attemptsText({ attempts }: Pick<Task["retry"], "attempts">): string {
-  return attempts === unlimitedAttempts ? "unlimited attempts" : plural(attempts, "attempt");
+function attemptsText({ attempts, backoffListMs }: NonNullable<Task["undoRetry"]>): string {
+  const text = attempts === unlimitedAttempts ? "unlimited attempts" : plural(attempts, "attempt");
+  if (!backoffListMs) return text;
+  return `${text} (backoff ${backoffListMs.map((ms) => duration(ms)).join(", ")})`;
 }

@@ -1,0 +1,24 @@
+// How the backoff that a user gave is combined with a default or with a task's definition.
+
+import { backoffMaxDefaultMs, type Backoff, type Some } from "../model.ts";
+
+export const defaultBackoff: Backoff = { backoffMs: 1_000, backoffMaxMs: backoffMaxDefaultMs };
+
+/**
+ * Fills in what `given` omits. A given maximum limits every delay, but a given delay or list is never cut to the
+ * maximum of `defined`. In the result, no delay is above `backoffMaxMs`.
+ */
+export function backoffWith(defined: Backoff, given: Some<Backoff>): Backoff {
+  const inherited = given.backoffMs === undefined ? defined.backoffListMs : undefined;
+  const list = (given.backoffListMs ?? inherited)?.map((ms) =>
+    Math.min(ms, given.backoffMaxMs ?? ms),
+  );
+  if (list) {
+    return { backoffMs: list[0] ?? 0, backoffMaxMs: Math.max(...list), backoffListMs: list };
+  }
+  const { backoffMs = defined.backoffMs } = given;
+  // The longest delay of a list is not a maximum that anybody has chosen.
+  const usual = defined.backoffListMs ? defaultBackoff : defined;
+  const { backoffMaxMs = Math.max(backoffMs, usual.backoffMaxMs) } = given;
+  return { backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs };
+}
