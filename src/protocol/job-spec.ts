@@ -220,6 +220,8 @@ export const jobSpecSchema = z.strictObject({
   uniqueScope: z.enum(uniqueScopes).optional(),
   /** What happens while an earlier job with the same `unique` name has not ended. */
   overlap: z.enum(overlaps).optional(),
+  /** With `unique`: the longest that new jobs can postpone a run, counted from the first of them. */
+  delayMaxMs: milliseconds.optional(),
   /** All tasks start together and restart together. */
   gang: z.boolean().optional(),
   /** Up to this many attempts of a function run concurrently in one process, which `needs` then describes. */

@@ -252,6 +252,10 @@ export interface JobSpec {
   readonly unique?: string | undefined;
   readonly uniqueScope?: UniqueScope | undefined;
   readonly overlap?: Overlap | undefined;
+  /** The longest wait of a debounce, counted from the first of the jobs that have replaced each other. */
+  readonly delayMaxMs?: number | undefined;
+  /** How much of that wait had passed when this job was created. Only the core sets this. */
+  readonly debouncedMs?: number | undefined;
   /** If true, all tasks start together and restart together. A task's number is its rank. */
   readonly gang?: boolean | undefined;
   /** Set if a schedule made the job. `wall` is the time that was meant. */

@@ -117,6 +117,8 @@ export const jobSchema = z.object({
   delayMs: z.int().optional(),
   due: z.string().optional(),
   unique: z.string().optional(),
+  /** The longest wait of its debounce. `delayMs` is at most what was left of it. */
+  delayMaxMs: z.int().optional(),
   tenant: z.string().optional(),
   concurrencyKey: z.string().optional(),
   /** The latest progress of a running single-task job. Lists include it only with `values`. */

@@ -33,6 +33,11 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
   /** The tasks wait at least this long. */
   readonly delay?: Duration | undefined;
   /**
+   * With `unique`: the longest that new jobs can postpone a run by replacing each other, counted from the first of
+   * them. It overrides a longer `delay`.
+   */
+  readonly delayMax?: Duration | undefined;
+  /**
    * Jobs that must succeed first. With `on: "ended"`, that job only has to finish, in any state. Jobs whose outputs appear
    * in the inputs are added automatically.
    */
@@ -128,6 +133,7 @@ const submitNames = [
   "key",
   "labels",
   "delay",
+  "delayMax",
   "after",
   "signal",
   // An enqueue must offer these options too.

@@ -10,7 +10,7 @@ import type { EventName } from "../protocol/apps/event-name.ts";
 /** The options of a child that `ctx.invoke` or `ctx.invokeAll` creates. */
 export type InvokeOptions = Omit<
   SubmitOptions<Cores>,
-  "key" | "unique" | "uniqueScope" | "overlap" | "detached" | "outlive" | "signal"
+  "key" | "unique" | "uniqueScope" | "overlap" | "delayMax" | "detached" | "outlive" | "signal"
 >;
 
 /** How one task of `ctx.invokeAllSettled` ended. `skein why` shows an error's stack. */

@@ -153,6 +153,7 @@ function jobPage(
       ...use,
       ["created", `${job.created} (${ago(job.created, now)})`],
       ["delay", job.delayMs === undefined ? undefined : duration(job.delayMs)],
+      ["delay max", job.delayMaxMs === undefined ? undefined : duration(job.delayMaxMs)],
       ["due", job.due && `${job.due} (${fromNow(job.due, now)})`],
       ["started", job.started === null ? undefined : `${job.started} (${ago(job.started, now)})`],
       ["ended", job.ended === null ? undefined : `${job.ended} (${ago(job.ended, now)})`],

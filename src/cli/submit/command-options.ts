@@ -114,6 +114,7 @@ const flagsOfFields: Readonly<Record<string, string>> = {
   overlap: "--unique",
   on: "--after-end",
   undoRetry: "undoRetry",
+  delayMaxMs: "--delay-max",
   backoffListMs: "backoff lists",
 };
 

@@ -37,6 +37,7 @@ export interface JobOptions extends PlainOptions, EnvironmentFlags {
   readonly silence?: string;
   readonly queuedTimeout?: string;
   readonly delay?: string;
+  readonly delayMax?: string;
   readonly scratch?: boolean;
   readonly cache?: boolean;
   readonly cacheAge?: string;
@@ -94,6 +95,7 @@ export function jobOptions(command: Command, { manyTasks = false } = {}): Comman
     .addOption(option("--silence <time>", "former name of --idle-timeout").hideHelp())
     .addOption(option("--queued-timeout <time>", "time limit for waiting in the queue"))
     .addOption(option("--delay <time>", "delay before the job can start"))
+    .addOption(option("--delay-max <time>", "with --unique: the longest wait of a debounce"))
     .addOption(option("--after <job>", "start only after that job succeeds").argParser(collected))
     .addOption(
       option("--after-end <job>", "start after that job finishes, on any outcome").argParser(
@@ -163,6 +165,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
     priority,
     key,
     delay,
+    delayMax: options.delayMax,
     concurrency: concurrencyOf(options),
     scratch: options.scratch,
     perSlot: options.perSlot,

@@ -34,6 +34,11 @@ export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang" | "envir
   readonly at?: Date | string | undefined;
   /** The job waits at least this long. */
   readonly delay?: Duration | undefined;
+  /**
+   * With `unique`: the longest that new jobs can postpone a run by replacing each other, counted from the first of
+   * them. It overrides a longer `delay`.
+   */
+  readonly delayMax?: Duration | undefined;
   /** The W3C trace context that the job's spans continue. Defaults to that of the active span. */
   readonly traceparent?: string | undefined;
   /** A queue serves its tenants round-robin. */

@@ -13,6 +13,7 @@ import { countInputs, growthBy, type Growth } from "../footprint.ts";
 import { checkJobFits, checkMemory, checkMemoryOfTask } from "../memory-limits.ts";
 import { jobNumbered } from "../invariants.ts";
 import { keepLines } from "../parts.ts";
+import { checkDelayMax } from "../flows/debounce.ts";
 import { checkKeyRate } from "../rates/rates.ts";
 import { asGang, checkGangSize } from "../gangs/size.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
@@ -181,7 +182,7 @@ function checkUnique(spec: JobSpec): Refusal | undefined {
     const hint = "Give the job a unique name.";
     return refuse("invalid", `\`${option}\` requires \`unique\`.`, { hint });
   }
-  return undefined;
+  return checkDelayMax(spec);
 }
 
 function checkRoom(turn: Turn, request: SubmitRequest): Refusal | undefined {

@@ -8,6 +8,7 @@ import { findKey } from "./keys.ts";
 import { stopJob } from "./stop.ts";
 import { checkJob, createJob, type EarlierRuns, type SubmitRequest } from "./create.ts";
 import { present } from "../invariants.ts";
+import { debounced, isOverdue } from "../flows/debounce.ts";
 import { namesakesOf } from "../flows/unique.ts";
 import type { Actor } from "../audit.ts";
 import { isOfApp } from "../flows/families.ts";
@@ -208,17 +209,25 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   }
   const refusal = checkJob(turn, request);
   if (refusal) return refusal;
-  const follows = spec.overlap === "replace" ? undefined : earlier.find(hasBegun);
+  const follows = spec.overlap === "replace" ? undefined : toFollow(turn, earlier);
   for (const other of earlier) {
     if (other === follows || !needsSuccessOf(spec, other)) continue;
     const message = `This job would replace job ${other.id}, which it depends on, so neither would run.`;
     return refuse("conflict", message, { hint: "Give the two jobs different unique names." });
   }
   for (const other of earlier) if (other !== follows) stopJob(turn, other.number, "replaced", id);
-  return { ok: true, job: createJob(turn, request, follows), isNew: true };
+  const bounded = debounced(turn, spec, newest === follows ? undefined : newest);
+  const created = bounded === spec ? request : { ...request, spec: bounded };
+  return { ok: true, job: createJob(turn, created, follows), isNew: true };
 }
 
 const none: readonly Job[] = [];
+
+/** An overdue job behind a running one can still be replaced, because its replacement starts just as soon. */
+function toFollow(turn: Turn, earlier: readonly Job[]): Job | undefined {
+  const [oldest] = earlier;
+  return oldest && (earlier.find(hasBegun) ?? (isOverdue(turn, oldest) ? oldest : undefined));
+}
 
 /** Such a job can replace those of other submitters, so its sender must be allowed to cancel them (U6). */
 function checkTaskScope(

@@ -135,13 +135,13 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
   const { overlap, input, given } = settings;
   const named = given && namedSpec(turn.state, settings.spec.task, given, settings.spec.by);
   if (named?.ok === false) return named;
-  const { unique = name, uniqueScope, ...own } = (named ?? settings).spec;
+  const { unique = name, uniqueScope, delayMaxMs, ...own } = (named ?? settings).spec;
   const spec: JobSpec = {
     ...withCause(turn.state, own, run.cause),
     labels: { ...own.labels, schedule: name, scheduled: run.calendar.text(wall) },
     scheduled: { name, wall },
     ...(overlap !== "allow" &&
-      !run.isAside && { unique, overlap, ...(uniqueScope && { uniqueScope }) }),
+      !run.isAside && { unique, overlap, ...(uniqueScope && { uniqueScope }), ...(delayMaxMs !== undefined && { delayMaxMs }) }),
   };
   const rest = { open: false, archived: new Map<string, string>(), strictQueues: false };
   const request = { kind: "submit", id, spec, key, parts: [input], due: true, ...rest } as const;

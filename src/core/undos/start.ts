@@ -47,6 +47,8 @@ function specOf(job: Job, task: number): JobSpec {
     unique: _unique,
     uniqueScope: _uniqueScope,
     overlap: _overlap,
+    delayMaxMs: _delayMaxMs,
+    debouncedMs: _debouncedMs,
     labels: { [stepLabel]: _step, [listLabel]: _list, ...labels },
     ...spec
   } = wholeSpec(job);

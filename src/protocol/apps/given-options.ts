@@ -28,6 +28,7 @@ export const givenSchema = z
     concurrency: shape.concurrency.unwrap(),
     fenced: z.boolean(),
     delayMs: milliseconds,
+    delayMaxMs: milliseconds,
     labels,
     after: shape.after.unwrap(),
     encoding: shape.encoding.unwrap(),

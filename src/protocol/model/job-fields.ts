@@ -101,6 +101,8 @@ export const jobFields = {
   unique: { scope: "job", source: "plain", level: 5 },
   uniqueScope: { scope: "job", source: "plain", level: 8 },
   overlap: { scope: "job", source: "plain", level: 5 },
+  delayMaxMs: { scope: "job", source: "converted", level: 10 },
+  debouncedMs: { scope: "job", source: "master", level: 10 },
   tenant: { scope: "job", source: "plain", level: 7 },
   childOf: { scope: "job", source: "master", level: 5 },
   undoOf: { scope: "job", source: "master", level: 8 },

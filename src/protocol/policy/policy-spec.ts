@@ -19,6 +19,7 @@ type Policy = TaskPolicy<Cores> & Pick<TaskPolicy, "onFailure">;
 type Options = Policy & {
   readonly labels?: Labels | undefined;
   readonly delay?: Duration | undefined;
+  readonly delayMax?: Duration | undefined;
 };
 
 export type PlainOptions = Pick<JobSpec, FieldName<"plain">>;
@@ -56,6 +57,7 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   if (priority !== undefined) spec.priority = priority;
   if (options.labels !== undefined) spec.labels = options.labels;
   if (options.delay !== undefined) spec.delayMs = parseDelay(options.delay, "delay");
+  if (options.delayMax !== undefined) spec.delayMaxMs = parseDuration(options.delayMax, "delayMax");
   if (isSet(needs)) spec.needs = toNeeds(needs);
   if (isSet(timeouts)) {
     spec.timeouts = defined({

@@ -22,13 +22,14 @@ const option = (description: string) => z.looseObject({}).meta({ description });
 const dependency = jobSpecSchema.shape.after.unwrap().element;
 
 type OptionName =
-  | Exclude<FieldName<"plain" | "converted" | "policy">, "delayMs">
+  | Exclude<FieldName<"plain" | "converted" | "policy">, "delayMs" | "delayMaxMs">
   | "input"
   | "id"
   | "reuseId"
   | "callKey"
   | "at"
   | "delay"
+  | "delayMax"
   | "traceparent";
 
 /** It only describes a member. The handler reads each by itself, so that a bad one fails alone. */
@@ -49,6 +50,10 @@ export const enqueuedJobSchema = z
     at,
     delay: duration.meta({
       description: 'A duration such as "5m", or milliseconds. Cannot be combined with at.',
+    }),
+    delayMax: duration.meta({
+      description:
+        "With unique: the longest that new jobs can postpone a run, counted from the first of them.",
     }),
     labels,
     ...plainShape,

@@ -25,6 +25,7 @@ const refused = [
   "unique",
   "uniqueScope",
   "overlap",
+  "delayMax",
   "detached",
   "outlive",
   "signal",

@@ -51,6 +51,8 @@ const identifies: Record<keyof JobSpec, boolean | ((spec: Given) => unknown)> = 
   unique: false,
   uniqueScope: false,
   overlap: false,
+  delayMaxMs: false,
+  debouncedMs: false,
   // Set by the master.
   by: false,
   serves: false,

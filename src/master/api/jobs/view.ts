@@ -65,6 +65,7 @@ function optionsOf({
   childOf,
   undoOf,
   unique,
+  delayMaxMs,
   scheduled,
   tenant,
   concurrency,
@@ -78,6 +79,7 @@ function optionsOf({
   if (undoOf) view.undoOf = undoOf;
   if (resumes) view.resumes = resumes;
   if (unique !== undefined) view.unique = unique;
+  if (delayMaxMs !== undefined) view.delayMaxMs = delayMaxMs;
   if (tenant !== undefined) view.tenant = tenant;
   if (concurrency) view.concurrencyKey = concurrency.key;
   if (scheduled) view.schedule = scheduled.name;

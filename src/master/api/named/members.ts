@@ -181,7 +181,7 @@ function readMember(member: unknown, exact: unknown, { wall, policies }: Reading
     // Many languages write an option that is not set as null.
     if (member[name] === null) continue;
     if (kindNames.has(name)) (policy ??= {})[name] = member[name];
-    else if (ownNames.has(name)) (own ??= {})[name] = member[name];
+    else if (ownNames.has(name) || name === "delayMax") (own ??= {})[name] = member[name];
   }
   const { task, traceparent } = member;
   if (typeof task !== "string" || !namePattern.test(task)) {
@@ -269,7 +269,11 @@ function policyOf(fields: Fields, known: Reading["policies"]): GivenOptions {
 }
 
 function ownOf(own: Record<string, unknown>): GivenOptions {
-  const { after, concurrency } = own;
+  const { after, concurrency, delayMax } = own;
+  if (delayMax !== undefined) {
+    own["delayMaxMs"] = specOf({ delayMax }).delayMaxMs;
+    delete own["delayMax"];
+  }
   if (concurrency !== undefined) own["concurrency"] = specOf({ concurrency }).concurrency;
   if (after !== undefined) {
     own["after"] = [after].flat().map((job) => (typeof job === "string" ? { job } : job));

@@ -22,8 +22,10 @@ export function withSqlValues(options: Fields, exact: Fields, wall: number): Fie
   if (isObject(concurrency) && "key" in concurrency) {
     converted["concurrency"] = { ...concurrency, key: textOf(concurrency["key"]) };
   }
-  const { delay } = options;
-  if (typeof delay === "string") converted["delay"] = intervalMs(delay, wall) ?? delay;
+  for (const name of ["delay", "delayMax"]) {
+    const time = options[name];
+    if (typeof time === "string") converted[name] = intervalMs(time, wall) ?? time;
+  }
   return converted;
 }
 

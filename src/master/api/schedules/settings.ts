@@ -151,6 +151,10 @@ function checkSpec(spec: JobSpec, overlap: Body["overlap"], tasks: number): void
     const hint = "Omit the unique name, or choose another overlap policy.";
     throw invalid('Jobs with a unique name cannot use overlap "allow".', hint);
   }
+  if (overlap !== "follow" && spec.delayMaxMs !== undefined) {
+    const hint = 'Omit delayMax, or set overlap to "follow".';
+    throw invalid(`A schedule with overlap "${overlap}" cannot have delayMax.`, hint);
+  }
   if (overlap !== "allow" && spec.onFailure === "ask") {
     const hint = 'Set overlap to "allow".';
     throw invalid("A run with a held task would block the next runs for a week.", hint);
