@@ -8,7 +8,7 @@ import { findKey } from "./keys.ts";
 import { stopJob } from "./stop.ts";
 import { checkJob, createJob, type EarlierRuns, type SubmitRequest } from "./create.ts";
 import { present } from "../invariants.ts";
-import { debounced, isOverdue } from "../flows/debounce.ts";
+import { checkDelayMax, debounced, isOverdue } from "../flows/debounce.ts";
 import { namesakesOf } from "../flows/unique.ts";
 import type { Actor } from "../audit.ts";
 import { isOfApp } from "../flows/families.ts";
@@ -199,7 +199,8 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent, { firstRun }:
 function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   const request = given.spec.childOf ? { ...given, spec: withoutParent(given.spec) } : given;
   const { spec, key, id } = request;
-  const misused = spec.uniqueScope === "task" && checkTaskScope(turn.state, request);
+  const misused =
+    checkDelayMax(spec) ?? (spec.uniqueScope === "task" && checkTaskScope(turn.state, request));
   if (misused) return misused;
   const earlier = spec.unique === undefined ? none : namesakesOf(turn.state, spec);
   const newest = earlier.at(-1);

@@ -34,8 +34,8 @@ export const workMutants: readonly Mutant[] = [
   one(
     "a unique job does not wait for the one that it follows",
     "src/core/jobs/submit.ts",
-    "createJob(turn, request, follows)",
-    "createJob(turn, request)",
+    "createJob(turn, created, follows)",
+    "createJob(turn, created)",
     3_000_001,
   ),
   one(

@@ -56,3 +56,11 @@ test("a row whose input would not fit the heap is refused, and one that must wai
   expect(readRow(row, reading, small)).toMatchObject({ code: "too_large" });
   expect(() => readRow(row, reading, { ...memory, parsedBytes: 2 ** 28 })).toThrow("Other large");
 });
+
+test("a longest wait and the delays of a backoff can be intervals", () => {
+  const member = read('{"delayMax": "1 mon", "retry": {"backoff": ["00:00:10", "1 day"]}}');
+  expect(member).toMatchObject({
+    own: { delayMaxMs: 28 * 86_400_000 },
+    policy: { retry: { backoffListMs: [10_000, 86_400_000] } },
+  });
+});

@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { toSubmitOptions } from "./job-options.ts";
+
+test.for([
+  ["10s,1m,1h", ["10s", "1m", "1h"]],
+  ["10s, 1m, 1h", ["10s", "1m", "1h"]],
+  ["5m, 1m", ["5m", "1m"]],
+  ["1h,30m", ["1h", "30m"]],
+  ["1 hour, 30 minutes", "1 hour, 30 minutes"],
+  ["10s", "10s"],
+] as const)("--backoff %s means %j", ([backoff, meant]) => {
+  expect(toSubmitOptions({ backoff }).retry).toEqual({ backoff: meant });
+});

@@ -1,0 +1,42 @@
+import { expect, test } from "vitest";
+import { jobSpecSchema } from "../../protocol/job-spec.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
+import { namedSpec } from "../apps/named-spec.ts";
+import { Cluster } from "../cluster.fixture.ts";
+import { dueOf } from "../columns.ts";
+import { tenthLevel } from "../masters/feature-level.ts";
+
+const retry = jobSpecSchema.shape.retry.parse({ attempts: 5, backoffListMs: [10, 600_000, 70] });
+const manifest = manifestOf([{ name: "deliver", retry }]);
+
+test.for([
+  ["a definition's list", {}, [10, 600_000, 70, 70]],
+  ["an enqueue's list", { backoffListMs: [0, 900_000] }, [0, 900_000, 900_000, 900_000]],
+  ["a list and an enqueue's maximum", { backoffMaxMs: 50 }, [10, 50, 50, 50]],
+  ["a list and an enqueue's delay", { backoffMs: 60_000 }, [60_000, 60_000, 60_000, 60_000]],
+] as const)("with %s, a job waits exactly that long until its attempts are used up", (row) => {
+  const [, given, expected] = row;
+  const cluster = new Cluster();
+  const worker = appWorker(cluster, "w", manifest);
+  const job = enqueue(cluster, "deliver", { retry: given });
+  const fail = () => cluster.report(worker, job, [{ task: 0, code: endReasons.error.code }]);
+  const waits = expected.map(() => {
+    fail();
+    const ms = cluster.letters(job) === "b" ? dueOf(job, 0) - cluster.time : 0;
+    cluster.wait(ms);
+    return ms;
+  });
+  fail();
+  expect([waits, job.ended]).toEqual([expected, "failed"]);
+});
+
+test("below its feature level, a list is refused in a submit, an enqueue and a definition", () => {
+  const cluster = new Cluster();
+  appWorker(cluster, "w", manifestOf(["mail"]), {}, tenthLevel - 1);
+  const named = namedSpec(cluster.state, "mail", { retry }, "test");
+  const refusal = { code: "not_yet", message: expect.stringContaining("backoff lists") };
+  expect(cluster.trySubmit({ spec: { retry } })).toMatchObject(refusal);
+  expect(named.ok && cluster.trySubmit({ spec: named.spec })).toMatchObject(refusal);
+  expect(cluster.register({ id: "w2", protocol: 5 }, { manifest })).toMatchObject(refusal);
+});
