@@ -1,7 +1,7 @@
 // The command tree. It holds only names and summaries. Each command's module is imported on use, to keep
 // startup fast. To add a command, write its `define` function in commands/ and list it in `tree`.
 
-import { Command, CommanderError, type Argument } from "commander";
+import { Command, CommanderError, Help, type Argument } from "commander";
 import { Cli, type CliFlags } from "./invocation/cli.ts";
 import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
@@ -17,12 +17,59 @@ interface Entry {
 }
 
 const tree: Readonly<Record<string, readonly Entry[]>> = {
-  "Start a cluster:": [
+  "Common commands:": [
     {
       name: "up",
       summary: "run a master and workers on this machine, in the foreground",
       load: async () => (await import("./commands/up.ts")).defineUp,
     },
+    {
+      name: "enqueue",
+      summary: "enqueue a job by task name",
+      load: async () => (await import("./commands/enqueue.ts")).defineEnqueue,
+    },
+    {
+      name: "job",
+      summary: "list, get, cancel, retry, recover jobs; group errors",
+      load: async () => (await import("./commands/job.ts")).defineJob,
+    },
+    {
+      name: "why",
+      summary: "explain why a task is waiting or has failed",
+      load: async () => (await import("./commands/why.ts")).defineWhy,
+    },
+    {
+      name: "logs",
+      summary: "print a task's output",
+      load: async () => (await import("./commands/logs.ts")).defineLogs,
+    },
+    {
+      name: "status",
+      summary: "show a summary of the cluster",
+      load: async () => (await import("./commands/status.ts")).defineStatus,
+    },
+    {
+      name: "app",
+      summary: "list apps, and show the health of their tasks",
+      load: async () => (await import("./commands/app.ts")).defineAppCommand,
+    },
+    {
+      name: "queue",
+      summary: "list, get, set, pause, resume queues",
+      load: async () => (await import("./commands/queue.ts")).defineQueue,
+    },
+    {
+      name: "schedule",
+      summary: "run a command or a task on a schedule",
+      load: async () => (await import("./commands/schedules/schedule.ts")).defineSchedule,
+    },
+    {
+      name: "ui",
+      summary: "open the dashboard in a browser",
+      load: async () => (await import("./commands/ui.ts")).defineUi,
+    },
+  ],
+  "Start a cluster:": [
     {
       name: "master",
       summary: "run a master, list masters, or hand over leadership",
@@ -93,16 +140,6 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/map.ts")).defineMap,
     },
     {
-      name: "enqueue",
-      summary: "enqueue a job by task name",
-      load: async () => (await import("./commands/enqueue.ts")).defineEnqueue,
-    },
-    {
-      name: "schedule",
-      summary: "run a command or a task on a schedule",
-      load: async () => (await import("./commands/schedules/schedule.ts")).defineSchedule,
-    },
-    {
       name: "hook",
       summary: "run a task or call a webhook when a job fails",
       load: async () => (await import("./commands/hooks/hook.ts")).defineHook,
@@ -127,19 +164,9 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
   ],
   "Inspect and manage:": [
     {
-      name: "job",
-      summary: "list, get, cancel, retry, recover jobs; group errors",
-      load: async () => (await import("./commands/job.ts")).defineJob,
-    },
-    {
       name: "task",
       summary: "list, get, cancel, retry tasks of a job",
       load: async () => (await import("./commands/task.ts")).defineTaskCommand,
-    },
-    {
-      name: "logs",
-      summary: "print a task's output",
-      load: async () => (await import("./commands/logs.ts")).defineLogs,
     },
     {
       name: "output",
@@ -155,31 +182,6 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       name: "data",
       summary: "put, get, list, remove files and named values",
       load: async () => (await import("./commands/data.ts")).defineData,
-    },
-    {
-      name: "why",
-      summary: "explain why a task is waiting or has failed",
-      load: async () => (await import("./commands/why.ts")).defineWhy,
-    },
-    {
-      name: "app",
-      summary: "list apps, and show the health of their tasks",
-      load: async () => (await import("./commands/app.ts")).defineAppCommand,
-    },
-    {
-      name: "queue",
-      summary: "list, get, set, pause, resume queues",
-      load: async () => (await import("./commands/queue.ts")).defineQueue,
-    },
-    {
-      name: "ui",
-      summary: "open the dashboard in a browser",
-      load: async () => (await import("./commands/ui.ts")).defineUi,
-    },
-    {
-      name: "status",
-      summary: "show a summary of the cluster",
-      load: async () => (await import("./commands/status.ts")).defineStatus,
     },
     {
       name: "watch",
@@ -315,10 +317,11 @@ export function wholeProgram(cli: Cli): Promise<Command> {
 async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Command> {
   const program = new Command("skein");
   described(program, "A master-worker cluster for TypeScript teams, from a laptop to a fleet.", [
+    `skein enqueue order '{"id": 7}'             enqueue a job of your application`,
+    "skein why 4f2a                              find out why a job is waiting",
     "skein up                                    start a local cluster",
     "skein run -- echo hi                        run a command",
     "skein map ./square.ts --input 1..1000       run a function on each input",
-    "skein why 4f2a                              find out why a job is waiting",
   ]);
   showOptions(program.option("-V, --version", "same as `skein version`"))
     .enablePositionalOptions()
@@ -335,6 +338,10 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
     })
     .configureHelp({
       styleTitle: (title) => cli.out.bold(title),
+      formatHelp: (command, helper) => {
+        const text = Help.prototype.formatHelp.call(helper, command, helper);
+        return command === program ? withOptionsLast(text) : text;
+      },
       // Omit "[options]", which every command would show.
       subcommandTerm: (command) =>
         [command.name(), ...command.registeredArguments.map(argumentTerm)].join(" "),
@@ -363,6 +370,13 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
     });
   }
   return program;
+}
+
+/** Commander lists options first, which would push the common commands off the first screen. */
+function withOptionsLast(help: string): string {
+  const rank = (section: string) => Number(/^.*\n +-/.test(section));
+  const sections = help.trimEnd().split("\n\n");
+  return `${sections.toSorted((a, b) => rank(a) - rank(b)).join("\n\n")}\n`;
 }
 
 /** Returns the invoked command and, for `help`, its topic. */

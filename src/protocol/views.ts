@@ -358,6 +358,8 @@ export const queueSchema = z.object({
   assigned: z.int(),
   jobs: z.int(),
   phases: workSchema,
+  /** Only in the response to a pause: nobody uses the queue, so its name may be misspelled. */
+  warning: z.string().optional(),
 });
 export type QueueView = z.infer<typeof queueSchema>;
 

@@ -278,6 +278,7 @@ async function change(
     return cli.say(`Would change queue ${name}: ${what} (${known}).`);
   }
   const queue = await client.setQueue(name, body, { signal });
-  if (options.json) return cli.json(queue);
-  cli.sayNext(`${cli.err.symbols.ok} Queue ${name}: ${what}.`, ...steps);
+  if (options.json) cli.json(queue);
+  else cli.sayNext(`${cli.err.symbols.ok} Queue ${name}: ${what}.`, ...steps);
+  if (queue.warning !== undefined) cli.say(cli.err.yellow(queue.warning));
 }

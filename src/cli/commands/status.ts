@@ -22,6 +22,7 @@ import { countsIn } from "../../protocol/states/shown-states.ts";
 import { endStates } from "../../protocol/model.ts";
 
 type Status = AnyView<"status">;
+type Ask = Awaited<ReturnType<Cli["routes"]>>;
 
 export function defineStatus(status: Command, cli: Cli): void {
   described(status, "Show a summary of the cluster.", [
@@ -44,11 +45,28 @@ export function defineStatus(status: Command, cli: Cli): void {
     const ask = await cli.routes(options);
     const view: AnyView<"status"> = await fromLeader(cli, (how) => ask("status", {}, how));
     if (options.json) return cli.json(view);
-    cli.print(statusPage(view, cli));
+    cli.print(statusPage(view, await taskErrors(view, ask, cli), cli));
   });
 }
 
-function statusPage(view: Status, cli: Cli): string {
+const errorsMax = 3;
+const errorsWaitMs = 2_000;
+
+/** The newest error of each of the worst named tasks. They come from the archive, which has no past. */
+async function taskErrors(view: Status, ask: Ask, cli: Cli): Promise<string[]> {
+  if (cli.past || view.tasks.failed + (view.phases?.tasks.retrying ?? 0) === 0) return [];
+  const signal = AbortSignal.any([cli.io.signal, AbortSignal.timeout(errorsWaitMs)]);
+  try {
+    const query = { limit: errorsMax };
+    const { items } = await ask("appActivity", { query }, { signal, retryMs: 0 });
+    return items.flatMap(({ task, error }) => (error ? `${task}: ${error.text}` : []));
+  } catch {
+    // The status matters most when the master is in trouble, so it never fails for this addition.
+    return [];
+  }
+}
+
+function statusPage(view: Status, errors: readonly string[], cli: Cli): string {
   const style = cli.out;
   const { journal, master, workers, slots, places, jobs } = view;
   const ill = Object.entries({
@@ -73,6 +91,7 @@ function statusPage(view: Status, cli: Cli): string {
         `${unfinishedText(jobs.unfinished, view.phases, style)}, ${count(jobs.finished)} finished`,
       ],
       ["tasks", tasksText(view, cli)],
+      ["errors", errors.join("\n")],
       ["services", servicesText(view)],
       ["leader", leaderText(view, cli)],
       ["masters", mastersText(view, cli)],
@@ -90,6 +109,7 @@ function statusPage(view: Status, cli: Cli): string {
   const steps: readonly Suggestion[] = [
     ["workers", "skein worker list"],
     ["jobs", "skein job list"],
+    ...(errors.length > 0 ? [["errors", "skein app get"] as const] : []),
     ...(view.asks ? [["held", "skein job list --filter asks:true"] as const] : []),
     ...(view.services ? [["services", "skein service list"] as const] : []),
   ];

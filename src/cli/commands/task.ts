@@ -34,6 +34,7 @@ import { usageError } from "../text/errors.ts";
 import { cpuText, peakText } from "../../protocol/compute/use-text.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 import { taskStateWords } from "../../protocol/filter-fields.ts";
+import { applicationStack } from "../../protocol/stack-text.ts";
 
 const valueCharsMax = 2_000;
 
@@ -260,7 +261,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
       ["warning", task.unusable && `Its result could not be stored: ${task.unusable}`],
       ["error", error && style.red(describeTaskError(error, failure.reason))],
       ["fields", fieldsText(error)],
-      ["stack", error?.stack?.replace(/^.*\n\s+(?=at )/, ""), "verbatim"],
+      ...stackFields(error?.stack ?? ""),
       [
         isFullTail(error?.tail ?? "") ? "end of output" : "output",
         error?.tail?.trimEnd(),
@@ -321,4 +322,14 @@ function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {
 function value(json: unknown, cli: Cli): string | undefined {
   if (json === undefined) return undefined;
   return truncate(visibleText(JSON.stringify(json)), valueCharsMax, cli.out);
+}
+
+function stackFields(stack: string) {
+  const own = applicationStack(stack);
+  // The field `error` has the first line.
+  const frames = (text: string) => text.replace(/^.*\n(?=\s+at )/, "").replace(/^\s+(?=at )/gm, "");
+  return [
+    ["stack", frames(own ?? stack), "verbatim"],
+    ["full stack", own && frames(stack), "verbatim"],
+  ] as const;
 }

@@ -7,6 +7,7 @@ import type { Client, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { plural, shortId } from "../../protocol/text.ts";
+import { applicationStack } from "../../protocol/stack-text.ts";
 import { visibleLines, visibleText } from "../../protocol/visible-text.ts";
 import type { AppAttempt, AppFailure, OnAppOutput } from "../../worker/slots/common/app-launch.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -165,9 +166,11 @@ function nameOf({ name, callerId, job }: AppAttempt, style: Style): string {
   return `${name} ${truncate(visibleText(callerId), idCharsMax, style)} ${shortId(job)}`;
 }
 
-/** Node's own frames do not help to find the error. */
+/** The application's frames come first, so that they are not cut off. Node's own do not help to find the error. */
 function briefStack(lines: readonly string[]): string[] {
-  return lines.filter((line) => !/^\s+at (?:.*\()?node:/.test(line)).slice(0, errorLinesMax);
+  const own = applicationStack(lines.join("\n"))?.split("\n") ?? [];
+  const others = lines.filter((line) => !own.includes(line) && !/^\s+at (?:.*\()?node:/.test(line));
+  return [...own, ...others].slice(0, errorLinesMax);
 }
 
 function verdictText(task: TaskDetailView, attempt: number): string {

@@ -64,6 +64,8 @@ const activity: AppActivityView = {
       unfinished: { ...idle, retrying: 4 },
       failed: lately(6),
       failedAttempts: lately(32),
+      deferrals: lately(14),
+      error: { job: "9b03d5aa11223344", text: "TypeError: the photo has no width" },
     },
     sound,
   ],

@@ -8,6 +8,7 @@ import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { count, duration, shortId } from "../../protocol/text.ts";
 import { visibleLines } from "../../protocol/visible-text.ts";
+import { topFrame } from "../../protocol/stack-text.ts";
 import { type TaskAddress, waitingLine, whyAfterMs } from "../task-output/follow-task.ts";
 import { bar } from "../text/render.ts";
 import { describeTaskError } from "../text/task-error.ts";
@@ -128,13 +129,13 @@ export class MapWatch {
     const { error, reason, attempt } = outcome;
     const name = `${shortId(job)}/${task}`;
     const { dim, symbols } = this.#cli.err;
-    const place = error.stack?.split("\n").find((line) => /^\s+at /.test(line));
+    const place = topFrame(error.stack ?? "");
     const tries = attempt > 1 ? ` in attempt ${attempt}` : "";
     this.#cli.say(
       `${symbols.fail} task ${name} failed${tries}: ${describeTaskError(error, reason)}`,
     );
     if (input !== undefined) this.#cli.raw(`  input: ${input}\n`);
-    if (place !== undefined) this.#cli.say(dim(`  ${place.trim()}`));
+    if (place !== undefined) this.#cli.say(dim(`  ${place}`));
     if (String(reason) === "environment_failed" && error.tail)
       this.#cli.say(visibleLines(error.tail.trimEnd()).replace(/^/gm, "  "));
     if (error.hint !== undefined) this.#cli.say(`  ${error.hint}`);

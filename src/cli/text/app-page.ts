@@ -2,6 +2,7 @@
 
 import type { AppActivityView } from "../../client/index.ts";
 import {
+  deferralsOf,
   enqueueRate,
   failedJobs,
   failedShare,
@@ -43,7 +44,8 @@ export function appPage(view: AppActivityView, style: Style, now: number): strin
       .flatMap((text) => wrapped(ownText(text, style), style.width))
       .map((line) => `${paint(line)}\n`)
       .join("");
-  const parts = [lines(verdicts, style.red), taskTable(view, style), lines(notes, style.dim)];
+  const errors = view.items.flatMap(({ task, error }) => (error ? `${task}: ${error.text}` : []));
+  const parts = [lines(verdicts, style.red), taskTable(view, style), lines(errors, style.red), lines(notes, style.dim)];
   return parts.filter((part) => part !== "").join("\n");
 }
 
@@ -61,6 +63,11 @@ function taskTable(view: AppActivityView, style: Style): string {
   const alarming = (n: number, text = count(n)) => (n > 0 ? style.red(text) : text);
   const times = ({ p50, p95 }: TaskActivity["run"]) =>
     p95 === null ? "" : `${timeText(p50)}/${timeText(p95)}`.replaceAll(" ", "");
+  const deferred = {
+    title: "DEFERRED",
+    cell: (task: TaskActivity) => count(deferralsOf(task)),
+    align: "right",
+  } as const;
   return table<TaskActivity>(
     [
       { title: "TASK", cell: ({ task }) => task, shrinks: true },
@@ -71,6 +78,7 @@ function taskTable(view: AppActivityView, style: Style): string {
         align: "right",
       },
       { title: "FAILED", cell: (task) => alarming(failedJobs(task)), align: "right" },
+      ...(view.items.some((task) => deferralsOf(task) > 0) ? [deferred] : []),
       { title: "READY", cell: ({ unfinished }) => count(unfinished.ready), align: "right" },
       { title: "WAIT P50/95", cell: ({ wait }) => times(wait), align: "right" },
       { title: "RUN P50/95", cell: ({ run }) => times(run), align: "right" },

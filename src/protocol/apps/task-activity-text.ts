@@ -15,6 +15,10 @@ export function failedJobs({ failed, stillFailed }: TaskActivity): number {
   return stillFailed ?? totalOf(failed);
 }
 
+export function deferralsOf({ deferrals = [] }: TaskActivity): number {
+  return totalOf(deferrals);
+}
+
 /** The fraction of attempts that failed, or null without attempts. */
 export function failedShare(of: Pick<TaskActivity, "attempts" | "failedAttempts">): number | null {
   const attempts = totalOf(of.attempts);

@@ -48,6 +48,10 @@ const taskSchema = z.object({
   /** The attempts that succeeded, were suspended or failed, and the failed ones among them. */
   attempts: column,
   failedAttempts: column,
+  /** The attempts that ended with `ctx.retryAfter`. They are not in `attempts`. Masters before 0.10.0 omit it. */
+  deferrals: column.optional(),
+  /** The error of its newest job that has failed or is retrying. Only the five worst tasks can have it. */
+  error: z.object({ job: z.string(), text: z.string() }).optional(),
   /** The most ready jobs that a sample found. The last value is the current number. */
   backlog: column,
   /** From becoming ready until the assignment to a worker, for every attempt. */
@@ -63,7 +67,7 @@ export const appActivitySchema = z.object({
   stepMs: z.int(),
   /** The time to divide by for a rate. It is shorter than the span if the first app was deployed during it. */
   coveredMs: z.int().optional(),
-  /** Worst first: failing tasks, and then by failed attempts, retrying jobs, backlog and rate. */
+  /** Worst first: failing tasks, and then by failed attempts, retrying jobs, deferrals, backlog and rate. */
   items: z.array(taskSchema),
   /** All tasks that match, including those beyond `limit`. */
   total: z.object({ tasks: z.int(), failing: z.int(), attempts: column, failedAttempts: column }),

@@ -4,6 +4,7 @@ import { Link } from "@tanstack/react-router";
 import type { ReactNode } from "react";
 import type { AppActivityView } from "../../../../src/client/index.ts";
 import {
+  deferralsOf,
   enqueueRate,
   failedJobs,
   failedShare,
@@ -46,7 +47,7 @@ export const figures: readonly Figure[] = [
   },
   {
     head: "Failures",
-    help: "The attempts that failed, and the jobs that failed because no attempt was left",
+    help: "The attempts that failed, and the jobs that failed because no attempt was left. A deferral is a retry that the task asked for with ctx.retryAfter",
     valueOf: failedShare,
     Cell: Failures,
   },
@@ -70,7 +71,7 @@ export const figures: readonly Figure[] = [
   },
 ];
 
-export function TaskName({ task: { task, failing } }: Pick<CellProps, "task">) {
+export function TaskName({ task: { task, failing, error } }: Pick<CellProps, "task">) {
   return (
     <>
       <Link to="/jobs" search={{ filter: isTerm("task", task) }} className="task-name">
@@ -86,6 +87,11 @@ export function TaskName({ task: { task, failing } }: Pick<CellProps, "task">) {
             began <Ago at={failing.since} />
           </span>
         </p>
+      ) : null}
+      {error ? (
+        <Link to="/jobs/$job" params={{ job: error.job }} className="task-error tone-bad" title={error.text} dir="auto">
+          {error.text}
+        </Link>
       ) : null}
     </>
   );
@@ -108,6 +114,7 @@ function Failures(props: CellProps) {
   const share = failedShare(task);
   const [attempts, failed] = [totalOf(task.failedAttempts), failedJobs(task)];
   const { retrying } = task.unfinished;
+  const deferrals = deferralsOf(task);
   const points = task.attempts.map((all, at) =>
     all === 0 ? null : (task.failedAttempts[at] ?? 0) / all,
   );
@@ -133,6 +140,7 @@ function Failures(props: CellProps) {
         {failed > 0 ? (
           <JobsLink task={task} state="failed" tone="bad" text={plural(failed, "failed job")} />
         ) : null}
+        {deferrals > 0 ? <span className="tone-retry">{plural(deferrals, "deferral")}</span> : null}
         {retrying > 0 ? (
           <JobsLink
             task={task}

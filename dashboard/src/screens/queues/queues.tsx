@@ -181,11 +181,12 @@ function PauseSwitch({ queue }: { readonly queue: QueueView }) {
   const [asks, setAsks] = useState(false);
   const [reason, setReason] = useState("");
   const [trouble, setTrouble] = useState<string>();
+  const [warning, setWarning] = useState<string>();
   const queries = useQueryClient();
   const set = async (body: { paused: boolean; pausedReason?: string }) => {
     try {
       setTrouble(undefined);
-      await client.setQueue(queue.name, body);
+      setWarning((await client.setQueue(queue.name, body)).warning);
       setAsks(false);
       await queries.invalidateQueries({ queryKey: ["queues"] });
     } catch (error) {
@@ -201,6 +202,7 @@ function PauseSwitch({ queue }: { readonly queue: QueueView }) {
   return (
     <>
       {asks ? null : refusal}
+      {warning && queue.paused ? <span role="alert">{warning}</span> : null}
       <button
         type="button"
         aria-label={`${queue.paused ? "Resume" : "Pause"} ${queue.name}`}

@@ -25,6 +25,7 @@ import { TaskFiles } from "./task-files.tsx";
 import { Timeline } from "./timeline/timeline.tsx";
 import { jsonOf, Value } from "./value.tsx";
 import { cpuText, peakText } from "../../../../src/protocol/compute/use-text.ts";
+import { Stack } from "./stack.tsx";
 
 type Attempt = TaskDetailView["attempts"][number];
 
@@ -318,11 +319,7 @@ function ErrorCard({ error, task }: { readonly error: unknown; readonly task: An
           ))}
         </dl>
       ) : null}
-      {calls === undefined ? null : (
-        <pre tabIndex={0} aria-label="Stack">
-          {calls}
-        </pre>
-      )}
+      {calls === undefined ? null : <Stack text={calls} />}
       {tail === undefined || tail === "" ? null : (
         <>
           <h3>Its last lines</h3>

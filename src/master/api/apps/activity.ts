@@ -3,21 +3,25 @@
 import { byText } from "../../../core/classes.ts";
 import { workOfNamedTask } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
-import type { AppActivityView } from "../../../protocol/apps/task-activity.ts";
-import { totalOf } from "../../../protocol/apps/task-activity-text.ts";
+import type { AppActivityView, TaskActivity } from "../../../protocol/apps/task-activity.ts";
+import { failedJobs, failuresFilter, totalOf } from "../../../protocol/apps/task-activity-text.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { errorOf } from "../../../protocol/summary-text.ts";
 import { count } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Metrics } from "../../health/metrics/metrics.ts";
 import type { GaugeSample } from "../../health/metrics/registry.ts";
 import { stillFailing } from "../../health/troubles/of-apps.ts";
+import type { JobsQuery } from "../../storage/archive/archive.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import type { TaskActivityQuery, TaskSeries } from "../../storage/archive/named/task-activity.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
+import { listJobs } from "../jobs/list.ts";
+import { withPreviews } from "../jobs/previews.ts";
 import { countStillFailed } from "../jobs/summaries.ts";
 import { overdueUndos } from "../../../core/undos/failing.ts";
 
@@ -45,7 +49,7 @@ export async function handleAppActivity(
     from,
     stepMs,
     coveredMs: coveredMs(series, firstDeploy, now),
-    items: await withStillFailed(context, items, from),
+    items: await withErrors(context, await withStillFailed(context, items, from)),
     total: { tasks: tasks.length, failing, attempts, failedAttempts },
     deploys: deploys
       .filter(({ at }) => at >= from)
@@ -68,6 +72,33 @@ async function withStillFailed(context: ApiContext, items: AppActivityView["item
     counted[i] = { ...item, stillFailed };
   }
   return counted;
+}
+
+/** Each error takes a search. The Overview shows this many tasks. */
+const errorsMax = 5;
+
+async function withErrors(context: ApiContext, items: AppActivityView["items"]) {
+  const { master, searches } = context;
+  const read = (query: JobsQuery) => searches.run(() => master.archive.jobs(query));
+  const explained = [...items];
+  for (const [i, item] of items.slice(0, errorsMax).entries()) {
+    const filter = errorFilterOf(item);
+    if (filter === undefined) continue;
+    const { items: newest } = await listJobs(context, { filter, limit: 1 }, { read });
+    const [job] = await withPreviews(master.archive, newest);
+    const text = job && errorOf(job);
+    if (job && text) explained[i] = { ...item, error: { job: job.id, text } };
+  }
+  return explained;
+}
+
+/** A job that is only deferred is retrying too, but has no error. */
+function errorFilterOf(item: TaskActivity): string | undefined {
+  const hasErrors = item.failing !== null || totalOf(item.failedAttempts) > 0;
+  const failed = failedJobs(item) + (item.failing?.failed ?? 0);
+  const retrying = hasErrors ? item.unfinished.retrying : 0;
+  if (failed + retrying === 0) return undefined;
+  return `${failuresFilter(item.task, { failed, retrying })} replaced:false`;
 }
 
 /** A shorter time would turn the first few jobs into a high rate. */

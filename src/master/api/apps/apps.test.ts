@@ -3,8 +3,9 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
-import { enqueueRate, totalOf } from "../../../protocol/apps/task-activity-text.ts";
+import { deferralsOf, enqueueRate, totalOf } from "../../../protocol/apps/task-activity-text.ts";
 import { appActivitySchema } from "../../../protocol/apps/task-activity.ts";
+import { endReasons } from "../../../protocol/model.ts";
 import type { Manifest } from "../../../protocol/model/apps.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { startMessages } from "../../workers/orders.ts";
@@ -227,4 +228,29 @@ test("the rate of a task excludes the time before the first deploy", async () =>
   await submitAs(world, own, named("order"));
   const view = appActivitySchema.parse((await world.get("/v1/apps:activity")).json);
   expect(view.items.map((task) => enqueueRate(task, view))).toEqual([0.1]);
+});
+
+test("deferrals are counted apart from failures, and a task with failures shows its newest error", async () => {
+  const slow = { ...retry, backoffMs: 7_200_000, backoffMaxMs: 7_200_000 };
+  await deploy(["mail", { name: "pay", retry: slow }, "poll"]);
+  await succeed(world, await submitAs(world, own, named("mail")));
+  const [mail, pay, poll] = [
+    await submitAs(world, own, named("mail")),
+    await submitAs(world, own, named("pay")),
+    await submitAs(world, own, named("poll")),
+  ];
+  await fail(world, mail);
+  await fail(world, pay);
+  await running(world, poll);
+  const value = Buffer.from('{"name":"RetryAfter","message":"later","fields":{"afterMs":60000}}');
+  await world.report(1, poll, [{ task: 0, attempt: 1, code: endReasons.retryLater.code, value }]);
+  await world.master.archive.flush();
+  const { items } = appActivitySchema.parse((await world.get("/v1/apps:activity")).json);
+  const text = expect.stringContaining("no luck 1");
+  expect(items.map((one) => [one.task, deferralsOf(one), totalOf(one.attempts), one.error])).toEqual([
+    ["pay", 0, 1, { job: pay, text }],
+    ["mail", 0, 2, { job: mail, text }],
+    ["poll", 1, 0, undefined],
+  ]);
+  expect((await world.get("/metrics")).text).toContain('skein_app_deferrals_total{task="poll"} 1');
 });

@@ -12,6 +12,7 @@ import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { changeOnce } from "../resends/request-facts.ts";
 import { pageOf, readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { workInQueue } from "../../../core/jobs/phases.ts";
+import { unusedQueueWarning } from "./unused-queue.ts";
 
 export async function handleQueues(
   { master, clock }: ApiContext,
@@ -64,9 +65,10 @@ function noSuchQueue(name: string): SkeinError {
 }
 
 export async function handleSetQueue(
-  { master }: ApiContext,
+  context: ApiContext,
   call: Call<"setQueue">,
 ): Promise<QueueView> {
+  const { master } = context;
   const { bearer, params, body } = call;
   const { paused, pausedReason = "", rate, ...others } = body;
   const settings = { ...others, rate: typeof rate === "string" ? parseRate(rate) : rate };
@@ -85,8 +87,9 @@ export async function handleSetQueue(
     const queue = state.queues.get(params.queue);
     return queue && queueView(state, queue);
   });
-  if (view) return view;
-  throw noSuchQueue(params.queue);
+  if (!view) throw noSuchQueue(params.queue);
+  const warning = paused && (await unusedQueueWarning(context, params.queue, bearer.scope));
+  return warning ? { ...view, warning } : view;
 }
 
 /** Omits the settings that were not sent, so that they keep their values. */

@@ -506,3 +506,29 @@ test("a list by phase finds its jobs in both orders, however many have left betw
     expect(json["items"]).toMatchObject(jobs.map(({ jobId }) => ({ id: jobId })));
   }
 });
+
+test("a longest wait shortens the time of an enqueue, and a retry of that job is no debounce", async () => {
+  const { jobId } = await order("1", { unique: "u", delay: "1h", delayMax: "1m" });
+  expect(await view("1")).toMatchObject({ delayMs: 60_000, delayMaxMs: 60_000 });
+  await world.post(`/v1/jobs/${jobId}/cancel`, {});
+  const retried = await world.post(`${pathOf("1")}/retry`, {});
+  expect(retried.json).toMatchObject({ retryOf: jobId });
+  expect(retried.json).not.toHaveProperty("delayMaxMs");
+  const refused = await enqueue({ task: "order", delayMax: "1m" }, { task: "order", delayMax: [] });
+  expect(refused.map(({ problem }) => problem?.code)).toEqual(["invalid", "invalid"]);
+});
+
+test("pausing a queue that nobody uses pauses it, and names the nearest one", async () => {
+  const pause = async (name: string) => (await patch(`/v1/queues/${name}`, { paused: true })).json;
+  const warning = "No job, task or schedule uses queue maill. Did you mean mail?";
+  expect(await pause("maill")).toMatchObject({ paused: true, warning });
+  expect(await pause("maill")).toMatchObject({ warning });
+  expect(await pause("reports")).toHaveProperty("warning", expect.stringMatching(/reports\.$/));
+  expect(await pause("mail")).not.toHaveProperty("warning");
+  const { jobId } = await order("1", { queue: "nightly" });
+  expect(await pause("nightly")).not.toHaveProperty("warning");
+  await fail(jobId);
+  await world.master.archive.flush();
+  retire(jobId);
+  expect(await pause("nightly")).not.toHaveProperty("warning");
+});

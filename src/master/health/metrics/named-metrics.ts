@@ -20,6 +20,7 @@ export class NamedMetrics {
   readonly #enqueued: MetricCounter;
   readonly #jobs: MetricCounter;
   readonly #attempts: MetricCounter;
+  readonly #deferrals: MetricCounter;
   readonly #wait: Histogram;
   readonly #run: Histogram;
 
@@ -34,6 +35,8 @@ export class NamedMetrics {
     );
     const attempts = "Attempts of named jobs that succeeded, were suspended or failed.";
     this.#attempts = registry.counter(about("skein_app_attempts_total", attempts, "outcome"));
+    const deferrals = "Attempts of named jobs that threw ctx.retryAfter without using up an attempt.";
+    this.#deferrals = registry.counter(about("skein_app_deferrals_total", deferrals));
     const wait = "Time from a named job becoming ready to its assignment, for every attempt.";
     this.#wait = registry.histogram(about("skein_app_wait_seconds", wait), bounds);
     const run = "Run time of the attempts of named jobs.";
@@ -43,6 +46,7 @@ export class NamedMetrics {
   startAtZero(names: Iterable<string>): void {
     for (const task of this.tasks.including(names)) {
       this.#enqueued.add(0, task);
+      this.#deferrals.add(0, task);
       for (const outcome of outcomes) this.#jobs.add(0, task, outcome);
       for (const outcome of Object.values(attemptOutcomes)) this.#attempts.add(0, task, outcome);
     }
@@ -64,6 +68,8 @@ export class NamedMetrics {
       case "attemptFailed":
         if (micros > 0) this.#run.at(task).observe(micros / 1e6, count);
         return this.#attempts.add(count, task, attemptOutcomes[kind]);
+      case "attemptDeferred":
+        return this.#deferrals.add(count, task);
       default:
         return kind satisfies never;
     }

@@ -12,6 +12,8 @@ import { RetryFromStep } from "../../actions/retry-from-step.tsx";
 import { Download } from "../task-files.tsx";
 import { jsonOf, Value } from "../value.tsx";
 import type { Row } from "./row.ts";
+import { applicationStack } from "../../../../../src/protocol/stack-text.ts";
+import { FullStack } from "../stack.tsx";
 
 /** The task that a timeline shows. */
 export interface Owner {
@@ -101,7 +103,14 @@ function Thrown({ row, error }: { readonly row: Row; readonly error: NonNullable
       ? [`caused by: ${cause.name}: ${cause.message}`]
       : []),
   ];
-  return <Value name="Error" text={lines.join("\n")} />;
+  const text = lines.join("\n");
+  const own = applicationStack(text);
+  return (
+    <>
+      <Value name="Error" text={own ?? text} />
+      {own === undefined ? null : <FullStack text={text} />}
+    </>
+  );
 }
 
 function Recorded({ step }: { readonly step: StepView }) {

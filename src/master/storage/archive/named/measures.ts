@@ -11,7 +11,7 @@ import { countEnds, storedBit } from "../../../../protocol/outcome-block.ts";
 // oxfmt-ignore
 export const measureKinds = [
   "enqueued", "succeeded", "failed", "cancelled",
-  "started", "attemptSucceeded", "attemptSuspended", "attemptFailed",
+  "started", "attemptSucceeded", "attemptSuspended", "attemptFailed", "attemptDeferred",
 ] as const;
 
 export interface Measure {
@@ -84,6 +84,7 @@ function measure(state: State, job: Job, effect: Measured, measures: Measure[]):
     // A lost worker, a drain or a request to retry later is not the task's fault, and is not charged.
     if (isSuspended || effect.charged)
       add(isSuspended ? "attemptSuspended" : "attemptFailed", 1, effect.micros, version);
+    else if (effect.reason === endReasons.retryLater.code) add("attemptDeferred");
   } else if (effect.worker !== 0) {
     const version = versionOn(state, job, effect.worker);
     countEnds(effect.block, (code, micros, times) => {

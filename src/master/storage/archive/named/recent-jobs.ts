@@ -56,7 +56,7 @@ export function noRecentJobs(): RecentJobs {
 export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number): boolean {
   const { kind, job, version, id, retryOf, position } = measure;
   if (kind === "enqueued" || kind === "started" || kind === "succeeded") return false;
-  if (isNoNews(recent, measure, wall)) return false;
+  if (kind === "attemptDeferred" || isNoNews(recent, measure, wall)) return false;
   if (version !== "" && version !== recent.version) noteVersion(recent, version);
   // A manual retry stands for its original, as another attempt would (I20).
   if (retryOf) recent.jobs = recent.jobs.filter((one) => one.id !== retryOf);

@@ -55,7 +55,8 @@ export interface TaskSeries extends Pick<TaskActivity, "attempts" | "failedAttem
 export type Bucket = Map<string, Figures>;
 type Figures = readonly [counts: number[], wait: Durations, run: Durations];
 
-const places = { enqueued: 0, succeeded: 1, failed: 2, attempts: 3, failedAttempts: 4, backlog: 5 };
+// A bucket that an earlier release wrote lacks the later places, so new ones go at the end.
+const places = { enqueued: 0, succeeded: 1, failed: 2, attempts: 3, failedAttempts: 4, backlog: 5, deferrals: 6 };
 /** Stands for the tasks that a bucket has no room for. No task has this name. */
 const overflow = "";
 
@@ -65,6 +66,7 @@ export function countMeasure(bucket: Bucket, { kind, task, count, micros }: Meas
   const add = (place: number) => void (counts[place] = (counts[place] ?? 0) + count);
   if (kind === "enqueued" || kind === "succeeded" || kind === "failed") return add(places[kind]);
   if (kind === "started") return addDuration(wait, micros, count);
+  if (kind === "attemptDeferred") return add(places.deferrals);
   add(places.attempts);
   if (kind === "attemptFailed") add(places.failedAttempts);
   // An attempt that never began to run, or whose result was cached, has no run time.
@@ -97,12 +99,13 @@ export function taskSeriesOf(
   const buckets = Array.from({ length: points }, (_, point) => bucketAt(stepMs, first + point));
   const [attempts, failedAttempts] = [buckets.map(() => 0), buckets.map(() => 0)];
   const ranked = tasks.map((task) => {
-    const own = { enqueued: 0, attempts: 0, failedAttempts: 0 };
+    const own = { enqueued: 0, attempts: 0, failedAttempts: 0, deferrals: 0 };
     for (const [point, bucket] of buckets.entries()) {
       const counts = bucket.get(task.task)?.[0];
       if (!counts) continue;
       const [ended = 0, failed = 0] = [counts[places.attempts], counts[places.failedAttempts]];
       own.enqueued += counts[places.enqueued] ?? 0;
+      own.deferrals += counts[places.deferrals] ?? 0;
       own.attempts += ended;
       own.failedAttempts += failed;
       attempts[point] = (attempts[point] ?? 0) + ended;
@@ -111,7 +114,7 @@ export function taskSeriesOf(
     const { retrying, ready } = task.unfinished;
     const failingRank = task.failing === null ? 0 : task.failing.version === null ? 1 : 2;
     const failedShare = own.failedAttempts / Math.max(1, own.attempts);
-    return { task, ranks: [failingRank, failedShare, retrying, ready, own.enqueued] };
+    return { task, ranks: [failingRank, failedShare, retrying, own.deferrals, ready, own.enqueued] };
   });
   const worst = ranked.toSorted((a, b) => byRanks(b.ranks, a.ranks)).slice(0, limit);
   const items = worst.map(({ task }) => seriesOf(task, buckets));
@@ -137,6 +140,7 @@ function seriesOf(
     failed: column(places.failed),
     attempts: column(places.attempts),
     failedAttempts: column(places.failedAttempts),
+    deferrals: column(places.deferrals),
     backlog: column(places.backlog).with(-1, task.unfinished.ready),
     wait: timesOf(figures.map((one) => one?.[1] ?? [])),
     run: timesOf(figures.map((one) => one?.[2] ?? [])),
