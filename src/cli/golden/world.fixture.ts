@@ -113,7 +113,8 @@ const attempt = (more: Partial<Attempt>): Attempt => ({
   ...more,
 });
 
-const stack = "RangeError: frame 17 is outside 1..16\n    at check (node_modules/frames/index.js:3:7)\n    at render (render.ts:12:9)";
+const stack =
+  "RangeError: frame 17 is outside 1..16\n    at check (node_modules/frames/index.js:3:7)\n    at render (render.ts:12:9)";
 const rangeError = { name: "RangeError", message: "frame 17 is outside 1..16", stack };
 const exit3 = { name: "Error", message: "exit code 3", exitCode: 3, tail: "no such codec\n" };
 

@@ -87,7 +87,12 @@ export function jobOptions(command: Command, { manyTasks = false } = {}): Comman
         wholeNumber(1, 1_000),
       ),
     )
-    .addOption(option("--backoff <time>", "first retry delay, which then doubles (default: 1s), or a list: 10s,1m,1h"))
+    .addOption(
+      option(
+        "--backoff <time>",
+        "first retry delay, which then doubles (default: 1s), or a list: 10s,1m,1h",
+      ),
+    )
     .addOption(option("--backoff-max <time>", "maximum retry delay (default: 1m, or --backoff)"))
     .addOption(option("--memory-max <size>", "on out-of-memory, double the memory up to this size"))
     .addOption(option("--timeout <time>", "time limit for one attempt: 90s, 10m"))

@@ -45,7 +45,12 @@ export function appPage(view: AppActivityView, style: Style, now: number): strin
       .map((line) => `${paint(line)}\n`)
       .join("");
   const errors = view.items.flatMap(({ task, error }) => (error ? `${task}: ${error.text}` : []));
-  const parts = [lines(verdicts, style.red), taskTable(view, style), lines(errors, style.red), lines(notes, style.dim)];
+  const parts = [
+    lines(verdicts, style.red),
+    taskTable(view, style),
+    lines(errors, style.red),
+    lines(notes, style.dim),
+  ];
   return parts.filter((part) => part !== "").join("\n");
 }
 

@@ -16,7 +16,8 @@ export function checkDelayMax(
 ): Refusal | undefined {
   const { delayMaxMs, unique, overlap = "follow" } = spec;
   if (delayMaxMs === undefined || (unique !== undefined && overlap === "follow")) return undefined;
-  const message = '`delayMax` limits a debounce, so it requires `unique` with the overlap "follow".';
+  const message =
+    '`delayMax` limits a debounce, so it requires `unique` with the overlap "follow".';
   return refuse("invalid", message, {
     hint: 'For example: { unique: "user-7", delay: "5s", delayMax: "1m" }.',
   });

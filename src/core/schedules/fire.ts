@@ -141,7 +141,12 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
     labels: { ...own.labels, schedule: name, scheduled: run.calendar.text(wall) },
     scheduled: { name, wall },
     ...(overlap !== "allow" &&
-      !run.isAside && { unique, overlap, ...(uniqueScope && { uniqueScope }), ...(delayMaxMs !== undefined && { delayMaxMs }) }),
+      !run.isAside && {
+        unique,
+        overlap,
+        ...(uniqueScope && { uniqueScope }),
+        ...(delayMaxMs !== undefined && { delayMaxMs }),
+      }),
   };
   const rest = { open: false, archived: new Map<string, string>(), strictQueues: false };
   const request = { kind: "submit", id, spec, key, parts: [input], due: true, ...rest } as const;

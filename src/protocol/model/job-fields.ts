@@ -41,7 +41,10 @@ type Source =
 
 export const jobFields = {
   task: { scope: "kind", source: "body", level: 1 },
-  code: { scope: "kind", source: "body", level: ({ code }) => {
+  code: {
+    scope: "kind",
+    source: "body",
+    level: ({ code }) => {
       if (code.kind !== "app") return 1;
       return code.retry?.backoffListMs ? 10 : 7;
     },

@@ -63,7 +63,9 @@ export const enqueuedJobSchema = z
     priority,
     needs: option('For example, {"cpu": 2, "memory": "1GiB"}.'),
     timeouts: option('For example, {"run": "10m"}.'),
-    retry: option('For example, {"attempts": 5, "backoff": "10s"} or {"attempts": 5, "backoff": ["10s", "1m", "1h"]}.'),
+    retry: option(
+      'For example, {"attempts": 5, "backoff": "10s"} or {"attempts": 5, "backoff": ["10s", "1m", "1h"]}.',
+    ),
     concurrency: option(
       'For example, {"key": "stripe", "limit": 5, "rate": "100/1s"} or {"key": "account-7", "hold": true}.',
     ),

@@ -89,7 +89,13 @@ export function TaskName({ task: { task, failing, error } }: Pick<CellProps, "ta
         </p>
       ) : null}
       {error ? (
-        <Link to="/jobs/$job" params={{ job: error.job }} className="task-error tone-bad" title={error.text} dir="auto">
+        <Link
+          to="/jobs/$job"
+          params={{ job: error.job }}
+          className="task-error tone-bad"
+          title={error.text}
+          dir="auto"
+        >
           {error.text}
         </Link>
       ) : null}

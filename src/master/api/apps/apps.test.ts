@@ -247,7 +247,9 @@ test("deferrals are counted apart from failures, and a task with failures shows 
   await world.master.archive.flush();
   const { items } = appActivitySchema.parse((await world.get("/v1/apps:activity")).json);
   const text = expect.stringContaining("no luck 1");
-  expect(items.map((one) => [one.task, deferralsOf(one), totalOf(one.attempts), one.error])).toEqual([
+  expect(
+    items.map((one) => [one.task, deferralsOf(one), totalOf(one.attempts), one.error]),
+  ).toEqual([
     ["pay", 0, 1, { job: pay, text }],
     ["mail", 0, 2, { job: mail, text }],
     ["poll", 1, 0, undefined],

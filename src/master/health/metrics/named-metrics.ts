@@ -35,7 +35,8 @@ export class NamedMetrics {
     );
     const attempts = "Attempts of named jobs that succeeded, were suspended or failed.";
     this.#attempts = registry.counter(about("skein_app_attempts_total", attempts, "outcome"));
-    const deferrals = "Attempts of named jobs that threw ctx.retryAfter without using up an attempt.";
+    const deferrals =
+      "Attempts of named jobs that threw ctx.retryAfter without using up an attempt.";
     this.#deferrals = registry.counter(about("skein_app_deferrals_total", deferrals));
     const wait = "Time from a named job becoming ready to its assignment, for every attempt.";
     this.#wait = registry.histogram(about("skein_app_wait_seconds", wait), bounds);

@@ -56,7 +56,15 @@ export type Bucket = Map<string, Figures>;
 type Figures = readonly [counts: number[], wait: Durations, run: Durations];
 
 // A bucket that an earlier release wrote lacks the later places, so new ones go at the end.
-const places = { enqueued: 0, succeeded: 1, failed: 2, attempts: 3, failedAttempts: 4, backlog: 5, deferrals: 6 };
+const places = {
+  enqueued: 0,
+  succeeded: 1,
+  failed: 2,
+  attempts: 3,
+  failedAttempts: 4,
+  backlog: 5,
+  deferrals: 6,
+};
 /** Stands for the tasks that a bucket has no room for. No task has this name. */
 const overflow = "";
 
@@ -114,7 +122,10 @@ export function taskSeriesOf(
     const { retrying, ready } = task.unfinished;
     const failingRank = task.failing === null ? 0 : task.failing.version === null ? 1 : 2;
     const failedShare = own.failedAttempts / Math.max(1, own.attempts);
-    return { task, ranks: [failingRank, failedShare, retrying, own.deferrals, ready, own.enqueued] };
+    return {
+      task,
+      ranks: [failingRank, failedShare, retrying, own.deferrals, ready, own.enqueued],
+    };
   });
   const worst = ranked.toSorted((a, b) => byRanks(b.ranks, a.ranks)).slice(0, limit);
   const items = worst.map(({ task }) => seriesOf(task, buckets));
