@@ -141,6 +141,11 @@ function withBackoffMax<Given extends z.output<z.ZodObject<typeof retryShape>>>(
 }
 
 /** The compiler requires exactly the fields of `jobFields` that a client can set. */
+const keySourceSchema = z.strictObject({
+  from: z.string().min(1).max(100),
+  prefix: z.string().min(1).max(100).optional(),
+});
+
 export const jobSpecSchema = z.strictObject({
   /** The name of the task. */
   task: name,
@@ -236,6 +241,8 @@ export const jobSpecSchema = z.strictObject({
   undo: z.boolean().optional(),
   /** The retry policy of the undo. Without it, the undo has the task's. */
   undoRetry: undoRetrySchema.optional(),
+  /** Replaces `tenant` or `concurrency.key` with the prefix and a top-level field of the inputs, which must agree. */
+  keysFrom: z.strictObject({ tenant: keySourceSchema, key: keySourceSchema }).partial().optional(),
 } satisfies Record<Exclude<FieldName, FieldName<"master">>, z.ZodType>);
 
 type Shape = typeof jobSpecSchema.shape;

@@ -1,5 +1,5 @@
-// Task inputs are newline-terminated lines of JSON. A master splits them at newlines and never parses them
-// (K2). A line that starts with "@" is a reference, which the worker resolves before a slot sees it (see
+// Task inputs are newline-terminated lines of JSON. A master splits them at newlines and reads only the fields
+// that a task takes its keys from (K2). A line that starts with "@" is a reference, which the worker resolves before a slot sees it (see
 // `ReferenceLine`).
 
 import { fileOf, type FileRef } from "./data/values.ts";

@@ -51,6 +51,18 @@ export interface Concurrency {
   readonly hold?: boolean | undefined;
 }
 
+/** A key that is the prefix followed by a top-level field of the input. */
+export interface KeySource {
+  readonly from: string;
+  readonly prefix?: string | undefined;
+}
+
+/** Where a job's tenant and its concurrency key come from, unless its caller gave them. */
+export interface KeysFrom {
+  readonly tenant?: KeySource | undefined;
+  readonly key?: KeySource | undefined;
+}
+
 /** At most `count` attempts start in `perMs`, evenly spread. */
 export interface Rate {
   readonly count: number;
@@ -268,6 +280,8 @@ export interface JobSpec {
   readonly mixes?: boolean | undefined;
   /** The tenants of one queue and priority take turns. */
   readonly tenant?: string | undefined;
+  /** With `key`, `concurrency.key` is only a template until the core creates the job (K18). */
+  readonly keysFrom?: KeysFrom | undefined;
   readonly environment?: JobEnvironment | undefined;
   /** A task reuses the result of an identical task that was computed at most `ageMs` ago. */
   readonly cache?: { readonly ageMs: number } | undefined;

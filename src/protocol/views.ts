@@ -120,6 +120,8 @@ export const jobSchema = z.object({
   /** The longest wait of its debounce. `delayMs` is at most what was left of it. */
   delayMaxMs: z.int().optional(),
   tenant: z.string().optional(),
+  /** The field of the input that the tenant came from, if it was not given. */
+  tenantFrom: z.string().optional(),
   concurrencyKey: z.string().optional(),
   /** The latest progress of a running single-task job. Lists include it only with `values`. */
   progress: z.object({ percent: z.number(), message: z.string().optional() }).optional(),

@@ -13,6 +13,7 @@ import { withCodec } from "./values/task-codec.ts";
 import type { CommandResult, Json } from "./values/types.ts";
 import { parseCores, type Cores } from "../protocol/policy/units.ts";
 import { skeinCheckFlowOptions, skeinUndoPolicy } from "./flow-options.ts";
+import { skeinKeyPolicy, type KeyOptions } from "./key-options.ts";
 import type { UndoneTask } from "./undone-task.ts";
 
 /** The options of `defineTask`. It also accepts `input`: a schema, such as a Zod schema, that validates each input. */
@@ -58,13 +59,11 @@ export interface TaskOptions<
 }
 
 /** The context that a worker passes has every member. */
-type Definition<Input, Output, Setup> = TaskOptions<
-  Input,
-  Output,
-  Setup,
-  Required<TaskContext<Setup>>,
-  Cores
->;
+type Definition<Input, Output, Setup, Sent = Input> = Omit<
+  TaskOptions<Input, Output, Setup, Required<TaskContext<Setup>>, Cores>,
+  "concurrency"
+> &
+  KeyOptions<NoInfer<Sent>>;
 
 /**
  * Defines a task: a function that runs on a worker. Export the task from its module, which Skein bundles and
@@ -88,7 +87,7 @@ export function defineTask<
   Setup = undefined,
   Name extends string = string,
 >(
-  options: Definition<SchemaOutput<Schema>, Output, Setup> & {
+  options: Definition<SchemaOutput<Schema>, Output, Setup, SchemaInput<Schema>> & {
     readonly name: Name;
     readonly input: Schema;
   },
@@ -97,7 +96,9 @@ export function defineTask<Input, Output, Setup = undefined, Name extends string
   options: Definition<Input, Output, Setup> & { readonly name: Name; readonly input?: undefined },
 ): Task<Input, Json<Output>, Name>;
 export function defineTask(
-  options: Definition<never, unknown, never> & { readonly input?: StandardSchemaV1 | undefined },
+  options: Definition<never, unknown, never, unknown> & {
+    readonly input?: StandardSchemaV1 | undefined;
+  },
 ): Task<never, unknown> {
   const { name, input, run, setup, undo, undoRetry, errors, module, ...policy } = options;
   const task: Task<never, unknown> = {
@@ -105,7 +106,7 @@ export function defineTask(
     kind: "function",
     name: checkName(name),
     policy: withCoresAsNumber(
-      withOlderNames({ ...policy, ...(undo && skeinUndoPolicy(undoRetry)) }),
+      withOlderNames({ ...skeinKeyPolicy(name, policy), ...(undo && skeinUndoPolicy(undoRetry)) }),
     ),
     input,
     run: runWithAliases(run),
@@ -149,7 +150,8 @@ export interface CommandOptions<Input, Cpu = number> extends TaskPolicy<Cpu> {
  * });
  */
 export function defineCommand<Input = unknown, Name extends string = string>(
-  options: CommandOptions<Input, Cores> & { readonly name: Name },
+  options: Omit<CommandOptions<Input, Cores>, "concurrency"> &
+    KeyOptions<NoInfer<Input>> & { readonly name: Name },
 ): Task<Input, CommandResult, Name> {
   const { name, argv, env = {}, stdin = "none", fill, cwd, input, ...policy } = options;
   const command = { argv, env, stdin, fill, cwd };
@@ -157,7 +159,7 @@ export function defineCommand<Input = unknown, Name extends string = string>(
     [taskMark]: true,
     kind: "command",
     name: checkName(name),
-    policy: withCoresAsNumber(withOlderNames(policy)),
+    policy: withCoresAsNumber(withOlderNames(skeinKeyPolicy(name, policy))),
     input,
     command,
   };

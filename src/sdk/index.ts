@@ -32,6 +32,7 @@ export type {
   UndoRetry,
   TaskTimeouts,
 } from "../protocol/policy/policy.ts";
+export type { FromInput, KeyOptions } from "./key-options.ts";
 export type { Task } from "./task.ts";
 export type { UndoneTask } from "./undone-task.ts";
 export type { Saved } from "./data/saves.ts";

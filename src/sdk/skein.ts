@@ -37,7 +37,7 @@ import type { ServiceCaller } from "./services/calling.ts";
 import type { FetchInit } from "./services/fetch.ts";
 import type { Servable, Served, ServeOptions } from "./services/serve.ts";
 import type { Receipt } from "./multiplexing/registry.ts";
-import { checkNames } from "../protocol/policy/policy-spec.ts";
+import { checkNames, keysFromOf } from "../protocol/policy/policy-spec.ts";
 import { toNamedSpec, toSpec, type SubmitOptions } from "./spec.ts";
 import { cancelAborted, Cancels } from "./submit/cancels.ts";
 import { eachOutput, warnIfPartial } from "./submit/each-output.ts";
@@ -155,7 +155,8 @@ export class Skein implements AsyncDisposable {
       traced(task.name, given.queue, (traceparent) =>
         this.#map(task, items, given, { traceparent, rejected }),
       );
-    return this.#tracked(this.#keyOrder.send(heldKeyFor(task.policy, given), given.signal, send));
+    const key = heldKeyFor(task.policy, given, Array.isArray(items) ? items[0] : undefined);
+    return this.#tracked(this.#keyOrder.send(key, given.signal, send));
   }
 
   async #map<Input, Output>(
@@ -175,7 +176,8 @@ export class Skein implements AsyncDisposable {
     });
     const items = paired ? await eachOutput(this.client, paired, signal) : inputs;
     const builder = this.#builder(task, options);
-    const writer = new JobWriter(this.client, this.#uploads, plan);
+    const hasInputKeys = keysFromOf(task.policy) !== undefined;
+    const writer = new JobWriter(this.client, this.#uploads, { ...plan, hasInputKeys });
     try {
       await feed(checkInputList(items, task.name), {
         builder,
@@ -425,7 +427,7 @@ export class Skein implements AsyncDisposable {
   }
 
   #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions<Cores>, waitMs?: number) {
-    const key = heldKeyFor(task.policy, options);
+    const key = heldKeyFor(task.policy, options, input);
     if (key !== undefined) input = capture(input);
     // Under a held key, a response that waited for the job's end would delay the next submit.
     const send = () => this.#sendOne(task, input, options, key === undefined ? waitMs : undefined);

@@ -6,13 +6,13 @@ import type { Dependency, Overlap } from "../protocol/model.ts";
 import { fieldNames, plainNames } from "../protocol/model/job-fields.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
 import {
+  addedNames,
   checkMemoryMax,
   checkNames,
   checkFitsNamed,
   givenSpec,
   plainOptions,
   policySpec,
-  undoNames,
 } from "../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
@@ -56,7 +56,8 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
   readonly overlap?: Overlap | undefined;
   /**
    * The tenant that the job runs for, such as a customer id. Tenants in the same queue and priority are served
-   * round-robin, so one with many jobs cannot starve the others. A child inherits its parent's tenant.
+   * round-robin, so one with many jobs cannot starve the others. It overrides the task's own `tenant`. A child
+   * without either inherits its parent's tenant.
    */
   readonly tenant?: string | undefined;
   /** Inside a task: the job is not its child, so it keeps running if the task fails. The task cannot wait for it. */
@@ -87,7 +88,7 @@ export function toSpec(
   }
   const policy = withOlderNames(task.policy);
   const options = withOlderNames(submitted);
-  checkNames("", policy, definitionNames, task.undo && undoNames);
+  checkNames("", policy, definitionNames, addedNames(Boolean(task.undo)));
   // A new option fails here until it is in `jobFields` or `submitNames`.
   checkNames("", options satisfies Record<UnlistedName, never>, submitNames, ["outlive"]);
   const spec = policySpec(policy, options);

@@ -1,16 +1,12 @@
 // The leader's part of steps for `runTask`: the records of one task in memory, under a virtual clock.
 
 import { SkeinError } from "../protocol/errors.ts";
-import { tooManyInputs } from "../protocol/model/concurrency.ts";
 import { isWaitType, type StepAsk, type StepRecord } from "../protocol/model/steps.ts";
-import { policySpec } from "../protocol/policy/policy-spec.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
-import type { SubmitOptions } from "../sdk/spec.ts";
-import { heldKeyFor } from "../sdk/submit/key-order.ts";
-import type { Task } from "../sdk/task.ts";
 import { toTaskError } from "../worker/slots/common/task-errors.ts";
 import { never, type Invocation, type StepAnswer } from "../worker/slots/steps/step-port.ts";
 import type { StepPort, StepRequest } from "../worker/slots/steps/step-port.ts";
+import { withCheckedKeys } from "./job-keys.ts";
 
 export interface FlowEnvironment {
   /** JSON, by the names of the events. */
@@ -125,7 +121,7 @@ export class MemorySteps implements StepPort {
 
   async submit(invocation: Invocation): Promise<string> {
     const task = invokedTask(invocation);
-    const checked = checkHeldKey(task, invocation);
+    const checked = withCheckedKeys(task, invocation);
     this.#childrenStarted++;
     const results = this.#around.runChild(checked).catch((cause: unknown) => {
       const { name, message } = toTaskError(cause);
@@ -148,18 +144,4 @@ export class MemorySteps implements StepPort {
   async results(child: string): Promise<readonly unknown[]> {
     return this.#children.get(child) ?? [];
   }
-}
-
-/** Refuses what a cluster would. Counting may consume an iterator, so use the returned invocation. */
-function checkHeldKey({ policy }: Task<unknown, unknown>, invocation: Invocation): Invocation {
-  // `policySpec` checks the options, and `invokedTask` has checked the list.
-  const options = (invocation.options ?? {}) as SubmitOptions;
-  const key = heldKeyFor(policy, options);
-  if (key === undefined) return invocation;
-  const { gang } = policySpec(policy, options);
-  if (gang || !invocation.isMany) return invocation;
-  const input = [...(invocation.input as Iterable<unknown>)];
-  if (input.length <= 1) return { ...invocation, input };
-  const { message, hint } = tooManyInputs(key);
-  throw new SkeinError("invalid", message, { hint });
 }

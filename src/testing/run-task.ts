@@ -40,6 +40,7 @@ import { Suspended, type Invocation } from "../worker/slots/steps/step-port.ts";
 import { StepRun } from "../worker/slots/steps/step-run.ts";
 import { refusedStep } from "../worker/slots/steps/step-texts.ts";
 import { fakeTaskContext, fileInMemory } from "./fakes.ts";
+import { checkInputKeys } from "./job-keys.ts";
 import { activeResources, lateCallOf, quietMs } from "./late-calls.ts";
 import { asInSlot, memorySkein } from "./memory-skein.ts";
 import { abortError, cancelError, MemoryFlow, onCancel } from "./memory-flow.ts";
@@ -76,6 +77,7 @@ export async function runTask<Input, Output>(
   };
   const captured = capture(input);
   warnIfRejected("enqueue", captured, `The input of ${task.name}`);
+  checkInputKeys(task, {}, [captured]);
   const ran = runWith(task, captured, keyed, { flow, stop: flow.cancelled });
   // Types do not cross the wire, so trust the task's definition.
   const done = (await ran.finally(() => flow.check())) as RanTask<Output>;

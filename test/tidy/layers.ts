@@ -71,6 +71,7 @@ const coreMayUse = [
   "lines",
   "text",
   "varint",
+  "apps/input-keys",
   "apps/places",
   "apps/undos",
   "compute/memory-max",

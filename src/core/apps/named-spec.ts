@@ -4,7 +4,7 @@ import type { AppCode, JobSpec } from "../../protocol/model.ts";
 import type { GivenOptions, ManifestTask } from "../../protocol/model/apps.ts";
 import type { Needs, Retry } from "../../protocol/model.ts";
 import { appOfOwner } from "../../protocol/model/cluster.ts";
-import { overrideConcurrency } from "../../protocol/model/concurrency.ts";
+import { overrideConcurrency, unlessGiven } from "../../protocol/model/concurrency.ts";
 import { listed, nearest } from "../../protocol/text.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
@@ -56,6 +56,9 @@ export function namedSpec(
     group: null,
   };
   assignSet(spec, plain);
+  if (task.keysFrom) spec.keysFrom = unlessGiven(task.keysFrom, given);
+  // Many languages write an option that is not set as null, which must not remove a declared key.
+  if (spec.keysFrom?.key) spec.concurrency = task.concurrency;
   if (given.concurrency) {
     const own = overrideConcurrency(task.concurrency, given.concurrency);
     if ("message" in own) return refuse("invalid", own.message, { hint: own.hint });

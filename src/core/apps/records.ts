@@ -146,9 +146,8 @@ export function describeApp({ name, current, versions }: App): unknown[] {
 /** The feature level that a snapshot with this app needs. */
 export function levelOfApp(app: App): number {
   const versions = [...app.versions.values()];
-  if (versions.some(({ byName }) => [...byName.values()].some((task) => task.undoRetry)))
-    return tenthLevel;
-  if (versions.some(({ byName }) => [...byName.values()].some(({ retry }) => retry.backoffListMs)))
+  const tasks = versions.flatMap(({ byName }) => [...byName.values()]);
+  if (tasks.some(({ undoRetry, keysFrom, retry }) => undoRetry ?? keysFrom ?? retry.backoffListMs))
     return tenthLevel;
   if (versions.some(isRanked)) return ninthLevel;
   return hasHosted(app) ? levelOf("workerRegistered", 2) : levelOf("appSet");

@@ -55,6 +55,8 @@ function checkManifestLevel(state: State, { tasks }: Manifest): Refusal | undefi
     return checkLevel(state, tenthLevel, "tasks with undoRetry");
   if (tasks.some(({ retry }) => retry.backoffListMs))
     return checkLevel(state, tenthLevel, "backoff lists");
+  if (tasks.some(({ keysFrom }) => keysFrom))
+    return checkLevel(state, tenthLevel, "tasks that take keys from their input");
   if (tasks.some(({ concurrency }) => concurrency?.hold))
     return checkLevel(state, ninthLevel, "held concurrency keys");
   for (const { concurrency } of tasks) {

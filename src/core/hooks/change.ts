@@ -1,6 +1,7 @@
 // Sets, pauses, resumes and removes hooks. A request that changes nothing appends nothing, so a deploy can set
 // its hooks each time.
 
+import { keysOfInput } from "../../protocol/apps/input-keys.ts";
 import { limits } from "../../protocol/limits.ts";
 import { keepsAudit } from "../audit.ts";
 import type { Effect } from "../effect.ts";
@@ -69,6 +70,11 @@ function checkSettings(state: State, name: string, settings: HookSettings): Refu
   }
   const made = specOfHook(state, name, settings);
   if (!made.ok) return made;
+  const keys = keysOfInput(made.spec, JSON.stringify({ skeinHook: name, occurrences: [] }));
+  if ("message" in keys) {
+    const hint = "A hook's job gets the event as its input. Specify a task that enqueues this one.";
+    return refuse("invalid", keys.message, { hint });
+  }
   if (!made.spec.gang) return undefined;
   return refuse(
     "invalid",

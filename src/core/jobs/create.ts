@@ -1,6 +1,7 @@
 // Creates a job, adds its inputs in parts, and closes it (K1). Every step is safe to repeat: the same key and
 // body return the same job, and the same key with a different body is refused.
 
+import type { StoredField } from "../../protocol/apps/input-keys.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { drillQueue } from "../../protocol/model/drills.ts";
@@ -27,6 +28,7 @@ import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
 import { endJobIfDone } from "./end-job.ts";
 import { checkSpecLevel } from "../masters/feature-level.ts";
 import { mayWrite, specVersion } from "../masters/level-table.ts";
+import { checkLaterInputs } from "./input-keys.ts";
 import { ensureKind } from "./kind-table.ts";
 import { labelsText, rareOf } from "./kinds.ts";
 import { ensureQueue, isQueueFull } from "./queue.ts";
@@ -86,6 +88,8 @@ export interface PartInput {
   readonly count: number;
   readonly sum: number;
   readonly payloads: readonly string[];
+  /** What the leader has read from the stored inputs, if the job's keys come from them (K18). */
+  readonly storedFields?: readonly StoredField[] | undefined;
   /** What the tasks of a retry take over from those that they repeat (Q9). */
   readonly steps?: readonly StepsCopy[] | undefined;
 }
@@ -164,7 +168,15 @@ function checkSize({ spec, parts, open }: SubmitRequest): Refusal | undefined {
 
 /** A job that turns out too large or too small can never be completed, so it does not stay open. */
 function refuseSize(turn: Turn, job: Job, size: number, isOpen: boolean): Refusal | undefined {
-  const refusal = job.gang ? checkGangSize(job.spec, size, isOpen) : checkHeldSize(job.spec, size);
+  const { spec } = job;
+  return stopIf(
+    turn,
+    job,
+    job.gang ? checkGangSize(spec, size, isOpen) : checkHeldSize(spec, size),
+  );
+}
+
+function stopIf(turn: Turn, job: Job, refusal: Refusal | undefined): Refusal | undefined {
   if (refusal) stopJob(turn, job.number, "cancelled", refusal.message);
   return refusal;
 }
@@ -310,7 +322,9 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
   if (job.tasks.count + request.input.count > limits.tasksPerJobMax) {
     return refuse("too_large", `A job can have at most ${limits.tasksPerJobMax} tasks.`);
   }
-  const unfit = refuseSize(turn, job, job.tasks.count + request.input.count, true);
+  const unfit =
+    stopIf(turn, job, checkLaterInputs(job.spec, [request.input])) ??
+    refuseSize(turn, job, job.tasks.count + request.input.count, true);
   const full = unfit ?? roomForPart(turn, job, request.input);
   if (full) return full;
   addPart(turn, job.number, request.part, request.input, request);

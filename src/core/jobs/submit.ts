@@ -4,6 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
+import { withInputKeys } from "./input-keys.ts";
 import { findKey } from "./keys.ts";
 import { stopJob } from "./stop.ts";
 import { checkJob, createJob, type EarlierRuns, type SubmitRequest } from "./create.ts";
@@ -63,8 +64,7 @@ export function submit(
 function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
   // Scripts submitted jobs before there were children, and they must keep working (F7).
   // No such script used a held key, with which its wait could deadlock.
-  const isCommand =
-    job.spec.code.kind === "command" && awaitedKeyOf(turn.state, request.spec) === undefined;
+  const isCommand = job.spec.code.kind === "command" && !mayAwaitKey(turn.state, request);
   if (parent.outlive) {
     return parent.waits && !isCommand
       ? strangerWait("a job with `detached`")
@@ -80,6 +80,11 @@ function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent
     ? submitAgain(turn, request, { ...match, job, parent: named })
     : addChild(turn, request, job, named);
   return answer.ok || answer.lookUp || !isCommand ? answer : submitJob(turn, request);
+}
+
+function mayAwaitKey(state: State, { spec, parts, open }: SubmitRequest): boolean {
+  const keyed = withInputKeys(spec, parts, open);
+  return awaitedKeyOf(state, keyed.ok ? keyed.spec : spec) !== undefined;
 }
 
 interface Claim extends Match {
@@ -169,7 +174,9 @@ function createChild(turn: Turn, request: SubmitRequest, job: Job, birth: Birth)
   const { state } = turn;
   const { parent, inParts, follows } = birth;
   const { task, attempt, body } = parent;
-  const spec = childSpec(state, request.spec, job, parent);
+  const keyed = withInputKeys(request.spec, request.parts, request.open);
+  if (!keyed.ok) return keyed;
+  const spec = childSpec(state, keyed.spec, job, parent);
   const asChild = { ...request, spec };
   makeRoom(turn, job, parent, spec);
   const refusal = checkChild(state, spec, job, parent) ?? checkJob(turn, asChild);
@@ -197,8 +204,11 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent, { firstRun }:
 
 /** A job without a parent. */
 function submitJob(turn: Turn, given: SubmitRequest): Submitted {
-  const request = given.spec.childOf ? { ...given, spec: withoutParent(given.spec) } : given;
-  const { spec, key, id } = request;
+  const keyed = withInputKeys(given.spec, given.parts, given.open);
+  if (!keyed.ok) return keyed;
+  const spec = keyed.spec.childOf ? withoutParent(keyed.spec) : keyed.spec;
+  const request = spec === given.spec ? given : { ...given, spec };
+  const { key, id } = request;
   const misused =
     checkDelayMax(spec) ?? (spec.uniqueScope === "task" && checkTaskScope(turn.state, request));
   if (misused) return misused;

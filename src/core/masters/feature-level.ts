@@ -115,6 +115,7 @@ export function checkSpecLevel(state: State, spec: JobSpec): Refusal | undefined
   if ((spec.code.kind === "app" ? spec.code.retry : spec.retry)?.backoffListMs)
     return checkLevel(state, level, "backoff lists");
   if (spec.delayMaxMs !== undefined) return checkLevel(state, level, "the option delayMax");
+  if (spec.keysFrom) return checkLevel(state, level, "tasks that take keys from their input");
   if (spec.concurrency?.hold) return checkLevel(state, level, "held concurrency keys");
   if (spec.undo) return checkLevel(state, level, "tasks with an undo");
   return checkLevel(state, level, level === dataLevel ? "scratch jobs" : "the options of this job");

@@ -6,6 +6,7 @@ import { bytesPerJob } from "../columns.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
 import { checkLevel, checkNameLevel, checkSpecLevel } from "../masters/feature-level.ts";
 import { levelOf, scheduleLevel } from "../masters/level-table.ts";
+import { withInputKeys } from "../jobs/input-keys.ts";
 import { findKey } from "../jobs/keys.ts";
 import type { RequestKey } from "../entry.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
@@ -60,6 +61,9 @@ export function setSchedule(turn: Turn, sent: SetScheduleRequest): Changed {
     checkRepeated(state, request) ??
     (before && checkOwner(before, request));
   if (early) return early;
+  // Every run would be refused (C5).
+  const keyed = withInputKeys(settings.spec, [settings.input], false);
+  if (!keyed.ok) return keyed;
   if (before?.settings.fingerprint === settings.fingerprint) return { ok: true, changed: false };
   const bytes =
     bytesPerJob + 2 * JSON.stringify(settings.spec).length + settings.input.bytes.length;

@@ -1,5 +1,6 @@
 // The types of schedules: their records in the state, their entries, and their notes for the timeline.
 
+import type { StoredField } from "../../protocol/apps/input-keys.ts";
 import type { JobId, PayloadHash } from "../../protocol/ids.ts";
 import type { EndState, JobSpec, Overlap } from "../../protocol/model.ts";
 import type { GivenOptions } from "../../protocol/model/apps.ts";
@@ -30,6 +31,8 @@ export interface ScheduleSettings {
     readonly count: number;
     readonly sum: number;
     readonly payloads: readonly PayloadHash[];
+    /** Since level 10: the fields of its stored inputs that the keys of `spec` come from. */
+    readonly storedFields?: readonly StoredField[] | undefined;
   };
   /** A hash of all of the above. */
   readonly fingerprint: string;

@@ -85,11 +85,13 @@ export interface RefusedRows extends Pick<OutboxRow, "task" | "ageMs"> {
   readonly error: string;
 }
 
-/** The refused rows that have the same task and the same concurrency option. */
+/** The refused rows that have the same task, the same concurrency option, and the same value in the key's field. */
 export interface RefusedGroup {
   readonly task: string;
   /** The JSON of their options, with only `concurrency`. */
   readonly options: string;
+  /** The JSON of their inputs, with only the field that their task takes its key from. */
+  readonly input: string;
   readonly firstPlace: number;
   /** The row that is retried last. */
   readonly lastRow: string;
@@ -97,6 +99,20 @@ export interface RefusedGroup {
 
 /** The JSON operators would fail for the entire query if one row had an escaped zero character. */
 const concurrencyPattern = String.raw`"concurrency"\s*:\s*\{(?:[^"{}]|"(?:[^"\\]|\\.)*")*\}`;
+
+/** Holds any field that is a valid key, even if all its characters are escaped. */
+const fieldCharsMax = 4_096;
+
+/**
+ * The JSON of a top-level field of a row's input. The operator would fail on some Unicode escapes, so each \u becomes
+ * \/u while it reads the input. Each \/ first becomes \//, so that both can be reversed.
+ */
+function fieldOfInput(name: Sql): Sql {
+  const masked = sql`replace(replace(input::text, ${"\\/"}, ${"\\//"}), ${"\\u"}, ${"\\/u"})`;
+  const field = sql`left((${masked}::json -> ${name})::text, ${fieldCharsMax})`;
+  return sql`regexp_replace(${field}, ${String.raw`\\/([/u])`}, ${String.raw`\\\1`}, 'g')`;
+}
+
 const ageMs = sql`greatest(0, floor(1000 * extract(epoch from now() - made))) as "ageMs"`;
 const errorCharsMax = 1_000;
 
@@ -165,14 +181,24 @@ export class OutboxTable {
       where row_id = refused.id`);
   }
 
-  /** Parses the options of every refused row before that place, so it is slow if there are many. */
-  async refusedGroups(place: number, except: readonly string[]): Promise<readonly RefusedGroup[]> {
+  /**
+   * Parses the options of every refused row before that place, so it is slow if there are many. It also parses the
+   * inputs of the tasks in `keyFields`, which names the field that each takes its key from.
+   */
+  async refusedGroups(
+    place: number,
+    except: readonly string[],
+    keyFields: readonly { readonly task: string; readonly field: string }[],
+  ): Promise<readonly RefusedGroup[]> {
     return this.#database.bulk<RefusedGroup>(sql`
       select task, concat('{', substring(options::text from ${concurrencyPattern}), '}') as options,
+        case when field is null then '{}'
+          else concat('{', to_json(field)::text || ':' || ${fieldOfInput(sql`field`)}, '}') end as input,
         min(place) as "firstPlace", (array_agg(row_id::text order by retry desc))[1] as "lastRow"
       from ${this.#table}
+        left join json_to_recordset(${JSON.stringify(keyFields)}::json) keyed (task text, field text) using (task)
       where retry > '-infinity' and place < ${place}
-        and row_id not in (select unnest(array[${except}])::uuid) group by 1, 2`);
+        and row_id not in (select unnest(array[${except}])::uuid) group by 1, 2, 3`);
   }
 
   async refused(): Promise<RefusedRows | undefined> {

@@ -21,7 +21,8 @@ export const manifestTaskSchema = jobSpecSchema
     perSlot: true,
     undo: true,
     undoRetry: true,
-  } satisfies Record<FieldName<"policy"> | "undo" | "undoRetry", true>)
+    keysFrom: true,
+  } satisfies Record<FieldName<"policy"> | "undo" | "undoRetry" | "keysFrom", true>)
   .extend({
     name,
     statedDefaults: z

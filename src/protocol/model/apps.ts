@@ -34,6 +34,7 @@ type PolicyField =
   | "retry"
   | "onFailure"
   | "concurrency"
+  | "keysFrom"
   | "fenced"
   | "scratch"
   | "gang"

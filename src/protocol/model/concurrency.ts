@@ -1,6 +1,6 @@
 // The rules for concurrency options that clients and masters share (U3, F14).
 
-import type { Concurrency } from "../model.ts";
+import type { Concurrency, KeysFrom } from "../model.ts";
 
 /** The highest limit that masters accept. It stands for a limit that was not given. */
 export const anyNumber = 1_000_000;
@@ -21,6 +21,19 @@ export function overrideConcurrency(
   return {
     message,
     hint: "Replace the limit with hold: true, or add hold: false if these jobs may run concurrently.",
+  };
+}
+
+/** An explicit key wins. The result is empty rather than absent, which shows that the task had a declaration. */
+export function unlessGiven(
+  keysFrom: KeysFrom,
+  given: { readonly tenant?: unknown; readonly concurrency?: unknown },
+): KeysFrom {
+  if (given.tenant === undefined && !given.concurrency) return keysFrom;
+  const { tenant, key } = keysFrom;
+  return {
+    ...(tenant && given.tenant === undefined && { tenant }),
+    ...(key && !given.concurrency && { key }),
   };
 }
 

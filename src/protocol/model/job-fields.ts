@@ -55,6 +55,7 @@ export const jobFields = {
   group: { scope: "kind", source: "body", level: 1 },
   undo: { scope: "kind", source: "body", level: 8 },
   undoRetry: { scope: "kind", source: "body", level: 10 },
+  keysFrom: { scope: "kind", source: "body", level: 10 },
   by: { scope: "kind", source: "master", level: 1 },
   serves: { scope: "kind", source: "master", level: 4 },
   hook: { scope: "kind", source: "master", level: 7 },

@@ -5,8 +5,8 @@ import { parseRate } from "../data/rate.ts";
 import { SkeinError } from "../errors.ts";
 import type { JobSpecInput } from "../job-spec.ts";
 import { limits } from "../limits.ts";
-import type { Concurrency, JobSpec, Labels } from "../model.ts";
-import { anyNumber, overrideConcurrency } from "../model/concurrency.ts";
+import type { Concurrency, JobSpec, KeysFrom, Labels } from "../model.ts";
+import { anyNumber, overrideConcurrency, unlessGiven } from "../model/concurrency.ts";
 import { plainNames, type FieldName } from "../model/job-fields.ts";
 import { parseBackoff } from "./backoff.ts";
 import type { TaskConcurrency, TaskNeeds, TaskPolicy, UndoRetry } from "./policy.ts";
@@ -20,6 +20,7 @@ type Options = Policy & {
   readonly labels?: Labels | undefined;
   readonly delay?: Duration | undefined;
   readonly delayMax?: Duration | undefined;
+  readonly tenant?: string | undefined;
 };
 
 export type PlainOptions = Pick<JobSpec, FieldName<"plain">>;
@@ -88,6 +89,8 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
     checkNames("undoRetry.", undoRetry, retryNames);
     spec.undoRetry = defined(retrySpec(undoRetry, "undoRetry"));
   }
+  const keysFrom = keysFromOf(policy);
+  if (keysFrom) spec.keysFrom = unlessGiven(keysFrom, options);
   return spec;
 }
 
@@ -98,8 +101,15 @@ function retrySpec(retry: UndoRetry, name: string) {
   return { attempts, ...parseBackoff(retry, name), finalErrors: finalErrors && [...finalErrors] };
 }
 
-/** The members that `defineTask` adds to the policy of a task with an undo. No submit can set them. */
-export const undoNames = ["undo", "undoRetry"];
+/** The members that `defineTask` may add to a task's policy. No submit can set them. */
+export function addedNames(hasUndo: boolean): string[] {
+  return hasUndo ? ["keysFrom", "undo", "undoRetry"] : ["keysFrom"];
+}
+
+export function keysFromOf(policy: object): KeysFrom | undefined {
+  // `defineTask` has built it.
+  return (policy as { readonly keysFrom?: KeysFrom }).keysFrom;
+}
 
 export function undoRetryOf(policy: object): UndoRetry | undefined {
   // `defineTask` has checked that it is an object.

@@ -40,6 +40,8 @@ export interface JobPlan {
   readonly traceparent: string | undefined;
   /** The job may be a child of an earlier attempt. */
   readonly mayBeClaimed?: boolean;
+  /** The task takes a key from its inputs, so the master needs the first of them to create the job. */
+  readonly hasInputKeys?: boolean;
   /** The step that submits such a job. */
   readonly step?: string | undefined;
   /** The clock for polling an open job. */
@@ -118,7 +120,8 @@ export class JobWriter {
     const { code, environment } = this.#plan.spec;
     const hasFiles = code.kind === "command" && code.files !== undefined;
     // The first part keeps the files of a command or a layer from being freed, so the master wants it with the job.
-    const opensJob = !this.#opening && (hasFiles || environment !== undefined);
+    const needsPart = hasFiles || environment !== undefined || this.#plan.hasInputKeys === true;
+    const opensJob = !this.#opening && needsPart;
     this.#opening ??= this.#open(jobs, opensJob ? part : undefined);
     this.#checkKnown(jobs);
     const before = this.#last;

@@ -2,13 +2,19 @@
 // leader, so a small input would otherwise overtake one that must be uploaded first.
 
 import { unlessAborted } from "../../lib/abort.ts";
+import { keysFromOf } from "../../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 
 type Keyed = Pick<TaskPolicy, "concurrency">;
 
-export function heldKeyFor(definition: Keyed, options: Keyed): string | undefined {
+/** The leader decides on a key that comes from the input. This only tells which submits must keep their order. */
+export function heldKeyFor(definition: Keyed, options: Keyed, input: unknown): string | undefined {
   const concurrency = options.concurrency ?? definition.concurrency;
-  return (concurrency?.hold ?? definition.concurrency?.hold) ? concurrency?.key : undefined;
+  if (!(concurrency?.hold ?? definition.concurrency?.hold)) return undefined;
+  const source = options.concurrency ? undefined : keysFromOf(definition)?.key;
+  const value: unknown = source && Reflect.get(Object(input), source.from);
+  const isKey = typeof value === "string" || typeof value === "number" || typeof value === "bigint";
+  return isKey ? `${source?.prefix ?? ""}${value}` : concurrency?.key;
 }
 
 export class KeyOrder {

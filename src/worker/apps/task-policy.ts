@@ -6,7 +6,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { policyNames } from "../../protocol/model/job-fields.ts";
 import { withOlderNames } from "../../protocol/policy/older-names.ts";
-import { checkFitsNamed, checkNames, undoNames } from "../../protocol/policy/policy-spec.ts";
+import { addedNames, checkFitsNamed, checkNames } from "../../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 import { functionText } from "../slots/common/app-launch.ts";
 
@@ -14,7 +14,7 @@ import { functionText } from "../slots/common/app-launch.ts";
 export function namedPolicy(given: unknown, hasUndo: boolean | undefined): TaskPolicy {
   const policy = withOlderNames((given ?? {}) as TaskPolicy);
   checkFitsNamed(policy);
-  checkNames("", policy, policyNames, hasUndo ? undoNames : []);
+  checkNames("", policy, policyNames, addedNames(hasUndo === true));
   for (const [name, value] of Object.entries(policy)) checkIsData([name], value);
   return policy;
 }
@@ -29,7 +29,7 @@ function checkIsData(path: readonly string[], value: unknown): void {
   const fault = path.length > depthMax ? "nested too deeply" : whyNotData(value);
   if (fault !== undefined) {
     throw new SkeinError("invalid", `The option ${path.join(".")} is ${fault}.`, {
-      hint: "A task's options must be plain JSON. Pass a value that depends on the input to enqueue, and use undo or a hook to react to a failure.",
+      hint: 'A task\'s options must be plain JSON. Take a key from the input with { from: "field" }, pass other values that depend on it to enqueue, and use undo or a hook to react to a failure.',
     });
   }
   if (typeof value !== "object" || value === null) return;

@@ -14,6 +14,11 @@ export const echo = defineTask({
     return input;
   },
 });
+export const post = defineTask({
+  name: "post",
+  concurrency: { key: { from: "account", prefix: "account:" }, hold: true },
+  run() {},
+});
 export const key = defineTask({ name: "key", run: (_, ctx) => ctx.stepKey("charge") });
 export const relay = defineTask({
   name: "relay",

@@ -171,6 +171,33 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await resultOf("k3")).toBe(3);
   });
 
+  test("a row stays behind a refused row whose input gives the same held key, and behind no other", async () => {
+    const account = String.raw`"a\/u\\u\u00e9"`;
+    const add = (task: string, id: string, input: string) =>
+      db.query('select "user".enqueue($1, $2, $3)', [task, input, id]);
+    const codes = async () => (await rows()).map(({ code }) => code).join();
+    await settled();
+    await add("undeployed", "p1", `{"other": "\\u0000\\ud800", "account": ${account}}`);
+    await add("post", "p2", "[]");
+    await expect.poll(codes).toBe("unknown_task,invalid");
+    await db.query(`update "user".outbox set task = 'post', retry = now() + interval '1 hour'`);
+    await add("post", "p3", JSON.stringify({ account: JSON.parse(account) }));
+    await add("post", "p4", '{"account": 9007199254740993}');
+    await resultOf("p4", "post");
+    await expect.poll(codes).toBe("unknown_task,invalid,conflict");
+    await db.query(`delete from "user".outbox where id = 'p2'`);
+    await db.query('update "user".outbox set retry = now()');
+    await resultOf("p3", "post");
+    const [p1, p3, p4] = await Promise.all(
+      ["p1", "p3", "p4"].map((id) => skein.job("post", id).view()),
+    );
+    expect(p1?.number).toBeLessThan(p3?.number ?? 0);
+    expect([p1?.concurrencyKey, p4?.concurrencyKey]).toEqual([
+      p3?.concurrencyKey,
+      "account:9007199254740993",
+    ]);
+  });
+
   test("a row that is refused anyway causes no search for earlier rows with its key", async () => {
     await settled();
     let searches = 0;

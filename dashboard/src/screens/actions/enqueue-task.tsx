@@ -141,7 +141,8 @@ function Plan({ task, copy }: { readonly task: string; readonly copy: Copy | und
     <>
       <p>
         The new job runs <b>{task}</b> with these options of this job. All others, such as the
-        concurrency key and the retries, are the task’s defaults.
+        concurrency key and the retries, are the task’s defaults. If the task takes its tenant or
+        its key from the input, the input below decides.
       </p>
       <dl className="facts">
         <Fact name="Queue">

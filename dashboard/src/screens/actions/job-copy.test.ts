@@ -37,3 +37,9 @@ test("the copy of a schedule's run is not labeled as a run", () => {
   expect(copiedOptions({ ...job, schedule: "nightly" }).labels).toEqual({ team: "ops" });
   expect(copiedOptions(job).labels).toEqual(labels);
 });
+
+test("a tenant that came from the input is not copied, because the input can be edited", () => {
+  const job = { queue: "default", priority: 0, labels: {}, tenant: "acme" };
+  expect(copiedOptions(job).tenant).toBe("acme");
+  expect(copiedOptions({ ...job, tenantFrom: "team" })).not.toHaveProperty("tenant");
+});

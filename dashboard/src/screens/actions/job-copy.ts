@@ -9,8 +9,12 @@ import { textOfView } from "./json-view.ts";
 
 export type CopiedOptions = Pick<JobView, "queue" | "priority" | "tenant" | "labels">;
 
-export function copiedOptions(job: CopiedOptions & Pick<JobView, "schedule">): CopiedOptions {
-  const { queue, priority, tenant } = job;
+export function copiedOptions(
+  job: CopiedOptions & Pick<JobView, "schedule" | "tenantFrom">,
+): CopiedOptions {
+  const { queue, priority } = job;
+  // The user may edit the input, and the new job must then get the tenant from that.
+  const tenant = job.tenantFrom === undefined ? job.tenant : undefined;
   // The copy is not a run of the schedule, whose name may also be too long for a caller's label.
   const { schedule: _name, scheduled: _time, ...own } = job.labels;
   const labels = job.schedule === undefined ? job.labels : own;

@@ -37,6 +37,7 @@ const identifies: Record<keyof JobSpec, boolean | ((spec: Given) => unknown)> = 
   retry: false,
   onFailure: false,
   concurrency: false,
+  keysFrom: false,
   perSlot: false,
   fenced: false,
   scratch: false,

@@ -34,6 +34,7 @@ import { awaitEnd, type JobWait } from "./long-poll.ts";
 import { seeJob } from "./lookup.ts";
 import { requireKnown, securePayloads } from "./named-payloads.ts";
 import { smallOutcomes } from "./small-outcomes.ts";
+import { withStoredFields } from "./stored-fields.ts";
 import { readSubmit, type SubmitBody, type SubmitHead } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
@@ -143,8 +144,12 @@ async function decide<Answer>(
     spec.after.length === 0 || (key && master.loop.peek((state) => findKey(state, key)));
   const resolving = needsNone ? nothingAfter : resolveAfter(context, spec.after);
   const { after, archived } = resolving instanceof Promise ? await resolving : resolving;
-  const { id, isOwn } = authorshipOf(context, submission);
   const parts = toParts(lines, head.payloads);
+  for (const [at, part] of spec.keysFrom ? parts.entries() : []) {
+    const read = withStoredFields(master, spec.keysFrom, part);
+    if (read instanceof Promise) parts[at] = await read;
+  }
+  const { id, isOwn } = authorshipOf(context, submission);
   const { spec: traced, span } = traceSubmit(submission.traceparent, spec, id);
   const parent = parentOf(master, submission, head, key);
   const resolved = after.length === 0 ? traced : { ...traced, after };

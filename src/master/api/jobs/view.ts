@@ -68,6 +68,7 @@ function optionsOf({
   delayMaxMs,
   scheduled,
   tenant,
+  keysFrom,
   concurrency,
   perSlot,
   environment,
@@ -81,6 +82,7 @@ function optionsOf({
   if (unique !== undefined) view.unique = unique;
   if (delayMaxMs !== undefined) view.delayMaxMs = delayMaxMs;
   if (tenant !== undefined) view.tenant = tenant;
+  if (keysFrom?.tenant) view.tenantFrom = keysFrom.tenant.from;
   if (concurrency) view.concurrencyKey = concurrency.key;
   if (scheduled) view.schedule = scheduled.name;
   if (perSlot !== undefined) view.perSlot = perSlot;

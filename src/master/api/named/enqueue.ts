@@ -6,23 +6,26 @@ import { namedSpec } from "../../../core/apps/named-spec.ts";
 import type { Actor } from "../../../core/audit.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
-import type { SubmitRequest } from "../../../core/jobs/create.ts";
+import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
+import { fieldsIn } from "../../../protocol/apps/input-fields.ts";
+import { keyFieldsOf } from "../../../protocol/apps/input-keys.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { withCause } from "../../../core/steps/causes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { isEndState, type JobSpec } from "../../../protocol/model.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
-import { overrideConcurrency } from "../../../protocol/model/concurrency.ts";
+import { overrideConcurrency, unlessGiven } from "../../../protocol/model/concurrency.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
 import type { ApiContext, LinkedCall, RouteResponse } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
 import { heldIfFull } from "../http/problems.ts";
 import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
+import { storedFieldsOf } from "../jobs/stored-fields.ts";
 import { isOfCluster } from "../jobs/submit-group.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
@@ -361,7 +364,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     spec: member.cause ? master.loop.peek((state) => withCause(state, spec, member.cause)) : spec,
     open: false,
     key: member.key ?? null,
-    parts: [member.input.part],
+    parts: [partOf(member, spec)],
     archived: upstream?.archived ?? noneArchived,
     strictQueues: master.settings.strictQueues,
     enqueued: { callerId: wanted.id, term: sending.term, atWall: member.atWall, isByTask, reuses },
@@ -389,7 +392,16 @@ function withOwnOptions(common: JobSpec, { own }: Member): JobSpec | SkeinError 
   const concurrency = own.concurrency && overrideConcurrency(common.concurrency, own.concurrency);
   if (concurrency && "message" in concurrency)
     return new SkeinError("invalid", concurrency.message, { hint: concurrency.hint });
-  return Object.assign({}, common, own, concurrency && { concurrency });
+  const keys = common.keysFrom && { keysFrom: unlessGiven(common.keysFrom, own) };
+  return Object.assign({}, common, own, { ...(concurrency && { concurrency }), ...keys });
+}
+
+/** A large input is still in memory, so its payload need not be read. */
+function partOf({ input: { part, large } }: Member, { keysFrom }: JobSpec): PartInput {
+  if (!large || !keysFrom) return part;
+  const names = keyFieldsOf(keysFrom);
+  const found = fieldsIn(new TextDecoder().decode(large.bytes), names);
+  return { ...part, storedFields: storedFieldsOf(large.hash, names, found) };
 }
 
 /** Call this inside the callback of the batch, while the state is durable. */

@@ -11,7 +11,7 @@ import { isOfCluster } from "../jobs/submit-group.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { enqueueMembers } from "./enqueue.ts";
 import { readRow } from "./members.ts";
-import { inKeyOrder, lastHeldPlace } from "./row-order.ts";
+import { inKeyOrder, keyFieldsByTask, lastHeldPlace } from "./row-order.ts";
 
 /** Only a journal on PostgreSQL has an outbox. */
 export function drainOutbox(context: ApiContext): OutboxDrain | undefined {
@@ -47,7 +47,8 @@ async function enqueueRows(
   const lastPlace = master.loop.peek((state) => lastHeldPlace(state, read));
   const ids = rows.map(({ row }) => row);
   const began = clock.now();
-  const groups = lastPlace > 0 && (await table.refusedGroups(lastPlace, ids));
+  const groups =
+    lastPlace > 0 && (await table.refusedGroups(lastPlace, ids, master.loop.peek(keyFieldsByTask)));
   const lookupMs = clock.now() - began;
   const { ordered, behind } = groups
     ? master.loop.peek((state) => inKeyOrder(state, read, groups))

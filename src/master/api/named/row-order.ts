@@ -4,6 +4,7 @@
 import { namedSpec } from "../../../core/apps/named-spec.ts";
 import type { State } from "../../../core/state.ts";
 import type { OutboxRow, RefusedGroup } from "../../../journal/postgres/outbox.ts";
+import { keysOfInput } from "../../../protocol/apps/input-keys.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { outboxName } from "../../../protocol/model/cluster.ts";
 import type { Member } from "./members.ts";
@@ -60,11 +61,24 @@ export function inKeyOrder(
   return { ordered, behind };
 }
 
-function keyOf({ definitions }: State, { task, options }: OutboxRow | RefusedGroup) {
-  return concurrencyKeyIn(options) ?? definitions.get(task)?.task.concurrency?.key;
+/** A row that was refused before its task was deployed has a key only now, so the table cannot have recorded it. */
+export function keyFieldsByTask({ definitions }: State) {
+  return [...definitions].flatMap(([task, { task: defined }]) =>
+    defined.keysFrom?.key ? { task, field: defined.keysFrom.key.from } : [],
+  );
 }
 
-function isValid(state: State, { member }: ReadRow): boolean {
+/** A row whose input gives no key holds up no other. */
+function keyOf({ definitions }: State, { task, options, input }: OutboxRow | RefusedGroup) {
+  const given = concurrencyKeyIn(options);
+  const { concurrency, keysFrom } = definitions.get(task)?.task ?? {};
+  if (given !== undefined || !keysFrom?.key) return given ?? concurrency?.key;
+  const keys = keysOfInput({ task, keysFrom: { key: keysFrom.key } }, input);
+  return "message" in keys ? undefined : keys.key;
+}
+
+function isValid(state: State, { row, member }: ReadRow): boolean {
   if (member instanceof SkeinError) return false;
-  return namedSpec(state, member.task, { ...member.policy, ...member.own }, outboxName).ok;
+  const named = namedSpec(state, member.task, { ...member.policy, ...member.own }, outboxName);
+  return named.ok && !(named.spec.keysFrom && "message" in keysOfInput(named.spec, row.input));
 }

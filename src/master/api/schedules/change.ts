@@ -15,11 +15,12 @@ import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { requireKnown, securePayloads } from "../jobs/named-payloads.ts";
+import { withStoredFields } from "../jobs/stored-fields.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { retryableIfFreed } from "../named/large-inputs.ts";
 import { handleSchedule } from "./get.ts";
-import { toSettings } from "./settings.ts";
+import { toSettings, withInput } from "./settings.ts";
 import { resolveHead } from "../jobs/named-head.ts";
 import { requireNewInScope } from "../jobs/app-scope.ts";
 
@@ -59,7 +60,9 @@ export async function handleSetSchedule(
   }
   const named = code.kind === "function" ? [code.bundle, ...payloads] : payloads;
   await securePayloads(master, named, { lines, code, environment: settings.spec.environment });
-  const request = { kind: "setSchedule", ...askedBy(call), settings, calendar } as const;
+  const input = await withStoredFields(master, settings.spec.keysFrom, settings.input);
+  const whole = withInput(settings, input);
+  const request = { kind: "setSchedule", ...askedBy(call), settings: whole, calendar } as const;
   const bytes = Math.min(call.bytes.length, limits.deployBytesMax + lines.length);
   const { changed } = await propose(master, request, bytes + 1_024).catch((error: unknown) => {
     throw large.length > 0 && error instanceof SkeinError ? retryableIfFreed(error) : error;

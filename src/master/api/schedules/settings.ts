@@ -60,6 +60,16 @@ export function toSettings(
   return { settings: { timing, missed, overlap, spec, ...rare, input, fingerprint }, large };
 }
 
+/** After a deploy that takes a key from another field of a stored input, setting the schedule again must change it. */
+export function withInput(
+  settings: ScheduleSettings,
+  input: ScheduleSettings["input"],
+): ScheduleSettings {
+  if (!input.storedFields) return settings;
+  const fingerprint = hash("sha256", JSON.stringify([settings.fingerprint, input.storedFields]));
+  return { ...settings, input, fingerprint };
+}
+
 /** An end that has passed is accepted, because a program sets its schedules at each start. */
 function boundsOf({ start, end, runs }: Body): Bounds | undefined {
   if ((start ?? end ?? runs) === undefined) return undefined;

@@ -14,6 +14,7 @@ import { stillFailing } from "./of-apps.ts";
 import { ofCheckpoints } from "./of-checkpoints.ts";
 import { ofDatabase } from "./of-database.ts";
 import { ofFailures } from "./of-failures.ts";
+import { ofKeys } from "./of-keys.ts";
 import { ofLeader } from "./of-leader.ts";
 import { ofLosses } from "./of-losses.ts";
 import { ofMemory } from "./of-memory.ts";
@@ -92,6 +93,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     stalled: worstStalls(found.stalled, eachMax),
     failures: found.failures.slice(0, eachMax),
     undos: found.undos.slice(0, eachMax),
+    keys: ofKeys(state).slice(0, eachMax),
     lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),
     queues: found.queues.slice(0, eachMax),
     fullQueues: ofFullQueues(state).slice(0, eachMax),
@@ -112,6 +114,7 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
     ...ofSchedules(state, state.wall).slice(0, eachMax),
     ...ofStuck(state, time, new Map()).slice(0, eachMax),
     ...ofUndos(state, time).slice(0, eachMax),
+    ...ofKeys(state).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),
     ...ofFullQueues(state).slice(0, eachMax),
     ...ofAsking(state),

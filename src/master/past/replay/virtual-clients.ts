@@ -51,7 +51,9 @@ export class VirtualClients {
     const inherits = { queue: false, priority: false };
     const parent = from && { ...from, body: id, inherits, outlive: false, waits: false };
     const rest = { open: true, parts: [], key: null, strictQueues: false };
-    const answer = decide(turn, { kind: "submit", id, spec, archived, parent, ...rest });
+    // The recorded spec has the keys that came from its inputs, which a replay lacks.
+    const { keysFrom: _keysFrom, ...keyed } = spec;
+    const answer = decide(turn, { kind: "submit", id, spec: keyed, archived, parent, ...rest });
     if (answer.ok && answer.isNew) this.#created(id, turn.time);
     else this.#neverRuns(id, turn.time);
   }

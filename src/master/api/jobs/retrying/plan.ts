@@ -142,12 +142,25 @@ export function plannedSpec(given: JobSpec, plan: RetryPlan): JobSpec {
       ? { ...others, [stepsLabel.name]: stepsLabel.value }
       : others;
   return {
-    ...spec,
+    ...(spec.keysFrom ? withKeysOf(source.spec, spec) : spec),
     needs: { ...spec.needs, required },
     retryOf: source.id,
     ...(origin && { origin }),
     ...(firstRun && { firstRun }),
     ...(parentRank !== undefined && { parentRank }),
+  };
+}
+
+/** A retry keeps the keys that came from its inputs, even if its parent has submitted it under another declaration (K18). */
+function withKeysOf(source: JobSpec, { keysFrom, tenant, ...spec }: JobSpec): JobSpec {
+  const ofTenant = keysFrom?.tenant ? source : { tenant, keysFrom };
+  const ofKey = keysFrom?.key ? source : { concurrency: spec.concurrency, keysFrom };
+  const [tenantFrom, keyFrom] = [ofTenant.keysFrom?.tenant, ofKey.keysFrom?.key];
+  return {
+    ...spec,
+    ...(ofTenant.tenant !== undefined && { tenant: ofTenant.tenant }),
+    concurrency: ofKey.concurrency,
+    keysFrom: { ...(tenantFrom && { tenant: tenantFrom }), ...(keyFrom && { key: keyFrom }) },
   };
 }
 

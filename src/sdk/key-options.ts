@@ -1,0 +1,79 @@
+// The options with which a definition takes its tenant and its concurrency key from the input. This file is part of
+// every bundle.
+
+import { SkeinError } from "../protocol/errors.ts";
+import type { TaskConcurrency } from "../protocol/policy/policy.ts";
+
+/** The top-level fields that always hold a string or a number. */
+type KeyField<Input> = unknown extends Input
+  ? string
+  : [Input] extends [string | readonly unknown[]]
+    ? never
+    : { [Name in keyof Input & string]: NameIfKey<Name, Input[Name]> }[keyof Input & string];
+
+/** A schema that coerces a field accepts `unknown` there. */
+type NameIfKey<Name, Value> = unknown extends Value
+  ? Name
+  : [Value] extends [string | number | bigint]
+    ? Name
+    : never;
+
+/** A key that comes from the input as it was sent, before the task's schema has parsed it. 7 and "7" are the same key. */
+export interface FromInput<Input> {
+  /** A top-level field that holds a string or a number. A job whose input lacks it is refused. */
+  readonly from: KeyField<Input>;
+  /** Precedes the field's value, such as "account:". Tasks that produce the same text share the key. */
+  readonly prefix?: string | undefined;
+}
+
+/** The keys of a definition. A job's own `tenant` or `concurrency` overrides them. */
+export interface KeyOptions<Input> {
+  /** Takes each job's tenant from its input: `{ from: "team" }`. */
+  readonly tenant?: FromInput<Input> | undefined;
+  /** Limits the attempts of all jobs that use the same key. It can come from the input: `{ from: "account" }`. */
+  readonly concurrency?:
+    | (Omit<TaskConcurrency, "key"> & { readonly key: string | FromInput<Input> })
+    | undefined;
+}
+
+/** A program without types may pass anything. */
+interface GivenKeys {
+  readonly tenant?: unknown;
+  readonly concurrency?: { readonly key: unknown } | undefined;
+}
+
+type WithKeys<Policy> = Omit<Policy, keyof GivenKeys> & {
+  readonly concurrency?: TaskConcurrency | undefined;
+};
+
+/**
+ * Moves the declarations to `keysFrom`, which older versions refuse as an unknown option. Programs read the key as a
+ * string, so it becomes a template such as "account:{id}". The prefix keeps this name from colliding with a user's own.
+ */
+export function skeinKeyPolicy<Policy extends GivenKeys>(
+  task: string,
+  given: Policy,
+): WithKeys<Policy> {
+  const { tenant, ...policy } = given;
+  const { concurrency } = given;
+  const key =
+    typeof concurrency?.key === "object" &&
+    skeinKeySource(`${task}: concurrency.key`, concurrency.key);
+  // In both casts, the key is a string.
+  if (tenant === undefined && !key) return policy as WithKeys<Policy>;
+  const keysFrom = {
+    ...(tenant !== undefined && { tenant: skeinKeySource(`${task}: tenant`, tenant) }),
+    ...(key && { key }),
+  };
+  const shown = key && { concurrency: { ...concurrency, key: `${key.prefix ?? ""}{${key.from}}` } };
+  return { ...policy, ...shown, keysFrom } as WithKeys<Policy>;
+}
+
+function skeinKeySource(what: string, given: unknown): FromInput<unknown> {
+  const { from, prefix = "", ...others }: Record<string, unknown> = Object(given);
+  const isValid = typeof from === "string" && from !== "" && typeof prefix === "string";
+  if (isValid && Object.keys(others).length === 0) return { from, ...(prefix && { prefix }) };
+  throw new SkeinError("invalid", `${what} must name a field of the input.`, {
+    hint: 'For example: { from: "account", prefix: "account:" }. The prefix is optional.',
+  });
+}

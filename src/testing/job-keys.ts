@@ -1,0 +1,47 @@
+// Refuses the jobs of `runTask` whose tenant or concurrency key a cluster would refuse.
+
+import { keysOfInput, type InputKeys } from "../protocol/apps/input-keys.ts";
+import { encodeValue } from "../protocol/data/encode.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { tooManyInputs, unlessGiven } from "../protocol/model/concurrency.ts";
+import { keysFromOf, policySpec } from "../protocol/policy/policy-spec.ts";
+import type { SubmitOptions } from "../sdk/spec.ts";
+import { heldKeyFor } from "../sdk/submit/key-order.ts";
+import type { Task } from "../sdk/task.ts";
+import type { Invocation } from "../worker/slots/steps/step-port.ts";
+
+type AnyTask = Task<never, unknown>;
+
+/** The checks may consume an iterator, so use the returned invocation. */
+export function withCheckedKeys(task: AnyTask, invocation: Invocation): Invocation {
+  const { policy } = task;
+  // `policySpec` checks the options, and `invokedTask` has checked the list.
+  const options = (invocation.options ?? {}) as SubmitOptions;
+  if (!keysFromOf(policy) && heldKeyFor(policy, options, null) === undefined) return invocation;
+  const { gang } = policySpec(policy, options);
+  const { isMany, input } = invocation;
+  const inputs = isMany ? [...(input as Iterable<unknown>)] : [input];
+  checkInputKeys(task, options, inputs);
+  const key = heldKeyFor(policy, options, inputs[0]);
+  if (key === undefined || gang || inputs.length <= 1)
+    return isMany ? { ...invocation, input: inputs } : invocation;
+  const { message, hint } = tooManyInputs(key);
+  throw new SkeinError("invalid", message, { hint });
+}
+
+/** @throws SkeinError `invalid` */
+export function checkInputKeys(
+  { name, policy }: AnyTask,
+  options: SubmitOptions,
+  inputs: readonly unknown[],
+): void {
+  const declared = keysFromOf(policy);
+  if (!declared) return;
+  const spec = { task: name, keysFrom: unlessGiven(declared, options) };
+  let known: InputKeys = {};
+  for (const input of inputs) {
+    const keys = keysOfInput(spec, encodeValue(input ?? null), known);
+    if ("message" in keys) throw new SkeinError("invalid", keys.message, { hint: keys.hint });
+    known = keys;
+  }
+}
