@@ -8,6 +8,7 @@
 // and a recovery that was interrupted is simply run again.
 
 import { SkeinError } from "../protocol/errors.ts";
+import { hasTerm } from "../protocol/filter-fields.ts";
 import { unknownField } from "../protocol/old-messages.ts";
 import type { BulkItem, BulkView, OwedUndoView } from "../protocol/routes/bulk-view.ts";
 import { inParts, jobsAtOnce, type AskBulk } from "./bulk-parts.ts";
@@ -58,7 +59,7 @@ export interface RecoveryWait {
   readonly onWait?: (undos: number) => void;
 }
 
-const namesCancelled = /(^|\s)state:\S*\bcancelled\b/;
+const namesCancelled = /^state:.*\bcancelled\b/;
 const notFinished = "It has not finished.";
 const usualTimeoutMs = 300_000;
 const firstPauseMs = 50;
@@ -70,7 +71,7 @@ export async function planRecovery(
   selection: Selection,
   { restartUndone, overtakenUndos }: RecoveryChoices,
 ): Promise<RecoveryPlan> {
-  const skipCancelled = "filter" in selection && !namesCancelled.test(selection.filter);
+  const skipCancelled = "filter" in selection && !hasTerm(selection.filter, namesCancelled);
   const choices = { restartUndone, overtakenUndos, skipCancelled };
   const ask = asking(send, { ...choices, dryRun: true });
   const { items, note } = await ("ids" in selection

@@ -57,6 +57,8 @@ export const filterFields = {
     callerId: text,
     tenant: text,
     schedule: text,
+    /** Any of the job's ids, its tenant, or the value of any label. */
+    search: text,
     /** The group of a failed job's first failure, as `GET /v1/jobs:errors` names it. */
     error: text,
   },
@@ -83,7 +85,17 @@ export function stateTerm(state: string): string {
 
 /** Leaves out the jobs that a retry has replaced, unless the filter says which of them it wants. */
 export function unreplaced(filter = ""): string {
-  return /(^|\s)!?(replaced|retried):/.test(filter) ? filter : `${filter} replaced:false`.trim();
+  return hasTerm(filter, /^!?(replaced|retried):/) ? filter : `${filter} replaced:false`.trim();
+}
+
+/** Splits a filter into its terms, which need not be valid. A quoted space does not end a term. */
+export function splitTerms(filter: string): string[] {
+  return filter.match(/(?:"(?:[^"\\]|\\.)*"?|[^\s"])+/gs) ?? [];
+}
+
+/** A pattern that begins with `^` cannot mistake a quoted value for a term. */
+export function hasTerm(filter: string, pattern: RegExp): boolean {
+  return splitTerms(filter).some((term) => pattern.test(term));
 }
 
 function valueText(value: string): string {

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { SkeinError } from "./errors.ts";
 import { filterFields, type FieldKind, type FilterResource } from "./filter-fields.ts";
 import { holds, parseFilter, type Term } from "./filter.ts";
-import { isTerm } from "./filter-fields.ts";
+import { isTerm, unreplaced } from "./filter-fields.ts";
 import { limits } from "./limits.ts";
 import { nearest } from "./text.ts";
 
@@ -115,6 +115,12 @@ const termOf = ([field, kind]: [string, FieldKind]): fc.Arbitrary<Term> => {
   return fc.record({ kind: fc.constant("is" as const), field: name, not, values });
 };
 const jobTerm = fc.oneof(...Object.entries(filterFields.jobs).map(termOf));
+
+it("a quoted value is not mistaken for a term about retries", () => {
+  const filter = isTerm("tenant", "a replaced:true");
+  expect(unreplaced(filter)).toBe(`${filter} replaced:false`);
+  expect(unreplaced(`${filter} !retried:true`)).toBe(`${filter} !retried:true`);
+});
 
 describe("for all filters", () => {
   it("what is written is read as the same", () => {

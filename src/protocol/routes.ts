@@ -226,10 +226,17 @@ export const routes = {
   cancelJobs: {
     method: "POST",
     path: "/v1/jobs:cancel",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     summary: "Cancel all unfinished jobs that match a filter",
-    body: z.strictObject({ ...bulkBody, upTo: bulkRange.upTo, reason }),
+    body: z.strictObject({
+      ...bulkBody,
+      ...bulkRange,
+      reason,
+      skipCleanup: z.boolean().optional().meta({
+        description: "Skips undos and their descendants, and jobs that are already being stopped.",
+      }),
+    }),
     answer: bulkSchema,
   },
   retryJobs: {

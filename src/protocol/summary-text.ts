@@ -1,7 +1,7 @@
 // How the dashboard and the command line show small jobs and the activity of queues.
 
 import type { JobFailure, QueueActivityView } from "./summary-views.ts";
-import { count } from "./text.ts";
+import { count, duration, shortId } from "./text.ts";
 import type { JobView, TaskDetailView, TaskView } from "./views.ts";
 import { visibleText, withoutColours } from "./visible-text.ts";
 import { placeholderText } from "./data/command-input.ts";
@@ -26,6 +26,26 @@ export function inputOf(job: JobView): string | undefined {
   if (trigger !== undefined) return trigger;
   if (inputText === undefined || !isSingle(job)) return undefined;
   return (kind === "command" ? placeholderText(inputText) : undefined) ?? inputText;
+}
+
+/** When an unfinished job is due, or what it waits for: "due in 5 min", 'for event "paid"'. */
+export function waitingText(job: JobView, now: number): string | undefined {
+  const { phase, due, retryAt, blockedBy, suspended } = job;
+  if (phase === "delayed") return due && dueText(due, now);
+  if (phase === "retrying") return retryAt && dueText(retryAt, now);
+  if (phase === "blocked") return blockedBy && `for job ${shortId(blockedBy)}`;
+  if (phase === "held") return "for a manual retry";
+  if (phase !== "suspended" || !suspended) return undefined;
+  const [first, ...others] = suspended.waits.filter(({ kind }) => kind !== "sleep");
+  if (first)
+    return `for ${first.kind} ${JSON.stringify(first.name)}${others[0] ? " and more" : ""}`;
+  const [soonest] = suspended.waits.flatMap(({ until }) => until ?? []).sort();
+  return soonest && dueText(soonest, now);
+}
+
+function dueText(time: string, now: number): string {
+  const leftMs = Date.parse(time) - now;
+  return leftMs > 0 ? `due in ${duration(leftMs)}` : "due now";
 }
 
 /** The input by which people know a task of a list. Masters up to version 0.9.0 send only the start of its JSON. */

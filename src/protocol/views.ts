@@ -116,6 +116,10 @@ export const jobSchema = z.object({
   /** The requested delay, which ends at `due`. Both are absent if the job has no delay. */
   delayMs: z.int().optional(),
   due: z.string().optional(),
+  /** For a single-task job that is `retrying`: when its backoff ends. */
+  retryAt: z.string().optional(),
+  /** For a job that is `blocked`: one of the jobs that it waits for, such as the holder of its key. */
+  blockedBy: z.string().optional(),
   unique: z.string().optional(),
   /** The longest wait of its debounce. `delayMs` is at most what was left of it. */
   delayMaxMs: z.int().optional(),
@@ -123,7 +127,7 @@ export const jobSchema = z.object({
   /** The field of the input that the tenant came from, if it was not given. */
   tenantFrom: z.string().optional(),
   concurrencyKey: z.string().optional(),
-  /** The latest progress of a running single-task job. Lists include it only with `values`. */
+  /** The latest progress of an unfinished single-task job. Lists include it only with `values`. */
   progress: z.object({ percent: z.number(), message: z.string().optional() }).optional(),
   /** The maximum number of attempts that share one process. Absent if each has its own. */
   perSlot: z.int().optional(),

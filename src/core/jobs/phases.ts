@@ -125,22 +125,22 @@ export function countPhase(job: ScannedJob, sign: 1 | -1): void {
 
 /** Call this for a counted job when another job may have begun or ceased to block it. */
 export function noteUpstream(state: State, job: Job): void {
-  const isFree = hasUpstream(job) && !isBlockedByJob(state, job) ? true : undefined;
+  const isFree = hasUpstream(job) && !blockerOf(state, job) ? true : undefined;
   if (isFree === job.hasUpstreamEnded) return;
   countPhase(job, -1);
   job.hasUpstreamEnded = isFree;
   countPhase(job, 1);
 }
 
-/** Whether it waits for the end of a job in `waitsFor`, for a predecessor's undo, or for a held key. */
-export function isBlockedByJob(state: State, job: Job): boolean {
+/** Returns a job in `waitsFor` whose end or undo it waits for, or else the holder of its key. */
+export function blockerOf(state: State, job: Job): ScannedJob | undefined {
   for (const number of job.waitsFor) {
     const upstream = state.jobs.peek(number);
     if (!upstream) continue;
-    if (isPacked(upstream) || upstream.ended === "") return true;
-    if (awaitedUndoIn(state, job, upstream)) return true;
+    if (isPacked(upstream) || upstream.ended === "") return upstream;
+    if (awaitedUndoIn(state, job, upstream)) return upstream;
   }
-  return keyBlockerOf(state, job) !== undefined;
+  return keyBlockerOf(state, job);
 }
 
 export function setWaitsFor(state: State, job: Job, upstream: readonly number[]): void {

@@ -20,7 +20,7 @@ import { emit, type Turn } from "../turn.ts";
 import { wholeIfGang } from "../gangs/gang.ts";
 import { dropDependent, endJobIfDone } from "./end-job.ts";
 import { noteUnderway } from "./underway.ts";
-import { isBlockedByJob, setWaitsFor } from "./phases.ts";
+import { blockerOf, setWaitsFor } from "./phases.ts";
 import { ninthLevel } from "../masters/feature-level.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { awaitsPairedEnd, takeKey } from "../settling/held-keys.ts";
@@ -259,7 +259,7 @@ function waitsForJobs(state: State, job: Job): "free" | "waits" | "failed" {
     if (!upstream || upstream.ended === "") waits = true;
     else if (upstream.ended !== "succeeded" && needsSuccess(job, upstream, "all")) return "failed";
   }
-  return waits || isBlockedByJob(state, job) || awaitsPairedEnd(state, job) ? "waits" : "free";
+  return waits || blockerOf(state, job) || awaitsPairedEnd(state, job) ? "waits" : "free";
 }
 
 /** Any end will do for a hook, and for a job that only follows another of its unique name. */

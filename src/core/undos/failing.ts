@@ -45,7 +45,7 @@ export function noteUndoProgress(state: State, job: Job): void {
 }
 
 /** The nearest undo among the job and its ancestors, unless that has ended. */
-function undoAtOrAbove(state: State, job: Job): Job | undefined {
+export function undoAtOrAbove(state: State, job: Job): Job | undefined {
   if (job.spec.undoOf) return job.ended === "" ? job : undefined;
   const parent = parentOf(state, job);
   return parent && undoAtOrAbove(state, parent);

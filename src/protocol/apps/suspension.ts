@@ -16,3 +16,22 @@ export function suspensionIn(value: Uint8Array): Suspension {
   }
   return { seen: 0 };
 }
+
+export interface Progress {
+  readonly percent: number;
+  readonly message?: string;
+}
+
+/** The last progress that the attempt has reported. Workers before 0.10.0 send none. */
+export function progressIn(value: Uint8Array): Progress | undefined {
+  try {
+    // Both fields are checked below.
+    const { progress } = JSON.parse(new TextDecoder().decode(value)) as { progress?: Progress };
+    if (!progress || !Number.isFinite(progress.percent)) return undefined;
+    const { percent, message } = progress;
+    return typeof message === "string" ? { percent, message } : { percent };
+  } catch {
+    // An outcome that cannot be read has none.
+    return undefined;
+  }
+}

@@ -4,6 +4,8 @@
 // That holds for named jobs too, so that a person's "cancel everything" spares the app. The note counts the others.
 // The jobs of services never match, so that a script that cancels everything keeps working beside them.
 
+import { isPacked } from "../../../core/packing/scanned.ts";
+import { undoAtOrAbove } from "../../../core/undos/failing.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -12,6 +14,7 @@ import { servicesQueue } from "../../../protocol/model/services.ts";
 import { plural } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
@@ -69,11 +72,16 @@ export async function handleCancelJobs(
   // Released scripts expect any other filter to match only unfinished jobs.
   const takesFailed = namesValue(context, body.filter, "state", "failed");
   const eligible = takesFailed ? [...unfinished, failed] : unfinished;
-  const selected = await fittingJobs(context, actor, body, { eligible }, thisTry);
-  const { fitting, upTo } = selected;
-  const left = takesFailed ? 0 : await countOwn(context, actor, body.filter, failed);
+  const narrow = (jobs: readonly Match[]) =>
+    body.skipCleanup ? withoutCleanup(context, jobs) : jobs;
+  const selected = await fittingJobs(context, actor, body, { eligible, narrow }, thisTry);
+  const { fitting, upTo, next } = selected;
+  // The dry run has given the notes about all parts.
+  const isPart = body.limit !== undefined && !body.dryRun;
+  const left = takesFailed || isPart ? 0 : await countOwn(context, actor, body.filter, failed);
   const note = joined(selected.note, leftFailed(left));
-  if (body.dryRun) return { ...planned(fitting.map(({ id }) => ({ id, ok: true }))), note, upTo };
+  if (body.dryRun)
+    return { ...planned(fitting.map(({ id }) => ({ id, ok: true }))), note, upTo, next };
   const cancelOne = async ({ number: job }: Match) => {
     const warnings = await cancel(context, job, actor, body.reason).catch((error: unknown) => {
       // The job has ended, and has left the state or was deleted.
@@ -81,15 +89,28 @@ export async function handleCancelJobs(
     });
     return warnings ? { warnings } : {};
   };
-  const view = await thisTry.changeOnce(fitting, undefined, (jobs) =>
+  const view = await thisTry.changeOnce(fitting, next, (jobs) =>
     changeAll(jobs, atOnce, cancelOne),
   );
+  if (isPart) return view;
   const now = await fittingJobs(context, actor, { filter: body.filter }, { eligible: unfinished });
   const [newest] = fitting;
   // The cancel itself has started the undos, and they must not be cancelled in turn.
   const submitted = now.fitting.filter(({ task }) => undoneName(task) === undefined);
   const later = newest ? submitted.filter(({ number }) => number > newest.number) : [];
   return { ...view, note: joined(note, stillComing(later)) };
+}
+
+/** An undo has the tenant and the labels of its job, so a repeated cancel would stop the undos that it has started. */
+function withoutCleanup({ master }: ApiContext, jobs: readonly Match[]): Promise<Match[]> {
+  return readState(master, (state) =>
+    jobs.filter(({ number, task }) => {
+      if (undoneName(task) !== undefined) return false;
+      const job = state.jobs.peek(number);
+      if (!job || isPacked(job) || job.ended !== "") return true;
+      return job.stopping === null && !undoAtOrAbove(state, job);
+    }),
+  );
 }
 
 function leftFailed(jobs: number): string | undefined {

@@ -7,7 +7,7 @@ import { wholeJob } from "../../storage/archive/attempt-facts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
-import { withProgress } from "./previews.ts";
+import { withProgress } from "./progress.ts";
 import { retryWarningOf } from "./retrying/warning.ts";
 import { wholeJobView, wholeViewOfRow } from "./view.ts";
 import { noteWaiting } from "./waiter.ts";
@@ -18,12 +18,8 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
   noteWaiting(context.master, call, number);
   const ms = call.query.wait ?? 0;
   const see = async () => {
-    const view = await seeJob(
-      context,
-      number,
-      (job, state) => liveView(context, state, job),
-      wholeViewOfRow,
-    );
+    const found = await seeJob(context, number, liveView, wholeViewOfRow);
+    const view = await withProgress(context.master, found);
     Object.assign(view, await retryWarningOf(context, view), await discardedBy(context, view));
     return Object.assign(view, await undosOfJob(context.master, view));
   };
@@ -54,8 +50,8 @@ async function discardedBy({ master }: ApiContext, job: JobView) {
   return discarded ? { discarded } : {};
 }
 
-function liveView({ master }: ApiContext, state: State, job: Job): JobView {
-  const view = withProgress(master, wholeJobView(job));
+function liveView(job: Job, state: State): JobView {
+  const view = wholeJobView(state, job);
   const isUnlimited = job.ended === "" && hasUnlimitedAttempts(state, job);
   return isUnlimited ? { ...view, unlimitedAttempts: true } : view;
 }

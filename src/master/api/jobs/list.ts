@@ -7,7 +7,7 @@ import { findUnderway } from "../../../core/jobs/underway.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
 import { isBeyond, type ScanOrder } from "../../../core/packing/job-table.ts";
-import { isChild, mayHaveLabel, mayHaveValue } from "../../../core/packing/scanned.ts";
+import { isChild, isPacked, mayHaveLabel, mayHaveValue } from "../../../core/packing/scanned.ts";
 import { mayMention, wholeJob, type JobTest } from "../../../core/packing/scanned.ts";
 import type { JobSettings, Kind, ScannedJob, State } from "../../../core/state.ts";
 import { fieldIs, holds, labelOf, type FieldValue, type Term } from "../../../protocol/filter.ts";
@@ -18,13 +18,13 @@ import { stepLabel } from "../../../protocol/model/steps.ts";
 import type { EndState, JobPhase, JobState, PhaseCounts } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsPage, JobsQuery } from "../../storage/archive/archive.ts";
-import { isTrait, traitsOf } from "../../storage/archive/job-traits.ts";
+import { isTrait, searchWords, traitsOf } from "../../storage/archive/job-traits.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { withPreviews, withValues } from "./previews.ts";
-import { jobView, viewOfRow } from "./view.ts";
+import { currentView, viewOfRow } from "./view.ts";
 import { appOfJob } from "../../../core/apps/scope.ts";
 
 export const liveStates = jobStates.filter((state) => !isEndState(state));
@@ -263,7 +263,7 @@ async function archivedJobs(
   const live = await readState(master, (state) =>
     rows.map(({ number }) => {
       const job = state.jobs.get(number);
-      return job && jobView(job);
+      return job && currentView(state, job);
     }),
   );
   return { items: rows.map((row, i) => live[i] ?? viewOfRow(row)), total };
@@ -279,7 +279,7 @@ function liveJobs(
     if (!counts) return countedPage(state, asked, states);
     const total = jobPhases.reduce((sum, phase) => sum + counts[phase], 0);
     const page = livePage(state, { ...asked, limit: Math.min(asked.limit, total) }, states);
-    return { items: page.map(wholeJob).map(jobView), total };
+    return { items: page.map((job) => currentView(state, wholeJob(job))), total };
   });
 }
 
@@ -292,7 +292,7 @@ function countedPage(state: State, asked: StatelessQuery, states: readonly JobSt
   for (const job of fittingIn(state, terms, states, { newestFirst })) {
     total++;
     if (items.length < limit && isBeyond(job, { newestFirst, beyond }))
-      items.push(jobView(wholeJob(job)));
+      items.push(currentView(state, wholeJob(job)));
   }
   return { items, total };
 }
@@ -431,8 +431,19 @@ function hintsOf(term: Term): JobTest[] | undefined {
   if (term.kind !== "is") return undefined;
   const { field, values } = term;
   if (field === "callerId") return values.map(mayMention);
+  if (field === "search") return values.map(mayHaveWord);
   if (field.startsWith(labelPrefix)) return values.map(mayHaveLabel);
   return isTrait(field) && field !== "child" ? values.map(mayHaveValue) : undefined;
+}
+
+/** A short word occurs in most random ids, so a mention alone would leave most rows to be parsed. */
+function mayHaveWord(word: string): JobTest {
+  // In a row, the test for a label also finds a tenant.
+  const [mayBeValue, mayBeId] = [mayHaveLabel(word), mayMention(word)];
+  return (job) =>
+    mayBeValue(job) ||
+    (!isPacked(job) && job.spec.tenant === word) ||
+    (mayBeId(job) && (job.callerId === word || job.id.startsWith(word)));
 }
 
 function valueOf(job: ScannedJob, field: string): FieldValue {
@@ -441,6 +452,7 @@ function valueOf(job: ScannedJob, field: string): FieldValue {
   if (ofKind) return ofKind(job.kind.spec);
   if (field === "callerId") return job.callerId || undefined;
   if (isTrait(field)) return traitsOf(job.spec)[field];
+  if (field === "search") return searchWords(job, labelsOf(job));
   if (field === "phase") return phaseOf(job);
   if (field === "retried" || field === "replaced") return String(job.retriedBy !== undefined);
   if (field === "asks") return String(asksOf(job) !== undefined);

@@ -12,6 +12,7 @@ import type { Archive } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { fitsHeap } from "../http/request-memory.ts";
 import { outcomeError, storedOf } from "./outcome-json.ts";
+import { withProgress } from "./progress.ts";
 import { hooksQueue } from "../../../protocol/model/hooks.ts";
 import { referredPayloads } from "./app-scope.ts";
 import { triggerOf } from "../records/hook-input.ts";
@@ -59,7 +60,7 @@ export async function withValues(master: Master, jobs: readonly JobView[]): Prom
   for (let from = 0; from < jobs.length; from += valuesAtOnce) {
     const some = jobs.slice(from, from + valuesAtOnce).map(async (job) => {
       if (job.tasks !== 1) return job;
-      return { ...withProgress(master, job), values: await valuesOf(master, job) };
+      return { ...(await withProgress(master, job)), values: await valuesOf(master, job) };
     });
     for (const job of await Promise.all(some)) {
       if (job.app !== undefined && job.values?.omitted?.includes("input")) {
@@ -72,12 +73,6 @@ export async function withValues(master: Master, jobs: readonly JobView[]): Prom
     }
   }
   return page;
-}
-
-export function withProgress({ sessions }: Master, job: JobView): JobView {
-  const runs = job.tasks === 1 && job.counts.assigned === 1;
-  const progress = runs ? sessions.hints.progressOf(job.number, 0) : undefined;
-  return progress ? { ...job, progress } : job;
 }
 
 type Values = NonNullable<JobView["values"]>;

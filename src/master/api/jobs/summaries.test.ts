@@ -69,6 +69,18 @@ test("a label's value finds jobs without the label's name", async () => {
   expect(await listed("!label.*=b,c,d,e")).toEqual([jobs["f"], jobs["a"]]);
 });
 
+test("a search finds ids, tenants and labels, and label.* still finds only labels", async () => {
+  const [a = "", f] = [jobs["a"], jobs["f"]];
+  const owned = await world.submit([null], {}, { tenant: "a", delayMs: 3_600_000 });
+  expect(await listed("search:a")).toEqual([owned, f, a]);
+  expect(await listed("search:a state:delayed")).toEqual([owned, f]);
+  expect(await listed("label.*=a")).toEqual([f, a]);
+  for (const state of ["", " state:delayed,failed"]) {
+    expect(await listed(`search:${a},${owned.slice(0, 8)}${state}`)).toEqual([owned, a]);
+    expect(await listed(`search:${owned.slice(0, 7)}${state}`)).toEqual([]);
+  }
+});
+
 test("a waiting job is found by its label's value, whatever that looks like, and not by its name", async () => {
   const value = 'ä "b"\\';
   const odd = await world.submit([null], {}, { labels: { a: value }, delayMs: 3_600_000 });

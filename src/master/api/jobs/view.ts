@@ -1,8 +1,9 @@
 // Converts live and archived jobs into the API's JSON views.
 
+import { waitLeft } from "../../../core/explain/wait-left.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
-import { phaseOf } from "../../../core/jobs/phases.ts";
-import type { Job } from "../../../core/state.ts";
+import { blockerOf, phaseOf } from "../../../core/jobs/phases.ts";
+import type { Job, State } from "../../../core/state.ts";
 import { shortCommandLine } from "../../../protocol/command-line.ts";
 import { withoutResumeLabel } from "../../../protocol/compute/resume.ts";
 import type { Code, JobSpec } from "../../../protocol/model.ts";
@@ -11,7 +12,7 @@ import type { JobRow } from "../../storage/archive/archive.ts";
 import { decodeJob, jobRecord } from "../../storage/archive/job-json.ts";
 import { suspensionOf } from "../records/wait-views.ts";
 
-/** The view for lists, and for responses to changes. */
+/** The view for responses to changes. */
 export function jobView(job: Job): JobView {
   const phase = phaseOf(job);
   return Object.assign(
@@ -25,6 +26,21 @@ export function jobView(job: Job): JobView {
   );
 }
 
+/** The view for lists. It adds what only the rest of the state can tell about a job that waits. */
+export function currentView(state: State, job: Job): JobView {
+  const view = jobView(job);
+  if (view.phase === "blocked") {
+    const paired = job.pairedWith.map((number) => state.jobs.peek(number));
+    const blocker = blockerOf(state, job) ?? paired.find((one) => one?.ended === "");
+    if (blocker) view.blockedBy = blocker.id;
+  } else if (view.phase === "retrying" && view.tasks === 1) {
+    const left = waitLeft(state, job, 0, state);
+    if (left !== "unconfirmed" && left > 0)
+      view.retryAt = new Date(state.wall + left).toISOString();
+  }
+  return view;
+}
+
 export function waitingOf(job: Job): Pick<JobView, "asks" | "asleep"> | undefined {
   if (job.flow === null) return undefined;
   const asks = asksOf(job);
@@ -36,8 +52,8 @@ export function waitingOf(job: Job): Pick<JobView, "asks" | "asleep"> | undefine
 }
 
 /** The view for a request for one job, which includes the full command. */
-export function wholeJobView(job: Job): JobView {
-  return { ...jobView(job), ...wholeCommandOf(job.spec.code) };
+export function wholeJobView(state: State, job: Job): JobView {
+  return { ...currentView(state, job), ...wholeCommandOf(job.spec.code) };
 }
 
 /** Like `jobView`, for a job in the archive. */

@@ -10,7 +10,7 @@ import type { JobView } from "../../../protocol/views.ts";
 import { pageOf, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { readJobsListing, splitStates, testOfTerms, wholeId } from "../jobs/list.ts";
 import { ambiguousJob, matchesIn } from "../jobs/lookup.ts";
-import { jobView } from "../jobs/view.ts";
+import { currentView } from "../jobs/view.ts";
 
 /** The state has no job with this id or prefix. */
 export class NotInState extends Error {
@@ -57,7 +57,7 @@ export function jobsThen(
   const page = pageOf(fitting, listing, {
     isAfter: ({ number }, place) => (number - Number(place)) * sign > 0,
     placeOf: ({ number }) => String(number),
-    view: (job) => jobView(wholeJob(job)),
+    view: (job) => currentView(state, wholeJob(job)),
   });
   const isAnyRetired = state.jobs.size < state.nextJob - 1;
   return isAnyRetired && states.some(isEndState) ? { ...page, partial: leftOut } : page;

@@ -25,7 +25,7 @@ type Readers = {
 const readers: Readers = {
   status: ({ state, time }) => statusThen(state, time),
   jobs: ({ state, wall }, { query }) => jobsThen(state, query, wall),
-  job: ({ state }, { params }) => wholeJobView(jobThen(state, params.job)),
+  job: ({ state }, { params }) => wholeJobView(state, jobThen(state, params.job)),
   tasks: ({ state, wall }, { params, query }) =>
     tasksThen(state, jobThen(state, params.job), query, wall),
   findTasks: ({ state, wall }, { query }) => foundTasksThen(state, query, wall),

@@ -28,6 +28,7 @@ import {
 } from "../jobs/outcome-json.ts";
 import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import { readLargeInput } from "../jobs/previews.ts";
+import { lastProgress } from "../jobs/progress.ts";
 import { taskCommandOf } from "./command-line.ts";
 import { memberAttempt } from "./members.ts";
 import { endedTaskView, isRunning, liveTaskView, logFile, noSuchTask, ranOf } from "./view.ts";
@@ -95,6 +96,7 @@ export async function readTask(
   const sorted = all.toSorted((a, b) => a.attempt - b.attempt);
   return {
     ...view,
+    progress: view.progress ?? (outcome ? undefined : lastProgress(attempts)) ?? null,
     ...(outcome && outcome.worker !== "" && ranOf(outcome)),
     attempts: code.kind === "app" ? await withVersions(archive, sorted) : sorted,
     ...taskCommandOf(code, lines.bytes),

@@ -18,6 +18,7 @@ import { isByWorker, liveTasks } from "./filter.ts";
 import { withInputs } from "./input-preview.ts";
 import { tasksByWorker } from "./list-by-worker.ts";
 import { withReusedRuns } from "./reused-runs.ts";
+import { readProgress } from "../jobs/progress.ts";
 import { endedTaskView, liveSight, ranOf, type TaskSight } from "./view.ts";
 
 /** The most archived tasks that one page scans. */
@@ -34,7 +35,8 @@ export async function handleTasks(
     : await pageOfJob(context, number, listing);
   const { archive } = context.master;
   const ran = await withRuns(archive, number, page);
-  const items = await withErrors(archive, number, ran.items);
+  const explained = await withErrors(archive, number, ran.items);
+  const items = await withLastProgress(context, number, explained);
   const whole = call.query.inputs ?? false;
   return { ...page, items: await withInputs(archive, number, items, { whole }) };
 }
@@ -106,6 +108,14 @@ async function withErrors(
     return { ...view, message: message.slice(0, messageCharsMax) };
   };
   return Promise.all(items.map(async (view) => (view.asks ? withError(view) : view)));
+}
+
+function withLastProgress({ master }: ApiContext, job: number, items: readonly TaskView[]) {
+  const withOwn = async (view: TaskView): Promise<TaskView> => {
+    const progress = view.suspended && (await readProgress(master, job, view.task));
+    return progress ? { ...view, progress } : view;
+  };
+  return Promise.all(items.map(withOwn));
 }
 
 export function pageInState(

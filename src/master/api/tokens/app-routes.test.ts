@@ -15,7 +15,7 @@ import { stateOf, upgrade, type Holder } from "./holders.fixture.ts";
 
 // Before you admit an app to a route, make sure that it cannot name another's job, task or payload there.
 const admitted = {
-  both: `version whoami queue schedules jobs jobCounts waitJobs retryJobs deleteJobs
+  both: `version whoami queue schedules jobs jobCounts waitJobs cancelJobs retryJobs deleteJobs
     enqueue namedJob namedResult namedResults cancelNamedJob retryNamedJob changeNamedJob sendNamedEvent
     job jobAttempts jobUse jobLogs outcomes results steps tasks task why logs taskStream namedStream
     changeJob cancelJob retryJob deleteJob cancelTask retryTask sendEvent
@@ -23,7 +23,7 @@ const admitted = {
   token: "setQueue setSchedule removeSchedule declareTasks pushLogs",
   pass: "submit submitJobs part close waits passed attemptSteps undoWork hookWork saved save",
   neither: `probe openapi reference status overview series events incidents report whatIf
-    cancelJobs jobErrors findTasks taskImage markTask freeResults findCached stream grid errors graph
+    jobErrors findTasks taskImage markTask freeResults findCached stream grid errors graph
     queues queueActivity apps appActivity removeApp schedule pauseSchedule runSchedule
     payloadCopies blobs names kept nameInfo keep removeName
     workers worker workerAttempts cordonWorker forgetWorker drainWorker masters stepDown acknowledgeLoss
@@ -45,6 +45,7 @@ const bodies: Partial<Record<RouteName, object>> = {
   enqueue: json({ jobs: [] }),
   namedResults: json({ jobs: [] }),
   waitJobs: json({ jobs: [] }),
+  cancelJobs: json({ filter: "queue:none" }),
   retryJobs: json({ filter: "queue:none" }),
   deleteJobs: json({ filter: "queue:none" }),
   changeJob: json({ priority: 1 }),

@@ -395,7 +395,7 @@ export interface JobsQuery {
   readonly beyond?: JobNumber;
   /** The states to match. Omit it to match every state. */
   readonly states?: readonly (EndState | "unfinished")[];
-  /** Filter terms on queue, task, app, label.*, by, created, ended, error, retried and those of job-traits.ts. All must match. */
+  /** Filter terms on queue, task, app, label.*, by, created, ended, error, retried, search and those of job-traits.ts. All must match. */
   readonly terms: readonly Term[];
 }
 

@@ -139,6 +139,8 @@ export const listCases: readonly ArchiveCase[] = [
       deepEqual(await numbers("!child:true label.parent=b"), [[1], 1]);
       deepEqual(await numbers('unique:"ci main"'), [[5], 1]);
       deepEqual(await numbers("tenant:b"), [[6], 1]);
+      deepEqual(await numbers("search:b"), [[6, 2, 1], 3]);
+      deepEqual(await numbers("!search:b"), [[7, 5, 4, 3], 4]);
       deepEqual(await numbers("schedule:nightly !child:true"), [[7], 1]);
       archive.add(9, 3, [{ kind: "retired", job: 3 }]);
       await archive.prune({ endedBefore: 10 });

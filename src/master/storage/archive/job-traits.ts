@@ -1,8 +1,9 @@
 // The filter fields that only some jobs have. The archive indexes them as it does labels, so they need no
 // columns, and a job without them costs nothing.
 
-import type { JobSpec } from "../../../protocol/model.ts";
-import { decodeJob } from "./job-json.ts";
+import type { JobSpec, Labels } from "../../../protocol/model.ts";
+import { shortId } from "../../../protocol/text.ts";
+import { decodeJob, type JobJson } from "./job-json.ts";
 
 const traitFields = [
   "child",
@@ -38,6 +39,14 @@ export function traitsOf({
     ...(tenant !== undefined && { tenant }),
     ...(scheduled && { schedule: scheduled.name }),
   };
+}
+
+/** The values of `search:` that match a job. A shorter prefix of its id would match by chance. */
+export function searchWords(
+  { id, callerId, spec }: Pick<JobJson, "id" | "callerId"> & { spec: Pick<JobSpec, "tenant"> },
+  labels: Labels,
+): string[] {
+  return [id, shortId(id), callerId || id, spec.tenant ?? id, ...Object.values(labels)];
 }
 
 const hasTrait = /"(?:callerId|childOf|undoOf|unique|tenant|scheduled)":/;

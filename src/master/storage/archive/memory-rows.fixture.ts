@@ -5,7 +5,7 @@ import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { ArchiveEvent, JobRow, RecordedBlock } from "./archive.ts";
 import { decodeJob, type JobFacts, type JobJson } from "./job-json.ts";
-import { isTrait, traitsOf } from "./job-traits.ts";
+import { isTrait, searchWords, traitsOf } from "./job-traits.ts";
 import { appOfJob } from "../../../core/apps/scope.ts";
 import { supersededBy, type Superseded } from "./namesakes.ts";
 import type { JobCancelledLate } from "./archive.ts";
@@ -33,6 +33,7 @@ export function itemsOf(block: Uint8Array): OutcomeItem[] {
 export function valueOf(row: JobRow, field: string): FieldValue {
   if (field.startsWith(labelPrefix)) return labelOf(row.labels, field);
   if (field === "callerId") return jobOf(row).callerId;
+  if (field === "search") return searchWords(jobOf(row), row.labels);
   if (field === "app") return appOfJob(jobOf(row).spec);
   if (field === "retried") return String(jobOf(row).retriedBy !== undefined);
   if (field === "replaced") {

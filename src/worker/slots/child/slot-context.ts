@@ -1,8 +1,6 @@
 // The `ctx` argument of a task's `run` and `setup`. Every attempt gets one, so costly members such as the
 // AbortController are created lazily.
 
-import { performance } from "node:perf_hooks";
-import { setTimeout } from "node:timers";
 import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import type { StoredFile } from "../../../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../../../lib/log.ts";
@@ -16,7 +14,6 @@ import {
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { makeAssignable } from "../common/assignable.ts";
-import { processMask } from "../common/process-secrets.ts";
 import { SlotGang } from "../gang/gang.ts";
 import {
   abortError,
@@ -28,6 +25,7 @@ import {
   skeinOf,
 } from "./slot-attempt.ts";
 import { createEmit } from "./slot-print.ts";
+import { sendProgress } from "./slot-progress.ts";
 import type { AttemptFiles } from "./slot-files.ts";
 import { stepKeyOf } from "./slot-keys.ts";
 import type { SlotJob } from "../common/wire.ts";
@@ -39,8 +37,6 @@ import { never } from "../steps/step-port.ts";
 import { beginSteps } from "./slot-steps.ts";
 import type { StepRun } from "../steps/step-run.ts";
 import { attemptsAsNumber } from "../../../protocol/model/unlimited-attempts.ts";
-
-const progressMs = 50;
 
 /** A task definition, and what its `setup` has returned. */
 export interface Prepared {
@@ -298,46 +294,4 @@ export class SlotSetupContext {
   get log(): SlotTaskLog {
     return this.#scope.log;
   }
-}
-
-// ── progress: at most one message every 50 ms, and the last one always ─────────────────────
-
-interface Progress {
-  sentAt: number;
-  later: readonly [percent: number, message: string | undefined] | undefined;
-}
-
-const progresses = new WeakMap<RunnerAttempt, Progress>();
-
-export function sendProgress(
-  runner: AttemptHost,
-  attempt: RunnerAttempt,
-  percent: number,
-  message?: string,
-): void {
-  if (!runner.isRunning(attempt)) return;
-  const now = performance.now();
-  const last = progresses.get(attempt);
-  if (!last || now - last.sentAt >= progressMs) {
-    if (last) last.later = undefined;
-    progresses.set(attempt, { sentAt: now, later: undefined });
-    return tell(runner, attempt.seq, percent, message);
-  }
-  if (!last.later) {
-    const sendLater = () => {
-      if (!last.later) return;
-      last.sentAt = -Infinity;
-      sendProgress(runner, attempt, ...last.later);
-    };
-    setTimeout(sendLater, progressMs).unref();
-  }
-  last.later = [percent, message];
-}
-
-function tell(runner: AttemptHost, seq: number, percent: number, message?: string): void {
-  const known = Number.isFinite(percent) ? Math.min(100, Math.max(0, percent)) : 0;
-  const text = message !== undefined && {
-    message: processMask("output").hide(message).slice(0, 1_000),
-  };
-  runner.outbox.send({ kind: "progress", seq, percent: known, ...text });
 }

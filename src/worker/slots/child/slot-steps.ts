@@ -4,7 +4,7 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { systemClock } from "../../../lib/clock.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { endReason } from "../../../protocol/model.ts";
+import { endReason, endReasons } from "../../../protocol/model.ts";
 import type { StepTiming } from "../../../protocol/model/steps.ts";
 import { errorJson } from "../common/task-errors.ts";
 import { Halt } from "../steps/step-halts.ts";
@@ -24,6 +24,7 @@ import {
   suspendTimeouts,
   warn,
 } from "./slot-attempt.ts";
+import { withLastProgress } from "./slot-progress.ts";
 import type { TaskDefinition } from "./slot-scope.ts";
 import { failureOf, encodeFor } from "./slot-result.ts";
 import { isWrapOf, outsideWrap } from "./slot-wrap.ts";
@@ -152,7 +153,8 @@ function suspensionOf(abandoned: AbandonedFunction | undefined): Suspended {
 }
 
 export function endHalted(host: AttemptHost, attempt: RunnerAttempt, { code, value }: Halt): void {
-  host.end(attempt, code, value);
+  const isSuspended = code === endReasons.suspended.code;
+  host.end(attempt, code, isSuspended ? withLastProgress(attempt, value) : value);
   if (attempt.abandoned) host.abandoned.watch(attempt.abandoned);
 }
 

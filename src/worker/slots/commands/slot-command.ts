@@ -35,7 +35,7 @@ import type { AttemptMirrors } from "./mirror-input.ts";
 import type { ProcessCensus } from "./process-census.ts";
 import { firstLineOf, isWindowsShebang, windowsLineEndings } from "./shebang.ts";
 import { slotFolder } from "../child/own-folder.ts";
-import { sendProgress } from "../child/slot-context.ts";
+import { sendProgress } from "../child/slot-progress.ts";
 import { endWithText } from "../child/slot-result.ts";
 import type { RunnerAttempt } from "../child/slot-attempt.ts";
 import type { AttemptPerformer, Runner } from "../child/slot-runner.ts";

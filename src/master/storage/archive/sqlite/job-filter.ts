@@ -3,7 +3,8 @@
 import { anyLabel, labelPrefix } from "../../../../protocol/filter-fields.ts";
 import type { IsTerm, Term } from "../../../../protocol/filter.ts";
 import { namePattern } from "../../../../protocol/ids.ts";
-import { hashOfCallerId, hashOfValue, inHashes, numberOfKey, spanJobs } from "./job-hashes.ts";
+import { hashOfCallerId, hashOfId, hashOfValue } from "./job-hashes.ts";
+import { inHashes, numberOfKey, spanJobs } from "./job-hashes.ts";
 import { storedStates } from "./job-row.ts";
 
 /** The places of fields in the text of a group. `replaced` shares that of `retried`. */
@@ -40,10 +41,11 @@ export class JobFilter {
   /** The fewest rows of a span among which all matches are. */
   #candidates(terms: readonly Term[], ofGroups: string): string {
     const wanted = terms.filter((term): term is IsTerm => term.kind === "is" && !term.not);
-    const hashed = wanted.find(({ field }) => field.startsWith(labelPrefix) || field in traitPaths);
+    const hashed = wanted.find(
+      ({ field }) => field.startsWith(labelPrefix) || field in traitPaths || field === "search",
+    );
     if (hashed) {
-      const hashOf = hashed.field === "callerId" ? hashOfCallerId : hashOfValue;
-      const hashes = this.#bind(JSON.stringify(hashed.values.map(hashOf)));
+      const hashes = this.#bind(JSON.stringify(hashesOf(hashed)));
       const entries = `json_each(${hashes}) AS one CROSS JOIN hashes ON hashes.${inHashes("$span", "one.value")}`;
       const number = numberOfKey.replaceAll("key", "hashes.key");
       return `job_rows NOT INDEXED WHERE number IN (SELECT ${number} FROM ${entries})`;
@@ -74,8 +76,8 @@ export class JobFilter {
     if (groupFields.includes(field)) return `text ->> ${groupFields.indexOf(field)} ${among()}`;
     if (field in traitPaths) return `own ->> '${traitPaths[field]}' ${among()}`;
     if (field === "error") return `error ${among()}`;
-    if (field === anyLabel)
-      return `EXISTS (SELECT 1 FROM json_each(labels) WHERE value ${among()})`;
+    if (field === anyLabel) return hasLabel(among());
+    if (field === "search") return hasSearchWord(among());
     if (!field.startsWith(labelPrefix)) throw new TypeError(`no column for ${field}`);
     const name = field.slice(labelPrefix.length);
     // No job has a label with another name, and such a name could break the path.
@@ -87,6 +89,22 @@ export class JobFilter {
     this.parameters[name] = value;
     return name;
   }
+}
+
+function hashesOf({ field, values }: IsTerm): number[] {
+  if (field !== "search") return values.map(field === "callerId" ? hashOfCallerId : hashOfValue);
+  const ids = values.filter((value) => /^[0-9a-f]{8,16}$/.test(value));
+  return [...values.map(hashOfValue), ...values.map(hashOfCallerId), ...ids.map(hashOfId)];
+}
+
+function hasLabel(among: string): string {
+  return `EXISTS (SELECT 1 FROM json_each(labels) WHERE value ${among})`;
+}
+
+/** The same words as in `searchWords`. */
+function hasSearchWord(among: string): string {
+  const words = ["id", "substr(id, 1, 8)", "own ->> '$.callerId'", "own ->> '$.tenant'"];
+  return `(${[...words.map((word) => `${word} ${among}`), hasLabel(among)].join(" OR ")})`;
 }
 
 /** A group that 0.7.0 stored lacks the app. It matches if all kinds with its queue, task and submitter do. */
