@@ -460,6 +460,31 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     expect(await page.getByRole("tab").count()).toBe(0);
   });
 
+  test("a bare word finds a tenant's jobs, and a bulk action changes only those", async () => {
+    const code = { kind: "command" as const, argv: ["true"] };
+    for (const tenant of ["Acme, Inc", "Acme, Inc", "Acme"]) {
+      const spec = { task: "remind", queue: "later", code, tenant, delayMs: 3_600_000 };
+      await dashboard.client.submit({ spec, inputs: [null] });
+    }
+    const page = await dashboard.page();
+    await page.keyboard.press("/");
+    await page.getByRole("combobox").fill("Acme");
+    await page.getByRole("option", { name: "1 job of this tenant" }).waitFor();
+    await page.goto(at("/jobs"));
+    await page.getByRole("textbox", { name: "Add to the filter" }).fill("Acme, Inc");
+    await page.keyboard.press("Enter");
+    const rows = page.getByRole("rowgroup").getByRole("row");
+    await expect.poll(() => rows.count()).toBe(2);
+    expect(await rows.first().textContent()).toMatch(/Acme, Inc.*due in /);
+    await rows.first().getByRole("checkbox").check();
+    await page.getByRole("button", { name: "Select all 2" }).click();
+    await page.getByRole("button", { name: "Cancel all" }).click();
+    await page.getByRole("button", { name: "Cancel 2 jobs" }).click();
+    await page.getByText("2 done").waitFor();
+    const left = await dashboard.client.cancelJobs({ filter: "queue:later" });
+    expect(left.done).toBe(1);
+  });
+
   test("retries once, though it is clicked twice, or left before the answer", async () => {
     const page = await dashboard.page();
     let answer = () => {};

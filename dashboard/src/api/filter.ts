@@ -3,10 +3,10 @@
 // remove them.
 
 import {
-  anyLabel,
   filterFields,
   isTerm,
   labelPrefix,
+  splitTerms,
   stateTerm,
   unreplaced,
 } from "../../../src/protocol/filter-fields.ts";
@@ -19,9 +19,7 @@ export interface Term {
 }
 
 export function termsOf(filter: string): Term[] {
-  // A quoted space does not end a term.
-  const texts = filter.match(/(?:"(?:[^"\\]|\\.)*"?|[^\s"])+/gs) ?? [];
-  return texts.map((text) => {
+  return splitTerms(filter).map((text) => {
     const not = text.startsWith("!");
     const term = not ? text.slice(1) : text;
     const sign = term.startsWith("label.") ? /[=<>](.*)/s : /[:=<>](.*)/s;
@@ -31,14 +29,14 @@ export function termsOf(filter: string): Term[] {
 }
 
 /**
- * Spells out what was typed into the box of the jobs' filter. A bare value is that of any label, and
+ * Spells out what was typed into the box of the jobs' filter. A bare word is an id, a tenant or the value of a label, and
  * `order=7` is a label as the rows show it. The result is shown as chips, so nothing is guessed in silence.
  */
 export function typedFilter(typed: string): string {
-  if (!/[:=<>"!]/.test(typed)) return isTerm(anyLabel, typed.trim());
+  if (!/[:=<>"!]/.test(typed)) return isTerm("search", typed.trim());
   const spelled = termsOf(typed).map(({ text, name, not }) => {
     const [sign, term] = not ? ["!", text.slice(1)] : ["", text];
-    if (term.startsWith('"') || name === term) return `${sign}${anyLabel}=${term}`;
+    if (term.startsWith('"') || name === term) return `${sign}search:${term}`;
     const isField = Object.hasOwn(filterFields.jobs, name) || name.startsWith(labelPrefix);
     return !isField && term.startsWith(`${name}=`) ? sign + labelPrefix + term : text;
   });

@@ -5,7 +5,7 @@ import { termsOf, withoutState } from "./filter.ts";
 import { useRead } from "./reads.ts";
 
 /** A filter with one of these fields also finds children. */
-const unfolding = ["child", "parent", "asks", "label.flow", "label.*"];
+const unfolding = ["child", "parent", "asks", "label.flow", "label.*", "search"];
 
 export interface Folding {
   /** The filter to list by. Undefined until it is known whether any child matches. */

@@ -1,5 +1,5 @@
 // The search dialog. An id jumps to its job or task, and a word finds screens, services, jobs, workers and queues.
-// A caller's id or the value of a label finds its jobs, however old they are.
+// A caller's id, a tenant or the value of a label finds its jobs, however old they are.
 
 import { useQuery } from "@tanstack/react-query";
 import { useRouter } from "@tanstack/react-router";
@@ -27,7 +27,7 @@ interface Hit {
 
 const hitsMax = 12;
 const noHits =
-  "Nothing has this name, and no caller’s id or label has exactly this value. Skein’s own ids need at least 4 hex digits.";
+  "Nothing has this name, and no caller’s id, tenant or label has exactly this value. Skein’s own ids need at least 4 hex digits.";
 const idPattern = /^([0-9a-f]{4,16})(?:\/(\d{1,9}))?$/;
 const screens: readonly Hit[] = [
   { to: "/", kind: "screen", text: "Overview" },
@@ -94,11 +94,11 @@ function Search({ onClose }: { readonly onClose: () => void }) {
       <input
         type="search"
         role="combobox"
-        aria-label="Job or task id, caller’s id, name, or label value"
+        aria-label="Job or task id, caller’s id, tenant, name, or label value"
         aria-expanded="true"
         aria-controls="hits"
         aria-activedescendant={hits[at] ? `hit-${at}` : undefined}
-        placeholder="4f2a91c0/17, a caller’s id, a label’s value, a service, a worker …"
+        placeholder="4f2a91c0/17, a caller’s id, a tenant, a label’s value, a worker …"
         value={text}
         onChange={(event) => {
           setText(event.target.value);
@@ -135,6 +135,7 @@ function useHits(text: string): { readonly all: Hit[]; readonly isSearching: boo
   const isSettled = useSettled(text);
   const labelled = useLabelled(text, isSettled);
   const called = useCalled(text, isSettled);
+  const tenant = useTenant(text, isSettled);
   const id = idPattern.exec(text);
   const task = id?.[2];
   const jump: Hit[] = id
@@ -169,8 +170,9 @@ function useHits(text: string): { readonly all: Hit[]; readonly isSearching: boo
   ];
   const wanted = text.toLowerCase();
   const named = all.filter((hit) => hit.text.toLowerCase().includes(wanted));
-  const found = { jump, named, labelled: labelled ?? [], called: called ?? [] };
-  return { all: ranked(text, found), isSearching: !labelled || !called };
+  const tagged = [...(tenant ?? []), ...(labelled ?? [])];
+  const found = { jump, named, labelled: tagged, called: called ?? [] };
+  return { all: ranked(text, found), isSearching: !labelled || !called || !tenant };
 }
 
 interface Found {
@@ -236,6 +238,18 @@ function useCalled(text: string, isSettled: boolean): Hit[] | undefined {
   if (!exact || exact.total <= labelledMax) return hits;
   const kind = `${plural(exact.total, "job")} with this caller’s id`;
   return [listOf(text, kind, "callerId"), ...hits];
+}
+
+/** A link to the jobs of this tenant, if it has any. It is undefined until the master has responded. */
+function useTenant(text: string, isSettled: boolean): Hit[] | undefined {
+  const { data, error } = useRead({
+    key: ["jobs by tenant", text],
+    enabled: text !== "" && isSettled,
+    ask: (options) => client.jobs({ filter: isTerm("tenant", text), limit: 1 }, options),
+  });
+  if (text === "" || data?.total === 0) return [];
+  if (!data) return error ? [listOf(text, "jobs of this tenant", "tenant")] : undefined;
+  return [listOf(text, `${plural(data.total, "job")} of this tenant`, "tenant")];
 }
 
 /** The jobs that have a label with this value. It is undefined until the master has responded. */

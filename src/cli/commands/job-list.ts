@@ -29,7 +29,7 @@ import {
 } from "../invocation/options.ts";
 
 const filterHelp =
-  "filter terms: state:failed !queue:night label.team=x label.*=x error:GROUP created>2h";
+  "filter terms: state:failed !queue:night label.team=x search:x error:GROUP created>2h";
 
 function narrowing(command: Command): Command {
   const ofQueue = command.option("--queue <name>", "jobs in this queue");
@@ -50,7 +50,7 @@ export function defineList(list: Command, cli: Cli): void {
     "skein job list --filter 'state:failed,cancelled !queue:night created>2h'",
   ]);
   jsonOption(list)
-    .argument("[value]", "jobs that have a label with exactly this value")
+    .argument("[value]", "jobs with this id, tenant or label value; with --json, only labels")
     .option("--state <state>", jobStateWords.join(", "), someOf(...jobStateWords));
   readOptions(
     narrowing(list)
@@ -59,15 +59,16 @@ export function defineList(list: Command, cli: Cli): void {
       .option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (value: string | undefined, options: ListOptions) => {
     const { limit } = options;
-    const terms = [filterQuery(options).filter, value !== undefined && isTerm(anyLabel, value)];
-    const filter = terms.filter(Boolean).join(" ");
+    const { filter = "" } = filterQuery(options);
     const jobs = lister(await cli.routes(options), options, value !== undefined, cli);
-    const page = await jobs(filter);
+    const seek = options.json ? seekLabel : seekAnywhere;
+    const page = await (value === undefined ? jobs(filter) : seek({ jobs, filter, value }, cli));
     if (options.json) return printPage(cli, page, "jobs", limit);
     if (page.total === 0) {
       const none = options.at ? "No jobs." : "No jobs yet. Try: skein run -- echo hi";
-      const sought = value === undefined ? "" : ` One of its labels must be exactly "${value}".`;
-      cli.say(filter === "" ? none : `No job matches.${sought}`);
+      const sought =
+        value === undefined ? "" : ` Its id, tenant or a label must be exactly "${value}".`;
+      cli.say(filter + sought === "" ? none : `No job matches.${sought}`);
       return sayPart(cli, page, "jobs", limit);
     }
     const folds = !options.children && value === undefined;
@@ -81,6 +82,52 @@ export function defineList(list: Command, cli: Cli): void {
 }
 
 type Lister = (filter: string) => Promise<Page<JobView>>;
+
+interface Search {
+  readonly jobs: Lister;
+  readonly filter: string;
+  readonly value: string;
+}
+
+async function seekAnywhere(search: Search, cli: Cli): Promise<Page<JobView>> {
+  const found = await unlessTooOld(search.jobs(narrowed(search, "search")));
+  if (found) return found;
+  const labelled = await search.jobs(narrowed(search, anyLabel));
+  cli.sayNext(
+    "Only labels were searched, because a master is older than 0.10.0.",
+    ["by tenant", listCommand(narrowed(search, "tenant"))],
+    ["by id", listCommand(narrowed(search, "callerId"))],
+  );
+  return labelled;
+}
+
+/** Released scripts pipe these ids into a cancel or a deletion, so the value must not match more than labels. */
+async function seekLabel(search: Search, cli: Cli): Promise<Page<JobView>> {
+  const labelled = await search.jobs(narrowed(search, anyLabel));
+  const wider = narrowed(search, "search");
+  const more = ((await unlessTooOld(search.jobs(wider)))?.total ?? 0) - labelled.total;
+  if (more > 0) {
+    const text = `With --json, a value matches only labels. It is the id or tenant of ${plural(more, "other job")}.`;
+    cli.sayNext(text, ["list all", `${listCommand(wider)} --json`]);
+  }
+  return labelled;
+}
+
+function narrowed({ filter, value }: Search, field: string): string {
+  return `${filter} ${isTerm(field, value)}`.trimStart();
+}
+
+function listCommand(filter: string): string {
+  return `skein job list --filter ${shellWord(filter)}`;
+}
+
+/** A master before 0.10.0 does not know `search:`. The request for labels reports any other mistake in the filter. */
+function unlessTooOld(page: Promise<Page<JobView>>): Promise<Page<JobView> | undefined> {
+  return page.catch((error: unknown) => {
+    if (error instanceof SkeinError && error.code === "bad_request") return undefined;
+    throw error;
+  });
+}
 
 /** Lists with inputs and errors. The past has none, and a master before 0.7.0 refuses the parameter. */
 function lister(ask: AskRoute, options: ListOptions, seeksValue: boolean, cli: Cli): Lister {

@@ -42,8 +42,8 @@ const retrying = email(1208, {
 
 const lists: Readonly<Record<string, object>> = {
   "queue:mail": page([retrying, failed, email(1206, {})], 3_000),
-  "label.*=A-1207": page([failed]),
-  "label.*=A-12": page([]),
+  "search:A-1207": page([failed]),
+  "search:A-12": page([]),
 };
 
 const newest = { job: failed.id, task: 0, at: "2026-11-20T11:57:53.500Z" };

@@ -8,6 +8,7 @@ import {
   failureText,
   inputOf,
   isSingle,
+  waitingText,
 } from "../../protocol/summary-text.ts";
 import { ago, between, count, labelText, shortId } from "../../protocol/text.ts";
 import { doneTasks } from "./job-text.ts";
@@ -21,7 +22,7 @@ const detailsMin = 48;
 /** In a terminal, what does not fit stands below its job. A pipe gets one line for each job. */
 export function jobTable(jobs: readonly JobView[], style: Style, now: number): string {
   const main = mainColumns(jobs, style, now);
-  const used = (column: Column<JobView>) => jobs.some((job) => column.cell(job) !== "");
+  const used = isUsedIn(jobs);
   const details = detailColumns.filter(used);
   const error = { title: "ERROR", cell: (job: JobView) => paintedError(job, style) };
   if (style.width === Infinity) {
@@ -56,23 +57,32 @@ function mainColumns(jobs: readonly JobView[], style: Style, now: number): Colum
     { title: "DONE", cell: (job) => (isSingle(job) ? "" : done(job)), align: "right" },
     { title: "FAILED", cell: (job) => (isSingle(job) ? "" : failed(job)), align: "right" },
   ];
+  const waiting: Column<JobView> = {
+    title: "WAITING",
+    cell: (job) => waitingText(job, now) ?? "",
+    shrinks: true,
+  };
   return [
     { title: "JOB", cell: (job) => shortId(job.id) },
     { title: "STATE", cell: (job) => state(shownState(job), style) },
     { title: "TASK", cell: jobTitle, shrinks: true },
-    ...(jobs.some(callerIdOf) ? [callerIdColumn] : []),
+    ...nameColumns.filter(isUsedIn(jobs)),
     { title: "QUEUE", cell: (job) => job.queue, shrinks: true },
     ...(jobs.every(isSingle) ? [] : progress),
+    ...[waiting].filter(isUsedIn(jobs)),
     { title: "TOOK", cell: (job) => between(job.started, job.ended, now), align: "right" },
     { title: "CREATED", cell: (job) => ago(job.created, now), align: "right" },
   ];
 }
 
-const callerIdColumn: Column<JobView> = {
-  title: "ID",
-  cell: (job) => callerIdOf(job) ?? "",
-  shrinks: true,
-};
+function isUsedIn(jobs: readonly JobView[]): (column: Column<JobView>) => boolean {
+  return ({ cell }) => jobs.some((job) => cell(job) !== "");
+}
+
+const nameColumns: readonly Column<JobView>[] = [
+  { title: "ID", cell: (job) => callerIdOf(job) ?? "", shrinks: true },
+  { title: "TENANT", cell: (job) => job.tenant ?? "", shrinks: true },
+];
 
 const detailColumns: readonly Column<JobView>[] = [
   { title: "LABELS", cell: (job) => labelText(job.labels), shrinks: true },

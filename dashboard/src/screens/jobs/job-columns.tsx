@@ -3,7 +3,13 @@
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
 import { jobTitle } from "../../../../src/protocol/command-line.ts";
-import { callerIdOf, errorOf, inputOf, isSingle } from "../../../../src/protocol/summary-text.ts";
+import {
+  callerIdOf,
+  errorOf,
+  inputOf,
+  isSingle,
+  waitingText,
+} from "../../../../src/protocol/summary-text.ts";
 import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useShownTime } from "../../api/moment.ts";
@@ -17,6 +23,8 @@ import type { Column } from "../../ui/table.tsx";
 export function jobColumns(jobs: readonly JobView[], isTeam: boolean): readonly Column<JobView>[] {
   const isUsed: Readonly<Record<string, boolean>> = {
     callerId: jobs.some(callerIdOf),
+    tenant: jobs.some(({ tenant }) => tenant),
+    waiting: jobs.some((job) => waitingText(job, 0)),
     labels: jobs.some(({ labels }) => Object.keys(labels).length > 0),
   };
   return columns
@@ -33,6 +41,20 @@ const columns: readonly Column<JobView>[] = [
   },
   { id: "task", head: "Task", width: "minmax(96px, 1fr)", cell: (job) => <Title job={job} /> },
   { id: "callerId", head: "Id", width: "minmax(72px, 1fr)", cell: (job) => <CallerId job={job} /> },
+  {
+    id: "tenant",
+    head: "Tenant",
+    width: "minmax(72px, 0.8fr)",
+    belowUpTo: 560,
+    cell: ({ tenant }) => (tenant === undefined ? null : <Name text={tenant} />),
+  },
+  {
+    id: "waiting",
+    head: "Waiting",
+    width: "minmax(120px, 1fr)",
+    belowUpTo: 1_000,
+    cell: (job) => <Waiting job={job} />,
+  },
   {
     id: "id",
     from: 360,
@@ -102,6 +124,11 @@ const columns: readonly Column<JobView>[] = [
 function CallerId({ job }: { readonly job: JobView }) {
   const id = callerIdOf(job);
   return id === undefined ? null : <Name text={id} />;
+}
+
+function Waiting({ job }: { readonly job: JobView }) {
+  const text = waitingText(job, useShownTime());
+  return text === undefined ? null : <Name text={text} />;
 }
 
 function Title({ job }: { readonly job: JobView }) {

@@ -102,8 +102,8 @@ function TermInput({ onAdd }: { readonly onAdd: (terms: string) => void }) {
       }}
     >
       <input
-        aria-label="Add to the filter: a label value, or a term such as queue:default"
-        placeholder="A label’s value, or queue:default"
+        aria-label="Add to the filter: an id, a tenant, a label value, or a term such as queue:default"
+        placeholder="Id, tenant, label, or queue:mail"
         value={draft}
         onChange={(event) => setDraft(event.target.value)}
       />
@@ -115,8 +115,9 @@ type Example = readonly [term: string, finds: string];
 
 /** The compiler demands an example for each field. */
 const examples: Readonly<Record<keyof typeof filterFields.jobs, readonly Example[]>> = {
+  search: [["A-1207", "its id, its tenant or a label is exactly this; short for search:A-1207"]],
   label: [
-    ["A-1207", "any label has exactly this value; short for label.*=A-1207"],
+    ["label.*=A-1207", "any label has exactly this value"],
     ["order=A-1207", "this label has this value; short for label.order=A-1207"],
   ],
   state: [["state:ready,retrying", "in one of these states, or state:unfinished"]],
