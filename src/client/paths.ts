@@ -17,6 +17,7 @@ export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["pa
   deleteJob: "/v1/jobs/:job",
   jobs: "/v1/jobs",
   jobCounts: "/v1/jobs:counts",
+  cancelJobs: "/v1/jobs:cancel",
   retryJobs: "/v1/jobs:retry",
   deleteJobs: "/v1/jobs:delete",
   queue: "/v1/queues/:queue",
@@ -29,6 +30,7 @@ type ProducerRoute =
   | "deleteJob"
   | "jobs"
   | "jobCounts"
+  | "cancelJobs"
   | "retryJobs"
   | "deleteJobs"
   | "queue"

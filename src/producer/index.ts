@@ -24,6 +24,7 @@ export type {
   SqlStatement,
 } from "../client/named/types.ts";
 export type {
+  JobSelection,
   NamedQueue,
   QueueBulkResult,
   QueueChange,
@@ -36,6 +37,11 @@ export type {
   QueueRecoveryResult,
   QueueRetry,
   QueueSettingsView,
+  SelectedJobs,
+  SelectionCancelOptions,
+  SelectionListOptions,
+  SelectionRecoverOptions,
+  SelectionRetryOptions,
 } from "../client/named/queue-types.ts";
 export type { RecoveredUndo } from "../client/recovery.ts";
 export type { NamedScheduleOptions, ScheduleTiming } from "../client/named/schedules.ts";

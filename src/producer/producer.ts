@@ -5,10 +5,11 @@
 
 import { waitBy } from "../client/named/named-job.ts";
 import { NamedJobs } from "../client/named/named-jobs.ts";
-import type { NamedQueue } from "../client/named/queue-types.ts";
+import type { JobSelection, NamedQueue, SelectedJobs } from "../client/named/queue-types.ts";
 import { namedQueue } from "../client/named/queue.ts";
 import { scheduleCalls } from "../client/named/schedules.ts";
 import type { NamedScheduleOptions, ScheduleTiming } from "../client/named/schedules.ts";
+import { selectedJobs } from "../client/named/selected-jobs.ts";
 import { enqueueSql } from "../client/named/sql.ts";
 import type { SendNamed } from "../client/named/tries.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
@@ -65,6 +66,15 @@ interface QueueCalls<App> {
    * await jobs.queue("mail").set({ paused: true });
    */
   queue(name: string): NamedQueue;
+  /**
+   * Returns a handle that lists, counts, cancels and retries the matching jobs of all queues. It needs the same
+   * rights as `queue`.
+   *
+   * @example
+   * const { jobs: failed } = await jobs.where({ tenant: "acme", state: "failed" }).list();
+   * await jobs.where({ tenant: "acme" }).cancel();
+   */
+  where(selection: JobSelection<TaskName<App>>): SelectedJobs;
   /**
    * Creates or replaces a schedule. Every process can call it at every start: the next run moves only if the timing
    * has changed, and a paused schedule stays paused.
@@ -147,6 +157,7 @@ export function producerOver<App>(options: ProducerOptions, exchange: Exchange):
   const producer: Producer = {
     ...scheduleCalls(send),
     queue: (name) => namedQueue(send, name),
+    where: (selection) => selectedJobs(send, selection),
     enqueue: (task, input, given) => use((jobs) => jobs.enqueue(task, input, timed(given))),
     enqueueMany: (all, given) => use((jobs) => jobs.enqueueMany(all, timed(given))),
     sql: (task, input, given) =>

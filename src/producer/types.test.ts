@@ -40,6 +40,11 @@ async function uses(skein: Skein) {
   await jobs.enqueueMany([{ task: "order" }]);
   jobs.sql("order", { id: 7 }, { id: "7", delay: "1m" });
   jobs.sql("sweep");
+  await jobs.where({ task: "order", tenant: 7, labels: { team: "film" } }).cancel();
+  // @ts-expect-error There is no such task.
+  jobs.where({ task: "ordr" });
+  // @ts-expect-error An undefined tenant does not select all jobs.
+  jobs.where({ tenant: undefined });
   // @ts-expect-error The input has another type.
   jobs.sql("order", { id: "7" });
 

@@ -45,6 +45,7 @@ export type { SubmitOptions } from "./spec.ts";
 export type { Enqueued, EnqueueOptions, JobToEnqueue, NamedJob } from "../client/named/types.ts";
 export type { SqlOptions, SqlStatement } from "../client/named/types.ts";
 export type { NamedQueue, QueuedJob, QueuedState } from "../client/named/queue-types.ts";
+export type { JobSelection, SelectedJobs } from "../client/named/queue-types.ts";
 export type { JobHandle, TaskHandle } from "./job-handle.ts";
 export type {
   JobProgress,

@@ -4,8 +4,9 @@ import type { CallOptions, Client, ScheduleChangedView, WholeClient } from "../c
 import type { ScheduleView } from "../client/index.ts";
 import type { NamedJobs } from "../client/named/named-jobs.ts";
 import { namedJobsOf } from "../client/named/over-client.ts";
-import type { NamedQueue } from "../client/named/queue-types.ts";
+import type { JobSelection, NamedQueue, SelectedJobs } from "../client/named/queue-types.ts";
 import { namedQueue } from "../client/named/queue.ts";
+import { selectedJobs } from "../client/named/selected-jobs.ts";
 import { scheduleCalls, type ScheduleTiming } from "../client/named/schedules.ts";
 import type { SendNamed } from "../client/named/tries.ts";
 import { enqueueSql } from "../client/named/sql.ts";
@@ -320,6 +321,11 @@ export class Skein implements AsyncDisposable {
   /** Returns a handle that counts, lists and changes the jobs of a queue, as a producer does. */
   queue(name: string): NamedQueue {
     return namedQueue(this[sendNamed], name);
+  }
+
+  /** Returns a handle that lists, counts, cancels and retries the matching jobs of all queues, as a producer does. */
+  where(selection: JobSelection): SelectedJobs {
+    return selectedJobs(this[sendNamed], selection);
   }
 
   /** Only for `createProducer({ skein })`, whose calls about queues and schedules go through it. */

@@ -4,6 +4,8 @@ import { sendNamed, skeinSlot, slotKey, type SlotMark } from "../protocol/data/s
 import { AsyncLocalStorage } from "node:async_hooks";
 import { NamedJobs } from "../client/named/named-jobs.ts";
 import { namedQueue } from "../client/named/queue.ts";
+import type { JobSelection } from "../client/named/queue-types.ts";
+import { selectedJobs } from "../client/named/selected-jobs.ts";
 import { enqueueSql } from "../client/named/sql.ts";
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { checkInputSize } from "../protocol/apps/input-size.ts";
@@ -35,6 +37,7 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
     job: jobs.job.bind(jobs),
     [sendNamed]: manage,
     queue: (name: string) => namedQueue(manage, name),
+    where: (selection: JobSelection) => selectedJobs(manage, selection),
   };
   // `await` looks for `then`.
   const get = (_: object, name: string | symbol) =>

@@ -35,3 +35,33 @@ export const count = defineTask({
   run: (queue: string, ctx) =>
     Promise.all([ctx.skein, createProducer()].map((jobs) => jobs.queue(queue).counts())),
 });
+
+export const render = defineTask({
+  name: "render",
+  async run(_: null, ctx) {
+    await ctx.step("draft", () => {
+      ctx.progress(10);
+      ctx.progress(60, "drafted");
+    });
+    await ctx.waitFor("proof", { timeout: "1h" });
+    await ctx.sleep("dry", "1h");
+  },
+});
+
+export const book = defineTask({
+  name: "book",
+  async run(isFull: boolean, ctx) {
+    await ctx.step("reserve", () => 1);
+    if (isFull) throw new RangeError("It is full.");
+    await ctx.sleep("stay", "1h");
+  },
+  async undo(isFull, ctx) {
+    if (!isFull) await ctx.invoke("refund", approve, null);
+  },
+});
+
+/** Continues if its child is cancelled before it. */
+export const tolerant = defineTask({
+  name: "tolerant",
+  run: (_: null, ctx) => ctx.invoke("ask", approve, null).catch(() => "continued"),
+});

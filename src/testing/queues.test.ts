@@ -1,4 +1,4 @@
-// A producer's queues, schedules and reused ids, on a real cluster.
+// A producer's queues, selections, schedules and reused ids, on a real cluster.
 
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
@@ -40,10 +40,14 @@ const patience = { timeout: 30_000 };
 const reaches = (queue: NamedQueue, counts: object) =>
   expect.poll(() => queue.counts(), patience).toEqual({ ...zeros, ...counts });
 
-async function accessOf(app: string) {
+async function accessOf(app: string | undefined) {
   const token = newToken(undefined);
   const hash = hashOfSecret(parseToken(token)?.secret ?? new Uint8Array(0));
-  await cluster.skein.client.makeToken({ hash, name: "web", role: "app", app, queues: ["*"] });
+  const rights =
+    app === undefined
+      ? { role: "producer" as const }
+      : { role: "app" as const, app, queues: ["*"] };
+  await cluster.skein.client.makeToken({ hash, name: "web", ...rights });
   return { url: cluster.url, token };
 }
 
@@ -294,7 +298,128 @@ test("a hosted worker's producer has the same calls", async () => {
   }
 });
 
+const later = { task: "echo", delay: "1h" } as const;
+
+test("a tenant's jobs are listed, counted, retried and cancelled in all queues", async () => {
+  const tenant = "acme";
+  await jobs.enqueueMany([
+    ...Array.from({ length: 250 }, () => ({ ...later, tenant, queue: "a" })),
+    { ...later, tenant, queue: "b", id: "vip", labels: { plan: "gold", seat: "7" } },
+    { ...later, tenant: "globex", queue: "b", labels: { plan: "gold" } },
+    { task: "refuse", input: "no", tenant, queue: "b" },
+    { task: "refuse", input: "no", tenant: "globex", queue: "b" },
+  ]);
+  await reaches(jobs.queue("b"), { delayed: 2, failed: 2 });
+  const acme = jobs.where({ tenant });
+  expect([await acme.count(), (await jobs.queue("b").list({ tenant })).total]).toEqual([252, 2]);
+  expect(await jobs.where({ labels: { plan: "gold", seat: 7 } }).list()).toMatchObject({
+    jobs: [{ id: "vip", tenant, state: "delayed", due: expect.any(String) }],
+  });
+  expect(await acme.retry()).toEqual({ done: 1, refused: [] });
+  await reaches(jobs.queue("b"), { delayed: 2, failed: 2 });
+  expect((await acme.cancel({ dryRun: true })).done).toBe(251);
+  expect([(await acme.cancel()).done, (await acme.cancel()).done]).toEqual([251, 0]);
+  await reaches(jobs.queue("b"), { delayed: 1, cancelled: 1, failed: 2 });
+});
+
+test("a tenant or a label is matched as text, whatever it looks like", async () => {
+  const names = ["x", "x,y", "x queue:odd", '"x"', "!x", "*", "x\\", "x state:cancelled", "x\ny"];
+  await jobs.enqueueMany(
+    names.map((tenant) => ({ ...later, queue: "odd", tenant, labels: { odd: tenant } })),
+  );
+  for (const tenant of names) {
+    expect((await jobs.where({ labels: { odd: tenant } }).list()).jobs).toMatchObject([{ tenant }]);
+    expect((await jobs.where({ tenant }).cancel()).done).toBe(1);
+  }
+});
+
+test("a selection stays within the rights of its token", async () => {
+  const tenant = "initech";
+  await jobs.enqueue("echo", 1, { tenant, delay: "1h" });
+  const other = createProducer(await accessOf("other")).where({ tenant });
+  expect([await other.count(), (await other.cancel()).done]).toEqual([0, 0]);
+  const web = createProducer(await accessOf(undefined)).where({ tenant });
+  for (const call of ["list", "count", "cancel", "retry"] as const)
+    await expect(web[call]()).rejects.toMatchObject({ code: "forbidden" });
+  expect(await cluster.skein.where({ tenant, state: "delayed" }).count()).toBe(1);
+});
+
+test("a cancel stops a parent before its child, and a second one spares the undos", async () => {
+  const [tenant, queue] = ["umbrella", jobs.queue("trips")];
+  await jobs.enqueue("book", false, { tenant, queue: queue.name });
+  await jobs.enqueue("tolerant", null, { tenant, queue: queue.name });
+  await reaches(queue, { suspended: 3 });
+  await jobs.where({ tenant }).cancel();
+  await reaches(queue, { cancelled: 3, suspended: 2 });
+  expect((await jobs.where({ tenant }).cancel()).done).toBe(0);
+  expect(await queue.counts()).toEqual({ ...zeros, cancelled: 3, suspended: 2 });
+}, 60_000);
+
+test("undone jobs are retried in bulk only from the start", async () => {
+  const selected = jobs.where({ tenant: "hooli" });
+  await jobs.enqueue("book", true, { tenant: "hooli", queue: "full", retry: { attempts: 1 } });
+  await reaches(jobs.queue("full"), { failed: 1, succeeded: 1 });
+  expect(await selected.retry()).toMatchObject({
+    done: 0,
+    note: expect.stringContaining("restartUndone"),
+  });
+  expect((await selected.recover({ restartUndone: true, dryRun: true })).restarted).toHaveLength(1);
+  expect((await selected.retry({ fromStart: true })).done).toBe(1);
+});
+
+test("a list says when a retry is due, and which job holds a key", async () => {
+  const [tenant, concurrency] = ["wonka", { key: "wonka", hold: true }];
+  const retry = { attempts: 2, backoff: "1h" };
+  const { jobId } = await jobs.enqueue("refuse", "no", { tenant, concurrency, retry });
+  await jobs.enqueue("echo", 1, { tenant, concurrency });
+  const listed = async () => (await jobs.where({ tenant }).list()).jobs;
+  const expected = [{ state: "blocked", blockedBy: jobId }, { state: "retrying" }];
+  await expect.poll(listed, patience).toMatchObject(expected);
+  const minutes = (Date.parse((await listed())[1]?.retryAt ?? "") - Date.now()) / 60_000;
+  expect(minutes).toBeGreaterThan(25);
+  expect(minutes).toBeLessThan(125);
+});
+
+test("the last progress stays visible in every later suspension", async () => {
+  const { id, jobId } = await jobs.enqueue("render", null, { queue: "prints" });
+  const progress = { percent: 60, message: "drafted" };
+  const job = jobs.job("render", id);
+  const waitsFor = (name: string) =>
+    expect.poll(() => job.view(), patience).toMatchObject({ suspended: { waits: [{ name }] } });
+  await waitsFor("proof");
+  expect(await job.view()).toMatchObject({ progress });
+  await job.send("proof", 1);
+  await waitsFor("dry");
+  const { client } = cluster.skein;
+  const views = [
+    await job.view(),
+    ...(await jobs.queue("prints").list()).jobs,
+    await client.task(jobId, 0),
+    ...(await client.tasks(jobId)).items,
+  ];
+  expect(views).toMatchObject([{ progress }, { progress }, { progress }, { progress }]);
+  await job.cancel();
+  expect((await job.view()).progress).toBeUndefined();
+});
+
+const where = (selection: object | undefined) => jobs.where(selection as never);
+
 test.each<[string, (queue: NamedQueue) => unknown]>([
+  ["The tenant is undefined", () => where({ tenant: undefined, task: "echo" }).cancel()],
+  ["The tenant is undefined", () => where({ tenant: undefined }).list()],
+  ["The tenant is null", () => where({ tenant: null }).retry()],
+  ["The tenant is empty", (queue) => queue.delete({ state: "failed", tenant: "" })],
+  ["The tenant is undefined", (queue) => queue.retry({ tenant: undefined as never })],
+  ["neither a string nor a number", () => where({ tenant: ["a", "b"] }).recover()],
+  ["The label team is undefined", () => where({ labels: { a: "b", team: undefined } }).cancel()],
+  ["at least one label", () => where({ labels: {} }).cancel()],
+  ["Invalid label name", () => where({ labels: { "*": "a" } }).cancel()],
+  ["The task is undefined", () => where({ tenant: "a", task: undefined }).cancel()],
+  ["An empty selection", () => where({}).retry()],
+  ["needs an object", () => where(undefined).cancel()],
+  ["Unknown option tennant", () => where({ tennant: "a", task: "echo" }).cancel()],
+  ["Unknown option tenant", () => where({ task: "echo" }).cancel({ tenant: "a" } as never)],
+  ["Invalid state succeeded", () => where({ state: "succeeded" }).cancel()],
   ["delete needs a state", (queue) => queue.delete({} as never)],
   ["Unknown option older", (queue) => queue.delete({ state: "failed", older: "1d" } as never)],
   ["Invalid state waiting", (queue) => queue.list({ state: "waiting" as never })],

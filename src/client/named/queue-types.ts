@@ -1,4 +1,4 @@
-// The options and results of the calls about a queue, in `skein/producer` and in the SDK alike.
+// The options and results of the calls about a queue or a selection of jobs, in `skein/producer` and in the SDK alike.
 
 import type { Added } from "../../protocol/added.ts";
 import type { EndState, JobPhase, TaskError } from "../../protocol/model.ts";
@@ -52,8 +52,41 @@ export interface NamedQueue extends Added<LaterQueueCalls> {
   delete(filter: QueueFilter, options?: NamedCallOptions): Promise<QueueBulkResult>;
 }
 
+/** Jobs of any queue, from `where`. Creating this handle sends nothing. In all its calls, a retry replaces the job that it retries. */
+export interface SelectedJobs {
+  /** Returns one page of jobs with their values, newest first. A page ends at 100 jobs or 4 MiB. */
+  list(options?: SelectionListOptions): Promise<QueuePage>;
+  /** Counts the jobs. Ended jobs count while they are retained. */
+  count(options?: NamedCallOptions): Promise<number>;
+  /**
+   * Cancels the unfinished jobs. Their undos then run, and no undo is cancelled, so it is safe to call it again.
+   * `done` may omit the children that are cancelled with their parents. It needs masters of 0.10.0 or later.
+   */
+  cancel(options?: SelectionCancelOptions): Promise<QueueBulkResult>;
+  /** Retries the failed jobs, or with `state: "cancelled"` the cancelled ones, as a queue's `retry` does. */
+  retry(options?: SelectionRetryOptions): Promise<QueueBulkResult>;
+  /** Retries the failed undos of the jobs, and then the jobs, as a queue's `recover` does. */
+  recover(options?: SelectionRecoverOptions): Promise<QueueRecoveryResult>;
+}
+
+/** A tenant or label that is undefined, null or empty is an error, and never selects all jobs. */
+interface CustomerFilter {
+  readonly tenant?: string | number;
+  /** A job must have all these labels. */
+  readonly labels?: Readonly<Record<string, string | number>>;
+}
+
+/** Selects the jobs that match all given fields. A change needs at least one field, and none may be undefined. */
+export interface JobSelection<Task extends string = string> extends CustomerFilter {
+  readonly task?: Task;
+  readonly state?: QueuedState;
+  readonly queue?: string;
+  /** Only jobs that ended longer ago than this. Without a final state, the time since the enqueue counts. */
+  readonly olderThan?: Duration;
+}
+
 /** Selects jobs of a queue. */
-export interface QueueFilter<State = QueuedState> {
+export interface QueueFilter<State = QueuedState> extends CustomerFilter {
   /** `retry` defaults to "failed". */
   readonly state: State;
   readonly task?: string | undefined;
@@ -61,16 +94,17 @@ export interface QueueFilter<State = QueuedState> {
   readonly olderThan?: Duration | undefined;
 }
 
-/** What a queue's `retry` applies to, and how. */
-export interface QueueRetry extends Partial<QueueFilter<"failed" | "cancelled">> {
-  /** Starts every job over with new keys, even if it was not undone. Its finished steps take effect again. */
-  readonly fromStart?: boolean | undefined;
+interface DryRun {
   /** Changes nothing, and returns what would happen. */
   readonly dryRun?: boolean | undefined;
 }
 
-/** What a queue's `recover` applies to, and how. */
-export interface QueueRecovery extends Omit<QueueRetry, "fromStart"> {
+interface RetryChoices extends DryRun {
+  /** Starts every job over with new keys, even if it was not undone. Its finished steps take effect again. */
+  readonly fromStart?: boolean | undefined;
+}
+
+interface RecoverChoices extends DryRun {
   /** Starts the jobs that were undone over, with new keys. Otherwise they are refused. Other jobs always resume. */
   readonly restartUndone?: boolean | undefined;
   /** Also retries an undo after a later job with the same id, unique name or held key has started, whose work it could reverse. */
@@ -79,16 +113,40 @@ export interface QueueRecovery extends Omit<QueueRetry, "fromStart"> {
   readonly timeout?: Duration | undefined;
 }
 
-/** The options of a queue's `list`. */
-export interface QueueListOptions extends Omit<QueueFilter, "state">, NamedCallOptions {
-  /** By default, jobs in every state are listed. */
-  readonly state?: QueuedState | undefined;
+type Retriable = Partial<QueueFilter<"failed" | "cancelled">>;
+
+/** What a queue's `retry` applies to, and how. */
+export interface QueueRetry extends Retriable, RetryChoices {}
+
+/** What a queue's `recover` applies to, and how. */
+export interface QueueRecovery extends Retriable, RecoverChoices {}
+
+/** The options of a selection's `retry`. */
+export interface SelectionRetryOptions extends RetryChoices, NamedCallOptions {}
+
+/** The options of a selection's `recover`. */
+export interface SelectionRecoverOptions extends RecoverChoices, NamedCallOptions {}
+
+/** The options of a selection's `cancel`. */
+export interface SelectionCancelOptions extends DryRun, NamedCallOptions {
+  /** Shown on the jobs and in events. */
+  readonly reason?: string | undefined;
+}
+
+/** The options of a selection's `list`. */
+export interface SelectionListOptions extends NamedCallOptions {
   /** The `next` of the previous page. */
   readonly after?: string | undefined;
   /** The most jobs in the page. The default and the maximum are 100. */
   readonly limit?: number | undefined;
   /** Lists the oldest job first. */
   readonly oldestFirst?: boolean | undefined;
+}
+
+/** The options of a queue's `list`. */
+export interface QueueListOptions extends Omit<QueueFilter, "state">, SelectionListOptions {
+  /** By default, jobs in every state are listed. */
+  readonly state?: QueuedState | undefined;
 }
 
 /** One page of a queue's jobs. */
@@ -100,7 +158,7 @@ export interface QueuePage {
   readonly next: string | undefined;
 }
 
-/** A job in a queue's list. It also has the other fields of a `JobView`, such as `task`, `progress` and `created`. */
+/** A job in a queue's list. It also has the other fields of a `JobView`, such as `task`, `tenant`, `due` and `progress`. */
 export interface QueuedJob extends Omit<JobView, "id" | "state" | "error" | "values"> {
   /** The caller's id. A job that was not enqueued, such as the run of a schedule, has none. */
   readonly id: string | undefined;
@@ -139,7 +197,7 @@ export type QueueSettingsView = Pick<
   "paused" | "pausedReason" | "runningMax" | "queuedMax" | "rate" | "keepMs" | "keepFailedMs"
 >;
 
-/** The result of a queue's `retry` or `delete`. */
+/** The result of a `cancel`, `retry` or `delete` of many jobs. */
 export interface QueueBulkResult {
   /** The number of jobs that were changed, or in a dry run would be. If the leader fails during a deletion, it may omit up to 200. */
   readonly done: number;

@@ -13,6 +13,7 @@ import { isGeneratorObject } from "node:util/types";
 import { offerAttempts } from "../../../client/named/attempt-line.ts";
 import type { WaiterName } from "../../../client/named/waiter-line.ts";
 import { namedQueue } from "../../../client/named/queue.ts";
+import { selectedJobs } from "../../../client/named/selected-jobs.ts";
 import { enqueueSql } from "../../../client/named/sql.ts";
 import type { NamedJob } from "../../../client/named/types.ts";
 import type { Transport } from "../../../client/transport.ts";
@@ -520,6 +521,7 @@ export class SlotSkein {
         sql: enqueueSql,
         [sendNamed]: send,
         queue: (name) => namedQueue(send, name),
+        where: (selection) => selectedJobs(send, selection),
         map: (task, inputs, given) => {
           this.#canSeeEnd = true;
           const [copies, options] = [captureInputs(inputs), capture(given)];

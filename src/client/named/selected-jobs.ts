@@ -1,0 +1,171 @@
+// Lists and changes the jobs of a selection, through the routes that take a filter. A queue's calls use these too.
+
+import { parseDuration } from "../../protocol/data/duration.ts";
+import { invalid, SkeinError } from "../../protocol/errors.ts";
+import { unknownField } from "../../protocol/old-messages.ts";
+import type { BulkItem, BulkView } from "../../protocol/routes/bulk-view.ts";
+import type { JobView } from "../../protocol/views.ts";
+import { inParts, type AskBulk } from "../bulk-parts.ts";
+import { producerPaths } from "../paths.ts";
+import { planRecovery, runRecovery } from "../recovery.ts";
+import type { SelectionCancelOptions, SelectionListOptions, SelectedJobs } from "./queue-types.ts";
+import type { QueueBulkResult, QueuedJob, QueuePage } from "./queue-types.ts";
+import type {
+  QueueRecoveryResult,
+  SelectionRecoverOptions,
+  SelectionRetryOptions,
+} from "./queue-types.ts";
+import { callsOf, type Page } from "./requests.ts";
+import { checkForChange, filterOf, phases, rejectUnknown } from "./selection-filter.ts";
+import type { Selection } from "./selection-filter.ts";
+import type { SendNamed } from "./tries.ts";
+import type { NamedCallOptions } from "./types.ts";
+
+const undoneAdvice =
+  "To retry the jobs that have an undo, call recover({ restartUndone: true }), which starts them over after their undos have succeeded.";
+
+export function selectedJobs(send: SendNamed, selection: Selection): SelectedJobs {
+  const calls = callsOf(send, "the selected jobs");
+  /** A field of the selection among the options would otherwise be ignored. */
+  const check = (options: object, ...own: string[]) => {
+    if (typeof selection !== "object" || selection === null)
+      throw invalid("where needs an object.", 'For example: where({ tenant: "acme" }).');
+    const known = [...own, "callTimeout", "signal"];
+    const others = Object.entries(options).filter(([name]) => !known.includes(name));
+    rejectUnknown(Object.fromEntries(others), known);
+  };
+  return {
+    async list(options = {}) {
+      check(options, "after", "limit", "oldestFirst");
+      return listJobs(calls, selection, options);
+    },
+    async count(options = {}) {
+      check(options);
+      const query = { filter: filterOf(selection), limit: 1 };
+      return (await calls.read<Page<JobView>>(producerPaths.jobs, query, options)).total;
+    },
+    async cancel(options = {}) {
+      check(options, "reason", "dryRun");
+      checkForChange(selection);
+      return cancelJobs(calls, selection, options);
+    },
+    async retry(options = {}) {
+      check(options, "fromStart", "dryRun");
+      checkForChange(selection);
+      return retryJobs(calls, selection, options);
+    },
+    async recover(options = {}) {
+      check(options, "restartUndone", "overtakenUndos", "timeout", "dryRun");
+      checkForChange(selection);
+      return recoverJobs(calls, selection, options);
+    },
+  };
+}
+
+type Calls = ReturnType<typeof callsOf>;
+
+export async function listJobs(
+  { read }: Calls,
+  selection: Selection,
+  { after, limit, oldestFirst, callTimeout, signal }: SelectionListOptions,
+): Promise<QueuePage> {
+  const sort = oldestFirst ? "created" : undefined;
+  const query = { filter: filterOf(selection), values: true, cursor: after, limit, sort };
+  const page = await read<Page<JobView>>(producerPaths.jobs, query, { callTimeout, signal });
+  return { jobs: page.items.map(jobOf), total: page.total, next: page.nextCursor ?? undefined };
+}
+
+function jobOf({ values, ...job }: JobView): QueuedJob {
+  const { id: jobId, callerId: id, phase, state } = job;
+  // Only an unfinished job has a phase, and responses are trusted.
+  return { ...job, ...values, id, jobId, state: phase ?? state } as QueuedJob;
+}
+
+/**
+ * Children come last, because a parent would otherwise see its child fail, and might continue. Within each group the
+ * newest comes first, so that no job starts in the place of one that was just cancelled.
+ */
+async function cancelJobs(
+  calls: Calls,
+  selection: Selection,
+  { reason, dryRun, ...options }: SelectionCancelOptions,
+): Promise<QueueBulkResult> {
+  const filter = filterOf(selection, [...phases, "failed"]);
+  const cancel = (child: boolean) => {
+    const json = { filter: `${filter} child:${child}`, skipCleanup: true, reason, dryRun };
+    return inParts(asking(calls, producerPaths.cancelJobs, json, options)).catch(explainTooOld);
+  };
+  const parents = await cancel(false);
+  const children = await cancel(true);
+  const result = resultOf([...parents.items, ...children.items], parents.note ?? children.note);
+  // After a failover, the items may lack jobs that an earlier try has cancelled.
+  return dryRun ? result : { ...result, done: parents.done + children.done };
+}
+
+function explainTooOld(cause: unknown): never {
+  if (unknownField(cause) === undefined) throw cause;
+  throw new SkeinError("not_yet", "Cancelling a selection needs masters of 0.10.0 or later.", {
+    hint: "Upgrade all masters. Until then, list the jobs and cancel each one.",
+    cause,
+  });
+}
+
+export async function retryJobs(
+  calls: Calls,
+  selection: Selection,
+  { fromStart, dryRun, ...options }: SelectionRetryOptions,
+): Promise<QueueBulkResult> {
+  const json = { filter: retryFilter(selection), fromStart, dryRun };
+  const { items, note } = await inParts(asking(calls, producerPaths.retryJobs, json, options));
+  const isUndone = items.some(({ ok, undone }) => undone && !ok);
+  return resultOf(items, note, isUndone && !fromStart ? undoneAdvice : undefined);
+}
+
+export async function recoverJobs(
+  calls: Calls,
+  selection: Selection,
+  { restartUndone, overtakenUndos, dryRun, timeout, ...options }: SelectionRecoverOptions,
+): Promise<QueueRecoveryResult> {
+  const ask = asking(calls, producerPaths.retryJobs, {}, options);
+  const timeoutMs = timeout === undefined ? undefined : parseDuration(timeout, "timeout");
+  const choices = { restartUndone, overtakenUndos };
+  const plan = await planRecovery(ask, { filter: retryFilter(selection) }, choices);
+  const wait = { timeoutMs, signal: options.signal };
+  const { jobs, undos, note } = dryRun ? plan : await runRecovery(ask, plan, wait);
+  const restarted = jobs.filter(({ ok, undone }) => ok && undone).map(({ id }) => id);
+  return { ...resultOf(jobs, note), restarted, undos };
+}
+
+function retryFilter(selection: Selection): string {
+  return `${filterOf(selection, ["failed", "cancelled"], "failed")} child:false`;
+}
+
+export async function deleteJobs(
+  calls: Calls,
+  selection: Selection,
+  options: NamedCallOptions = {},
+): Promise<QueueBulkResult> {
+  const json = { filter: filterOf(selection), onlyUnchanged: true };
+  const { items, done, note } = await inParts(
+    asking(calls, producerPaths.deleteJobs, json, options),
+  );
+  // After a failover, the items may lack jobs that an earlier try has deleted.
+  return { ...resultOf(items, note), done };
+}
+
+function asking({ change }: Calls, path: string, json: object, options: NamedCallOptions): AskBulk {
+  const { callTimeout, signal } = options;
+  return (more) => change<BulkView>("POST", path, { ...json, ...more }, { callTimeout, signal });
+}
+
+function resultOf(items: readonly BulkItem[], ...notes: (string | undefined)[]): QueueBulkResult {
+  const refused = items.flatMap(({ id: jobId, code, message = "" }) =>
+    code ? [{ jobId, code, message }] : [],
+  );
+  const warnings = items.flatMap(({ id: jobId, warnings: all = [] }) =>
+    all.map((message) => ({ jobId, message })),
+  );
+  const note = notes.filter(Boolean).join(" ");
+  const done = items.length - refused.length;
+  return { done, refused, ...(warnings.length > 0 && { warnings }), ...(note && { note }) };
+}
