@@ -7,6 +7,7 @@
 import { limits } from "../../protocol/limits.ts";
 import {
   firstStepTypes,
+  isStart,
   isWaitType,
   type StepAsk,
   type StepRecord,
@@ -25,7 +26,7 @@ import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { endOf, isCounted, isFinished } from "./append.ts";
 import { noSteps } from "./hold.ts";
-import { stepsOf, type TaskSteps } from "./steps.ts";
+import { stepsOf, type StepsAdded, type TaskSteps } from "./steps.ts";
 import { workerOf } from "../columns.ts";
 import { isCurrent, isHolding } from "../tasks.ts";
 import { isAwaited } from "../undos/status.ts";
@@ -54,8 +55,9 @@ export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<Ste
   const { task, attempt, asks } = request;
   const job = abortedJob(state, request) ?? steppingJob(state, request);
   if ("ok" in job) return job;
-  const early =
-    asks.some(isOfVersion2) && checkLevel(state, levelOf("stepsAdded", 2), "these steps");
+  const version = versionOf(asks);
+  const what = version === 3 ? "steps with `once`" : "these steps";
+  const early = version > 1 && checkLevel(state, levelOf("stepsAdded", version), what);
   if (early) return early;
   const steps = stepsOf(job, task) ?? noSteps(task);
   const isRepeat = steps.attempt === attempt && steps.request >= request.request;
@@ -107,6 +109,12 @@ function isCompanion(type: StepRecord["type"]): boolean {
   return type === "defaults" || type === "began";
 }
 
+/** The first version of the entry that can hold these records. */
+function versionOf(records: readonly Pick<StepRecord, "type" | "call">[]): StepsAdded["v"] {
+  if (records.some(isStart)) return 3;
+  return records.some(isOfVersion2) ? 2 : 1;
+}
+
 function isOfVersion2({ type, call }: Pick<StepRecord, "type" | "call">): boolean {
   return call !== undefined || !firstStepTypes.some((one) => one === type);
 }
@@ -136,7 +144,7 @@ export function addRecords(turn: Turn, given: Records): void {
   const { job, task, records, attempt = 0, request = 0 } = given;
   const payloads = [...new Set(given.payloads)];
   const blobs = blobsAmong(turn.state, payloads, new Set(given.blobs));
-  const v = records.some(isOfVersion2) ? 2 : 1;
+  const v = versionOf(records);
   emit(turn, { kind: "stepsAdded", v, job, task, attempt, request, records, payloads, blobs });
 }
 

@@ -60,8 +60,8 @@ export interface ManySteps {
 /** Appends records to those of a task. */
 export interface StepsAdded {
   readonly kind: "stepsAdded";
-  /** Version 2 has all types of records, and `call`. */
-  readonly v: 1 | 2;
+  /** Version 2 adds `call` and most types of records, and version 3 adds `started`. */
+  readonly v: 1 | 2 | 3;
   readonly job: JobNumber;
   readonly task: number;
   /** The attempt that asked for them, and the number of its request. Both are 0 if no attempt did. */

@@ -25,6 +25,7 @@ export const stepTypes = [
   "invoked",
   "passed",
   "undo",
+  "started",
 ] as const;
 export type StepType = (typeof stepTypes)[number];
 
@@ -39,6 +40,7 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  *   the function has continued past the step. All three contain the error as JSON. `reset` clears the first two.
  * - `began` is a step that has no outcome. It is empty if the step was still running when the function continued, as
  *   after a race. If the step was interrupted, it has the value that the step returned (see `isInterrupted`).
+ * - `started` precedes the only call of a `once` step's function (Q22). It is empty, and needs feature level 10.
  * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
  * - `over` ends a wait without an event, and has the type of that wait.
  * - `received` is a `waitFor` whose event had already arrived, and `stopped` is a `stopWaiting`. Both are empty.
@@ -70,6 +72,15 @@ export function isInterrupted({ type, call }: Pick<StepRecord, "type" | "call">)
 /** Whether the record has a value that a step returned, which may refer to stored payloads. */
 export function hasStepValue(record: Pick<StepRecord, "type" | "call">): boolean {
   return record.type === "value" || isInterrupted(record);
+}
+
+export function isStart({ type }: Pick<StepRecord, "type">): boolean {
+  return type === "started";
+}
+
+/** The names of the `once` steps that have begun, whatever their outcomes. */
+export function begunIn(records: readonly StepRecord[]): string[] {
+  return records.filter(isStart).map(({ name }) => name);
 }
 
 export function inputRecordIn(records: readonly StepRecord[]): string | undefined {
@@ -198,6 +209,7 @@ export const valueAskTypes = [
   "stopped",
   "skipped",
   "defaults",
+  "started",
 ] as const;
 
 /** What an attempt asks to record. The leader turns `ms` or `at` into a deadline. */
