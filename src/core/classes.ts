@@ -4,8 +4,9 @@
 // Placement tries only the first jobs of a class, because the others would fit no better. That is not true of
 // parents that a worker has enough of (F8). So they are set apart, in a class that lasts while any of them is ready.
 //
-// Nor is it true of jobs that may not use an older version (U11), or of retries that avoid workers (S16). Those are split
-// off into one class per restriction. Its key extends their `parentKey`, so they never need to be set apart as well.
+// Nor is it true of jobs that may not use an older version (U11) or an older worker (Q22), or of retries that avoid
+// workers (S16). Those are split off into one class per restriction. Its key extends their `parentKey`, so they never
+// need to be set apart as well.
 
 import type { WorkerNumber } from "../protocol/ids.ts";
 import { taskState, type Needs, environmentHash } from "../protocol/model.ts";
@@ -89,11 +90,16 @@ function shapeOf(job: Job): string {
   if (job.spec.queue === drillQueue) return job.classKey;
   if (waitsAsSuspect(job)) return keyOfClass(job);
   const version = isSplit(job, versionMark) ? [{ versionRank: job.versionRank }] : [];
-  return JSON.stringify([...needsOf(raisedSpec(job)), ...version]);
+  return JSON.stringify([...needsOf(raisedSpec(job)), ...version]) + onceKey(job);
 }
 
 const splitMark = "\n+";
 const versionMark = `${splitMark}version `;
+
+/** Gangs are never split, because each is placed by itself. */
+function onceKey({ hasOnce, gang }: Job): string {
+  return hasOnce && !gang ? `${splitMark}once` : "";
+}
 
 function isSplit({ apartKey, parentKey }: Job, mark = splitMark): boolean {
   return apartKey !== null && apartKey.startsWith(mark, parentKey.length);
@@ -155,7 +161,7 @@ function apartKeyOf(state: State, job: Job): string | null {
 export function restrictedKey(state: State, job: Job): string | undefined {
   const version = hasOlderVersion(state, job) ? `${versionMark}${job.versionRank}` : "";
   const groups = groupsKey(job);
-  const split = groups === "" ? version : `${version}${splitMark}failed on ${groups}`;
+  const split = version + onceKey(job) + (groups === "" ? "" : `${splitMark}failed on ${groups}`);
   if (split === "") return suspectsKey(job, job.classKey);
   return suspectsKey(job, job.parentKey + split) ?? job.parentKey + split;
 }

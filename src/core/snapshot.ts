@@ -131,6 +131,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     deleting,
     apps,
     removedUndos,
+    onceTasks,
     tokens,
     pin,
     moved,
@@ -151,6 +152,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     ...(version >= 4 && { services: encodeServices(state) }),
     ...(apps.size > 0 && { apps: storedApps(state) }),
     ...(removedUndos.size > 0 && { removedUndos }),
+    ...(onceTasks.size > 0 && { onceTasks }),
     ...(schedules.size > 0 && { schedules }),
     ...(hooks.size > 0 && { hooks }),
     ...(isStoreUsed(store) && { store }),
@@ -262,6 +264,8 @@ function versionFor(state: State): number {
     needs(shared ? levelOf("tokenMade", 2) : roleLevel(role));
   for (const app of state.apps.values()) needs(levelOfApp(app));
   if (state.removedUndos.size > 0) needs(ninthLevel);
+  // This covers the jobs with `hasOnce`, even if they are packed.
+  if (state.onceTasks.size > 0) needs(levelOf("stepsAdded", 3));
   if (state.pin !== null) needs(levelOf("keyed"));
   if (state.moved !== null) needs(levelOf("moved"));
   if (state.names.size > 0) needs(levelOf("nameSet"));
@@ -368,6 +372,7 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): Sta
   restoreSchedules(state, (loose["schedules"] ?? []) as [string, Schedule][]);
   restoreApps(state, (loose["apps"] ?? []) as StoredApp[]);
   fill(state.removedUndos, loose["removedUndos"] ?? []);
+  fill(state.onceTasks, loose["onceTasks"] ?? []);
   fill(state.hooks, loose["hooks"] ?? []);
   fill(state.troubles, loose["troubles"] ?? []);
   fill(state.kept, loose["kept"]);

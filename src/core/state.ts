@@ -20,6 +20,7 @@ import type { KeyPace, Pace } from "./rates/pace-state.ts";
 import type { Trouble } from "./troubles/trouble.ts";
 import type { App, Definition } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
+import type { OnceUse } from "./steps/once.ts";
 import type { JobSteps, TaskSteps } from "./steps/steps.ts";
 import { createStoreList, type StoreList } from "./store/list.ts";
 import type { JobRetries, Streaks } from "./retries/records.ts";
@@ -81,6 +82,8 @@ export interface State {
   readonly apps: Map<string, App>;
   /** By task name: the last wall-clock time at which a dropped version with its undo had a worker. */
   readonly removedUndos: Map<string, number>;
+  /** The tasks whose jobs have ever begun a step with `once`. It outlasts their records (Q25). */
+  readonly onceTasks: Map<string, OnceUse>;
   readonly services: Map<string, Service>;
   readonly schedules: Map<string, Schedule>;
   readonly hooks: Map<string, Hook>;
@@ -352,6 +355,8 @@ export interface Job {
   steps?: JobSteps | undefined;
   /** The rank of the newest version of its app that has run it with steps, or run its parent (see apps/pins.ts). */
   versionRank?: number;
+  /** One of its tasks, or the task that it undoes, has begun a step with `once` (see steps/once.ts). */
+  hasOnce?: true;
   /** It is being deleted, so its tasks get no undo. */
   waivesUndos?: true;
   /** Absent until an attempt has died with its shared slot or with that slot's worker. */
@@ -799,6 +804,7 @@ export function createState(journalId: string): State {
     names: new Map(),
     apps: new Map(),
     removedUndos: new Map(),
+    onceTasks: new Map(),
     services: new Map(),
     schedules: new Map(),
     hooks: new Map(),

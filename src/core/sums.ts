@@ -78,6 +78,10 @@ export function sumVersionRank(job: Job, sign: Sign): void {
   if (job.versionRank !== undefined) add(job, Math.imul(job.versionRank, 0x27d4eb2f), sign);
 }
 
+export function sumOnce(job: Job): void {
+  if (job.hasOnce) add(job, sumOfText("once"), 1);
+}
+
 /** Adds a concurrency key to the state's sums. There may be a million, so no digest walks through them. */
 export function sumKey({ sums }: State, key: string, use: KeyUse, sign: Sign): void {
   let a = Math.imul(use.limit, 0x9e3779b1) ^ Math.imul(use.active + 1, 0x85ebca6b);
@@ -94,6 +98,7 @@ export function recomputeSums(job: Job): void {
   job.otherA = 0;
   job.otherB = 0;
   sumVersionRank(job, 1);
+  sumOnce(job);
   for (const part of job.parts) sumPart(job, part, 1);
   for (const [hash, uses] of job.payloads) sumPayload(job, hash, uses, 1);
   for (const dependent of job.dependents) sumDependent(job, dependent, 1);

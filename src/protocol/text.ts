@@ -168,11 +168,13 @@ interface NotedStep {
   readonly stopped?: boolean | undefined;
   readonly skipped?: boolean | undefined;
   readonly inherited?: boolean | undefined;
+  readonly outcomeUnknown?: boolean | undefined;
 }
 
 /** The words that the command line and the dashboard add to the state of a step. */
-export function stepNotes({ stopped, skipped, inherited }: NotedStep): string[] {
+export function stepNotes({ stopped, skipped, inherited, outcomeUnknown }: NotedStep): string[] {
   return [
+    ...(outcomeUnknown ? ["outcome unknown"] : []),
     ...(inherited ? ["inherited"] : []),
     ...(stopped ? ["stopped by the task"] : []),
     ...(skipped ? ["skipped in a replay"] : []),

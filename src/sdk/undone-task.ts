@@ -1,9 +1,10 @@
 // What the `undo` of a task learns about the task that it undoes.
 
+import type { Added } from "../protocol/added.ts";
 import type { TaskError } from "../protocol/model.ts";
 
 /** The third argument of a task's `undo`. */
-export interface UndoneTask {
+export interface UndoneTask extends Added<BegunSteps> {
   readonly state: "failed" | "cancelled";
   /** The error that the task failed with, or the reason that it was cancelled. */
   readonly error: TaskError;
@@ -18,4 +19,12 @@ export interface UndoneTask {
   readonly children: Readonly<Record<string, string>>;
   /** Returns what `ctx.stepKey(name)` returned in the task. The undo's own `ctx.stepKey` returns different keys. */
   readonly keyOf: (name: string) => string;
+}
+
+interface BegunSteps {
+  /**
+   * The names of the `once` steps that may have taken effect, even if they threw or their outcome is unknown. The
+   * function of any other `once` step has not been called.
+   */
+  readonly begun: readonly string[];
 }

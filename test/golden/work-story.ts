@@ -65,6 +65,7 @@ function tellOfSuspensions(cluster: GangCluster): void {
   const job = cluster.submit({ spec: here });
   const call = { code: "c0de", after: 0, cause: "" };
   const asks = [
+    { type: "started", name: "ship", value: "", call },
     { type: "exhausted", name: "ship", value: "{}", call: { ...call, tries: 1 } },
     { type: "wait", name: "paid", ms: limits.stepWaitMaxMs, call },
   ] as const;

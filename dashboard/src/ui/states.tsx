@@ -28,6 +28,7 @@ const looks: Readonly<Record<string, StateStyle>> = {
   held: { tone: "warn", sign: "?" },
   sleeping: { tone: "block", sign: "‖" },
   suspended: { tone: "block", sign: "‖" },
+  started: { tone: "run", sign: "▷" },
   done: { tone: "ok", sign: "✓" },
   "timed out": { tone: "warn", sign: "⚠" },
   ready: { tone: "idle", sign: "○" },

@@ -34,7 +34,8 @@ type Row = readonly [
 // oxfmt-ignore
 type ParkedRow = readonly [
   row: Row, attempt: number, failures: number, startedWall: number, attempts: number,
-  attemptsLost: number, runMicros: number, runCount: number, steps: unknown, versionRank?: number,
+  attemptsLost: number, runMicros: number, runCount: number, steps: unknown,
+  versionRank?: number, hasOnce?: 1,
 ];
 
 /** The fields of a job that `newJob` makes, and that no snapshot has as they are. */
@@ -71,8 +72,7 @@ export function encodeJob(job: Job): Plain {
     if (job.callerId !== "") row.push(job.callerId);
     if (!isParked(job)) return row;
     const past = [job.startedWall, job.attempts, job.attemptsLost, job.runMicros, job.runCount];
-    const rank = job.versionRank === undefined ? [] : [job.versionRank];
-    return [row, ...parkingOf(job), ...past, encodeSteps(job), ...rank];
+    return [row, ...parkingOf(job), ...past, encodeSteps(job), ...restrictionsOf(job)];
   }
   const stored: Loose = {
     ...job,
@@ -108,9 +108,20 @@ export function isSimple(job: Job): boolean {
   if (job.waitsFor.size + job.pairedWith.length + job.dependents.size > 0) return false;
   if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
   if ((job.suspects ?? job.laterRetries ?? job.raisedMemory) || job.deaths.size > 0) return false;
-  if ((job.steps ?? job.versionRank) && !isParked(job)) return false;
+  if ((job.steps ?? job.versionRank ?? job.hasOnce) && !isParked(job)) return false;
   if (job.waivesUndos || job.holdsKey || job.failingSince !== undefined) return false;
   return part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
+}
+
+/** The end of a row, which limits the job's workers. It is as short as possible, so that older releases can read it. */
+export function restrictionsOf({ versionRank, hasOnce }: Job): number[] {
+  if (hasOnce) return [versionRank ?? 0, 1];
+  return versionRank === undefined ? [] : [versionRank];
+}
+
+export function restrict(job: Job, versionRank = 0, hasOnce = 0): void {
+  if (versionRank !== 0) job.versionRank = versionRank;
+  if (hasOnce !== 0) job.hasOnce = true;
 }
 
 function parkingOf({ tasks: { run } }: Job): [attempt: number, failures: number] {
@@ -149,7 +160,7 @@ function decodeParked(state: State, [row, attempt, failures, ...past]: ParkedRow
   [job.startedWall, job.attempts, job.attemptsLost, job.runMicros, job.runCount] = past;
   park(job, attempt, failures);
   restoreSteps(job, past[5]);
-  if (past[6] !== undefined) job.versionRank = past[6];
+  restrict(job, past[6], past[7]);
   return job;
 }
 

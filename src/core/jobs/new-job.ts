@@ -25,6 +25,7 @@ import { holdCallerId } from "../ids/caller-ids.ts";
 import { addReader } from "../deletion/readers.ts";
 import { dropInput } from "../parts.ts";
 import { setUndo } from "../steps/hold.ts";
+import { markOnce } from "../steps/once.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { countJob } from "../footprint.ts";
 import { trackNew } from "../settling/track.ts";
@@ -163,6 +164,7 @@ function takeOverUndo(
   const before = present(stepsOf(original, task)?.undo, `the undo of task ${id}/${task}`);
   setUndo(state, original, task, { kind: "running", job: job.number });
   pin(state, job, original.versionRank);
+  if (original.hasOnce) markOnce(state, job);
   if (before.kind === "due") dropInput(state, original, task);
   else noteRetirable(state, state.jobs.get(before.job));
   noteSettling(state, original);

@@ -74,7 +74,7 @@ function packJob(state: State, job: Job): boolean {
 
 type OptionalName = Exclude<
   { [Name in keyof Job]-?: undefined extends Job[Name] ? Name : never }[keyof Job],
-  "steps" | "versionRank"
+  "steps" | "versionRank" | "hasOnce"
 >;
 
 // A row has none of these fields. A new optional field of `Job` fails to compile here, so that packing cannot drop it.

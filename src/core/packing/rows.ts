@@ -6,7 +6,7 @@
 //   head       number, kind, parking (0 if delayed, or else the attempt + 1), failures, the sizes of the other sections
 //   deadlines  the cluster time and the wall-clock time of each. They repeat parts of `rest`, to arm timers cheaply.
 //   texts      id, caller's id, labels, rare fields as JSON
-//   rest       the `numberNames`, the steps of a suspended job, the input's checksum, and since version 9 any `versionRank`
+//   rest       the `numberNames`, the steps of a suspended job, the input's checksum, and since version 9 `restrictionsOf`
 //   input      the bytes of the input line
 //
 // All but the input are varints. A string is its length and its UTF-16 code units, which preserves lone surrogates (J9).
@@ -15,7 +15,7 @@ import { ByteReader, ByteWriter } from "../../protocol/varint.ts";
 import type { WaitType } from "../../protocol/model/steps.ts";
 import { oneTask, parkedColumns } from "../columns.ts";
 import { present } from "../invariants.ts";
-import { decodeRow, park } from "../jobs/job-snapshot.ts";
+import { decodeRow, park, restrict } from "../jobs/job-snapshot.ts";
 import { kindNumbered } from "../jobs/kind-table.ts";
 import { noLabels, withRare } from "../jobs/kinds.ts";
 import type { RareFields } from "../jobs/rare-fields.ts";
@@ -317,7 +317,8 @@ class Row implements PackedJob {
       park(job, this.#parking - 1, this.#failures);
       job.steps = steps;
     }
-    if (reader.offset < this.#inputAt) job.versionRank = reader.zigzag();
+    const next = () => (reader.offset < this.#inputAt ? reader.zigzag() : 0);
+    restrict(job, next(), next());
     recomputeSums(job);
     return job;
   }

@@ -3,6 +3,7 @@
 import { ByteWriter } from "../../protocol/varint.ts";
 import { isParked } from "../columns.ts";
 import { present } from "../invariants.ts";
+import { restrictionsOf } from "../jobs/job-snapshot.ts";
 import { noLabels, rareOf } from "../jobs/kinds.ts";
 import type { Job } from "../state.ts";
 import { stepsOf, type TaskSteps } from "../steps/steps.ts";
@@ -58,7 +59,7 @@ export function writeRow(out: ByteWriter, job: Job): boolean {
   for (const name of numberNames) rest.integer(job[name]);
   if (isParked(job)) writeSteps(present(stepsOf(job, 0), "the steps of a parked job"));
   rest.integer(part.sum);
-  if (job.versionRank !== undefined) rest.integer(job.versionRank);
+  for (const one of restrictionsOf(job)) rest.integer(one);
   if (typeof line !== "string") input.bytes(line);
   else for (let i = 0; i < line.length; i++) input.byte(line.charCodeAt(i));
   const bytes = texts.length + rest.length + input.length;

@@ -24,6 +24,7 @@ import { hasResultAsleep, lacksWhatSleepersKeep } from "../flows/sleep.ts";
 import { roomUnderKey } from "../settling/key-sharing.ts";
 import { areSideBySide, openPlaces } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
+import { knowsOnce } from "../steps/once.ts";
 import { offers } from "../apps/versions.ts";
 import { isTaken, notTakenText } from "./takes.ts";
 import { freePlaces, notHostedText, placesOf, runningSuspect } from "../hosted/places.ts";
@@ -85,6 +86,8 @@ export const workerFilters: readonly WorkerFilter[] = [
     passing: false,
     refuses(_state, job, _own, worker) {
       if (hasLabels(job, worker)) return undefined;
+      if (ignoresOnce(job, worker))
+        return "too old for a job that has begun a step with `once` (0.10.0 needed)";
       if (isTooOld(job, worker)) return `too old to run ${job.gang ? "gangs" : "replicas"}`;
       if (lacksPosix(job, worker))
         return "runs on Windows, which supports neither environments nor services";
@@ -331,9 +334,14 @@ export function isOpen(state: State, worker: Worker): boolean {
 }
 
 function hasLabels(job: Job, worker: Worker): boolean {
-  if (isTooOld(job, worker) || lacksPosix(job, worker)) return false;
+  if (isTooOld(job, worker) || ignoresOnce(job, worker) || lacksPosix(job, worker)) return false;
   const { required } = job.spec.needs;
   return Object.keys(required).every((name) => worker.info.labels[name] === required[name]);
+}
+
+/** Such a worker would call the step's function again (Q22). */
+export function ignoresOnce(job: Job, worker: Worker): boolean {
+  return job.hasOnce === true && !knowsOnce(worker);
 }
 
 function lacksPosix({ spec }: Job, worker: Worker): boolean {

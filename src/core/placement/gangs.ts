@@ -6,7 +6,7 @@ import { gangOf } from "../gangs/ends.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { shapeOf, type PlacementCapacity } from "./choose.ts";
-import { isKept, keyRoom, queueRoom } from "./filters.ts";
+import { ignoresOnce, isKept, keyRoom, queueRoom } from "./filters.ts";
 import { roomBesideGang } from "./gang-reservation.ts";
 import { chooseBerths, freeBerths, isAllowed, sumOf, type WorkerShare } from "./gang-room.ts";
 import { frontOf, jobsIn } from "../job-line.ts";
@@ -31,18 +31,18 @@ export function placeGang(
   room.looks -= suitable.length;
   const free = freeBerths(first, suitable).filter(({ worker }) => host(worker) !== undefined);
   if (sumOf(free) < 2) return 0;
-  // All gangs of the class find the same room, except the one that has reserved some.
+  // All gangs of the class find the same room, except the one that has reserved some, and those that need newer workers.
   const common = free.filter(({ worker }) => !isKeptFrom(state, null, own, worker));
   const commonCount = sumOf(common);
   for (const job of jobsIn(own.open)) {
     if (room.looks <= 0) break;
     room.looks--;
     const reserves = job.number === state.gangs.reserving;
-    const berths = reserves
-      ? free.filter((one) => !isKeptFrom(state, job, own, one.worker))
-      : common;
+    const isOwn = ({ worker }: WorkerShare) =>
+      !isKeptFrom(state, reserves ? job : null, own, worker) && !ignoresOnce(job, worker);
+    const berths = reserves || job.hasOnce ? free.filter(isOwn) : common;
     const size = job.tasks.count;
-    if ((reserves ? sumOf(berths) : commonCount) < size || !mayStart(state, job)) continue;
+    if ((berths === common ? commonCount : sumOf(berths)) < size || !mayStart(state, job)) continue;
     startRound(turn, job, chooseBerths(job, berths), host);
     room.looks -= size * looksPerMember;
     return size;

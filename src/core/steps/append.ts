@@ -20,6 +20,7 @@ import { setFailures, wake } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
 import { isWallDoubted } from "../wall-waits.ts";
 import { changeSteps } from "./hold.ts";
+import { noteStart } from "./once.ts";
 import { nothing, stepsOf, type OpenWait, type StepsAdded, type TaskSteps } from "./steps.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { pinByRecords } from "../apps/pins.ts";
@@ -33,6 +34,7 @@ export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect
   if (blobs.length > 0) dataOf(state, job);
   for (const hash of entry.payloads) useStored(state, job, hash);
   append(state, job, { task, records: pinByRecords(state, job, entry) }, effects);
+  if (entry.v === 3) noteStart(state, job);
   if (attempt === 0) return;
   changeSteps(state, job, task, (steps) => void Object.assign(steps, { attempt, request }));
   if (job.suspects && records.some(isFinished)) clearHostLosses(state, job, task);

@@ -1,6 +1,6 @@
 // Selects the records that the retry of a task begins with (Q9).
 
-import { isOfSubmit, type StepRecord } from "../../protocol/model/steps.ts";
+import { begunIn, isOfSubmit, type StepRecord } from "../../protocol/model/steps.ts";
 
 /** The records of one task of a part. */
 export interface StepsCopy {
@@ -68,6 +68,22 @@ function invokedRecord(record: StepRecord, began = record): StepRecord {
   return versionRank ? { ...invoked, call: { code: "", after: 0, versionRank } } : invoked;
 }
 
+/** A replay never waits for a record without `call`, and the new run may not reach this one. */
+export function unordered(record: StepRecord): StepRecord {
+  const { type, name, value, call } = record;
+  // Without that mark, the step would seem to have returned nothing.
+  return call?.unusable === undefined ? { type, name, value } : record;
+}
+
+/** A gang repeats its steps, except those with `once`. It needs its parsed input to submit the same children again. */
+export function recordsOfGang(all: readonly StepRecord[]): StepRecord[] {
+  const begun = new Set(begunIn(all));
+  return all.flatMap((record) => {
+    if (isOfSubmit(record) || record.type === "defaults") return record;
+    return begun.has(record.name) && record.type !== "skipped" ? unordered(record) : [];
+  });
+}
+
 /** The retry numbers its own attempts from 1. */
 function withoutAttempt(record: StepRecord): StepRecord {
   const { call } = record;
@@ -91,13 +107,16 @@ export function rewritten(
   });
 }
 
-/** By name: a value, or an error with the last try that led to it. */
+/** By name: a value, or an error with the last try that led to it. The only try of a `once` step is always final. */
 function outcomesIn(all: readonly StepRecord[]): Map<string, readonly StepRecord[]> {
   const outcomes = new Map<string, readonly StepRecord[]>();
   const lastTries = new Map<string, StepRecord>();
+  const begun = new Set(begunIn(all));
   for (const record of all) {
     const { type, name } = record;
     if (type === "exhausted") lastTries.set(name, record);
+    if (type === "exhausted" && begun.has(name) && !outcomes.has(name))
+      outcomes.set(name, [record]);
     const lastTry = type === "error" && lastTries.get(name);
     if (lastTry) outcomes.set(name, [lastTry, record]);
     else if (type === "value" || type === "error") outcomes.set(name, [record]);

@@ -33,6 +33,9 @@ describe("a plain retry", () => {
     ],
     ["invoked a 1, child a 1, over a child, exhausted a", "invoked a 1"],
     ["invoked a 1, invoked a 2", "invoked a 2"],
+    ["started a, reset", "started a"],
+    ["started a, exhausted a 1, reset, exhausted b", "started a, exhausted a 1"],
+    ["started a, exhausted a, value a", "started a, value a"],
     ["invoked a 1, child a 2, over a child", "invoked a 1"],
     ["child a 1, over a child", "invoked a 1"],
     [

@@ -51,22 +51,37 @@ export function unfinishedInvokes(records: readonly StepRecord[]): StepRecord[] 
   return records.filter(({ type, name }) => type === "invoked" && !failed.has(name));
 }
 
+/** Tells which steps a task with these records does not run again, and which children it does not create again. */
+export function accountsFor(records: readonly StepRecord[]) {
+  const steps = namesIn(records, "value", "error", "started");
+  const children = namesIn(records, "invoked");
+  return {
+    step: (name: string) => steps.has(name),
+    child: ({ name, call }: StepRecord) =>
+      children.has(name) || steps.has(call?.submit?.step ?? name),
+  };
+}
+
+function namesIn(records: readonly StepRecord[], ...types: StepRecord["type"][]): Set<string> {
+  return new Set(records.filter(({ type }) => types.includes(type)).map(({ name }) => name));
+}
+
 /**
- * The errors and timeouts that a plain retry would replay. It is empty if the task has failed in a step that
+ * The errors, timeouts and unfinished `once` steps that a plain retry would replay. It is empty if the task has failed in a step that
  * such a retry runs again.
  */
 export function replayedFailures(all: readonly StepRecord[]): StepRecord[] {
-  const namesOf = (...types: StepRecord["type"][]) =>
-    new Set(all.filter(({ type }) => types.includes(type)).map(({ name }) => name));
-  const [finished, stopped] = [namesOf("value", "error"), namesOf("stopped")];
+  const [finished, stopped] = [namesIn(all, "value", "error"), namesIn(all, "stopped")];
+  const isDecided = accountsFor(all).step;
   const runsAgain = ({ type, name, value }: StepRecord) =>
-    !finished.has(name) &&
+    !isDecided(name) &&
     (type === "failed" || type === "exhausted" || (type === "over" && value === "child"));
   if (all.some(runsAgain)) return [];
   return all.filter(
     ({ type, name, value }) =>
       type === "error" ||
       type === "passed" ||
+      (type === "started" && !finished.has(name)) ||
       (type === "over" && value === "wait" && !stopped.has(name)),
   );
 }

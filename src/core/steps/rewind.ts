@@ -1,9 +1,9 @@
 // Discards a call and what followed it, so that a retry runs them again (Q15).
 
-import type { StepRecord, StepType } from "../../protocol/model/steps.ts";
+import { begunIn, type StepRecord, type StepType } from "../../protocol/model/steps.ts";
 import { listed, nearest } from "../../protocol/text.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
-import { recordsForRetry, rewritten } from "./copy.ts";
+import { recordsForRetry, rewritten, unordered } from "./copy.ts";
 
 export interface Rewind {
   /** The name of the call. */
@@ -34,13 +34,19 @@ export function rewind(
   const own = withNested(all, from);
   // Only a call that ended after this one's outcome can depend on it.
   const ends = endsIn(copy);
-  const cut = ends.get(from) ?? copy.length;
-  const following = new Set([...ends].filter(([, end]) => end > cut).map(([name]) => name));
+  const end = ends.get(from);
+  const cut = end === undefined || copy[end]?.type === "started" ? copy.length : end;
+  const following = new Set([...ends].filter(([, at]) => at > cut).map(([name]) => name));
   const values = copy.filter(({ type }) => type === "value");
-  const successes = values.filter(({ name }) => following.has(name) && !own.has(name));
-  const refusal = checkLater(all, successes, { from, later });
+  const begun = new Set(begunIn(copy));
+  const isLater = (name: string) => following.has(name) && !own.has(name);
+  // A step with `once` may have taken effect whatever its outcome is, so it needs the same decision as a success.
+  const effects = copy.filter(
+    ({ type, name }) => isLater(name) && (begun.has(name) ? type !== "skipped" : type === "value"),
+  );
+  const refusal = checkLater(all, effects, { from, later });
   if (refusal) return refusal;
-  const kept = new Set(later === "keep" ? successes : []);
+  const kept = new Set(later === "keep" ? effects : []);
   const isDiscarded = ({ type, name }: StepRecord) =>
     !lastingTypes.includes(type) && (own.has(name) || following.has(name));
   const isInDiscarded = ({ call }: StepRecord) =>
@@ -87,10 +93,10 @@ function withNested(all: readonly StepRecord[], name: string): Set<string> {
   return names;
 }
 
-/** The index of each call's outcome, by name. An event counts only if no other record ends its wait. */
+/** The index of each call's outcome, by name. An event or a start counts only if no other record ends its call. */
 function endsIn(records: readonly StepRecord[]): Map<string, number> {
   const ends = new Map<string, number>();
-  for (const types of [endingTypes, ["event"]]) {
+  for (const types of [endingTypes, ["event", "started"]]) {
     for (const [index, { type, name }] of records.entries())
       if (types.includes(type) && !ends.has(name)) ends.set(name, index);
   }
@@ -99,14 +105,16 @@ function endsIn(records: readonly StepRecord[]): Map<string, number> {
 
 function checkLater(
   all: readonly StepRecord[],
-  successes: readonly StepRecord[],
+  effects: readonly StepRecord[],
   { from, later }: Rewind,
 ): Refusal | undefined {
-  if (successes.length === 0 || later === "repeat") return undefined;
-  const names = successes.map(({ name }) => name);
+  if (effects.length === 0 || later === "repeat") return undefined;
+  const names = [...new Set(effects.map(({ name }) => name))];
   const shown = JSON.stringify(from);
   if (later === undefined) {
-    return refuse("conflict", `These steps succeeded after ${shown}: ${quoted(names)}.`, {
+    const values = effects.filter(({ type }) => type === "value");
+    const how = values.length < names.length ? "may have taken effect" : "succeeded";
+    return refuse("conflict", `These steps ${how} after ${shown}: ${quoted(names)}.`, {
       hint: "Add `--later keep` to reuse their values, or `--later repeat` to run them again with new keys.",
       laterSteps: names,
     });
@@ -117,13 +125,6 @@ function checkLater(
   return refuse("conflict", message, {
     hint: "Use `--later repeat`, or retry from the outer step.",
   });
-}
-
-/** A replay never waits for a record without `call`, and the new run may not reach this one. */
-function unordered(record: StepRecord): StepRecord {
-  const { type, name, value, call } = record;
-  // Without that mark, the step would seem to have returned nothing.
-  return call?.unusable === undefined ? { type, name, value } : record;
 }
 
 function quoted(names: readonly string[]): string {

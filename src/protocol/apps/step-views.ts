@@ -52,6 +52,10 @@ export const stepSchema = z.object({
   error: errorSchema.optional(),
   /** How often the step has thrown. */
   failures: z.int().optional(),
+  /** When the start of a step with `once` was recorded. Its state is `waiting` or `abandoned` until it has an outcome. */
+  started: z.string().optional(),
+  /** The step has `once`, and its attempt has ended without recording an outcome. It may have taken effect. */
+  outcomeUnknown: z.literal(true).optional(),
   /** The task has closed this wait with `ctx.stopWaiting`. */
   stopped: z.literal(true).optional(),
   /** A replay of the same code did not reach this call, or gave up waiting for it. */

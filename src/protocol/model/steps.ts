@@ -74,6 +74,9 @@ export function hasStepValue(record: Pick<StepRecord, "type" | "call">): boolean
   return record.type === "value" || isInterrupted(record);
 }
 
+/** The first version of the session protocol whose workers obey a `started` record. */
+export const onceProtocol = 7;
+
 export function isStart({ type }: Pick<StepRecord, "type">): boolean {
   return type === "started";
 }

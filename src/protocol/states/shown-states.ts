@@ -23,11 +23,18 @@ export function shownState(view: InState): string {
   return view.asleep === true ? "sleeping" : stateWord(view.state);
 }
 
+interface StepInState {
+  readonly state: string;
+  readonly childState?: string | undefined;
+  readonly started?: string | undefined;
+}
+
 /** The wait for a child is done even if the child has failed. A task with an open wait may also be running. */
 export function shownStepState(
-  { state, childState }: { readonly state: string; readonly childState?: string | undefined },
+  { state, childState, started }: StepInState,
   task: Pick<InState, "suspended">,
 ): string {
+  if (started !== undefined && (state === "waiting" || state === "abandoned")) return "started";
   return childState ?? (state === "waiting" && task.suspended ? "suspended" : stateWord(state));
 }
 

@@ -181,7 +181,7 @@ function LaterChoice(props: {
   readonly onChoose: (later: Later) => void;
 }) {
   const { steps, later, onChoose } = props;
-  const question = `The retry needs a decision, because ${plural(steps.length, "later step")} succeeded:`;
+  const question = `The retry needs a decision, because ${plural(steps.length, "later step")} succeeded or may have taken effect:`;
   return (
     <div className="doubt later" role="radiogroup" aria-label="Later steps">
       <b role="alert">{question}</b>

@@ -15,13 +15,14 @@ import { count, listed } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
-import { ancestorsOf, resumedChildrenOf, type Lineage } from "../../lineage/lineage.ts";
+import { ancestorsOf, originalsOf, resumedChildrenOf, runsOf } from "../../lineage/lineage.ts";
+import type { Lineage } from "../../lineage/lineage.ts";
 import { verdict } from "../../lineage/verdict.ts";
 import type { JobJson } from "../../storage/archive/job-json.ts";
 import { withScheduled } from "../../workers/orders.ts";
 import { retryAsking } from "./retry-asking.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { fromCommand, replayedBy } from "../records/replay-advice.ts";
+import { fromCommand, onceCondition, replayedBy } from "../records/replay-advice.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { checkArchived, checkNotDeleted, jobIsGone, seeJob, storedJob } from "./lookup.ts";
@@ -31,6 +32,7 @@ import { checkCapacity, newJobId } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
 import { locksOfLine, onlyRetryOf } from "./retry-named.ts";
 import { loadForRetry } from "./retrying/findings.ts";
+import { stepsText } from "./retrying/once-steps.ts";
 import { failedTasks, planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
 import { checkChildren, isIncomplete, isInvoked } from "./retrying/runs.ts";
 import { producerWaitMs, StillStopping, whenStopped } from "./retrying/stopping.ts";
@@ -248,8 +250,10 @@ async function planAndCheck(
   const isOfUndo = ancestorsOf(lineage).some(({ isAboveUndo }) => isAboveUndo);
   const mode = isOfUndo ? modeOfUndo(request) : request.mode;
   // The job that a repeat resumes has passed these checks, and may have begun to retry the children.
-  if (request.isRepeat)
-    return { plan: await planRetry(master, source, tasks, mode), mode, risks: [] };
+  if (request.isRepeat) {
+    const passed = { isById: true, others: [] };
+    return { plan: await planRetry(master, source, tasks, mode, passed), mode, risks: [] };
+  }
   const action = {
     kind: "retry",
     startsOver: mode.kind === "fromStart",
@@ -258,15 +262,23 @@ async function planAndCheck(
   } as const;
   const early = verdict(lineage, action);
   if (early.refusal && !early.isOwed) throw toError(early.refusal);
+  const manual = { isById: !request.isBulk && !action.isBulk, others: othersOf(lineage, source) };
   // The plan waits for a cancelled attempt, whose report may show that it has not started and needs no undo.
-  const plan = await planRetry(master, source, tasks, mode);
+  const plan = await planRetry(master, source, tasks, mode, manual);
   if (early.refusal) throw errorOfOwedUndo(source, early.refusal, request);
-  await checkChildren(master, plan, lineage);
+  const replayedBelow = await checkChildren(master, plan, lineage);
   const { refusal, warnings } = verdict(lineage, action);
   if (refusal) throw toError(refusal);
   const keepsChildren = mode.kind === "resume" || mode.kind === "from";
   const replaces = keepsChildren ? [] : unsuccessfulChildrenOf(lineage);
-  return { plan, mode, risks: warnings, replaces };
+  return { plan, mode, risks: warnings, replaces, replayedBelow };
+}
+
+/** The other retries of the job and of its originals. `replacedBy` outlasts that job, but a child's may name a parent. */
+function othersOf(lineage: Lineage, { spec, replacedBy }: JobJson): string[] {
+  const own = new Set([lineage.job, ...originalsOf(lineage, lineage.job)]);
+  const others = runsOf(lineage, lineage.job).flatMap((run) => (own.has(run) ? [] : run.id));
+  return replacedBy === undefined || spec.childOf ? others : [...others, replacedBy];
 }
 
 /** A job that starts over creates new children, so nobody needs to retry these (I20). They all go into one batch. */
@@ -324,12 +336,14 @@ interface Retried {
   /** The verdict's warnings. */
   readonly risks: readonly string[];
   readonly replaces?: readonly number[];
+  /** The steps with `once` whose failures its children replay. */
+  readonly replayedBelow?: readonly string[];
 }
 
 async function warningsOf(
   context: ApiContext,
   { id }: Pick<JobView, "id">,
-  { plan: { source, tasks, origin, lostEvents }, mode, risks }: Retried,
+  { plan: { source, tasks, origin, lostEvents, once }, mode, risks, replayedBelow = [] }: Retried,
 ): Promise<string[]> {
   const { master } = context;
   const replays = mode.kind === "resume" && tasks.length === 1 && origin && !source.spec.gang;
@@ -338,14 +352,20 @@ async function warningsOf(
     replays &&
     (await replayedBy(master.archive, source.number, tasks[0] ?? 0).catch(() => undefined));
   const when = id === source.id ? "To avoid that" : "If it fails again";
+  const named = replayed && JSON.stringify(replayed.name);
+  const failed = [...once.replayed.filter((step) => step !== named), ...replayedBelow];
   return [
+    once.repeated.length > 0 && `It repeats steps that have \`once\`: ${stepsText(once.repeated)}.`,
     ...risks,
     mode.kind === "fromStart" &&
       origin &&
       "It is part of an undo, so it repeats its steps with the same keys.",
     lostEvents.length > 0 &&
       `It does not inherit the events that an undo may have reversed, and needs new ones: ${listed(lostEvents)}.`,
-    replayed && `It ${replayed.what}. ${when}, use \`${fromCommand(id, replayed.name)}\`.`,
+    replayed &&
+      `It ${replayed.what}. ${replayed.isOnce ? onceCondition : when}, use \`${fromCommand(id, replayed.name)}\`.`,
+    failed.length > 0 &&
+      `It replays the errors or unknown outcomes of steps that have \`once\`: ${stepsText(failed)}. Only a retry of their own job with --from or --from-start runs them again.`,
     origin?.seed === "" &&
       `Its tasks have more than ${count(limits.retryGapsMax)} gaps between them, so ctx.stepKey throws in them.`,
     ...(await upstreamWarnings(context, source.spec).catch(() => [])),

@@ -2,8 +2,8 @@
 
 import { replayedFailures } from "../../../core/steps/retry-plan.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
-import { endReasons } from "../../../protocol/model.ts";
-import type { StepRecord } from "../../../protocol/model/steps.ts";
+import { endReasons, type TaskError } from "../../../protocol/model.ts";
+import { begunIn, isStart, type StepRecord } from "../../../protocol/model/steps.ts";
 import { shortId } from "../../../protocol/text.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { errorMessage } from "../../storage/archive/error-message.ts";
@@ -12,7 +12,11 @@ export interface Replayed {
   readonly name: string;
   /** A sentence whose subject is missing, such as `replays the recorded error of …`. */
   readonly what: string;
+  /** The step has `once`, so nothing may suggest running it again without `onceCondition`. */
+  readonly isOnce?: boolean;
 }
+
+export const onceCondition = "If you have verified that the step had no effect";
 
 const thrown: readonly number[] = [endReasons.error.code, endReasons.finalError.code];
 
@@ -21,8 +25,11 @@ export async function replayedBy(
   job: number,
   task: number,
 ): Promise<Replayed | undefined> {
-  const failures = replayedFailures(await archive.steps(job, task, 0));
+  const records = await archive.steps(job, task, 0);
+  const failures = replayedFailures(records);
   if (failures.length === 0) return undefined;
+  const start = failures.find(isStart);
+  if (start) return replayedOnce(records, start.name);
   const { outcome } = await archive.task(job, task);
   if (!outcome || !thrown.includes(outcome.code)) return undefined;
   const message = errorMessage(outcome.value);
@@ -30,7 +37,28 @@ export async function replayedBy(
     message !== undefined && errorMessage(Buffer.from(json)) === message;
   const found = failures.find(({ value }) => isRethrown(value)) ?? failures.at(-1);
   if (!found) return undefined;
+  if (begunIn(records).includes(found.name)) return replayedOnce(records, found.name);
   return { name: found.name, what: replayText(found) };
+}
+
+function replayedOnce(records: readonly StepRecord[], name: string): Replayed {
+  const error = records.find((one) => one.type === "exhausted" && one.name === name);
+  const outcome = !error || saysUnknown(error) ? "unknown outcome" : "recorded error";
+  const what = `replays the ${outcome} of step ${JSON.stringify(name)}, which has \`once\`, instead of running it again`;
+  return { name, what, isOnce: true };
+}
+
+/** Whether this is the error with which an attempt has ended a `once` step that had no outcome. */
+export function saysUnknown({ type, value }: StepRecord): boolean {
+  if (type !== "exhausted" && type !== "error") return false;
+  try {
+    // A slot has written it.
+    const error = JSON.parse(value) as TaskError | null;
+    return error?.fields?.["code"] === "outcome_unknown";
+  } catch {
+    // A retry stores a long error as a payload, and this one is short.
+    return false;
+  }
 }
 
 function replayText({ type, name, value }: StepRecord): string {

@@ -21,6 +21,7 @@ import {
   type StepRecord,
 } from "../../../protocol/model/steps.ts";
 import { watchLingering } from "./linger-watch.ts";
+import { checkReader } from "./readers.ts";
 
 export async function handleAttemptSteps(
   context: ApiContext,
@@ -40,7 +41,7 @@ type Response = RouteResponse<"attemptSteps">;
 /** Usually nothing else has happened, and a step need not wait for the archive's thread. */
 function responseOf(
   { master }: ApiContext,
-  { after, version }: LinkedCall<"attemptSteps">["body"],
+  { after, version, add }: LinkedCall<"attemptSteps">["body"],
   attempt: AttemptName,
   { count, records, holdsUp }: StepsRecorded,
 ): Response | Promise<Response> {
@@ -54,7 +55,11 @@ function responseOf(
   // The archive may get this batch only after its callbacks have run (L1).
   return Promise.resolve()
     .then(() => wholeRecords(master, attempt, { after, count }))
-    .then(withNews);
+    .then((news) => {
+      // An attempt gets what earlier ones have left in its first read.
+      if (after === 0 && add.length === 0) checkReader(master, attempt, news);
+      return withNews(news);
+    });
 }
 
 /** A worker of 0.7.0 counts a record that ends no wait, and otherwise ignores it. */

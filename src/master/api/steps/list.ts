@@ -12,6 +12,7 @@ import { readLine } from "../data/kept-line.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { findJob, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
+import { saysUnknown } from "../records/replay-advice.ts";
 import { undoOfTask } from "../records/undo-views.ts";
 import { readTask } from "../tasks/get.ts";
 import { noSuchTask } from "../tasks/view.ts";
@@ -76,10 +77,20 @@ function itemsOf(records: readonly ArchivedStep[], times: StepTimes): StepView[]
     const item = items.get(key) ?? { name, kind, state: "waiting", began: null, ended: null };
     items.set(key, item);
     const at = recordedAt(record);
-    if (kind === "step") addTry(item, record, times);
+    if (kind === "step" && type !== "started") addTry(item, record, times);
     if (item.ended === null && !isWaitType(type) && times.isInherited(record))
       item.inherited = true;
-    if (type === "child") Object.assign(item, { began: at, child: value });
+    if (item.started !== undefined && stepEnds.includes(type)) {
+      if (saysUnknown(record)) item.outcomeUnknown = true;
+      else delete item.outcomeUnknown;
+    }
+    if (type === "started") {
+      Object.assign(
+        item,
+        { started: at },
+        times.hasAttemptEnded(record) && { outcomeUnknown: true },
+      );
+    } else if (type === "child") Object.assign(item, { began: at, child: value });
     else if (type === "sleep" || type === "wait") {
       Object.assign(item, { began: at, until: new Date(Number(value)).toISOString() });
     } else if (type === "stopped") item.stopped = true;
@@ -115,7 +126,7 @@ function interruptionOf(record: ArchivedStep): TryView["error"] {
 /** Returns undefined for a record that is no item of its own. */
 function kindOf(record: ArchivedStep, isInvoke: boolean): StepView["kind"] | undefined {
   const { type, value } = record;
-  if (isInterrupted(record)) return "step";
+  if (type === "started" || isInterrupted(record)) return "step";
   if (stepEnds.includes(type)) return isInvoke ? "child" : "step";
   const wait = type === "over" ? value : type;
   if (wait === "sleep" || wait === "child") return wait;

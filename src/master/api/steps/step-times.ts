@@ -64,6 +64,12 @@ export class StepTimes {
     };
   }
 
+  /** Whether the attempt that has added this record has ended, or belongs to another job. */
+  hasAttemptEnded(record: ArchivedStep): boolean {
+    const { attempt = 0 } = this.tryOf(record);
+    return this.#attempts.get(attempt)?.ended !== null;
+  }
+
   /** A step runs at most once per attempt, so a record from its attempt means that it has ended. */
   running(): RunningStepView[] {
     const { records, long } = this.#known;

@@ -13,6 +13,7 @@ import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { outcomeError } from "../jobs/outcome-json.ts";
 import { wholeRecords } from "../records/whole-records.ts";
 import { taskOrigin } from "../../../core/steps/origin.ts";
+import { checkReader } from "./readers.ts";
 
 export async function handleUndoWork(
   { master }: ApiContext,
@@ -32,6 +33,7 @@ export async function handleUndoWork(
   });
   const stored = await wholeRecords(master, { job: number, task }, { after: 0, count });
   const records = stored.filter((one) => !isOfSubmit(one)).map(withoutMasterFacts);
+  checkReader(master, pass, records);
   const { outcome = { code, value: new Uint8Array(0) } } = await master.archive.task(number, task);
   const state = endReason(code).state === "failed" ? "failed" : "cancelled";
   // A worker of 0.8.0 would not find the interrupted values itself.

@@ -5,7 +5,7 @@ import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { retryWarningOf } from "../jobs/retrying/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
-import { fromCommand, replayedBy } from "../records/replay-advice.ts";
+import { fromCommand, onceCondition, replayedBy } from "../records/replay-advice.ts";
 
 export async function withRetryAdvice(
   context: ApiContext,
@@ -30,13 +30,13 @@ export async function withRetryAdvice(
   if (!replayed) return view;
   const isOnly = tasks - counts.succeeded === 1;
   const way = isOnly
-    ? `If that is the cause, use \`${fromCommand(id, replayed.name)}\`.`
+    ? `${replayed.isOnce ? onceCondition : "If that is the cause"}, use \`${fromCommand(id, replayed.name)}\`.`
     : "With several tasks to retry, only --from-start avoids that.";
   const text = `A plain retry ${replayed.what}. ${way}`;
   return {
     ...view,
     verdict: `${view.verdict} ${text}`,
     reasons: [...view.reasons, { rule: "replay", text, workers: [] }],
-    ...(isOnly && { retryFrom: replayed.name }),
+    ...(isOnly && !replayed.isOnce && { retryFrom: replayed.name }),
   };
 }

@@ -31,3 +31,15 @@ test("an undo gets the 64-bit id in an event with all its digits, as the task do
   );
   expect(values).toEqual({ paid: { id: 9007199254740993n } });
 });
+
+test("an undo learns which steps with `once` have begun, with or without an outcome", async () => {
+  const records = [
+    { type: "value", name: "draft", value: "1" },
+    { type: "started", name: "charge", value: "" },
+    { type: "value", name: "charge", value: "2" },
+    { type: "started", name: "publish", value: "" },
+  ] as const;
+  const end = { state: "cancelled", error: { name: "cancelled", message: "" } } as const;
+  const { begun } = await undoneTask({ origin: { seed: "a", task: 0 }, ...end, records }, reader);
+  expect(begun).toEqual(["charge", "publish"]);
+});

@@ -2,7 +2,7 @@
 
 import type { KeySource } from "../../../lib/step-key.ts";
 import type { TaskError } from "../../../protocol/model.ts";
-import { recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
+import { begunIn, recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
 import { unusableValue } from "../steps/step-values.ts";
 import { checkedKey } from "./slot-keys.ts";
@@ -49,6 +49,7 @@ export async function undoneTask({ origin, state, error, records }: UndoWork, re
     error,
     values: Object.fromEntries(values),
     children: Object.fromEntries(children),
+    begun: begunIn(records),
     keyOf: (name: string) => checkedKey(origin, name),
   };
 }

@@ -21,10 +21,13 @@ export function rowsOf(flow: Flow): FlowRows {
   const attempts = new Map(task.attempts.map((one) => [one.attempt, one]));
   const end = isEndState(task.state) ? timeOf(steps.ended ?? job.ended, now) : now;
   const life = lasting(Date.parse(job.created), end);
-  const recorded = steps.items.flatMap((step) =>
-    step.kind === "step" ? tryRows(step, attempts) : waitRow(step, task, life.to),
-  );
-  const calls = [...recorded, ...runningRows(flow, attempts)];
+  const running = runningRows(flow, attempts);
+  const recorded = steps.items.flatMap((step) => {
+    if (step.kind !== "step") return waitRow(step, task, life.to);
+    if (step.started === undefined || step.tries) return tryRows(step, attempts);
+    return running.some(({ name }) => name === step.name) ? [] : startRow(step, step.started);
+  });
+  const calls = [...recorded, ...running];
   const between = attemptRows(flow, { calls, life });
   const inherited = calls.filter(({ step }) => step?.inherited);
   const own = [...between, ...calls.filter(({ step }) => !step?.inherited)];
@@ -57,6 +60,19 @@ function tryRows(step: StepView, attempts: ReadonlyMap<number, Attempt>): Row[] 
       attempt: attempts.get(attempt),
     };
   });
+}
+
+/** A step with `once` that has no outcome. */
+function startRow(step: StepView, started: string): Row {
+  return {
+    key: `step 0 ${step.name}`,
+    kind: "step",
+    name: step.name,
+    ...moment(Date.parse(started)),
+    state: "started",
+    note: stepNotes(step).join(", "),
+    step,
+  };
 }
 
 function runningRows({ steps, now }: Flow, attempts: ReadonlyMap<number, Attempt>): Row[] {

@@ -1,11 +1,12 @@
 // Plans the retry of a job that has ended: its tasks, their keys and their records. Manual retries and those of
-// invoked children both begin here. The records are read again when the parts are made, since they may not fit
-// in memory.
+// children all begin here, so this is also where one that would repeat a step with `once` is refused (Q25). The records
+// are read again when the parts are made, since they may not fit in memory.
 
 import { isHeld, workerOf } from "../../../../core/columns.ts";
 import { offers } from "../../../../core/apps/versions.ts";
 import { checkLevel, stepsLevel, tenthLevel } from "../../../../core/masters/feature-level.ts";
 import type { State, Worker } from "../../../../core/state.ts";
+import { recordsOfGang } from "../../../../core/steps/copy.ts";
 import { originOfRetry } from "../../../../core/steps/origin.ts";
 import { allSteps } from "../../../../core/steps/steps.ts";
 import { afterUndo, planTask, unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
@@ -20,6 +21,7 @@ import type { Archive } from "../../../storage/archive/archive.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { checkLastRecords, checkUndoRecords, mayLackUndo } from "../../records/retry-copy.ts";
 import { wholeRecords } from "../../records/whole-records.ts";
+import { onceStepsOf, RepeatsOnceStep, type OnceSteps } from "./once-steps.ts";
 import { StillStopping } from "./stopping.ts";
 import { checkOwnUndos } from "../../../../core/undos/retries.ts";
 
@@ -45,17 +47,41 @@ export interface RetryPlan {
   readonly restarted: readonly StepRecord[];
   /** The names of the events that it does not inherit, because an undo may have reversed them. */
   readonly lostEvents: readonly string[];
+  readonly once: OnceSteps;
   /** Returns undefined at once for a task without records. */
   recordsOf(task: number): Promise<readonly StepRecord[]> | undefined;
 }
 
-/** @throws StillStopping, or SkeinError if the mode does not fit or records are missing */
+/** What only a manual retry knows. */
+export interface Manual {
+  /** The request is for this job alone, and not part of a bulk retry. */
+  readonly isById: boolean;
+  /** The ids of the other retries of the job and of its originals. */
+  readonly others: readonly string[];
+}
+
+/** @throws StillStopping, RepeatsOnceStep, or SkeinError if the mode does not fit or records are missing */
 export async function planRetry(
   master: Master,
   source: Source,
   tasks: Uint32Array,
   mode: RetryMode,
+  manual?: Manual,
 ): Promise<RetryPlan> {
+  const draft = await draftRetry(master, source, tasks, mode);
+  const once = await onceStepsOf(master, draft, { mode, others: manual?.others ?? [] });
+  const isAskedFor = manual?.isById && (mode.kind === "from" || mode.kind === "fromStart");
+  if (once.repeated.length > 0 && !isAskedFor)
+    throw new RepeatsOnceStep(source, once.repeated, mode, manual === undefined);
+  return { ...draft, once };
+}
+
+async function draftRetry(
+  master: Master,
+  source: Source,
+  tasks: Uint32Array,
+  mode: RetryMode,
+): Promise<Omit<RetryPlan, "once">> {
   const { code, gang } = source.spec;
   const keeps = mode.kind !== "fromStart" && code.kind !== "command";
   const keepsKeys = (mode.kind !== "fromStart" || mode.keepsKeys) && code.kind !== "command";
@@ -75,7 +101,7 @@ export async function planRetry(
   const lostEvents = new Set<string>();
   const planOf = async (task: number): Promise<TaskRetry> => {
     const found = await recordsIn(master, source, task, mode);
-    const all = hasSteps ? found : found.filter(findsChildren);
+    const all = hasSteps ? found : recordsOfGang(found);
     const plan = isInDoubt || undoing.has(task) ? afterUndo : planTask(all, mode);
     if (!plan.ok) throw toError(plan);
     for (const { type, name } of plan.isUndone ? all : [])
@@ -111,11 +137,6 @@ export async function planRetry(
     recordsOf: (task) =>
       stepped.has(task) ? planOf(task).then(({ records }) => records) : undefined,
   };
-}
-
-/** A gang repeats its steps. It needs its parsed input to submit the same children again. */
-function findsChildren(record: StepRecord): boolean {
-  return isOfSubmit(record) || record.type === "defaults";
 }
 
 /** The new run of a submitted child waits for the undos that are still owed, and any other retry is refused. */

@@ -59,12 +59,14 @@ export async function planChild(
 /**
  * Checks now what the retry will need later, at any depth. When an invoke meets such a refusal, a `catch` may take
  * it for the child's failure. Only the plans tell which children the retry reaches, so this adds that to the lineage.
+ * Returns the steps with `once` whose failures those children replay.
  */
 export async function checkChildren(
   master: Master,
   plan: RetryPlan,
   lineage: Lineage,
-): Promise<void> {
+): Promise<string[]> {
+  const replayed = new Set<string>();
   if (plan.restarted.length > 0) {
     const repeatsSuccess = await hasProgress(master, lineage, plan.restarted);
     const { job } = lineage;
@@ -76,9 +78,15 @@ export async function checkChildren(
     if (kind === "submitted" && runs.some(({ state }) => state === "succeeded")) continue;
     const last = runs.at(-1) ?? runs[0];
     const member = lineage.members.get(last.id);
-    if (member && (await isRunningManualRetry(master, last))) member.isContested = true;
-    else await checkChildren(master, await planChild(master, last, kind), lineage);
+    if (member && (await isRunningManualRetry(master, last))) {
+      member.isContested = true;
+      continue;
+    }
+    const own = await planChild(master, last, kind);
+    for (const step of own.once.replayed) replayed.add(`${step} of ${last.task}`);
+    for (const step of await checkChildren(master, own, lineage)) replayed.add(step);
   }
+  return [...replayed];
 }
 
 /** One that is being cancelled does not count, because the request waits for it. */

@@ -27,6 +27,7 @@ import { withFiles } from "../input-lines.ts";
 import { securePayloads } from "../named-payloads.ts";
 import { outcomeReason, storedOf } from "../outcome-json.ts";
 import { locksOfLine } from "../retry-named.ts";
+import { RepeatsOnceStep } from "./once-steps.ts";
 import { failedTasks, plannedSpec, planRetry, type RetryPlan } from "./plan.ts";
 import { runsOf, type Run } from "./runs.ts";
 import { StillStopping, whenStopped } from "./stopping.ts";
@@ -78,7 +79,14 @@ async function earlierRuns(
   // A run that was stopped while it was open has done nothing, and may lack progress.
   const last = retries.findLast((run) => !(run.incomplete && run.spec.childOf)) ?? original;
   if (last.ended === null) throw stillRunning(last);
-  const { plan } = await planRun(master, last.id);
+  let plan: RetryPlan;
+  try {
+    ({ plan } = await planRun(master, last.id));
+  } catch (error) {
+    // The child cannot run again, so its failure stands (Q25).
+    if (error instanceof RepeatsOnceStep) return { first, term, run: last.number };
+    throw error;
+  }
   // A command has no keys, but the core holds back only a child with an origin.
   const origin = plan.origin ?? { seed: first };
   const all = [original, ...retries].map(({ number }) => number);

@@ -1,0 +1,42 @@
+// What the state knows about steps with `once` (Q22). Their names are only in the records.
+
+import { onceProtocol } from "../../protocol/model/steps.ts";
+import { regroup } from "../classes.ts";
+import { parentOf } from "../flows/families.ts";
+import type { Job, State, Worker } from "../state.ts";
+import { sumOnce } from "../sums.ts";
+
+/** Where the jobs of a task have begun such steps: only in their own functions, or also in their descendants. */
+export type OnceUse = "own" | "below";
+
+/** Beyond this many names, every task counts as one that uses `once`. */
+const onceTasksMax = 1_000;
+
+/** Called when a `started` record is applied, whether an attempt has added it or a retry has inherited it. */
+export function noteStart(state: State, job: Job): void {
+  markOnce(state, job);
+  noteUse(state, job, "own");
+  for (let above = parentOf(state, job); above; above = parentOf(state, above))
+    noteUse(state, above, "below");
+}
+
+/** Keeps the job off the workers that would ignore its records, or those of the task that it undoes. */
+export function markOnce(state: State, job: Job): void {
+  if (job.hasOnce) return;
+  job.hasOnce = true;
+  sumOnce(job);
+  state.touched.jobs.add(job.number);
+  regroup(state, job);
+}
+
+function noteUse(state: State, { spec: { task } }: Job, use: OnceUse): void {
+  if (onceUseOf(state, task) !== "below") state.onceTasks.set(task, use);
+}
+
+export function onceUseOf({ onceTasks }: State, task: string): OnceUse | undefined {
+  return onceTasks.get(task) ?? (onceTasks.size < onceTasksMax ? undefined : "below");
+}
+
+export function knowsOnce({ info }: Worker): boolean {
+  return info.protocol >= onceProtocol;
+}
