@@ -65,7 +65,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   stalled:
     "The journal has stopped acknowledging writes. Its disk or engine is unresponsive, PostgreSQL is unreachable, or etcd has lost quorum. A read returns this error when it times out, which a busy master or archive can cause too. A retry also returns this error while a cancelled attempt is still running, or while the undo of a related job is pending.",
   outcome_unknown:
-    "The connection to the journal was lost during the write, so the request may or may not be stored. Resending it with the same key is safe, because it takes effect only once.",
+    "The connection to the journal was lost during the write, so the request may or may not be stored. Resending it with the same key is safe, because it takes effect only once. A step with `once` also throws this error, as a final one, if it has timed out or its outcome was not recorded. It may have taken effect, and does not run again.",
   journal_full:
     "At 80% of the disk or the engine's quota, new work is rejected to reserve space for the results of running tasks.",
   no_room:

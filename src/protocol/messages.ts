@@ -343,6 +343,8 @@ export interface JobKind {
   readonly stepsVersion?: 2;
   /** The masters can read an emitted value that is split into several log records. Set from level 9 on. */
   readonly splitsValues?: boolean;
+  /** The masters accept what steps with options record and report. Set from level 10 on. */
+  readonly hasStepOptions?: boolean;
   /** The masters accept a success whose result could not be stored (Y1). Set for named jobs and undos from level 9 on. */
   readonly isResultOptional?: boolean;
   /** Whether a hook made the job, so that the slot must fetch its real input. Masters before 0.8.0 do not say. */

@@ -496,6 +496,16 @@ export interface TaskError {
   readonly tail?: string;
   /** Set if the error was truncated to fit the size limit. */
   readonly cut?: boolean;
+  /** Set if a step with options has failed the attempt, and the task is retried for that step. */
+  readonly stepRetry?: StepRetry;
+}
+
+export interface StepRetry {
+  readonly step: string;
+  /** How often the step has failed. It is 0 if the next attempt only receives the step's last error. */
+  readonly tries: number;
+  /** These override the task's policy. */
+  readonly backoff: Some<Backoff>;
 }
 
 /** The JSON value of a successful command's outcome. */

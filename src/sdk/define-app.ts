@@ -1,5 +1,6 @@
 // Defines the settings that all tasks of an app have in common. A bundle may contain this file, so keep its imports small.
 
+import { skeinGuardSteps } from "./step-guard.ts";
 import type { TaskContext } from "./task-context.ts";
 
 /** The options of `defineApp`. */
@@ -32,6 +33,7 @@ interface Wrapper {
  * });
  */
 export function defineApp(options: AppOptions = {}): AppOptions {
+  const wrap = options.wrap && { wrap: skeinGuardSteps(options.wrap, 0) };
   // A slot looks for this mark, and the worker checks the options.
-  return { ...options, [Symbol.for("skein.app")]: true };
+  return { ...options, ...wrap, [Symbol.for("skein.app")]: true };
 }

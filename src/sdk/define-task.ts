@@ -6,6 +6,7 @@ import { namePattern } from "../protocol/ids.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
 import { runWithAliases } from "./aliases.ts";
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
+import { skeinGuardSteps } from "./step-guard.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
 import type { TaskPolicy, UndoRetry } from "../protocol/policy/policy.ts";
 import { taskMark, withModule, type Task } from "./task.ts";
@@ -45,7 +46,7 @@ export interface TaskOptions<
    * The retry policy of `undo`. By default the undo has the task's policy, so an outage that exhausts the task's
    * attempts can exhaust the undo's too. With `attempts: Infinity`, it is retried until it succeeds, throws a final
    * error or is cancelled, and the job keeps its held key meanwhile. A `catch` around a step then never sees a
-   * retryable error, so a best-effort step must catch its errors inside the step or throw a final error.
+   * retryable error, so give a best-effort step its own `retry.attempts`.
    */
   readonly undoRetry?: UndoRetry | undefined;
   /**
@@ -109,9 +110,9 @@ export function defineTask(
       withOlderNames({ ...skeinKeyPolicy(name, policy), ...(undo && skeinUndoPolicy(undoRetry)) }),
     ),
     input,
-    run: runWithAliases(run),
+    run: runWithAliases(skeinGuardSteps(run, 1)),
     setup,
-    ...(undo !== undefined && { undo }),
+    ...(undo !== undefined && { undo: skeinGuardSteps(undo, 1) }),
     ...(errors !== undefined && { errors }),
   };
   skeinCheckFlowOptions(task, options);

@@ -24,6 +24,8 @@ export { isTask } from "./task.ts";
 export type { CommandOptions, TaskOptions } from "./define-task.ts";
 export type {
   EnvironmentOptions,
+  StepOptions,
+  StepRetryOptions,
   TaskConcurrency,
   TaskNeeds,
   TaskPolicy,
@@ -38,7 +40,7 @@ export type { UndoneTask } from "./undone-task.ts";
 export type { Saved } from "./data/saves.ts";
 export type { Gang, SetupContext, TaskContext, TaskLog } from "./task-context.ts";
 export type { EventName } from "../protocol/apps/event-name.ts";
-export type { InvokeOptions, InvokeOutcome, StepValue } from "./step-context.ts";
+export type { InvokeOptions, InvokeOutcome, StepArgument, StepValue } from "./step-context.ts";
 export type { Skein } from "./skein.ts";
 export type { MapInputs, MapOptions } from "./map-options.ts";
 export type { SubmitOptions } from "./spec.ts";

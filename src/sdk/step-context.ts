@@ -1,6 +1,7 @@
 // The members of a task's context with which it waits without a process.
 
 import type { TaskError } from "../protocol/model.ts";
+import type { StepOptions } from "../protocol/policy/policy.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { Task } from "./task.ts";
@@ -18,6 +19,15 @@ export type InvokeOutcome<Output> =
   | { readonly state: "succeeded"; readonly value: Output }
   | { readonly state: "failed" | "cancelled"; readonly error: Omit<TaskError, "stack" | "tail"> };
 
+/** Passed to the function of a step that has options. */
+export interface StepArgument {
+  /**
+   * Aborted at the step's timeout and with `ctx.signal`, but never after the function has ended. Once you have read it, a
+   * return after the abort counts as interrupted, and not as finished.
+   */
+  readonly signal: AbortSignal;
+}
+
 /** A step's value is serialized like a result, so a Date becomes a string. The exception is undefined, which is preserved. */
 export type StepValue<Value> = Value extends void ? undefined : Json<Value>;
 
@@ -29,13 +39,23 @@ export type StepValue<Value> = Value extends void ? undefined : Json<Value>;
 export interface StepContext {
   /**
    * Runs `run` and records its value, which supports the same types as a result. If it throws, the task is retried
-   * before a `catch` can begin another step. Each step gets the task's `retry.attempts`.
+   * before a `catch` can begin another step. Each step gets the task's `retry.attempts`, unless it has options.
    *
    * @example
    * const idempotencyKey = ctx.stepKey("charge");
    * const charge = await ctx.step("charge", () => stripe.charges.create(order, { idempotencyKey }));
+   * await ctx.step("check", ({ signal }) => check(url, signal), { timeout: "2m", retry: { attempts: 5 } });
+   * await ctx.step("publish", () => publish(post), { once: true });
    */
-  readonly step: <Value>(name: string, run: () => Value) => Promise<StepValue<Awaited<Value>>>;
+  readonly step: {
+    <Value>(
+      name: string,
+      // With a rest parameter, a hand-written `step` can still call `run` without an argument.
+      run: (...step: StepArgument[]) => Value,
+      options: StepOptions,
+    ): Promise<StepValue<Awaited<Value>>>;
+    <Value>(name: string, run: () => Value): Promise<StepValue<Awaited<Value>>>;
+  };
   /**
    * Returns the idempotency key of the step with this name, as a UUID. It is the same in every attempt and in every
    * retry of the job, and differs between tasks. It changes only in a retry from the start, and when a retry

@@ -17,9 +17,11 @@ import { emittedJson } from "../protocol/data/stream-items.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { eitherName } from "../protocol/policy/older-names.ts";
-import type { CommandResult, Saved, StepValue, TaskContext } from "../sdk/index.ts";
+import type { CommandResult, Saved, StepArgument, StepValue, TaskContext } from "../sdk/index.ts";
 import { awaitable, whyNotStored } from "../worker/slots/common/returned-value.ts";
 import { SlotGang } from "../worker/slots/gang/gang.ts";
+import { stepPolicyOf } from "../worker/slots/steps/step-options.ts";
+import { unknownOption } from "../worker/slots/steps/step-texts.ts";
 import { unusableValue } from "../worker/slots/steps/step-values.ts";
 
 /**
@@ -70,10 +72,7 @@ export function fakeTaskContext<Setup = undefined>(
       const source = await openSource(from, options);
       return fileInMemory(refOf(source, stored(await buffer(source.read()))));
     },
-    async step<Value>(name: string, run: () => Value): Promise<StepValue<Awaited<Value>>> {
-      // The type says what the copy makes of it.
-      return recorded(name, await awaitable(run())) as StepValue<Awaited<Value>>;
-    },
+    step: directStep(given.signal),
     stepKey(name) {
       checkStepName(name);
       return stepKey({ seed: given.job ?? own.job, task: given.task ?? own.task }, name);
@@ -117,6 +116,23 @@ export function fakeCommandResult({
     return [name, fileInMemory({ ...stored(Buffer.from(content)), encoding: "bytes", name })];
   });
   return { exitCode: 0, stdout, outputs: Object.fromEntries(files) };
+}
+
+/** The options are checked, but only `runTask` applies them. */
+function directStep(signal = new AbortController().signal) {
+  return async <Value>(
+    name: string,
+    run: (...step: StepArgument[]) => Value,
+    options?: unknown,
+  ) => {
+    const policy =
+      options === undefined || options === null ? undefined : stepPolicyOf(name, options);
+    for (const option of policy?.unknownNames ?? [])
+      console.error(`[skein] ${unknownOption(name, option)}`);
+    const value = await awaitable(policy ? run({ signal }) : run());
+    // The type says what the copy makes of it.
+    return recorded(name, value) as StepValue<Awaited<Value>>;
+  };
 }
 
 function isGiven([, value]: readonly [string, unknown]): boolean {

@@ -34,13 +34,14 @@ export class MemoryFlow {
 
   /** The cancel comes once the step's function has begun. */
   watching(calls: SlotStepCalls): SlotStepCalls {
-    const step: SlotStepCalls["step"] = (name, act) => {
-      if (name !== this.#cancelAt) return calls.step(name, act);
-      return calls.step(name, () => {
+    const step: SlotStepCalls["step"] = (name, act, options) => {
+      if (name !== this.#cancelAt) return calls.step(name, act, options);
+      const cancelling = (...given: unknown[]) => {
         queueMicrotask(() => this.reached(name));
         // The cast stands for the type of `ctx.step`.
-        return (act as () => unknown)();
-      });
+        return (act as (...given: unknown[]) => unknown)(...given);
+      };
+      return calls.step(name, cancelling, options);
     };
     return { ...calls, step };
   }

@@ -1,7 +1,12 @@
 // The leader's part of steps for `runTask`: the records of one task in memory, under a virtual clock.
 
 import { SkeinError } from "../protocol/errors.ts";
-import { isWaitType, type StepAsk, type StepRecord } from "../protocol/model/steps.ts";
+import {
+  failuresAfter,
+  isWaitType,
+  type StepAsk,
+  type StepRecord,
+} from "../protocol/model/steps.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
 import { toTaskError } from "../worker/slots/common/task-errors.ts";
 import { never, type Invocation, type StepAnswer } from "../worker/slots/steps/step-port.ts";
@@ -67,7 +72,7 @@ export class MemorySteps implements StepPort {
     } as const;
     this.records.push(record);
     if (isWaitType(record.type)) this.#waits.push(record);
-    if (call?.tries !== undefined) this.failures = call.tries - 1;
+    if (call?.tries !== undefined) this.failures = failuresAfter(call) - 1;
     else if (type === "value" || type === "error") this.failures = 0;
   }
 

@@ -36,7 +36,12 @@ import { AbandonedFunction } from "../worker/slots/child/abandoned-functions.ts"
 import { ParsedInput, rejectedAgain } from "../worker/slots/steps/parsed-input.ts";
 import { thrownOfLine } from "../worker/slots/steps/step-errors.ts";
 import { Halt } from "../worker/slots/steps/step-halts.ts";
-import { Suspended, type Invocation } from "../worker/slots/steps/step-port.ts";
+import {
+  Suspended,
+  type Invocation,
+  type StepHost,
+  type StepVerdict,
+} from "../worker/slots/steps/step-port.ts";
 import { StepRun } from "../worker/slots/steps/step-run.ts";
 import { refusedStep } from "../worker/slots/steps/step-texts.ts";
 import { fakeTaskContext, fileInMemory } from "./fakes.ts";
@@ -49,7 +54,7 @@ import { undoName } from "../protocol/apps/undos.ts";
 import { attemptsAsNumber, unlimitedAttempts } from "../protocol/model/unlimited-attempts.ts";
 import { undoneTask, type UndoWork } from "../worker/slots/child/undone-task.ts";
 import type { EmittedValue, RanStep, RanTask, RunTaskOptions } from "./run-task-types.ts";
-import { withinRunTimeout } from "./run-timeout.ts";
+import { awaitOverdue, graceMs, withinRunTimeout } from "./run-timeout.ts";
 import { atRealDate, withDateAhead } from "./virtual-date.ts";
 import { undoRetryOf } from "../protocol/policy/policy-spec.ts";
 
@@ -217,7 +222,12 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
       stop.throwIfAborted();
       if (isRetryAfter(error) && told++ < limits.retriesLaterMax) continue;
       const tried = attemptsMax === unlimitedAttempts ? unlimitedAttemptsTried : attemptsMax;
-      if (++port.failures >= tried || isFinalError(error, finalErrors)) throw error;
+      // A run timeout overrides the attempt's own error.
+      const verdict = trial.failure?.error === error ? trial.failure?.verdict : undefined;
+      const isLast = ++port.failures >= tried && !verdict;
+      const isEndless = attemptsMax === unlimitedAttempts && port.failures >= tried;
+      if (isLast || isEndless || verdict === "final" || isFinalError(error, finalErrors))
+        throw error;
       continue;
     }
     if (isInstance(result, Halt)) for (const name of port.awaited) flow.reached(name);
@@ -254,6 +264,8 @@ interface Trial extends FlowPosition {
   readonly undoneRecord?: string | undefined;
   emitted: EmittedValue[];
   hasStarted?: boolean;
+  /** The error of the last attempt, and what its steps say about it. */
+  failure?: { readonly error: unknown; readonly verdict: StepVerdict | undefined } | undefined;
   /** The function of the last attempt, if that was suspended provisionally. */
   abandoned?: AbandonedFunction | undefined;
 }
@@ -270,33 +282,24 @@ function attempt(
   number: number,
   timeout: AbortSignal,
 ): Promise<unknown> {
-  const { task, port, finalErrors, attemptsMax, base, stop } = trial;
+  const { task, base, stop } = trial;
   let forget = () => {};
   return new Promise((resolve, reject) => {
     const suspension = new AbortController();
     const signal = AbortSignal.any([base.signal, suspension.signal]);
     let hasReadSignal = false;
-    const isLast = () => port.failures + 1 >= attemptsMax;
     let abandoned: AbandonedFunction | undefined;
     let isStarting = true;
+    const fail = (error: unknown) => {
+      trial.failure = { error, verdict: run.verdictOn(error) };
+      reject(error);
+    };
     const run: StepRun = new StepRun({
-      port,
-      code: "test",
-      errors: task.errors,
+      ...stepHostOf(trial),
       input: parsed,
-      finalErrors,
-      attemptsMax,
-      isLast,
-      encode: encodeValue,
-      decode,
-      lingerMs: () => 0,
-      quietMs,
       isStarting: () => isStarting,
-      warn,
       interruption: () => (hasReadSignal && signal.aborted ? asError(signal.reason) : undefined),
-      onRefused: (name) => warn(refusedStep(name)),
-      onProgress() {},
-      onFail: reject,
+      onFail: fail,
       onLate: (name) => abandoned?.acted(name),
       onHalt(halt) {
         // Only the function and its promise refer to `run`.
@@ -311,8 +314,13 @@ function attempt(
     const abort = (error: Error) => {
       run.abort(error);
       suspension.abort(error);
+      run.abortSignals(error);
     };
-    forget = onCancel(stop, { abort, kill: reject });
+    const stops = [
+      onCancel(stop, { abort, kill: reject }),
+      onAbort(base.signal, () => run.abortSignals(base.signal.reason)),
+    ];
+    forget = () => stops.forEach((one) => one());
     timeout.addEventListener("abort", () => abort(abortError(endReasons.runTimeout.text)));
     const context = contextOf(trial, run, number, () => {
       hasReadSignal = true;
@@ -323,9 +331,38 @@ function attempt(
         (value) => run.finish({ value }),
         (error: unknown) => run.finish({ error }),
       )
-      .then(resolve, reject);
+      .then(resolve, fail);
     isStarting = false;
   }).finally(() => forget());
+}
+
+/** The part of a `StepHost` that is the same for all attempts. */
+function stepHostOf({ task, port, finalErrors, attemptsMax }: Trial) {
+  return {
+    port,
+    code: "test",
+    errors: task.errors,
+    finalErrors,
+    attemptsMax,
+    hasOptions: true,
+    overdueMs: graceMs,
+    onOverdue: (_, ended) => awaitOverdue(ended),
+    isLast: () => port.failures + 1 >= attemptsMax,
+    encode: encodeValue,
+    decode,
+    lingerMs: () => 0,
+    quietMs,
+    warn,
+    onRefused: (name) => warn(refusedStep(name)),
+    onProgress() {},
+  } satisfies Partial<StepHost>;
+}
+
+/** Returns a function that stops listening. */
+function onAbort(signal: AbortSignal, listener: () => void): () => void {
+  if (signal.aborted) listener();
+  signal.addEventListener("abort", listener);
+  return () => signal.removeEventListener("abort", listener);
 }
 
 function contextOf(trial: Trial, run: StepRun, number: number, readSignal: () => AbortSignal) {
@@ -335,13 +372,13 @@ function contextOf(trial: Trial, run: StepRun, number: number, readSignal: () =>
     ...flow.watching(stepCallsOf(run)),
     attempt: number,
     fence: number,
-    maxAttempts: attemptsAsNumber(attemptsMax),
     emit: emitOf(trial, run),
   };
   const getters = {
     signal: readSignal,
     isLastAttempt: () => run.currentStep?.isLastTry ?? port.failures + 1 >= attemptsMax,
-    failures: () => port.failures,
+    failures: () => run.currentStep?.own?.failures ?? port.failures,
+    maxAttempts: () => run.currentStep?.own?.attempts ?? attemptsAsNumber(attemptsMax),
   };
   for (const [name, get] of Object.entries(getters)) {
     const set = (value: unknown) => Object.defineProperty(context, name, { value, writable: true });

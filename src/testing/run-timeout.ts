@@ -1,4 +1,4 @@
-// Enforces `timeouts.run` for `runTask`. It measures real time, which a test's fake timers do not advance.
+// Enforces `timeouts.run`, and the grace period after a step's timeout, for `runTask`. It measures real time, which a test's fake timers do not advance.
 
 import { url as inspectorUrl } from "node:inspector";
 import { performance } from "node:perf_hooks";
@@ -10,7 +10,7 @@ import { timeSpan } from "../protocol/text.ts";
 
 const timerMaxMs = 2 ** 31 - 1;
 /** How long an aborted function may clean up. A worker's grace period would exceed the default timeout of a test. */
-const graceMs = 200;
+export const graceMs = 200;
 
 /**
  * As on a worker, a timeout overrides whatever the attempt then returns or throws, and a debugger suspends it.
@@ -43,4 +43,16 @@ export async function withinRunTimeout<T>(
     clearTimeout(timer);
     timeout.signal.throwIfAborted();
   });
+}
+
+/** How long a step may then still record a late value, before the next try begins. A worker would end its process instead. */
+const overdueStepMs = 1_000;
+
+export async function awaitOverdue(ended: Promise<unknown>): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  await Promise.race([
+    ended,
+    new Promise((resolve) => (timer = setTimeout(resolve, overdueStepMs))),
+  ]);
+  clearTimeout(timer);
 }

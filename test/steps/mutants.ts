@@ -79,7 +79,13 @@ export const stepMutants: readonly Mutant[] = [
   one("an abort dooms nothing", run, "this.#isAborted = true;\n    this.#condemn(error);", "", 33),
   one("a drain holds no step", run, "this.#drain = drain;", "", 2),
   one("a cancelled task records no value", record, "abortedJob(state, request) ?? ", "", 12),
-  one("steps share the task's failures", work, "attemptsMax === undefined ?", "true ?", 100),
+  one(
+    "steps share the task's failures",
+    work,
+    "return attempts === undefined ?",
+    "return true ?",
+    100,
+  ),
   one(
     "a replayed error has no class",
     "src/worker/slots/steps/step-errors.ts",

@@ -14,6 +14,8 @@ export interface CheckedItem extends OutcomeItem {
   readonly lacked?: string;
   /** The wait before a retry, if the attempt was told one. */
   readonly afterMs?: number;
+  /** A step needs another attempt, whatever the task's policy says. */
+  readonly hasTriesLeft?: true;
 }
 
 export interface Gone {

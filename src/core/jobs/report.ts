@@ -22,6 +22,8 @@ import type {
 } from "../../protocol/outcome-block.ts";
 import { backoffMaxDefaultMs, endReason, endReasons, taskState } from "../../protocol/model.ts";
 import type { EndReason } from "../../protocol/model.ts";
+import type { Some } from "../../protocol/model.ts";
+import { backoffWith } from "../../protocol/model/backoff.ts";
 import { unbook } from "../accounting.ts";
 import { assignedWall, attemptOf, isEnded, stateOf, workerOf } from "../columns.ts";
 import { checkData, delayAfter, type CheckedItem } from "../data/absent.ts";
@@ -65,6 +67,7 @@ import type { Backoff } from "../../protocol/model.ts";
 import type { FollowUp } from "../../protocol/model/steps.ts";
 import { limits } from "../../protocol/limits.ts";
 import { awaitConfirmation, heedFollowUps, suspensionMs } from "../steps/suspensions.ts";
+import { heedStepRetry } from "../steps/own-retry.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { earnsRaise, outgrow } from "../memory/raise.ts";
 import { applyEndFacts, applyFacts, endFacts, factsGiver, factsIn, withFacts } from "./facts.ts";
@@ -244,15 +247,11 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
       second.push(said);
       continue;
     }
-    const { task, attempt, code } = said;
+    const { task, code } = said;
     const item =
-      code === endReasons.retryLater.code && isCurrent(job, task, attempt, worker.number)
-        ? heedRetryAfter(turn, job, said, (retries) =>
-            backoff(job, task, attempt, retries, policyOf(turn.state, job.spec).retry),
-          )
-        : code === endReasons.noEnvironment.code
-          ? heedFailedBuild(turn, job, worker, said, named.building)
-          : said;
+      code === endReasons.noEnvironment.code
+        ? heedFailedBuild(turn, job, worker, said, named.building)
+        : heedDelay(turn, job, worker, said);
     const verdict = judge(turn, job, worker, item);
     if (verdict === "nothing") continue;
     taken.add(item.task);
@@ -290,11 +289,24 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
   if (second.length > 0) judgeItems(turn, worker, job, { items: second, ...named });
 }
 
+/** The current attempt's error may say when to retry, because it is a `ctx.retryAfter` or comes from a step with options. */
+function heedDelay(turn: Turn, job: Job, worker: Worker, said: CheckedItem): CheckedItem {
+  const { task, attempt, code } = said;
+  if (!isCurrent(job, task, attempt, worker.number)) return said;
+  const backoffAfter = (failures: number, given?: Some<Backoff>) => {
+    const { retry } = policyOf(turn.state, job.spec);
+    return backoff(job, task, attempt, failures, given ? backoffWith(retry, given) : retry);
+  };
+  const isDeferred = code === endReasons.retryLater.code;
+  const item = isDeferred ? heedRetryAfter(turn, job, said, backoffAfter) : said;
+  return heedStepRetry(job, item, backoffAfter);
+}
+
 function judge(
   turn: Turn,
   job: Job,
   worker: Worker,
-  item: OutcomeItem,
+  item: CheckedItem,
 ): "final" | "retry" | "elsewhere" | "startsOver" | "ask" | "release" | "nothing" {
   const { task, attempt } = item;
   const reason = endReason(item.code & ~storedBit);
@@ -303,6 +315,7 @@ function judge(
     if (mustStartOver(job, task, attempt)) return "startsOver";
     if (reason.state === "succeeded") return "final";
     if (earnsRaise(turn.state, job, reason, worker)) return "retry";
+    if (item.hasTriesLeft && !job.stopping) return "retry";
     if (mayRetry(turn, job, task, reason)) return "retry";
     if (mayLoadElsewhere(turn, job, item, worker)) return "elsewhere";
     return reason.state === "failed" && mayAsk(job) ? "ask" : "final";

@@ -3,6 +3,7 @@
 
 import {
   countedStepTypes,
+  failuresAfter,
   isWaitType,
   type StepRecord,
   type WaitType,
@@ -42,8 +43,8 @@ export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect
   // A gang counts its failures by rounds, and one member's step says nothing about the others.
   if (job.gang) return;
   // The attempt's own end charges the try that has just failed.
-  const tries = records.findLast(({ call }) => call?.tries)?.call?.tries;
-  if (tries !== undefined) setFailures(state, job, task, tries - 1);
+  const failed = records.findLast(({ call }) => call?.tries)?.call;
+  if (failed) setFailures(state, job, task, failuresAfter(failed) - 1);
   else if (records.some(isFinished)) setFailures(state, job, task, 0);
 }
 

@@ -92,9 +92,10 @@ export function withoutSurplusTries(
   const hasEnough =
     (job.tasks.run?.failures[task] ?? 0) >= limits.undoTriesRecordedMax ||
     (stepsOf(job, task)?.bytes ?? 0) >= limits.stepBytesMax / 2;
-  return hasEnough
-    ? records.filter((one) => one.type !== "failed" && !isInterrupted(one))
-    : records;
+  // A step with its own attempts counts its tries by these records.
+  const isSurplus = (one: StepRecord) =>
+    (one.type === "failed" && one.call?.attempts === undefined) || isInterrupted(one);
+  return hasEnough ? records.filter((one) => !isSurplus(one)) : records;
 }
 
 /** For each undo's name, the one that has been failing for longest, if that is long enough for a trouble. */

@@ -8,7 +8,7 @@ import { ownTokenName } from "../../protocol/model/cluster.ts";
 import { isHookJob } from "../../core/hooks/fire.ts";
 import { loanOf } from "../../core/flows/loans.ts";
 import { suspectPerSlot } from "../../core/jobs/suspects.ts";
-import { ninthLevel, stepsLevel, workLevel } from "../../core/masters/feature-level.ts";
+import { ninthLevel, stepsLevel, tenthLevel, workLevel } from "../../core/masters/feature-level.ts";
 import { inputsOf, partOf } from "../../core/parts.ts";
 import type { Job, Kind, State, Worker } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
@@ -60,6 +60,7 @@ const kindTexts = new WeakMap<Kind, KindTexts>();
 interface KindTexts {
   /** The texts of a named job hold only until its app changes (U3). */
   readonly definition: Definition | undefined;
+  readonly featureLevel: number;
   readonly texts: string[];
 }
 
@@ -210,7 +211,9 @@ function kindText(state: State, job: Job, unseal: Unseal): string {
   const isNamed = job.spec.code.kind === "app";
   const definition = isNamed ? state.definitions.get(job.spec.task) : undefined;
   const kept = isLasting ? kindTexts.get(job.kind) : undefined;
-  const texts = kept && kept.definition === definition ? kept.texts : [];
+  const { featureLevel } = state;
+  const isValid = kept && kept.definition === definition && kept.featureLevel === featureLevel;
+  const texts = isValid ? kept.texts : [];
   const depth = job.spec.childOf?.depth ?? 0;
   const known = texts[depth];
   if (known !== undefined) return known;
@@ -221,11 +224,12 @@ function kindText(state: State, job: Job, unseal: Unseal): string {
     ...(state.featureLevel >= stepsLevel && { stepsVersion: 2 }),
     ...(isCurrent && { splitsValues: true }),
     ...(isCurrent && (isNamed || job.spec.undoOf) && { isResultOptional: true }),
+    ...(featureLevel >= tenthLevel && { hasStepOptions: true }),
     ...hostsOf(state, job),
   };
   const text = JSON.stringify(kind);
   texts[depth] = text;
-  if (isLasting) kindTexts.set(job.kind, { definition, texts });
+  if (isLasting) kindTexts.set(job.kind, { definition, featureLevel, texts });
   return text;
 }
 

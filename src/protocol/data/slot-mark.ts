@@ -14,6 +14,8 @@ export interface SlotMark<Connection = unknown> {
   readonly codecs?: true;
   /** `ctx` supports the names in src/sdk/aliases.ts, and producers. Absent up to 0.6.0. */
   readonly aliases?: true;
+  /** `ctx.step` supports options. Absent up to 0.9.0. */
+  readonly stepOptions?: true;
   /** Registers a definition, so that the slot can find a child task that is not exported. */
   readonly note?: (task: { readonly name: string }) => void;
   /** Returns the running attempt's `ctx.skein`. Absent before 0.5.0, and until a replica has offered it. */
@@ -28,6 +30,9 @@ export interface SlotMark<Connection = unknown> {
   /** Set if `sink` reaches no cluster. It then also takes the named calls of what `connect()` returned earlier. */
   readonly isOffline?: boolean;
 }
+
+/** Marks a context whose `step` supports options. A hosted worker has no `SlotMark` that could say so. */
+export const stepOptionsMark: unique symbol = Symbol.for("skein.stepOptions");
 
 export interface ConnectTarget {
   readonly url?: string | undefined;

@@ -47,6 +47,18 @@ export const flowLimits = {
    */
   stepsMax: 1_000,
   /**
+   * Maximum `retry.attempts` of a step, as for a task. Each failed try is recorded, and read by every later attempt.
+   * @reached The task fails with `invalid` and is not retried.
+   * @user
+   */
+  stepAttemptsMax: 1_000,
+  /**
+   * Maximum `timeout` of a step, which is about the longest delay of a timer in Node.
+   * @reached The task fails with `invalid` and is not retried.
+   * @user
+   */
+  stepTimeoutMaxMs: 24 * 86_400_000,
+  /**
    * Maximum number of gaps between the task numbers that one retry reruns. The new job records them so that each task
    * keeps its step keys.
    * @reached The retry runs, but `ctx.stepKey` throws `too_large`. Retry the job with `--from-start`.

@@ -132,6 +132,8 @@ export interface CallFacts {
   readonly parent?: string | undefined;
   /** With `failed` and `exhausted`: the number of times that the step has thrown, including this one. */
   readonly tries?: number | undefined;
+  /** With `tries`: the attempts of a step that does not use those of its task. Since level 10. */
+  readonly attempts?: number | undefined;
   /** With `value`: why the step's value could not be recorded. With `began`: the abort that interrupted it. */
   readonly unusable?: string | undefined;
   /** Set once a step's function has ended. Only views read it, so it cannot change a replay. */
@@ -144,6 +146,11 @@ export interface CallFacts {
   readonly skipsChildren?: true | undefined;
   /** With `invoked`: what identifies a submitted child. Only masters know it. */
   readonly submit?: SubmitFacts | undefined;
+}
+
+/** The task's failures after this try of a step. All tries of a step with its own attempts count as one (Q23). */
+export function failuresAfter({ tries = 1, attempts }: Partial<CallFacts>): number {
+  return attempts === undefined ? tries : 1;
 }
 
 export interface SubmitFacts {

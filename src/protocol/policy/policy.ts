@@ -67,6 +67,32 @@ export interface UndoRetry extends Omit<RetryPolicy, "attempts" | "memoryMax"> {
   readonly attempts?: number | undefined;
 }
 
+/** The retry policy of a step. A field that is omitted has the value in the task's `retry`, whose `finalErrors` always apply. */
+export interface StepRetryOptions extends Omit<RetryPolicy, "attempts" | "memoryMax"> {
+  /** The total number of tries, which may be fewer or more than the task's attempts. */
+  readonly attempts?: number | undefined;
+}
+
+/** The options of `ctx.step`. */
+export type StepOptions = {
+  /** Aborts the step's signal after this long, and fails that try with a `TimeoutError`. */
+  readonly timeout?: Duration | undefined;
+} & (
+  | {
+      /** The step's own retry policy. Its last error fails the task, unless you catch it. */
+      readonly retry?: StepRetryOptions | undefined;
+      readonly once?: false | undefined;
+    }
+  | {
+      /**
+       * Records the start before the function is called, so that it is never called twice. Whatever it throws is final.
+       * If it times out, or its outcome was not recorded, the step throws a `SkeinError` with the code `outcome_unknown`.
+       */
+      readonly once: boolean | undefined;
+      readonly retry?: undefined;
+    }
+);
+
 /** A limit that all jobs with the same key share. */
 export interface TaskConcurrency {
   /** Text of up to 255 characters, such as a URL, a user's id or the name of an API. */

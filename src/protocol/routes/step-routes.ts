@@ -27,6 +27,7 @@ const call = z
     isConcurrent: z.literal(true).optional(),
     parent: name.optional(),
     tries: z.int().min(1).optional(),
+    attempts: z.int().min(1).optional(),
     unusable: z.string().max(1_000).optional(),
     timing: z
       .strictObject({ attempt: z.int().min(0), afterMs: elapsed, runMs: elapsed })

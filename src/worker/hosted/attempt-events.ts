@@ -77,7 +77,7 @@ export class AttemptEvents implements RunnerWatcher {
       this.#ended.set(keyOf(attempt.job.job, attempt.task, attempt.attempt), {
         event: this.#eventOf(attempt),
         end: this.#running.get(attempt)?.end,
-        isLastAttempt: isLastAttempt(attempt),
+        isLastAttempt: isLastAttempt(attempt) && !attempt.steps?.needsRetry,
         abort: attempt.abort,
       });
     }

@@ -236,6 +236,7 @@ const kindChecks: Readonly<Record<string, Check>> = {
   queue: maybe(isString),
   stepsVersion: maybe(isPositive),
   splitsValues: maybe(isBoolean),
+  hasStepOptions: maybe(isBoolean),
   isResultOptional: maybe(isBoolean),
   perSlot: maybe(isPositive),
   depth: maybe(isCount),

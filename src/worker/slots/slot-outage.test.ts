@@ -61,7 +61,7 @@ async function started(job: Partial<JobDescriptor>, clock = systemClock) {
   const said = { why: undefined as string | undefined, warnings: [] as string[] };
   const trial = filesTrial(new FakeStore(), {
     ...evaluating(),
-    job: { passes: true, stepsVersion: 2, ...job },
+    job: { passes: true, stepsVersion: 2, hasStepOptions: true, ...job },
     executor: {
       clock,
       log: { ...silentLog, warn: (message) => said.warnings.push(message) },
@@ -126,6 +126,20 @@ describe.each([
     expect([trial.ends[0]?.reason, values().length]).toEqual([endReason(code).name, 1]);
   });
 
+  test("does not count an outage toward a step's timeout", async () => {
+    const { leader, trial, said, values } = await started(kind);
+    leader.outage = away;
+    const act = `async ({ signal }) => { await ctx.step("inner", () => 1); return signal.aborted; }`;
+    // The second timer shows when the first would have expired.
+    const notice = `setTimeout(() => console.log("due"), 1_500);`;
+    trial.give({ code: `${notice} await ctx.step("outer", ${act}, { timeout: "1s" });` });
+    await expect.poll(() => said.why).toBeDefined();
+    await expect.poll(() => trial.output(0)).toBe("due\n");
+    leader.outage = undefined;
+    await trial.until(() => trial.ends.length > 0);
+    expect([trial.ends[0]?.reason, values().at(-1)?.value]).toEqual(["succeeded", "false"]);
+  });
+
   test("is still stopped by force", async () => {
     const { leader, trial, said } = await started(kind);
     leader.outage = away;
@@ -135,6 +149,16 @@ describe.each([
     await trial.until(() => trial.exit !== undefined);
     expect(said.why).toBeUndefined();
   });
+});
+
+test("a slot is killed if a step ignores its timeout, and the task is retried to get the error", async () => {
+  const { leader, trial } = await started({ attemptsMax: 1 });
+  trial.give({ code: `await ctx.step("hang", () => new Promise(() => {}), { timeout: 1 });` });
+  await trial.until(() => trial.exit !== undefined);
+  expect(leader.records.map(({ type }) => type)).toEqual(["exhausted"]);
+  expect(trial.ends).toMatchObject([
+    { reason: "error", value: { name: "StepOverdue", stepRetry: { step: "hang", tries: 0 } } },
+  ]);
 });
 
 test("a step does not begin while the leader has no room", async () => {

@@ -227,8 +227,13 @@ export function warn(host: AttemptHost, attempt: RunnerAttempt, text: string): v
 }
 
 /** Returns a function that runs `act` in the attempt's context, even if a rate limiter calls it from another one. */
-export function boundTo(host: AttemptHost, attempt: RunnerAttempt, act: () => unknown) {
-  return (): unknown => {
+export function boundTo(
+  host: AttemptHost,
+  attempt: RunnerAttempt,
+  bound: (...parameters: unknown[]) => unknown,
+) {
+  return (...parameters: unknown[]): unknown => {
+    const act = () => bound(...parameters);
     // The task may have a span of its own active.
     if (host.running === attempt) return act();
     return host.within(attempt, () => (attempt.trace ? attempt.trace.run(act) : act()));
@@ -252,6 +257,7 @@ export function abortRunning(attempt: RunnerAttempt, message: SlotAbort, files: 
   // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
   attempt.skein?.abort(message.reason);
   attempt.onAbort?.(message);
+  attempt.steps?.abortSignals(abortError(message));
   attempt.member?.abort?.(abortError(message));
   files.aborted(message);
 }

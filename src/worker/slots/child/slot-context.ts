@@ -11,6 +11,7 @@ import {
   type RetryAfterOptions,
   type RetryTime,
 } from "../../../protocol/data/retry-after.ts";
+import { stepOptionsMark } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { makeAssignable } from "../common/assignable.ts";
@@ -116,11 +117,12 @@ export class SlotTaskContext {
   }
 
   get failures(): number {
-    return this.#attempt.failures;
+    return this.#attempt.steps?.currentStep?.own?.failures ?? this.#attempt.failures;
   }
 
   get maxAttempts(): number {
-    return attemptsAsNumber(known("maxAttempts", this.#attempt.job.attemptsMax));
+    const own = this.#attempt.steps?.currentStep?.own;
+    return own?.attempts ?? attemptsAsNumber(known("maxAttempts", this.#attempt.job.attemptsMax));
   }
 
   /** Aborted when the attempt is cancelled or times out. A grace period follows. */
@@ -176,11 +178,11 @@ export class SlotTaskContext {
   }
 
   get step(): SlotStepCalls["step"] {
-    return (name, act) => {
-      // The steps reject any other value. The cast adds only that the function takes no arguments.
+    return (name, act, options) => {
+      // The steps reject any other value. The cast adds only that the function can be called.
       const bound =
         typeof act === "function" && boundTo(this.#runner, this.#attempt, act as () => unknown);
-      return this.#steps().step(name, bound || act);
+      return this.#steps().step(name, bound || act, options);
     };
   }
 
@@ -266,6 +268,7 @@ export class SlotTaskContext {
 }
 
 makeAssignable(SlotTaskContext.prototype);
+Object.defineProperty(SlotTaskContext.prototype, stepOptionsMark, { value: true });
 
 /** @throws SkeinError `not_yet` */
 function known<T>(member: string, value: T | undefined): T {

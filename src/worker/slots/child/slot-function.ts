@@ -300,7 +300,8 @@ export class FunctionRunner {
   }
 
   #fail(attempt: RunnerAttempt, thrown: unknown): void {
-    const { code, error } = failureOf(thrown, attempt.job, this.#runner.scope);
+    const verdict = attempt.steps?.verdictOn(thrown);
+    const { code, error } = failureOf(thrown, attempt.job, this.#runner.scope, verdict);
     this.#runner.watcher?.settled(attempt, { error: thrown });
     // It may have waited for the same read as a neighbour that was cancelled.
     const isExcused =

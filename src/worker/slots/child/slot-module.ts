@@ -40,6 +40,7 @@ const mark: { -readonly [Name in keyof SlotMark]: SlotMark[Name] } = {
   isApp: false,
   codecs: true,
   aliases: true,
+  stepOptions: true,
   // Another slot would not find a definition that is made later.
   note: (task) => void (mark.loading && !mark.isApp && definedTasks.push(task)),
 };

@@ -23,6 +23,7 @@ import { errorFields } from "../common/error-fields.ts";
 import { errorJson, isFinalError, toTaskError } from "../common/task-errors.ts";
 import type { SlotJob } from "../common/wire.ts";
 import { pipeBytesMax, type SlotValue } from "../common/wire.ts";
+import type { StepVerdict } from "../steps/step-port.ts";
 
 /** No File tag is shorter, so most results need no search. */
 const fileTagChars = 100;
@@ -179,9 +180,17 @@ export interface Failure {
   readonly error: TaskError;
 }
 
-export function failureOf(thrown: unknown, { finalErrors }: SlotJob, scope: SlotScope): Failure {
-  const usual = isFinalError(thrown, finalErrors) ? endReasons.finalError : endReasons.error;
+export function failureOf(
+  thrown: unknown,
+  { finalErrors }: SlotJob,
+  scope: SlotScope,
+  verdict?: StepVerdict,
+): Failure {
+  const isFinal = verdict === "final" || isFinalError(thrown, finalErrors);
+  const usual = isFinal ? endReasons.finalError : endReasons.error;
   const { code } = isRetryAfter(thrown) ? endReasons.retryLater : usual;
   const hint = orElse(() => scope.hintFor(thrown), undefined);
-  return { code, error: { ...(hint && { hint }), ...toTaskError(thrown), ...errorFields(thrown) } };
+  const error = { ...(hint && { hint }), ...toTaskError(thrown), ...errorFields(thrown) };
+  // The leader finds `stepRetry` only if it comes first.
+  return { code, error: verdict && !isFinal ? { stepRetry: verdict, ...error } : error };
 }

@@ -41,9 +41,18 @@ export class AttemptStalls {
   readonly #waits = new Set<Wait>();
   #repeat: NodeJS.Timeout | undefined;
   #hasLogged = false;
+  /** The length of the stalls that are over, when the last of them ended, and when the current one began. */
+  #pastMs = 0;
+  #resumedAt = 0;
+  #stalledAt: number | undefined;
 
   constructor(ports: StallsPorts) {
     this.#ports = ports;
+  }
+
+  /** How long the attempt has been stalled so far. */
+  get totalMs(): number {
+    return this.#pastMs + (this.#stalledAt === undefined ? 0 : performance.now() - this.#stalledAt);
   }
 
   /** `what` is a clause such as "a call to the cluster is waiting", or undefined for a sleep. Returns a function that ends the wait. */
@@ -79,7 +88,13 @@ export class AttemptStalls {
     clearTimeout(this.#repeat);
     const noticed = [...this.#waits].filter(({ isNoticed }) => isNoticed);
     const [oldest] = noticed;
-    if (!oldest) return void this.#ports.tell(null);
+    if (!oldest) {
+      this.#pastMs = this.totalMs;
+      this.#resumedAt = performance.now();
+      this.#stalledAt = undefined;
+      return void this.#ports.tell(null);
+    }
+    this.#stalledAt ??= Math.max(oldest.since, this.#resumedAt);
     const shown = noticed.find(({ isRecording }) => isRecording) ?? oldest;
     const { what = "it is waiting for the end of a sleep", cause, isRecording } = shown;
     const text = cause === undefined ? what : `${what}. ${cause.replace(/\.$/, "")}`;

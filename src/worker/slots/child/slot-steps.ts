@@ -54,12 +54,23 @@ export function beginSteps(
     finalErrors: job.finalErrors,
     // A gang counts its failures by rounds.
     attemptsMax: isCurrent && !round ? job.attemptsMax : undefined,
+    hasOptions: job.hasStepOptions,
+    stalledMs: () => attempt.stalls?.totalMs ?? 0,
+    onOverdue(thrown) {
+      if (attempt.abort) return;
+      const failure = failureOf(thrown, job, host.scope, attempt.steps?.verdictOn(thrown));
+      const question = { kind: "overdue", ...failure } as const;
+      host.outbox.send({ kind: "question", id: 0, seq: attempt.seq, question });
+    },
     isLast: () => isLastAttempt(attempt),
     lingerMs: () => (isCurrent ? lingerMsOf(attempt) : limits.stepLingerMs),
     quietMs: limits.stepQuietMs,
     isStarting: () => attempt.isStarting === true,
     isWrap: () => isWrapOf(attempt),
-    warn: (text) => warn(host, attempt, text),
+    warn(text, isProblem) {
+      warn(host, attempt, text);
+      if (isProblem) host.watcher?.problem(attempt, text);
+    },
     interruption: () => interruptionOf(host, attempt),
     onDoubt: (name) => warn(host, attempt, doubtWarning(name)),
     onRefused(name) {
@@ -72,7 +83,7 @@ export function beginSteps(
     onHalt: (how) => void host.within(attempt, () => halt(host, attempt, how)),
     onFail(thrown) {
       host.watcher?.settled(attempt, { error: thrown });
-      const { code, error } = failureOf(thrown, job, host.scope);
+      const { code, error } = failureOf(thrown, job, host.scope, attempt.steps?.verdictOn(thrown));
       void host.within(attempt, () => halt(host, attempt, new Halt(code, errorJson(error))));
     },
     onLate: (name) => attempt.abandoned?.acted(name),

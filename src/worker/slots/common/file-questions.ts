@@ -6,6 +6,7 @@
 import type { JobEnvironment } from "../../../protocol/compute/environment.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
 import type { UnstoredReason } from "../../../protocol/compute/cache.ts";
+import type { TaskError } from "../../../protocol/model.ts";
 
 export interface Questions {
   /** Bytes for the slot's own code to read. The answer's file exists until the slot sends `read`. */
@@ -33,6 +34,8 @@ export interface Questions {
   readonly wait: { readonly bytes?: number; readonly stall?: Stall | null };
   /** The attempt continues after a sleep, so its timeouts start again. Nobody waits for the answer. */
   readonly woken: object;
+  /** The attempt has failed, but a step that has timed out is still running, so it must be aborted. Nobody waits for the answer. */
+  readonly overdue: { readonly code: number; readonly error: TaskError };
 }
 
 /** An attempt waits for something that is not its own work. The slot repeats this, and sends null at the end. */
@@ -60,6 +63,7 @@ export interface Answers {
   readonly appPass: AttemptPass;
   readonly wait: null;
   readonly woken: null;
+  readonly overdue: null;
   readonly uncacheable: null;
 }
 

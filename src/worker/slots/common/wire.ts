@@ -53,6 +53,8 @@ export interface SlotJob {
   readonly stepsVersion?: number | undefined;
   /** Whether they all support emitted values that take several log records. */
   readonly splitsValues?: boolean | undefined;
+  /** Whether they all support the options of steps. */
+  readonly hasStepOptions?: boolean | undefined;
   /** The run timeout of a function, or 0 for none. The worker enforces it. */
   readonly runMs?: number | undefined;
   /** These three are unknown under the same condition as `isHook`. They are as in `JobDescriptor`. */
@@ -98,6 +100,7 @@ export type GivenJob = readonly [
   callerId?: string | null,
   splitsValues?: boolean,
   runMs?: number,
+  hasStepOptions?: boolean,
 ];
 
 /** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
@@ -127,6 +130,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
       callerId: given[11] ?? undefined,
       splitsValues: given[12],
       runMs: given[13],
+      hasStepOptions: given[14],
     } as const;
     all.push([job, count]);
   }

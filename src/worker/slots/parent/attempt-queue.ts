@@ -22,7 +22,7 @@ export interface Verdict {
   readonly overSuccess: boolean;
   /** For `no_input`: the file that could not be had. */
   readonly hash?: string;
-  /** For an uncaught error in a shared slot: that error, with its stack. */
+  /** For an uncaught error in a shared slot or an overdue step: that error, with its stack. */
   readonly error?: TaskError;
 }
 

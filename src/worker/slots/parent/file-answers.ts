@@ -80,6 +80,7 @@ export class FileAnswers {
       if (question.kind === "wait" && question.stall !== undefined)
         return onStall?.(entry, question.stall);
       if (question.kind === "woken") return onWoken?.(entry);
+      if (question.kind === "overdue") return abort(entry, overdueVerdict(entry, question));
       if (question.kind === "pass")
         return send({ kind: "answer", id, value: await this.#pass(entry) });
       send({ kind: "answer", id, value: await this.#whileWaiting(entry, question) });
@@ -151,7 +152,7 @@ export class FileAnswers {
 
   async #whileWaiting(
     entry: SentAttempt,
-    question: Exclude<Question, { kind: "appPass" | "pass" | "woken" }>,
+    question: Exclude<Question, { kind: "appPass" | "pass" | "woken" | "overdue" }>,
   ): Promise<Answers[keyof Answers]> {
     const held = this.#hold(entry);
     const { onUncacheable } = this.#handlers;
@@ -304,6 +305,15 @@ function verdictOf({ job }: SentAttempt, error: unknown): Verdict | undefined {
   return error instanceof NoInputError
     ? { ...verdict, code: endReasons.noInput.code, hash: error.hash }
     : { ...verdict, code: endReasons.payloadGone.code };
+}
+
+/** A task can write to the pipe too, so it can claim only what it could throw. */
+function overdueVerdict({ job }: SentAttempt, { code, error }: Questions["overdue"]): Verdict {
+  const reason = code === endReasons.finalError.code ? endReasons.finalError : endReasons.error;
+  const { stepRetry } = error;
+  const checked = { ...(stepRetry && { stepRetry }), ...toTaskError(error) };
+  const how = { graceMs: job.killGraceMs, overSuccess: true };
+  return { code: reason.code, reason: checked.message, error: checked, ...how };
 }
 
 function refusalOf(error: unknown): Refusal {

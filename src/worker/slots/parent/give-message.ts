@@ -120,6 +120,7 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
       ...later,
       job.splitsValues === true,
       job.timeouts.runMs,
+      job.hasStepOptions === true,
     ]);
   }
   return jobs;

@@ -368,6 +368,7 @@ const doubtfulCallsMax = 8;
 const nearRecords = 8;
 
 const callTypes: Partial<Record<StepRecord["type"], CallType>> = {
+  started: "step",
   began: "step",
   failed: "step",
   value: "step",

@@ -17,7 +17,8 @@ export function stepCallsOf(run: StepRun) {
         isSettled,
       });
   return {
-    step: (name: string, act: unknown) => run.step(name, act),
+    step: (name: string, act: unknown, options?: unknown) =>
+      run.step(name, act, capture(options ?? undefined)),
     sleep: (name: string, time: unknown) => run.wait("sleep", name, capture(time)),
     waitFor: (name: string, options?: { readonly timeout?: unknown }) =>
       run.wait("wait", name, capture(options?.timeout)),

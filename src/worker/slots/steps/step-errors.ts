@@ -42,11 +42,14 @@ export class StepErrors {
   readonly #declared: readonly ErrorClass[] | undefined;
   readonly #onGap: (gap: Gap) => void;
   /** The last errors of calls in this attempt, by name, until they are delivered. */
-  readonly #live = new Map<string, { readonly error: unknown; readonly line: string }>();
+  readonly #live = new Map<
+    string,
+    { readonly error: unknown; readonly line: string; readonly endsTask: boolean }
+  >();
   /** What the function was given, each with its step and its record's value. */
   readonly #delivered = new Map<
     unknown,
-    { readonly step: string; readonly line: string; isFinal: boolean }
+    { readonly step: string; readonly line: string; readonly endsTask: boolean; isFinal: boolean }
   >();
   /** The delivered errors that the function has not continued past. */
   #unmarked: { readonly name: string; readonly value: string }[] = [];
@@ -58,10 +61,10 @@ export class StepErrors {
     this.#onGap = onGap;
   }
 
-  /** Notes the last error of a call, and returns the value of its record. */
-  thrown(step: string, error: unknown): string {
+  /** Notes the last error of a call, and returns the value of its record. With `endsTask`, the task is not retried for it. */
+  thrown(step: string, error: unknown, endsTask = false): string {
     const line = errorLine(error, this.#declared === undefined);
-    this.#live.set(step, { error, line });
+    this.#live.set(step, { error, line, endsTask: endsTask || this.endsTask(error) });
     return line;
   }
 
@@ -75,7 +78,7 @@ export class StepErrors {
     const error = live && !this.#declared ? live.error : this.#rebuilt(step, line, n);
     if (live && !this.#declared) this.isIrreplaceable ||= hasGaps(recordedIn(line).thrown);
     this.#live.delete(step);
-    this.#delivered.set(error, { step, line, isFinal: !live });
+    this.#delivered.set(error, { step, line, endsTask: live?.endsTask === true, isFinal: !live });
     if (!isMarked) this.#unmarked.push({ name: step, value: line });
     return error;
   }
@@ -91,6 +94,11 @@ export class StepErrors {
   /** Whether the error is the outcome of another call, so that it would be the same in every try. */
   isOutcome(error: unknown): boolean {
     return this.#delivered.has(error);
+  }
+
+  /** Whether the error is the last of a step that does not use the task's attempts. */
+  endsTask(error: unknown): boolean {
+    return this.#delivered.get(error)?.endsTask === true;
   }
 
   get hasUnmarked(): boolean {

@@ -195,10 +195,11 @@ export class StepLog {
     if (type === "reset") this.#reset();
   }
 
-  /** An error that the function has continued past stays, because later steps may depend on it. */
+  /** An error stays if the function has continued past it, because later steps may depend on it, or if its step has `once`. */
   #reset(): void {
     for (const name of this.#tries.keys()) {
-      if (!this.find("error", name)) this.#known.delete(`exhausted\n${name}`);
+      if (!this.find("error", name) && !this.find("started", name))
+        this.#known.delete(`exhausted\n${name}`);
     }
     this.#tries.clear();
   }

@@ -2,6 +2,7 @@
 
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { fieldOf, isInstance } from "../../../lib/untrusted.ts";
+import type { StepRetry } from "../../../protocol/model.ts";
 import type { StepAsk, StepRecord, StepTiming } from "../../../protocol/model/steps.ts";
 import type { ErrorClass } from "./error-shape.ts";
 import type { Halt } from "./step-halts.ts";
@@ -84,6 +85,17 @@ export interface StepHost {
   readonly finalErrors: readonly string[];
   /** The tries that each step gets. Without it, steps share the task's failures, and `isLast` decides. */
   readonly attemptsMax: number | undefined;
+  /** The masters accept what steps with options record and report. It is false below feature level 10. */
+  readonly hasOptions?: boolean | undefined;
+  /** How long the attempt has waited for the cluster so far. A step's timeout does not count that time. */
+  readonly stalledMs?: () => number;
+  /** How long a step's function may continue after its timeout. It defaults to the grace period of an attempt. */
+  readonly overdueMs?: number;
+  /**
+   * Called if the attempt is about to fail with `error` while such functions are still running. They must be stopped as
+   * after the attempt's own timeout. The attempt ends when the returned promise resolves, by default with `ended`.
+   */
+  readonly onOverdue?: (error: unknown, ended: Promise<unknown>) => Promise<unknown> | void;
   /** Whether an error outside a step would now be the task's last. */
   readonly isLast: () => boolean;
   readonly lingerMs: () => number;
@@ -102,8 +114,8 @@ export interface StepHost {
   readonly pauseTimeouts?: (why: string) => () => void;
   /** Pauses the timeouts during a short sleep. Returns a function that restarts them, as a new attempt would. */
   readonly suspendTimeouts?: () => () => void;
-  /** Writes a line to the attempt's log. */
-  readonly warn: (text: string) => void;
+  /** Writes a line to the attempt's log. An operator should also be told of a problem. */
+  readonly warn: (text: string, isProblem?: boolean) => void;
   /** Called when a step has finished or a wait has ended, which gives the task all its attempts again. */
   readonly onProgress: () => void;
   /** Called when a step has failed and will be retried. The leader then counts its tries as the task's failures. */
@@ -163,4 +175,6 @@ export interface InputRecord {
 
 /** The error that the attempt will fail with, even if its function catches it. */
 export type Doom = { readonly error: unknown };
+/** What a step's options mean for the attempt's error: it ends the task, or the task is retried whatever its own policy. */
+export type StepVerdict = "final" | StepRetry;
 export type FunctionEnd = { readonly value: unknown } | { readonly error: unknown };

@@ -1,7 +1,7 @@
 // What only a leader with a real clock shows: when an attempt stays, and when it halts. run-task.test.ts of
 // src/testing has the rules of errors and replays.
 
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { decodeValue } from "../../../protocol/data/decode.ts";
 import { endReasons } from "../../../protocol/model.ts";
@@ -14,9 +14,14 @@ const hour = 3_600_000;
 
 function attempt(
   records: StepRecord[] = [],
-  { lingerMs = hour, refusal = undefined as Error | undefined, code = "v1" } = {},
+  {
+    lingerMs = hour,
+    refusal = undefined as Error | undefined,
+    code = "v1",
+    hasOptions = true,
+  } = {},
 ) {
-  const leader = { mayLinger: undefined as true | undefined, restarts: 0 };
+  const leader = { mayLinger: undefined as true | undefined, restarts: 0, onAdd: async () => {} };
   const requests: StepRequest[] = [];
   let wake = () => {};
   let onHalt: (halt: Halt) => void = () => {};
@@ -29,6 +34,7 @@ function attempt(
         const isEarly = records.some(({ type, name }) => type === "event" && name === ask.name);
         records.push({ value: "0", ...ask, ...(isEarly && { type: "received" }) });
       }
+      if (request.add) await leader.onAdd();
       if (request.wait && records.length === request.after)
         await new Promise<void>((resolve) => (wake = resolve));
       return { records: records.slice(request.after), holdsUp: false, mayLinger: leader.mayLinger };
@@ -41,7 +47,15 @@ function attempt(
   const codec = { encode: JSON.stringify, decode: (json: string) => decodeValue(json, String) };
   const tries = { finalErrors: [], attemptsMax: 3, isLast: () => false, onProgress() {} };
   const suspendTimeouts = () => () => void leader.restarts++;
-  const rest = { suspendTimeouts, code, quietMs: hour, warn() {}, onLate() {}, onFail() {} };
+  const rest = {
+    suspendTimeouts,
+    hasOptions,
+    code,
+    quietMs: hour,
+    warn() {},
+    onLate() {},
+    onFail() {},
+  };
   const run = new StepRun({ port, ...codec, ...tries, ...rest, lingerMs: () => lingerMs, onHalt });
   const happen = async (...news: StepRecord[]) => {
     await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
@@ -206,3 +220,78 @@ test.each<[string, (run: StepRun) => Promise<unknown>]>([
   await expect(flow("v2")).rejects.toMatchObject({ code: "replay_diverged" });
   expect(effects).toEqual(["remind"]);
 });
+
+describe("a step with once", () => {
+  const once = { once: true };
+  const unknown = { code: "outcome_unknown", final: true };
+  const typesOf = (records: StepRecord[]) => records.map(({ type, name }) => `${type} ${name}`);
+
+  test("is not called again after a crash, even if a deploy has removed the option", async () => {
+    const records: StepRecord[] = [];
+    const seen: string[][] = [];
+    const publish = () => (seen.push(typesOf(records)), new Promise(() => {}));
+    void attempt(records).run.step("publish", publish, once);
+    await expect.poll(() => seen).toEqual([["started publish"]]);
+    for (const code of ["v2", "v3"])
+      await expect(attempt(records, { code }).run.step("publish", publish)).rejects.toMatchObject(
+        unknown,
+      );
+    expect([seen.length, typesOf(records)]).toEqual([1, ["started publish", "exhausted publish"]]);
+  });
+
+  test("keeps its error when a held task is retried", async () => {
+    const records: StepRecord[] = [];
+    let calls = 0;
+    const publish = () => Promise.reject(new Error(`refusal ${++calls}`));
+    await expect(attempt(records).run.step("publish", publish, once)).rejects.toThrow("refusal 1");
+    records.push({ type: "reset", name: "", value: "" });
+    await expect(attempt(records).run.step("publish", publish, once)).rejects.toThrow("refusal 1");
+  });
+
+  test("is handed over in a drain before its start is recorded", async () => {
+    const records: StepRecord[] = [];
+    const { run, halted } = attempt(records);
+    run.setDrain({ isUrgent: () => false });
+    void run.step("publish", () => 1, once);
+    expect([(await halted).code, records]).toEqual([endReasons.drained.code, []]);
+  });
+
+  test("is called if a drain begins while its start is being recorded", async () => {
+    const { run, leader } = attempt();
+    leader.onAdd = async () => run.setDrain({ isUrgent: () => true });
+    expect(await run.step("publish", () => 1, once)).toBe(1);
+  });
+
+  test("is called if another step fails while its start is being recorded", async () => {
+    const records: StepRecord[] = [];
+    const { run, leader } = attempt(records);
+    let fail = () => {};
+    const other = run.step(
+      "other",
+      () => new Promise((_, reject) => (fail = () => reject(new Error("no")))),
+    );
+    leader.onAdd = () => (fail(), new Promise<void>(setImmediate));
+    await Promise.allSettled([other, run.step("publish", () => 1, once)]);
+    await expect(run.finish({ value: 0 })).rejects.toThrow("no");
+    expect(await attempt(records).run.step("publish", () => 2, once)).toBe(1);
+  });
+
+  test("is not called if the attempt is aborted while its start is being recorded", async () => {
+    const { run, leader } = attempt();
+    let calls = 0;
+    leader.onAdd = async () => run.abort(new Error("cancelled"));
+    await expect(run.step("publish", () => calls++, once)).rejects.toThrow("cancelled");
+    expect(calls).toBe(0);
+  });
+});
+
+test.each([{ once: true }, { timeout: "1m" }, { retry: { attempts: 1 } }])(
+  "below feature level 10, the option %j fails the attempt before the step",
+  async (options) => {
+    const { run } = attempt([], { hasOptions: false });
+    let calls = 0;
+    await expect(run.step("a", () => calls++, options)).rejects.toMatchObject({ code: "not_yet" });
+    await expect(run.finish({ value: "caught" })).rejects.toMatchObject({ code: "not_yet" });
+    expect(calls).toBe(0);
+  },
+);

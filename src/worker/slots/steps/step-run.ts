@@ -20,7 +20,7 @@ import { StepErrors, type Gap } from "./step-errors.ts";
 import { StepLog } from "./step-log.ts";
 import { handedOver, lacksRecords, suspended, type Halt } from "./step-halts.ts";
 import { never, suspensionBehind } from "./step-port.ts";
-import type { Doom, Drain, FunctionEnd, Invocation, StepHost } from "./step-port.ts";
+import type { Doom, Drain, FunctionEnd, Invocation, StepHost, StepVerdict } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import { finalIfLasting } from "./step-values.ts";
 import { StepWork, type Call, type CallRequest } from "./step-work.ts";
@@ -73,12 +73,16 @@ export class StepRun {
     this.#patience = new SuspensionDelay(log, (name) => order.hasReached(name));
     const errors = (this.#errors = new StepErrors(host.errors, (gap) => this.#onGap(gap)));
     const doom = { error: () => this.#doom, condemn: (error: unknown) => this.#condemn(error) };
-    const state = { isAborted: () => this.#isAborted, openCalls: () => this.#openCalls() };
+    const state = {
+      isAborted: () => this.#isAborted,
+      isStopped: () => this.#isStopped || this.isHalted,
+      openCalls: () => this.#openCalls(),
+    };
     this.#work = new StepWork({ host, log, order, errors, doom, ...state });
   }
 
-  step(name: string, act: unknown): Promise<unknown> {
-    return this.#call({ type: "step", name, act });
+  step(name: string, act: unknown, options?: unknown): Promise<unknown> {
+    return this.#call({ type: "step", name, act, options });
   }
 
   /** `type` is "wait" for an event. */
@@ -135,6 +139,21 @@ export class StepRun {
     this.#turns.soon();
   }
 
+  /** Call this when the attempt's signal aborts. */
+  abortSignals(reason: unknown): void {
+    this.#work.abortSignals(reason);
+  }
+
+  /** Overrides the task's policy for the error that the attempt fails with (Q23). */
+  verdictOn(error: unknown): StepVerdict | undefined {
+    return this.#work.retry ?? (this.#errors.endsTask(error) ? "final" : undefined);
+  }
+
+  /** Whether a step with options needs another attempt, even if the task has none left. */
+  get needsRetry(): boolean {
+    return this.#work.retry !== undefined;
+  }
+
   /** While the worker drains, no new call begins. The attempt is handed over as soon as it needs one. */
   setDrain(drain: Drain | undefined): void {
     this.#drain = drain;
@@ -157,6 +176,7 @@ export class StepRun {
       this.#onIdle = resolve;
       this.#turns.soon();
     });
+    if (this.#work.overdue.size > 0) await this.#awaitOverdue();
     // Without a call, an abort that the function could not see has interrupted nothing (K14).
     const isSpared = this.#isAborted && !this.#hasCalls && !interruption;
     if (this.#doom && !isSpared) throw this.#doom.error;
@@ -325,6 +345,13 @@ export class StepRun {
   #endLoop(): Promise<never> {
     if (!this.#onIdle) this.finish({ error: this.#doom?.error }).catch(this.#host.onFail);
     return never();
+  }
+
+  /** The next try must not run beside a function that has ignored its timeout. */
+  async #awaitOverdue(): Promise<void> {
+    const ended = Promise.all(this.#work.overdue);
+    await (this.#host.onOverdue?.(this.#doom?.error, ended) ?? ended);
+    this.#work.isClosed = true;
   }
 
   #onGap(gap: Gap): void {

@@ -2,6 +2,7 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { timeSpan } from "../../../protocol/text.ts";
 import { toTaskError } from "../common/task-errors.ts";
 import type { Gap } from "./step-errors.ts";
 
@@ -77,6 +78,69 @@ export function notYet(what: string): SkeinError {
   });
 }
 
+export function optionsNotYet(name: string): SkeinError {
+  const message = `The step ${quoted(name)} was not run, because its options require version 0.10.0 on all masters and on this worker.`;
+  return new SkeinError("not_yet", message, {
+    hint: "Upgrade all masters, let the cluster reach feature level 10, and restart this worker.",
+  });
+}
+
+export function unknownOption(name: string, option: string): string {
+  return `The step ${quoted(name)} has the unknown option ${quoted(option)}, which is ignored. A step accepts once, timeout and retry, which can have attempts, backoff, backoffMax and finalErrors.`;
+}
+
+export function retryInGang(name: string): SkeinError {
+  const message = `The step ${quoted(name)} cannot have retry, because the members of a gang are retried together.`;
+  return invalid(message, "Set retry on the task instead.");
+}
+
+export function retryInsideOnce(name: string): SkeinError {
+  const message = `The step ${quoted(name)} cannot have retry, because it is inside a step with once.`;
+  return invalid(message, "Move it before or after that step.");
+}
+
+export function endlessRetry(name: string): SkeinError {
+  const message = `The step ${quoted(name)} has a backoff of 0, and the unlimited attempts of its undo.`;
+  return invalid(message, "Give its retry a number of attempts, or a longer backoff.");
+}
+
+export function timedOut(name: string, ms: number): Error {
+  const message = `The step ${quoted(name)} exceeded its timeout of ${timeSpan(ms)}.`;
+  return Object.assign(new Error(message), { name: "TimeoutError" });
+}
+
+export function finishedLate(name: string): string {
+  return `The step ${quoted(name)} returned after its timeout. It never read its signal, so it counts as finished. Pass the signal to what it awaits.`;
+}
+
+export function overdue(name: string): Error {
+  const message = `The step ${quoted(name)} is still running after a timeout, so its attempt is being stopped.`;
+  const hint =
+    "Pass the step's signal to what it awaits: ctx.step(name, ({ signal }) => …, options).";
+  return Object.assign(new Error(message), { name: "StepOverdue", hint });
+}
+
+export function outcomeUnknown(name: string, timeout?: Error): SkeinError {
+  const why = timeout ? "exceeded its timeout" : "began, but its outcome was not recorded";
+  const message = `The step ${quoted(name)} ${why}. It may have taken effect, and is not run again because it has once.`;
+  const hint = `Catch this error and ask the other system what happened, or check it yourself. To run the step again, retry the job with --from ${quoted(name)}.`;
+  return Object.assign(new SkeinError("outcome_unknown", message, { hint, cause: timeout }), {
+    final: true,
+  });
+}
+
+export function notCalled(name: string): string {
+  return `The start of the step ${quoted(name)} was recorded, but it was aborted before its function was called. A replay cannot know that, and throws outcome_unknown.`;
+}
+
+/** The copy lacks the mark by which a slot would defer the task. */
+export function cannotDefer(name: string, { name: errorName, message }: Error): Error {
+  const text = `The step ${quoted(name)} threw ctx.retryAfter (${message}), but once allows no second try.`;
+  const hint =
+    "Check the provider's limit in an earlier step, or use a new step name for each try.";
+  return Object.assign(new Error(text), { name: errorName, hint, final: true });
+}
+
 export function unusable(name: string, why: string): SkeinError {
   const message = `The value of step ${quoted(name)} cannot be recorded: ${why}`;
   return invalid(
@@ -89,8 +153,15 @@ export function unusableWarning(name: string, why: string): string {
   return `The step ${quoted(name)} has finished, but its value cannot be recorded, so any use of it throws: ${why}`;
 }
 
-export function interruptedStep(name: string, why: string): string {
-  return `The step ${quoted(name)} returned after its attempt was aborted (${why}), so its value may be incomplete. Only an undo gets that value. If the task continues, the step runs again with the same key.`;
+export function interruptedStep(
+  name: string,
+  why: string,
+  { isTimeout, isOnce }: { readonly isTimeout: boolean; readonly isOnce: boolean },
+): string {
+  const next = isOnce
+    ? "It is not run again."
+    : "If the task continues, the step runs again with the same key.";
+  return `The step ${quoted(name)} returned after ${isTimeout ? "a timeout" : "its attempt was aborted"} (${why}), so its value may be incomplete. Only an undo gets that value. ${next}`;
 }
 
 export function interruptedResult({ message }: Error): string {

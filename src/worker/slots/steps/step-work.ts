@@ -7,24 +7,29 @@ import { deliveredOutcomes } from "../../../protocol/data/recorded-outcomes.ts";
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { StepRetry } from "../../../protocol/model.ts";
 import {
   type CallFacts,
+  failuresAfter,
   inputRecordIn,
   type StepAsk,
   type StepTiming,
   unrecordedValue,
 } from "../../../protocol/model/steps.ts";
+import { unlimitedAttempts } from "../../../protocol/model/unlimited-attempts.ts";
 import { awaitable } from "../common/returned-value.ts";
 import { isFinalError, toTaskError } from "../common/task-errors.ts";
 import type { Burst, CallOrder } from "./call-order.ts";
 import { retriedLine, type StepErrors } from "./step-errors.ts";
 import type { StepLog } from "./step-log.ts";
-import type { Invocation, StepAnswer, StepHost } from "./step-port.ts";
+import { isBusyLoop, stepPolicyOf, type StepPolicy } from "./step-options.ts";
+import type { FunctionEnd, Invocation, StepAnswer, StepHost } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
+import { StepTry } from "./step-try.ts";
 import { deadlineOf, finalIfLasting, jsonOf, lineOf, unusableValue } from "./step-values.ts";
 
 export type CallRequest = { readonly name: string } & (
-  | { readonly type: "step"; readonly act: unknown }
+  | { readonly type: "step"; readonly act: unknown; readonly options?: unknown }
   | { readonly type: "sleep" | "wait"; readonly when: unknown }
   | { readonly type: "stop" }
   | { readonly type: "child"; readonly invocation: Invocation }
@@ -52,6 +57,11 @@ export interface Call {
   isConcurrent?: true;
   /** Set once a step's function has ended. */
   timing?: StepTiming | undefined;
+  /** Set once a step with options has begun. */
+  policy?: StepPolicy;
+  try?: StepTry;
+  /** Resolves if this step or one around it has timed out, and its grace period has expired. */
+  overdue?: Promise<undefined> | undefined;
   /** Set for a new child. It may end soon, unless it needs what this attempt holds. */
   child?: "quick" | "heldUp";
 }
@@ -69,8 +79,17 @@ export interface StepWorkOptions {
     condemn(error: unknown): void;
   };
   readonly isAborted: () => boolean;
+  /** Whether the attempt is aborted, halted or superseded, so that not even a step whose start is recorded may run. */
+  readonly isStopped: () => boolean;
   /** The calls that are not settled, without nested steps. */
   readonly openCalls: () => readonly Call[];
+}
+
+export interface CurrentStep {
+  readonly name: string;
+  readonly isLastTry: boolean;
+  /** Set if the step does not use the task's attempts. */
+  readonly own: { readonly failures: number; readonly attempts: number } | undefined;
 }
 
 /** The step whose function is running. What that function has left behind keeps this context. */
@@ -84,6 +103,14 @@ export class StepWork {
   readonly running = new Set<Call>();
   /** The steps that have begun, and whose outcomes are not recorded yet. */
   readonly unrecorded = new Set<Call>();
+  /** The functions that have outlasted the grace period of a timeout. Each promise also covers the record of a late value. */
+  readonly overdue = new Set<Promise<unknown>>();
+  /** Set once a step with options needs another attempt. */
+  retry: StepRetry | undefined;
+  /** Set once the attempt has given up on those functions. */
+  isClosed = false;
+  #abort: { readonly reason: unknown } | undefined;
+  #unknownOptions: Set<string> | undefined;
   #cutOff: SkeinError | undefined;
   #hasBegun = false;
   #storingInput: Promise<unknown> | undefined;
@@ -98,9 +125,19 @@ export class StepWork {
     return call && this.running.has(call) ? call : undefined;
   }
 
-  get currentStep(): { readonly name: string; readonly isLastTry: boolean } | undefined {
+  get currentStep(): CurrentStep | undefined {
     const call = this.runningStep;
-    return call && { name: call.name, isLastTry: this.#isLastTry(call.name) };
+    if (!call) return undefined;
+    const { name } = call;
+    const attempts = ownAttemptsOf(call);
+    const own =
+      attempts === undefined ? attempts : { failures: this.#o.log.triesOf(name), attempts };
+    return { name, isLastTry: this.#isLastTry(call), own };
+  }
+
+  abortSignals(reason: unknown): void {
+    this.#abort ??= { reason };
+    for (const call of this.running) call.try?.abort(reason);
   }
 
   /** The error for the waits that are open when the function ends while a step runs. */
@@ -118,7 +155,7 @@ export class StepWork {
     switch (request.type) {
       case "step":
         this.unrecorded.add(call);
-        return this.#runStep(call, request.act).finally(() => this.unrecorded.delete(call));
+        return this.#runStep(call, request).finally(() => this.unrecorded.delete(call));
       case "child":
         return this.#submit(call, request.invocation);
       case "stop":
@@ -158,26 +195,129 @@ export class StepWork {
     return this.#storingInput;
   }
 
-  async #runStep(call: Call, act: unknown): Promise<boolean> {
-    if (typeof act !== "function") throw texts.noFunction(call.name);
-    const scope: { call: Call | undefined } = { call };
-    let value: unknown;
-    let thrown: { readonly error: unknown } | undefined;
-    const stopTiming = this.#o.host.timeStep?.(call.name);
-    this.running.add(call);
-    try {
-      value = await inStep.run(scope, (): unknown => awaitable(act()));
-    } catch (error) {
-      thrown = { error };
+  async #runStep(call: Call, { act, options }: CallRequest & { type: "step" }): Promise<boolean> {
+    const { name, parent } = call;
+    if (typeof act !== "function") throw texts.noFunction(name);
+    // This does not depend on the options, which a deploy may have removed (Q22).
+    if (this.#o.log.find("started", name)) {
+      await this.#recordLast(call, texts.outcomeUnknown(name), 1);
+      return true;
     }
-    scope.call = undefined;
+    if (options !== undefined) call.policy = this.#policyOf(call, options);
+    if (call.policy?.once && !timedOutAround(call)) await this.#recordStart(call);
+    const outer = timedOutAround(call);
+    if (outer) return cutShort(call, outer);
+    call.overdue = parent?.overdue;
+    const given = call.policy ? [this.#beginTry(call, call.policy).argument] : [];
+    const stopTiming = this.#o.host.timeStep?.(name);
+    this.running.add(call);
+    const ending = endOf(call, () => act(...given));
+    const end = await (call.overdue ? Promise.race([ending, call.overdue]) : ending);
     this.running.delete(call);
     call.timing = stopTiming?.();
-    if (thrown) return this.#threw(call, thrown.error);
-    const abort = call.hasSeenAbort ? this.#o.doom.error()?.error : this.#o.host.interruption?.();
-    if (abort === undefined) await this.#recordValue(call, value);
-    else await this.#recordInterrupted(call, value, abort);
-    return abort === undefined;
+    // The grace period continues for the nested steps that it has left running.
+    if (!(call.try?.timeout && call.hasNested)) call.try?.stop();
+    if (!end) return this.#giveUp(call, ending);
+    return "error" in end ? this.#threw(call, end.error) : this.#returned(call, end.value);
+  }
+
+  /** @throws SkeinError `invalid`, `not_yet` */
+  #policyOf(call: Call, options: unknown): StepPolicy {
+    const { host } = this.#o;
+    const { name, parent } = call;
+    const policy = stepPolicyOf(name, options);
+    const warned = (this.#unknownOptions ??= new Set());
+    for (const option of policy.unknownNames) {
+      if (!warned.has(option)) host.warn(texts.unknownOption(name, option), true);
+      warned.add(option);
+    }
+    const { once, timeoutMs, retry } = policy;
+    if (!host.hasOptions && (once || timeoutMs || retry)) throw texts.optionsNotYet(name);
+    if (retry && host.attemptsMax === undefined) throw texts.retryInGang(name);
+    if (retry && isWithinOnce(parent)) throw texts.retryInsideOnce(name);
+    if (retry && host.attemptsMax === unlimitedAttempts && isBusyLoop(retry))
+      throw texts.endlessRetry(name);
+    return policy;
+  }
+
+  /**
+   * The step counts as running from here. Whatever should keep it from beginning is checked before, because afterward a
+   * function that is not called is lost. So neither a drain nor the error of another step stops it any more.
+   */
+  async #recordStart(call: Call): Promise<void> {
+    const { host, doom, isStopped } = this.#o;
+    // Its value would be discarded.
+    const interruption = host.interruption?.();
+    if (interruption) throw interruption;
+    this.running.add(call);
+    const start = { type: "started", name: call.name, value: "" } as const;
+    await this.#record(call, start).finally(() => this.running.delete(call));
+    if (isStopped() || timedOutAround(call)) host.warn(texts.notCalled(call.name));
+    if (isStopped()) throw doom.error()?.error;
+  }
+
+  #beginTry(call: Call, { timeoutMs }: StepPolicy): StepTry {
+    const own = (call.try = new StepTry(this.#o.host));
+    if (timeoutMs !== undefined) {
+      const overdue = own.limit(call.name, timeoutMs, (error) => {
+        for (const other of this.running)
+          if (stepsAround(other).includes(call)) other.try?.abort(error);
+      });
+      call.overdue = call.overdue ? Promise.race([call.overdue, overdue]) : overdue;
+    }
+    if (this.#abort) own.abort(this.#abort.reason);
+    return own;
+  }
+
+  async #returned(call: Call, value: unknown): Promise<boolean> {
+    const { host, doom, isStopped } = this.#o;
+    const abort = this.#interruptionOf(call);
+    if (abort === undefined) {
+      await this.#recordValue(call, value);
+      return true;
+    }
+    const hasTimedOut = (timedOutAround(call) ?? call.try)?.timeout !== undefined;
+    const isTimeout = hasTimedOut && !isStopped() && !host.interruption?.();
+    if (!isTimeout) doom.condemn(abort);
+    await this.#recordInterrupted(call, value, abort, isTimeout);
+    if (isTimeout) return this.#threw(call, abort);
+    call.reject(abort);
+    return false;
+  }
+
+  /** The abort that the step's code may have seen. It can use the signals of the steps around it too (K14). */
+  #interruptionOf(call: Call): unknown {
+    const { host, doom } = this.#o;
+    const ofAttempt = call.hasSeenAbort ? doom.error()?.error : host.interruption?.();
+    if (ofAttempt !== undefined || !(call.try ?? call.parent)) return ofAttempt;
+    const steps = [call, ...stepsAround(call)];
+    return steps.findLast((step) => step.try?.interruption !== undefined)?.try?.interruption;
+  }
+
+  /**
+   * Fails the try of a function that ignores its timeout. Only the end of its process can stop it, so the attempt fails
+   * even after the last try, whose error then reaches the task in a replay. A late value is still recorded (Q24).
+   */
+  #giveUp(call: Call, ending: Promise<FunctionEnd>): Promise<boolean> {
+    const { host, doom } = this.#o;
+    const error = texts.overdue(call.name);
+    host.warn(error.message, true);
+    doom.condemn(error);
+    const failing = this.#threw(call, error);
+    const recordLate = async () => {
+      await failing;
+      const end = await ending;
+      if (!("value" in end) || this.isClosed) return;
+      const abort = this.#interruptionOf(call);
+      if (abort === undefined) await this.#recordValue(call, end.value);
+      else await this.#recordInterrupted(call, end.value, abort, true);
+    };
+    // The attempt is doomed already, and a step whose record is lost runs again.
+    const late: Promise<unknown> = recordLate()
+      .catch(() => ending)
+      .finally(() => this.overdue.delete(late));
+    this.overdue.add(late);
+    return failing.finally(() => (this.retry ??= { step: call.name, ...withoutBackoff }));
   }
 
   async #submit(call: Call, invocation: Invocation): Promise<boolean> {
@@ -225,6 +365,7 @@ export class StepWork {
   async #recordValue(call: Call, value: unknown): Promise<void> {
     const { host } = this.#o;
     const { name } = call;
+    if (call.try?.timeout) host.warn(texts.finishedLate(name));
     const line = await lineOf(host, name, value);
     if (typeof line === "string") await this.#record(call, { type: "value", name, value: line });
     else if (host.code === undefined) throw texts.unusable(name, line.unusable);
@@ -235,56 +376,83 @@ export class StepWork {
     host.onProgress();
   }
 
-  /** The step gets no outcome and uses no try. Its value is kept only for an undo (K14). */
-  async #recordInterrupted(call: Call, value: unknown, abort: unknown): Promise<void> {
-    const { host, doom } = this.#o;
+  /** The value is no outcome, and is kept only for an undo (K14). */
+  async #recordInterrupted(
+    call: Call,
+    value: unknown,
+    abort: unknown,
+    isTimeout: boolean,
+  ): Promise<void> {
+    const { host } = this.#o;
     const { name } = call;
     const unusable = toTaskError(abort).message.slice(0, reasonCharsMax);
-    doom.condemn(abort);
-    host.warn(texts.interruptedStep(name, unusable));
+    host.warn(texts.interruptedStep(name, unusable, { isTimeout, isOnce: isWithinOnce(call) }));
     // There are no undos below feature level 8.
-    if (host.code !== undefined) {
-      const line = await lineOf(host, name, value);
-      if (typeof line !== "string") host.warn(texts.unusable(name, line.unusable).message);
-      const kept = typeof line === "string" ? line : unrecordedValue;
-      await this.#record(call, { type: "began", name, value: kept }, { unusable });
-    }
-    call.reject(abort);
+    if (host.code === undefined) return;
+    const line = await lineOf(host, name, value);
+    if (typeof line !== "string") host.warn(texts.unusable(name, line.unusable).message);
+    const kept = typeof line === "string" ? line : unrecordedValue;
+    await this.#record(call, { type: "began", name, value: kept }, { unusable });
   }
 
-  async #threw(call: Call, error: unknown): Promise<boolean> {
+  async #threw(call: Call, thrown: unknown): Promise<boolean> {
     const { host, log, errors, doom, isAborted } = this.#o;
-    const { name } = call;
+    const { name, policy } = call;
+    const outer = timedOutAround(call);
+    if (outer) return cutShort(call, outer);
+    const error = errorOfTry(call, thrown);
     const doomed = doom.error();
     const isCutOff = this.#cutOff !== undefined && error === this.#cutOff;
     // A nested step that is retried fails the step around it, which has not used a try of its own.
-    const isEcho = doomed && (error === doomed.error || call.hasNested === true);
+    const isEcho =
+      doomed && !call.try?.timeout && (error === doomed.error || call.hasNested === true);
     // A process may be told to stop before its attempt is aborted (K14).
     const isStopped = isAborted() || host.interruption?.() !== undefined;
     const isCounted = !isCutOff && !isEcho && !isStopped && !isRetryAfter(error);
-    const isFinal = () => errors.isOutcome(error) || isFinalError(error, host.finalErrors);
-    const isLast = isCounted && (this.#isLastTry(name) || isFinal());
+    const isFinalForStep = isFinalError(error, policy?.retry?.finalErrors ?? []);
+    const isFinal = () =>
+      isFinalForStep || errors.isOutcome(error) || isFinalError(error, host.finalErrors);
+    const isLast = isCounted && (this.#isLastTry(call) || isFinal());
     if (!isLast && !isCutOff) doom.condemn(error);
-    const tries = log.triesOf(name) + 1;
+    const attempts = ownAttemptsOf(call);
     if (isLast && host.code !== undefined) {
-      const value = errors.thrown(name, error);
-      // Beside a step that is being retried, this count must not make the task's failure its last.
-      await this.#record(call, { type: "exhausted", name, value }, doomed ? {} : { tries });
+      await this.#recordLast(call, error, attempts, isFinalForStep && policy !== undefined);
       return true;
     }
     if (isCounted && host.code !== undefined) {
-      await this.#record(call, { type: "failed", name, value: retriedLine(error) }, { tries });
-      host.onRetry?.(tries);
+      const tries = log.triesOf(name) + 1;
+      const facts = { tries, ...(attempts && { attempts }) };
+      await this.#record(call, { type: "failed", name, value: retriedLine(error) }, facts);
+      host.onRetry?.(failuresAfter(facts));
+      if (policy && host.hasOptions && (this.retry?.tries ?? 0) === 0)
+        this.retry = { step: name, tries, backoff: policy.retry?.backoff ?? {} };
     }
     if (isLast) call.reject(errors.deliver(name, errors.thrown(name, error), unmarked));
     else call.reject(error);
     return false;
   }
 
-  #isLastTry(name: string): boolean {
+  /** `attempts` are the step's own. The task's attempts then do not apply to this error either. */
+  async #recordLast(
+    call: Call,
+    error: unknown,
+    attempts: number | undefined,
+    isFinal = false,
+  ): Promise<void> {
+    const { log, errors, doom } = this.#o;
+    const { name } = call;
+    const value = errors.thrown(name, error, isFinal || attempts !== undefined);
+    // Beside a step that is being retried, this count must not make the task's failure its last.
+    const facts = doom.error()
+      ? {}
+      : { tries: log.triesOf(name) + 1, ...(attempts && { attempts }) };
+    await this.#record(call, { type: "exhausted", name, value }, facts);
+  }
+
+  #isLastTry(call: Call): boolean {
     const { host, log } = this.#o;
-    const { attemptsMax } = host;
-    return attemptsMax === undefined ? host.isLast() : log.triesOf(name) + 1 >= attemptsMax;
+    const attempts = ownAttemptsOf(call) ?? host.attemptsMax;
+    return attempts === undefined ? host.isLast() : log.triesOf(call.name) + 1 >= attempts;
   }
 
   /** The function has continued past its errors, so a retry of the job must meet them too. */
@@ -344,3 +512,51 @@ export class StepWork {
 
 /** Below feature level 8, an error has no record until the function has continued past it. */
 const unmarked = { n: 0, isMarked: false };
+
+/** The next attempt only delivers the step's recorded error, so it need not wait. */
+const withoutBackoff = { tries: 0, backoff: { backoffMs: 0, backoffMaxMs: 0 } };
+
+/** Runs a step's function. Never rejects. */
+async function endOf(call: Call, act: () => unknown): Promise<FunctionEnd> {
+  const scope: { call: Call | undefined } = { call };
+  try {
+    return { value: await inStep.run(scope, (): unknown => awaitable(act())) };
+  } catch (error) {
+    return { error };
+  } finally {
+    scope.call = undefined;
+  }
+}
+
+/** The innermost comes first. */
+function stepsAround({ parent }: Call): Call[] {
+  return parent ? [parent, ...stepsAround(parent)] : [];
+}
+
+/** The try of the outermost step around this one that has timed out. */
+function timedOutAround({ parent }: Call): StepTry | undefined {
+  return parent && (timedOutAround(parent) ?? (parent.try?.timeout && parent.try));
+}
+
+/** As after an abort of the attempt, the nested step gets no outcome and uses no try. */
+function cutShort(call: Call, outer: StepTry): false {
+  outer.markSeen();
+  call.reject(outer.timeout);
+  return false;
+}
+
+function isWithinOnce(call: Call | undefined): boolean {
+  return call !== undefined && (call.policy?.once === true || isWithinOnce(call.parent));
+}
+
+/** No replay enters a step with `once`, so the steps inside it get no second try either. */
+function ownAttemptsOf(call: Call): number | undefined {
+  return isWithinOnce(call) ? 1 : call.policy?.retry?.attempts;
+}
+
+/** A timeout overrides whatever the function then throws. */
+function errorOfTry(call: Call, thrown: unknown): unknown {
+  const timeout = call.try?.timeout;
+  if (timeout) return call.policy?.once ? texts.outcomeUnknown(call.name, timeout) : timeout;
+  return isRetryAfter(thrown) && isWithinOnce(call) ? texts.cannotDefer(call.name, thrown) : thrown;
+}

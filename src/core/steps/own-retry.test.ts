@@ -1,0 +1,47 @@
+import { expect, test } from "vitest";
+import { endReasons, type StepRetry } from "../../protocol/model.ts";
+import { encodeOutcomes } from "../../protocol/outcome-block.ts";
+import { attemptOf, workerOf } from "../columns.ts";
+import { attempts } from "../flows/flows.fixture.ts";
+import { StepCluster } from "./steps.fixture.ts";
+
+const { code } = endReasons.error;
+
+function running(taskAttempts: number) {
+  const cluster = new StepCluster();
+  cluster.join("w", { cpu: 1_000 });
+  const job = cluster.submit({ spec: attempts(taskAttempts) });
+  /** Fails a try of a step with 9 attempts, and returns the delay before the next attempt. */
+  const fail = (tries: number, backoff: StepRetry["backoff"]): number | undefined => {
+    const call = { code: "v1", after: 0, tries, attempts: 9 };
+    cluster.record(job, { type: "failed", name: "a", value: "{}", call });
+    const error = { stepRetry: { step: "a", tries, backoff }, name: "Error", message: "no" };
+    const value = Uint8Array.from(JSON.stringify(error), (letter) => letter.charCodeAt(0));
+    const item = { task: 0, attempt: attemptOf(job.tasks, 0), code, micros: 1, logBytes: 0, value };
+    const { number: worker, info, reports } = cluster.workerOf(workerOf(job.tasks, 0));
+    const from = { worker, incarnation: info.incarnation, n: reports + 1 };
+    const blocks = [{ job: job.number, bytes: encodeOutcomes([item]) }];
+    cluster.ask({ kind: "report", ...from, blocks, returned: [] });
+    const entry = cluster.entries.find((one) => one.kind === "attemptFailed");
+    const delayMs = entry && entry.until - cluster.state.time;
+    cluster.wait(delayMs ?? 0);
+    return delayMs;
+  };
+  return { cluster, job, fail };
+}
+
+test("a step's own policy retries a task that has one attempt, after the delays of its list", () => {
+  const { job, fail } = running(1);
+  const backoff = { backoffListMs: [100, 2_000] };
+  expect([1, 2, 3].map((tries) => fail(tries, backoff))).toEqual([100, 2_000, 2_000]);
+  expect([job.ended, attemptOf(job.tasks, 0)]).toEqual(["", 4]);
+});
+
+test("the tries of such a step count as one failure of the task", () => {
+  const { cluster, job, fail } = running(3);
+  for (const tries of [1, 2, 3, 4]) fail(tries, {});
+  cluster.end(job, endReasons.crashed.code);
+  expect(job.ended).toBe("");
+  cluster.end(job, endReasons.crashed.code);
+  expect(job.ended).toBe("failed");
+});

@@ -1,0 +1,91 @@
+// Reads the third argument of `ctx.step`. A program without types may pass anything.
+
+import { isInstance } from "../../../lib/untrusted.ts";
+import { parseDuration } from "../../../protocol/data/duration.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { StepRetry } from "../../../protocol/model.ts";
+import { parseBackoff } from "../../../protocol/policy/backoff.ts";
+import type { StepOptions } from "../../../protocol/policy/policy.ts";
+import { invalid } from "./step-texts.ts";
+
+export interface StepPolicy {
+  readonly once: boolean;
+  readonly timeoutMs: number | undefined;
+  /** What it omits is taken from the task's policy. */
+  readonly retry: OwnRetry | undefined;
+  readonly unknownNames: readonly string[];
+}
+
+interface OwnRetry extends Pick<StepRetry, "backoff"> {
+  readonly attempts: number | undefined;
+  readonly finalErrors: readonly string[];
+}
+
+const optionNames = ["retry", "timeout", "once"];
+const retryNames = ["attempts", "backoff", "backoffMax", "finalErrors"];
+
+/** @throws SkeinError `invalid` */
+export function stepPolicyOf(step: string, given: unknown): StepPolicy {
+  try {
+    return policyOf(given);
+  } catch (error) {
+    if (!isInstance(error, SkeinError)) throw error;
+    const message = `The step ${JSON.stringify(step)} has invalid options: ${error.message}`;
+    throw invalid(message, error.hint);
+  }
+}
+
+/** Whether the step would be retried endlessly and without a pause, if its task had unlimited attempts. */
+export function isBusyLoop({ attempts, backoff }: OwnRetry): boolean {
+  const lastMs = backoff.backoffListMs?.at(-1) ?? backoff.backoffMs;
+  return attempts === undefined && (lastMs === 0 || backoff.backoffMaxMs === 0);
+}
+
+function policyOf(given: unknown): StepPolicy {
+  // Each member is checked below.
+  const options = objectOf("the third argument", given, '{ timeout: "2m" }') as StepOptions;
+  const { once = false, timeout, retry } = options;
+  if (typeof once !== "boolean") throw invalid("once must be true or false.", "Use once: true.");
+  if (once && retry !== undefined)
+    throw invalid("once cannot be combined with retry.", "Remove one of them.");
+  return {
+    once,
+    timeoutMs: timeout === undefined ? undefined : timeoutOf(timeout),
+    retry: retry === undefined ? undefined : retryOf(retry),
+    unknownNames: [
+      ...unknownIn(options, optionNames),
+      ...unknownIn(retry ?? {}, retryNames).map((name) => `retry.${name}`),
+    ],
+  };
+}
+
+function objectOf(what: string, given: unknown, example: string): object {
+  const isPlain = Object.prototype.toString.call(given) === "[object Object]";
+  if (isPlain && typeof given === "object" && given !== null) return given;
+  throw invalid(`${what} must be an object.`, `For example: ${example}.`);
+}
+
+function timeoutOf(timeout: NonNullable<StepOptions["timeout"]>): number {
+  const ms = parseDuration(timeout, "timeout");
+  if (ms > 0 && ms <= limits.stepTimeoutMaxMs) return ms;
+  throw invalid("timeout must be between 1ms and 24d.", "For no limit, omit it.");
+}
+
+function retryOf(retry: NonNullable<StepOptions["retry"]>): OwnRetry {
+  objectOf("retry", retry, "{ attempts: 3 }");
+  const { attempts, finalErrors = [] } = retry;
+  if (!Array.isArray(finalErrors) || finalErrors.some((name) => typeof name !== "string"))
+    throw invalid("retry.finalErrors must be a list of names.", 'For example: ["CardError"].');
+  const backoff = parseBackoff(retry, "retry");
+  const isValid =
+    attempts === undefined ||
+    (Number.isInteger(attempts) && attempts >= 1 && attempts <= limits.stepAttemptsMax);
+  if (isValid) return { attempts, finalErrors, backoff };
+  const message = `retry.attempts must be an integer from 1 to ${limits.stepAttemptsMax}.`;
+  throw invalid(message, "Omit it to use the task's attempts.");
+}
+
+function unknownIn(given: object, names: readonly string[]): string[] {
+  return Object.keys(given).filter((name) => !names.includes(name));
+}

@@ -1,0 +1,79 @@
+// The signal and the timeout of one try of a step. Only a step with options has them.
+//
+// Neither outlives the step's function, because a signal that aborted later could close a stream or cancel a child that
+// the step has handed on. As for an attempt, the time spent waiting for the cluster does not count (T5).
+
+import { limits } from "../../../protocol/limits.ts";
+import { nodeTimers, type StepHost } from "./step-port.ts";
+import { timedOut } from "./step-texts.ts";
+
+type TryHost = Pick<StepHost, "timers" | "stalledMs" | "overdueMs">;
+
+/** During an outage, a timeout that is due is checked no more often than this. */
+const recheckMs = 50;
+
+export class StepTry {
+  readonly #host: TryHost;
+  readonly #controller = new AbortController();
+  #cancelTimer: (() => void) | undefined;
+  #isSeen = false;
+  /** Set once the step has exceeded its own timeout. */
+  timeout: Error | undefined;
+  /** The argument of the step's function. */
+  readonly argument: { readonly signal: AbortSignal };
+
+  constructor(host: TryHost) {
+    this.#host = host;
+    const read = () => {
+      this.markSeen();
+      return this.#controller.signal;
+    };
+    this.argument = {
+      get signal() {
+        return read();
+      },
+    };
+  }
+
+  /** The abort that the step's code may have seen by now (K14). */
+  get interruption(): unknown {
+    const { signal } = this.#controller;
+    return this.#isSeen && signal.aborted ? signal.reason : undefined;
+  }
+
+  markSeen(): void {
+    this.#isSeen = true;
+  }
+
+  /** Starts the timeout. The promise resolves if the grace period after it expires too. */
+  limit(name: string, ms: number, onTimeout: (error: Error) => void): Promise<undefined> {
+    return new Promise((resolve) => {
+      this.#after(ms, () => {
+        const error = (this.timeout = timedOut(name, ms));
+        this.#after(this.#host.overdueMs ?? limits.killGraceMs, () => resolve(undefined));
+        this.#controller.abort(error);
+        onTimeout(error);
+      });
+    });
+  }
+
+  /** Passes on the abort of the attempt or of an outer step, whose grace period then applies. */
+  abort(reason: unknown): void {
+    this.stop();
+    this.#controller.abort(reason);
+  }
+
+  stop(): void {
+    this.#cancelTimer?.();
+  }
+
+  #after(ms: number, fire: () => void): void {
+    const { timers = nodeTimers, stalledMs = () => 0 } = this.#host;
+    const before = stalledMs();
+    this.#cancelTimer = timers.after(ms, () => {
+      const pausedMs = stalledMs() - before;
+      if (pausedMs > 0) this.#after(Math.max(pausedMs, recheckMs), fire);
+      else fire();
+    });
+  }
+}
