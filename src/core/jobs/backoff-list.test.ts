@@ -1,13 +1,14 @@
 import { expect, test } from "vitest";
-import { jobSpecSchema } from "../../protocol/job-spec.ts";
 import { endReasons } from "../../protocol/model.ts";
+import { backoffWith, defaultBackoff } from "../../protocol/model/backoff.ts";
 import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 import { Cluster } from "../cluster.fixture.ts";
 import { dueOf } from "../columns.ts";
 import { tenthLevel } from "../masters/feature-level.ts";
 
-const retry = jobSpecSchema.shape.retry.parse({ attempts: 5, backoffListMs: [10, 600_000, 70] });
+const backoff = backoffWith(defaultBackoff, { backoffListMs: [10, 600_000, 70] });
+const retry = { attempts: 5, ...backoff, finalErrors: [] };
 const manifest = manifestOf([{ name: "deliver", retry }]);
 
 test.for([
