@@ -331,12 +331,7 @@ function encodeKinds({ byNumber, next, unused }: State["kinds"]) {
  */
 export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): State {
   const loose = data as Loose; // the snapshot's digest was verified before
-  const known = Array.from({ length: snapshotVersion }, (_, before) => before + 1);
-  if (!known.some((version) => version === loose["version"])) {
-    throw new Error(
-      `unknown snapshot version ${String(loose["version"])}; expected ${snapshotVersion}`,
-    );
-  }
+  checkVersion(loose["version"]);
   const state = createState(String(loose["journalId"]));
   for (const name of scalarNames) Object.assign(state, { [name]: loose[name] });
   state.wallDoubtedUntil = Number(loose["wallDoubtedUntil"] ?? 0);
@@ -399,6 +394,12 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): Sta
   armNames(state);
   touchAll(state);
   return state;
+}
+
+function checkVersion(given: unknown): void {
+  const known = Array.from({ length: snapshotVersion }, (_, before) => before + 1);
+  if (known.some((version) => version === given)) return;
+  throw new Error(`unknown snapshot version ${String(given)}; expected ${snapshotVersion}`);
 }
 
 function restoreJobs(state: State, items: Iterable<Plain | ReadRows>): void {

@@ -20,8 +20,7 @@ import type { KeyPace, Pace } from "./rates/pace-state.ts";
 import type { Trouble } from "./troubles/trouble.ts";
 import type { App, Definition } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
-import type { OnceUse } from "./steps/once.ts";
-import type { JobSteps, TaskSteps } from "./steps/steps.ts";
+import type { JobSteps, OnceUse, TaskSteps } from "./steps/steps.ts";
 import { createStoreList, type StoreList } from "./store/list.ts";
 import type { JobRetries, Streaks } from "./retries/records.ts";
 

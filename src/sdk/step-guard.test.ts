@@ -31,6 +31,12 @@ test("a task without options runs on an older worker as before", async () => {
   expect(await runOn(new SlotTaskContext(), (ctx) => ctx.step("a", () => 2))).toBe(2);
 });
 
+test("an undo on an older worker finds that no step has begun", () => {
+  const task = defineTask({ name: "post", run() {}, undo: (_input, _ctx, { begun }) => begun });
+  const ctx = new SlotTaskContext();
+  expect(task.undo?.(null as never, ctx as never, { values: {} } as never)).toEqual([]);
+});
+
 test("a hand-written step still compiles, and is given the options", async () => {
   const step: TaskContext["step"] = async (_name, run) => (await run()) as never;
   expect(await runOn({ step }, (ctx) => ctx.step("a", () => 1, { once: true }))).toBe(1);

@@ -19,6 +19,9 @@ export function skeinGuardSteps<Guarded extends Code>(code: Guarded, at: number)
     function (this: unknown, ...parameters) {
       const ctx: unknown = parameters[at];
       if (!skeinLacksOptions(ctx)) return code.apply(this, parameters);
+      // Only an undo has a third parameter. It comes to such a worker only if its task has begun no `once` step.
+      const undone: unknown = parameters[2];
+      if (undone) Object.assign(undone, { begun: [] });
       return skeinRefuseOptions(ctx, () => code.apply(this, parameters));
     };
   skeinGuards.set(code, guard).set(guard, guard);

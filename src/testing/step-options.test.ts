@@ -257,3 +257,20 @@ describe("the options", () => {
     expect([calls, starts]).toEqual([0, 1]);
   });
 });
+
+test.each([
+  ["draft", []],
+  ["publish", ["publish"]],
+])("after a cancel during %s, the undo finds that %j have begun", async (cancelAt, expected) => {
+  let found: unknown;
+  const task = defineTask({
+    name: "post",
+    async run(_: null, ctx) {
+      await ctx.step("draft", () => 1);
+      await ctx.step("publish", aborted, { once: true });
+    },
+    undo: (_, _ctx, { begun }) => void (found = begun),
+  });
+  await expect(runTask(task, null, { cancelAt })).rejects.toMatchObject({ code: "task_failed" });
+  expect(found).toEqual(expected);
+});

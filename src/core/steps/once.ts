@@ -5,9 +5,7 @@ import { regroup } from "../classes.ts";
 import { parentOf } from "../flows/families.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { sumOnce } from "../sums.ts";
-
-/** Where the jobs of a task have begun such steps: only in their own functions, or also in their descendants. */
-export type OnceUse = "own" | "below";
+import type { OnceUse } from "./steps.ts";
 
 /** Beyond this many names, every task counts as one that uses `once`. */
 const onceTasksMax = 1_000;

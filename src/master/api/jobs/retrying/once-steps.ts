@@ -4,9 +4,10 @@
 //
 // Records that are gone count as a repeat if jobs of the same task have ever had such steps there.
 
-import { onceUseOf, type OnceUse } from "../../../../core/steps/once.ts";
+import { onceUseOf } from "../../../../core/steps/once.ts";
 import { taskOrigin } from "../../../../core/steps/origin.ts";
 import { accountsFor, type RetryMode } from "../../../../core/steps/retry-plan.ts";
+import type { OnceUse } from "../../../../core/steps/steps.ts";
 import { shellWord } from "../../../../protocol/command-line.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import type { JobSpec } from "../../../../protocol/model.ts";
