@@ -16,14 +16,14 @@ import { state, table, truncate, type Column } from "./render.ts";
 import { ownText, widthOf, type Style } from "./style.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 
-/** With less room than this beside the other columns, labels and inputs get a line of their own. */
+/** With less room than this beside the other columns, the details get a line of their own. */
 const detailsMin = 48;
 
 /** In a terminal, what does not fit stands below its job. A pipe gets one line for each job. */
 export function jobTable(jobs: readonly JobView[], style: Style, now: number): string {
   const main = mainColumns(jobs, style, now);
   const used = isUsedIn(jobs);
-  const details = detailColumns.filter(used);
+  const details = detailColumns(now).filter(used);
   const error = { title: "ERROR", cell: (job: JobView) => paintedError(job, style) };
   if (style.width === Infinity) {
     return table([...main, ...details, ...[error].filter(used)], jobs, style);
@@ -38,8 +38,8 @@ export function jobTable(jobs: readonly JobView[], style: Style, now: number): s
       ? ""
       : details
           .map(({ cell }) => cell(job))
-          .join("  ")
-          .trim();
+          .filter(Boolean)
+          .join("  ");
     const below = [told && style.dim(told), error.cell(job)].filter((text) => text !== "");
     return [
       rows[i],
@@ -57,11 +57,6 @@ function mainColumns(jobs: readonly JobView[], style: Style, now: number): Colum
     { title: "DONE", cell: (job) => (isSingle(job) ? "" : done(job)), align: "right" },
     { title: "FAILED", cell: (job) => (isSingle(job) ? "" : failed(job)), align: "right" },
   ];
-  const waiting: Column<JobView> = {
-    title: "WAITING",
-    cell: (job) => waitingText(job, now) ?? "",
-    shrinks: true,
-  };
   return [
     { title: "JOB", cell: (job) => shortId(job.id) },
     { title: "STATE", cell: (job) => state(shownState(job), style) },
@@ -69,7 +64,6 @@ function mainColumns(jobs: readonly JobView[], style: Style, now: number): Colum
     ...nameColumns.filter(isUsedIn(jobs)),
     { title: "QUEUE", cell: (job) => job.queue, shrinks: true },
     ...(jobs.every(isSingle) ? [] : progress),
-    ...[waiting].filter(isUsedIn(jobs)),
     { title: "TOOK", cell: (job) => between(job.started, job.ended, now), align: "right" },
     { title: "CREATED", cell: (job) => ago(job.created, now), align: "right" },
   ];
@@ -84,10 +78,11 @@ const nameColumns: readonly Column<JobView>[] = [
   { title: "TENANT", cell: (job) => job.tenant ?? "", shrinks: true },
 ];
 
-const detailColumns: readonly Column<JobView>[] = [
+function detailColumns(now: number): Column<JobView>[] { return [
+  { title: "WAITING", cell: (job) => waitingText(job, now) ?? "", shrinks: true },
   { title: "LABELS", cell: (job) => labelText(job.labels), shrinks: true },
   { title: "INPUT", cell: (job) => inputOf(job) ?? "", shrinks: true },
-];
+];}
 
 /** A job that has not ended may still get over its error. */
 function paintedError(job: JobView, style: Style): string {
