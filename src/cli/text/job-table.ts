@@ -78,11 +78,13 @@ const nameColumns: readonly Column<JobView>[] = [
   { title: "TENANT", cell: (job) => job.tenant ?? "", shrinks: true },
 ];
 
-function detailColumns(now: number): Column<JobView>[] { return [
-  { title: "WAITING", cell: (job) => waitingText(job, now) ?? "", shrinks: true },
-  { title: "LABELS", cell: (job) => labelText(job.labels), shrinks: true },
-  { title: "INPUT", cell: (job) => inputOf(job) ?? "", shrinks: true },
-];}
+function detailColumns(now: number): Column<JobView>[] {
+  return [
+    { title: "WAITING", cell: (job) => waitingText(job, now) ?? "", shrinks: true },
+    { title: "LABELS", cell: (job) => labelText(job.labels), shrinks: true },
+    { title: "INPUT", cell: (job) => inputOf(job) ?? "", shrinks: true },
+  ];
+}
 
 /** A job that has not ended may still get over its error. */
 function paintedError(job: JobView, style: Style): string {

@@ -44,7 +44,7 @@ const columns: readonly Column<JobView>[] = [
   {
     id: "tenant",
     head: "Tenant",
-    width: "minmax(72px, 0.8fr)",
+    width: "minmax(56px, 1fr)",
     belowUpTo: 560,
     cell: ({ tenant }) => (tenant === undefined ? null : <Name text={tenant} />),
   },
@@ -52,7 +52,7 @@ const columns: readonly Column<JobView>[] = [
     id: "waiting",
     head: "Waiting",
     width: "minmax(120px, 1fr)",
-    belowUpTo: 1_000,
+    belowUpTo: 1_320,
     cell: (job) => <Waiting job={job} />,
   },
   {

@@ -70,7 +70,7 @@ test("a label's value finds jobs without the label's name", async () => {
 });
 
 test("a search finds ids, tenants and labels, and label.* still finds only labels", async () => {
-  const [a = "", f] = [jobs["a"], jobs["f"]];
+  const [a, f] = [jobs["a"] ?? "", jobs["f"]];
   const owned = await world.submit([null], {}, { tenant: "a", delayMs: 3_600_000 });
   expect(await listed("search:a")).toEqual([owned, f, a]);
   expect(await listed("search:a state:delayed")).toEqual([owned, f]);
