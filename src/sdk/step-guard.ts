@@ -50,7 +50,7 @@ function skeinRefuseOptions(ctx: OlderContext, run: () => unknown): unknown {
     const error = (refusal ??= new Error(message));
     fail?.(error);
     // By then the worker knows that the function has ended, and lets no `catch` begin a call.
-    const refused = new Promise((_, reject) => setImmediate(reject, error));
+    const refused = new Promise((_, reject) => globalThis.setImmediate(reject, error));
     refused.catch(() => {});
     return refused;
   };

@@ -76,11 +76,11 @@ function withValuesEnclosed(source: string): string {
   // esbuild starts each module with a comment that holds its path.
   const modules = source.split(/^(?=\/\/ )/m);
   const isEnclosed = (text: string) =>
-    /^\/\/ (?:\S*\/)?(?:aliases|flow-options|undos|unlimited-attempts|older-names|slot-mark|stored-file|task-codec|codec|encode|decode|binary|redact|values)\.[jt]s\n/.test(
+    /^\/\/ (?:\S*\/)?(?:aliases|flow-options|key-options|step-guard|undos|unlimited-attempts|older-names|slot-mark|stored-file|task-codec|codec|encode|decode|binary|redact|values)\.[jt]s\n/.test(
       text,
     );
   const names =
-    "{ withCodec, StoredFile, withOlderNames, runWithAliases, skeinWithAliases, skeinCheckFlowOptions, skeinUndoPolicy, skeinSlot }";
+    "{ withCodec, StoredFile, withOlderNames, runWithAliases, skeinWithAliases, skeinCheckFlowOptions, skeinUndoPolicy, skeinKeyPolicy, skeinGuardSteps, skeinSlot }";
   const enclosed = `(() => {\n${modules.filter(isEnclosed).join("")}return ${names};\n})()`;
   return `${modules.filter((text) => !isEnclosed(text)).join("")}var ${names} = ${enclosed};\n`;
 }
