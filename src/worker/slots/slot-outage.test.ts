@@ -1,8 +1,10 @@
 // Real slots whose leader cannot record their steps for a while.
 
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../lib/clock.ts";
@@ -130,11 +132,12 @@ describe.each([
     const { leader, trial, said, values } = await started(kind);
     leader.outage = away;
     const act = `async ({ signal }) => { await ctx.step("inner", () => 1); return signal.aborted; }`;
-    // The second timer shows when the first would have expired.
-    const notice = `setTimeout(() => console.log("due"), 1_500);`;
-    trial.give({ code: `${notice} await ctx.step("outer", ${act}, { timeout: "1s" });` });
-    await expect.poll(() => said.why).toBeDefined();
-    await expect.poll(() => trial.output(0)).toBe("due\n");
+    // This timer fires after the timeout would have expired.
+    const due = join(trial.dataDir, "due");
+    const notice = `setTimeout(() => fs.writeFileSync(${JSON.stringify(due)}, ""), 1_500);`;
+    const step = `ctx.step("outer", (step) => { ${notice} return (${act})(step); }, { timeout: "1s" })`;
+    trial.give({ code: `await ${step};` });
+    await trial.until(() => said.why !== undefined && existsSync(due));
     leader.outage = undefined;
     await trial.until(() => trial.ends.length > 0);
     expect([trial.ends[0]?.reason, values().at(-1)?.value]).toEqual(["succeeded", "false"]);
