@@ -1,6 +1,8 @@
-// Reads the names, inputs and results of tasks from the type of the module that exports them.
+// Reads the names, inputs, results, events and emitted values of tasks from the type of the module that exports them.
 
-import type { JobToEnqueue, PlainResult } from "../client/named/types.ts";
+import type { JobToEnqueue, NamedCallOptions, NamedJob } from "../client/named/types.ts";
+import type { PlainResult } from "../client/named/types.ts";
+import type { EventName } from "../protocol/apps/event-name.ts";
 import type { Task } from "../sdk/task.ts";
 
 /** Without the type of an app, every name and input is allowed. */
@@ -17,12 +19,13 @@ type NameOf<Export, Key> = 0 extends 1 & Export
       : Name
     : never;
 
-export type TaskName<App> = keyof Tasks<App> & string;
+/** With `& string` instead of `Extract`, an error would print this alias and the entire app instead of the names. */
+export type TaskName<App> = Extract<keyof Tasks<App>, string>;
 
 export type InputOf<App, Name extends TaskName<App>> =
   Tasks<App>[Name] extends Task<infer Input, unknown> ? Input : never;
 
-export type ResultOf<App, Name extends TaskName<App>> =
+type ResultOf<App, Name extends TaskName<App>> =
   Tasks<App>[Name] extends Task<never, infer Output> ? PlainResult<Output> : never;
 
 /** A task that takes no input needs none. */
@@ -34,3 +37,73 @@ export type JobOf<App> = {
   [Name in TaskName<App>]: JobToEnqueue<Name, InputOf<App, Name>> &
     (undefined extends InputOf<App, Name> ? unknown : { readonly input: unknown });
 }[TaskName<App>];
+
+/** The handle of a task's job. */
+export type HandleOf<App, Name extends TaskName<App>> = OrPlain<
+  [Declaring<AnyTaskOf<App>>] extends [never] ? unknown : CheckedHandle<App, Name>,
+  NamedJob<ResultOf<App, Name>>
+>;
+
+/**
+ * In code that is generic over the app, the compiler evaluates a distributive type like this one with the
+ * constraint of `Checked`, which is `unknown`. Such code thus gets a plain handle, and not a union that it cannot call.
+ */
+type OrPlain<Checked, Plain> = Checked extends unknown
+  ? unknown extends Checked
+    ? Plain
+    : Checked
+  : never;
+
+type CheckedHandle<App, Name extends TaskName<App>, T = Tasks<App>[Name]> = Omit<
+  NamedJob<ResultOf<App, Name>, EmittedOf<T>>,
+  "send"
+> &
+  (unknown extends EventsOf<T> ? SendsUndeclared<ReservedNames<App>> : SendsDeclared<EventsOf<T>>);
+
+type AnyTaskOf<App> = Tasks<App>[TaskName<App>];
+
+/** The tasks that have `events` or `emits`. */
+type Declaring<T> = T extends unknown
+  ? unknown extends EventsOf<T> & EmittedOf<T>
+    ? never
+    : T
+  : never;
+
+type EventsOf<T> = T extends Task<never, unknown, string, infer Events> ? Events : unknown;
+
+type EmittedOf<T> =
+  T extends Task<never, unknown, string, unknown, infer Emitted> ? Emitted : unknown;
+
+/**
+ * The event names that a task cannot receive unless it declares them, because another task does. All other names
+ * remain allowed, so an app can declare its events one task at a time. A global declaration takes precedence.
+ */
+type ReservedNames<App> = string extends EventName ? NamesIn<AnyTaskOf<App>> : never;
+
+type NamesIn<T> = T extends unknown
+  ? string extends keyof EventsOf<T>
+    ? never
+    : keyof EventsOf<T>
+  : never;
+
+interface SendsDeclared<Events> {
+  /** Gives the job an event that its task declares. Returns "accepted", "duplicate" or "late". */
+  send<Name extends Extract<keyof Events, string>>(
+    name: Name,
+    ...rest: ValueAnd<Exclude<Events[Name], null>>
+  ): ReturnType<NamedJob["send"]>;
+}
+
+/** An omitted value arrives as true. */
+type ValueAnd<Value> = true extends Value
+  ? [value?: Value, options?: NamedCallOptions]
+  : InputAnd<Value, NamedCallOptions>;
+
+interface SendsUndeclared<Reserved> {
+  /** Gives the job an event that no other task declares. Returns "accepted", "duplicate" or "late". */
+  send<Name extends EventName>(
+    name: Name extends Reserved ? `${Name} is declared by another task, but not by this one` : Name,
+    value?: unknown,
+    options?: NamedCallOptions,
+  ): ReturnType<NamedJob["send"]>;
+}

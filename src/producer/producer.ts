@@ -27,7 +27,7 @@ import type { Duration } from "../protocol/data/duration.ts";
 import { sendNamed, skeinSlot } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { ScheduleChangedView, ScheduleView } from "../protocol/schedules/schedule-routes.ts";
-import type { InputAnd, InputOf, JobOf, ResultOf, TaskName } from "./app-types.ts";
+import type { HandleOf, InputAnd, InputOf, JobOf, TaskName } from "./app-types.ts";
 import { byFetch, openWaitBy, sendByFetch, type Exchange, type FetchSend } from "./fetch-send.ts";
 import { findPlace, variable } from "./place.ts";
 
@@ -128,7 +128,7 @@ export interface Producer<App = unknown> extends Added<QueueCalls<App>> {
     ...rest: InputAnd<InputOf<App, Name>, SqlOptions>
   ): SqlStatement;
   /** Returns a handle for the job of this task that has the caller's id. */
-  job<Name extends TaskName<App>>(task: Name, id: string): NamedJob<ResultOf<App, Name>>;
+  job<Name extends TaskName<App>>(task: Name, id: string): HandleOf<App, Name>;
 }
 
 /**

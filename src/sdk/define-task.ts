@@ -15,6 +15,8 @@ import type { CommandResult, Json } from "./values/types.ts";
 import { parseCores, type Cores } from "../protocol/policy/units.ts";
 import { skeinCheckFlowOptions, skeinUndoPolicy } from "./flow-options.ts";
 import { skeinKeyPolicy, type KeyOptions } from "./key-options.ts";
+import type { TypeOnly } from "./type-only.ts";
+import type { TypedContext } from "./typed-context.ts";
 import type { UndoneTask } from "./undone-task.ts";
 
 /** The options of `defineTask`. It also accepts `input`: a schema, such as a Zod schema, that validates each input. */
@@ -59,17 +61,27 @@ export interface TaskOptions<
   readonly module?: string | undefined;
 }
 
-/** The context that a worker passes has every member. */
-type Definition<Input, Output, Setup, Sent = Input> = Omit<
-  TaskOptions<Input, Output, Setup, Required<TaskContext<Setup>>, Cores>,
+type Definition<Input, Output, Setup, Sent = Input, Events = unknown, Emitted = unknown> = Omit<
+  TaskOptions<Input, Output, Setup, ContextOf<Setup, Events, Emitted>, Cores>,
   "concurrency"
 > &
-  KeyOptions<NoInfer<Sent>>;
+  KeyOptions<NoInfer<Sent>> & {
+    /** The values of the task's events by name, as in `typeOnly<{ paid: Payment }>()`. */
+    readonly events?: TypeOnly<Events> | undefined;
+    /** The type of the values of `ctx.emit`, as in `typeOnly<Progress>()`. */
+    readonly emits?: TypeOnly<Emitted> | undefined;
+  };
+
+/** The context that a worker passes has every member. */
+type ContextOf<Setup, Events, Emitted> = unknown extends Events & Emitted
+  ? Required<TaskContext<Setup>>
+  : TypedContext<NoInfer<Events>, NoInfer<Emitted>, Setup>;
 
 /**
  * Defines a task: a function that runs on a worker. Export the task from its module, which Skein bundles and
  * ships automatically. Inputs and results are sent as JSON, but Maps, Sets, bigints, typed arrays, errors and
- * stored files keep their types.
+ * stored files keep their types. `events` and `emits` take a `typeOnly`, against which the compiler checks
+ * `send`, `ctx.waitFor`, `ctx.emit`, `stream` and `runTask`.
  *
  * @example
  * export const shade = defineTask({
@@ -87,21 +99,34 @@ export function defineTask<
   Output,
   Setup = undefined,
   Name extends string = string,
+  Events = unknown,
+  Emitted = unknown,
 >(
-  options: Definition<SchemaOutput<Schema>, Output, Setup, SchemaInput<Schema>> & {
+  options: Definition<SchemaOutput<Schema>, Output, Setup, SchemaInput<Schema>, Events, Emitted> & {
     readonly name: Name;
     readonly input: Schema;
   },
-): Task<SchemaInput<Schema>, Json<Output>, Name>;
-export function defineTask<Input, Output, Setup = undefined, Name extends string = string>(
-  options: Definition<Input, Output, Setup> & { readonly name: Name; readonly input?: undefined },
-): Task<Input, Json<Output>, Name>;
+): Task<SchemaInput<Schema>, Json<Output>, Name, Events, Json<Emitted>>;
+export function defineTask<
+  Input,
+  Output,
+  Setup = undefined,
+  Name extends string = string,
+  Events = unknown,
+  Emitted = unknown,
+>(
+  options: Definition<Input, Output, Setup, Input, Events, Emitted> & {
+    readonly name: Name;
+    readonly input?: undefined;
+  },
+): Task<Input, Json<Output>, Name, Events, Json<Emitted>>;
 export function defineTask(
   options: Definition<never, unknown, never, unknown> & {
     readonly input?: StandardSchemaV1 | undefined;
   },
 ): Task<never, unknown> {
-  const { name, input, run, setup, undo, undoRetry, errors, module, ...policy } = options;
+  const { name, input, run, setup, undo, undoRetry, errors, module, ...rest } = options;
+  const { events: _events, emits: _emits, ...policy } = rest;
   const task: Task<never, unknown> = {
     [taskMark]: true,
     kind: "function",

@@ -1,4 +1,4 @@
-// Checks the options `undo`, `undoRetry` and `errors` of a task's definition. This file is part of every bundle.
+// Checks the options `undo`, `undoRetry`, `errors`, `events` and `emits` of a task's definition. This file is part of every bundle.
 
 import { undoFault } from "../protocol/apps/undos.ts";
 import { unlimitedAttempts } from "../protocol/model/unlimited-attempts.ts";
@@ -12,6 +12,14 @@ export function skeinCheckFlowOptions(task: Task<never, unknown>, options: objec
   if ("undo" in options && options.undo !== undefined) checkUndo(task, options.undo);
   if ("undoRetry" in options && options.undoRetry !== undefined)
     checkUndoRetry(task, options.undoRetry);
+  for (const option of ["events", "emits"]) {
+    const given: unknown = Reflect.get(options, option);
+    if (given === undefined || Object(given).typeOnly === true) continue;
+    const message = `${task.name}: ${option} must be a typeOnly(), because its values are not validated at run time.`;
+    throw new SkeinError("invalid", message, {
+      hint: "Use events: typeOnly<{ paid: Payment }>() and emits: typeOnly<Progress>(). To validate an event, parse the value of ctx.waitFor.",
+    });
+  }
 }
 
 /** Older versions would ignore these as members of the task, but they refuse a policy with an unknown name. */

@@ -8,6 +8,7 @@ import { skeinWithAliases } from "./aliases.ts";
 export { defineApp } from "./define-app.ts";
 export { defineCommand, defineTask } from "./define-task.ts";
 export { isTask } from "./task.ts";
+export { typeOnly } from "./type-only.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export { StoredFile } from "../files/stored-file.ts";
 export { parseDuration, parseSize } from "../protocol/policy/units.ts";

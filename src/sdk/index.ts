@@ -36,6 +36,9 @@ export type {
 } from "../protocol/policy/policy.ts";
 export type { FromInput, KeyOptions } from "./key-options.ts";
 export type { Task } from "./task.ts";
+export { typeOnly } from "./type-only.ts";
+export type { TypeOnly } from "./type-only.ts";
+export type { TypedContext } from "./typed-context.ts";
 export type { UndoneTask } from "./undone-task.ts";
 export type { Saved } from "./data/saves.ts";
 export type { Gang, SetupContext, TaskContext, TaskLog } from "./task-context.ts";

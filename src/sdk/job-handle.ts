@@ -76,7 +76,7 @@ let readToEnd: <Output>(
 ) => AsyncIterable<Outcome<Output>>;
 
 /** A submitted job, as returned by `skein.map` and `skein.job`. */
-export class JobHandle<out Output> {
+export class JobHandle<out Output, out Emitted = unknown> {
   /** The job's id, for use with `skein.job` and the CLI. */
   readonly id: string;
   /** A reference to all results, in order. Use it in the input of another submit, or map over it. */
@@ -328,8 +328,11 @@ export class JobHandle<out Output> {
     return this.#client.logs(this.id, task, options);
   }
 
-  /** Yields the values that a task emits, until it ends. Their type is not checked. */
-  stream<Value = unknown>({ task = 0, ...options }: JobStreamOptions = {}): TaskStream<Value> {
+  /** Yields the values that a task emits, until it ends. Their type comes from the task's `emits`. */
+  stream<Value extends Emitted = Emitted>({
+    task = 0,
+    ...options
+  }: JobStreamOptions = {}): TaskStream<Value> {
     return closable(options, (own) =>
       whileReading(this.#client, this.id, this.#client.taskStream(this.id, task, own)),
     ) as TaskStream<Value>;
@@ -371,11 +374,11 @@ export class JobHandle<out Output> {
 }
 
 /** A job with a single task, as returned by `skein.submit`. */
-export class TaskHandle<out Output> {
+export class TaskHandle<out Output, out Emitted = unknown> {
   /** The job's id. */
   readonly id: string;
   /** The same job, with the methods for jobs of any size. */
-  readonly job: JobHandle<Output>;
+  readonly job: JobHandle<Output, Emitted>;
   /** A reference to the result. Use it in the input of another submit. */
   readonly output: Ref<Output>;
   /** False if the job already existed: it was found by key or `overlap: "skip"`, or an earlier attempt created it. */
@@ -439,8 +442,8 @@ export class TaskHandle<out Output> {
     return this.job.logs(0, options);
   }
 
-  /** Yields the values that the task emits, until it ends. Their type is not checked. */
-  stream<Value = unknown>(options: StreamOptions = {}): TaskStream<Value> {
+  /** Yields the values that the task emits, until it ends. Their type comes from the task's `emits`. */
+  stream<Value extends Emitted = Emitted>(options: StreamOptions = {}): TaskStream<Value> {
     return this.job.stream(options);
   }
 }

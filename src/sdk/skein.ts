@@ -102,11 +102,11 @@ export class Skein implements AsyncDisposable {
    * const film = await handle.result();
    * @throws SkeinError `bad_input`, `bundle_failed`, `unknown_task`, `overloaded` …
    */
-  async submit<Input, Output>(
-    task: Task<Input, Output>,
+  async submit<Input, Output, Emitted = unknown>(
+    task: Task<Input, Output, string, unknown, Emitted>,
     input: NoInfer<WithRefs<Input>>,
     options: SubmitOptions<Cores> = {},
-  ): Promise<TaskHandle<Output>> {
+  ): Promise<TaskHandle<Output, Emitted>> {
     options = capture(options);
     const job = await this.#one(task, input, options);
     return new TaskHandle(this.client, job.id, this.#submitted(job, options));
@@ -144,11 +144,11 @@ export class Skein implements AsyncDisposable {
    * const pixels = await job.results();
    * @throws SkeinError `bad_input`, which names the input, and others
    */
-  async map<Input, Output>(
-    task: Task<Input, Output>,
+  async map<Input, Output, Emitted = unknown>(
+    task: Task<Input, Output, string, unknown, Emitted>,
     inputs: NoInfer<MapInputs<Input>>,
     options: MapOptions<Output, Cores> = {},
-  ): Promise<JobHandle<Output>> {
+  ): Promise<JobHandle<Output, Emitted>> {
     const rejected = watchPromises(inputs);
     options.signal?.throwIfAborted();
     const [items, given] = [captureInputs(inputs), capture(options)];
@@ -160,12 +160,12 @@ export class Skein implements AsyncDisposable {
     return this.#tracked(this.#keyOrder.send(key, given.signal, send));
   }
 
-  async #map<Input, Output>(
-    task: Task<Input, Output>,
+  async #map<Input, Output, Emitted>(
+    task: Task<Input, Output, string, unknown, Emitted>,
     inputs: MapInputs<Input>,
     options: MapOptions<Output, Cores>,
     { traceparent, rejected }: Pick<JobPlan, "traceparent"> & Pick<InputFeed, "rejected">,
-  ): Promise<JobHandle<Output>> {
+  ): Promise<JobHandle<Output, Emitted>> {
     const { signal, onJob } = options;
     const paired = isOutputs(inputs) && (await wholeIds(this.client, signal)(inputs.job));
     const plan = await this.#plan(task, options, {

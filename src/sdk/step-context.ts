@@ -74,7 +74,7 @@ export interface StepContext {
   readonly sleep: (name: string, time: Duration | Date) => Promise<void>;
   /**
    * Returns the value of the job's event with this name, or null after the timeout. The event may have been sent
-   * before this call. Its value is plain JSON, and its type is not checked.
+   * before this call. Its value is plain JSON, whose type is checked only if the task declares its `events`.
    *
    * @example
    * const payment = await ctx.waitFor<Payment>("paid", { timeout: "3d" });

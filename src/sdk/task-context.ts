@@ -91,7 +91,7 @@ interface TaskCalls extends StepContext {
    * });
    * @throws SkeinError `bad_input`, `too_large`; `not_yet` until all masters run 0.8.0
    */
-  readonly emit: (value: unknown) => void;
+  emit(this: void, value: unknown): void;
   /** The other tasks of a job with `gang: true`. Any other task is rank 0 of a gang of one. */
   readonly gang: Gang;
   /**

@@ -11,12 +11,20 @@ const moduleMark: unique symbol = Symbol.for("skein.task.module");
 
 declare const inputType: unique symbol;
 declare const outputType: unique symbol;
+declare const eventsType: unique symbol;
+declare const emittedType: unique symbol;
 
 /**
  * A task definition from `defineTask` or `defineCommand`. Pass it to `submit`, `map`, or `run`. Only a producer
  * reads the type of its name, so one variable can still hold tasks with different names.
  */
-export interface Task<in Input, out Output, _Name extends string = string> {
+export interface Task<
+  in Input,
+  out Output,
+  _Name extends string = string,
+  out Events = unknown,
+  out Emitted = unknown,
+> {
   readonly [taskMark]: true;
   readonly kind: "function" | "command";
   readonly name: string;
@@ -32,6 +40,8 @@ export interface Task<in Input, out Output, _Name extends string = string> {
   /** Types only; never set. */
   readonly [inputType]?: (input: Input) => void;
   readonly [outputType]?: Output;
+  readonly [eventsType]?: Events;
+  readonly [emittedType]?: Emitted;
 }
 
 export interface Command {

@@ -5,11 +5,13 @@ import type { Added } from "../protocol/added.ts";
 import type { Duration } from "../protocol/data/duration.ts";
 import type { TaskContext } from "../sdk/index.ts";
 
-export interface RunTaskOptions {
+export interface RunTaskOptions<Events = unknown> {
   /** The events that the job gets, by name. Each arrives while the task waits for it. Any other wait times out. */
-  readonly events?: Readonly<Record<string, unknown>> | undefined;
+  readonly events?: ByEvent<Events, unknown, Partial<Events>> | undefined;
   /** When some of the `events` arrive, measured from the task's start, as in `{ paid: "2d" }`. Their waits may time out first. */
-  readonly eventDelays?: Readonly<Record<string, Duration>> | undefined;
+  readonly eventDelays?:
+    | ByEvent<Events, Duration, { [Name in keyof Events]?: Duration }>
+    | undefined;
   /** Advances the task's `Date` with its waits, so that a loop reaches its deadline. The test's own date is unaffected. */
   readonly advanceDate?: boolean | undefined;
   /**
@@ -28,6 +30,11 @@ export interface RunTaskOptions {
   readonly context?: Partial<TaskContext<unknown>> | undefined;
 }
 
+/** A task that declares no events takes any name. */
+type ByEvent<Events, Value, Declared> = unknown extends Events
+  ? Readonly<Record<string, Value>>
+  : Readonly<Declared>;
+
 /** A finished step or wait. */
 export interface RanStep {
   readonly name: string;
@@ -39,17 +46,17 @@ export interface RanStep {
 }
 
 /** A value of `ctx.emit`. `step` is null if it was emitted outside a step. */
-export interface EmittedValue {
+export interface EmittedValue<Value = unknown> {
   readonly step: string | null;
-  readonly value: unknown;
+  readonly value: Value;
 }
 
-interface RanStream {
+interface RanStream<Emitted> {
   /** The values that a reader of `job.stream()` is left with, after it has discarded those that were reset. */
-  readonly emitted: readonly EmittedValue[];
+  readonly emitted: readonly EmittedValue<Emitted>[];
 }
 
-export interface RanTask<Output> extends Added<RanStream> {
+export interface RanTask<Output, Emitted = unknown> extends Added<RanStream<Emitted>> {
   /** As for a named job, a result that cannot be serialized is not a failure, but reading it throws. */
   readonly result: Output;
   /** In completion order. */

@@ -67,16 +67,17 @@ import { undoRetryOf } from "../protocol/policy/policy-spec.ts";
  * const { result, steps } = await runTask(order, { id: 7 }, { events: { paid: payment }, children: { invoice: () => pdf } });
  * @throws the error with which the task fails permanently, or SkeinError `bad_input`, or `task_failed` after a cancel or a failed undo
  */
-export async function runTask<Input, Output>(
-  task: Task<Input, Output>,
+export async function runTask<Input, Output, Events = unknown, Emitted = unknown>(
+  task: Task<Input, Output, string, Events, Emitted>,
   input: NoInfer<Input>,
-  options: RunTaskOptions = {},
-): Promise<RanTask<Output>> {
+  options: NoInfer<RunTaskOptions<Events>> = {},
+): Promise<RanTask<Output, Emitted>> {
   const flow = new MemoryFlow(options.cancelAt);
   // Each run stands for another job, so a fake provider must not see the keys of an earlier one.
   const { stepKey } = fakeTaskContext({ job: randomUUID(), ...options.context });
   const keyed = {
-    ...options,
+    // Declared events are a special case of arbitrary ones.
+    ...(options as RunTaskOptions),
     children: { ...options.children },
     context: { ...options.context, stepKey },
   };
@@ -85,7 +86,7 @@ export async function runTask<Input, Output>(
   checkInputKeys(task, {}, [captured]);
   const ran = runWith(task, captured, keyed, { flow, stop: flow.cancelled });
   // Types do not cross the wire, so trust the task's definition.
-  const done = (await ran.finally(() => flow.check())) as RanTask<Output>;
+  const done = (await ran.finally(() => flow.check())) as RanTask<Output, Emitted>;
   const why = whyUnusable(done.result);
   return why === undefined ? done : withUnusable(done, "result", why);
 }

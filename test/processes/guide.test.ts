@@ -22,7 +22,7 @@ test("the programs in the guide compile and run as they stand there", async () =
 test("once a program declares its events, a misspelled one does not compile", async () => {
   const program = `import type { TaskContext } from "skein";
     import { createProducer } from "skein/producer";
-    import { createWorker } from "skein/worker";
+    import { createWorker, defineTask, typeOnly } from "skein/worker";
     declare global { interface SkeinTypes { events: "paid" | \`approved:\${number}\` } }
     declare const ctx: TaskContext;
     await ctx.waitFor<number>("paid", { timeout: "1d" });
@@ -34,7 +34,46 @@ test("once a program declares its events, a misspelled one does not compile", as
       await jobs.job("order", "7").send("approved:2");
       // @ts-expect-error
       await jobs.job("order", "7").send("payed");
-    }`;
+    }
+    const own = defineTask({ name: "own", events: typeOnly<{ paid: 1; left: 2 }>(), run: () => 1 });
+    const other = defineTask({ name: "global", run: () => 1 });
+    const { jobs } = createWorker({ app: "shop" }).handle(own).handle(other);
+    await jobs.job("own", "7").send("left", 2);
+    await jobs.job("global", "7").send("paid");
+    // @ts-expect-error
+    await jobs.job("global", "7").send("left");`;
   await using project = await projectOf(new Map([["events.ts", program]]));
   expect(await project.compile()).toBe("");
+});
+
+test("the compiler's error for a misspelled task or event lists the valid names", async () => {
+  const tasks = `import { defineTask, typeOnly } from "skein";
+    const events = typeOnly<{ paid: number; shipped: true }>();
+    export const mail = defineTask({ name: "mail", run: (to: string) => to });
+    export const order = defineTask({ name: "order", events, run: (id: number, ctx) => {
+      void ctx.waitFor("payed", { timeout: "1d" });
+    } });`;
+  const main = `import { createProducer } from "skein/producer";
+    import { createWorker } from "skein/worker";
+    import * as app from "./tasks.ts";
+    const jobs = createProducer<typeof app>();
+    void jobs.enqueue("ordr", 7);
+    void jobs.enqueueMany([{ task: "ordr", input: 7 }]);
+    createWorker({ app: "shop" }).handle(app.mail).handle(app.order).jobs.job("ordr", "7");
+    void jobs.job("order", "7").send("payed", 1);
+    void jobs.job("mail", "7").send("paid", 1);`;
+  await using project = await projectOf(
+    new Map(Object.entries({ "tasks.ts": tasks, "main.ts": main })),
+  );
+  const mistakes = (await project.compile()).matchAll(
+    /'"(\w+)"' is not assignable to .*?type '(.*?)'/g,
+  );
+  expect([...mistakes].map(([, given, valid]) => [given, valid])).toEqual([
+    ["ordr", '"mail" | "order"'],
+    ["ordr", '"mail" | "order"'],
+    ["ordr", '"mail" | "order"'],
+    ["payed", '"paid" | "shipped"'],
+    ["paid", '"paid is declared by another task, but not by this one"'],
+    ["payed", '"paid" | "shipped"'],
+  ]);
 });

@@ -54,10 +54,11 @@ const typeArguments: Readonly<Record<string, string>> = {
  * The compiler cannot compare two copies of a conditional type whose argument is open. So these stand in for the
  * types that a producer reads from an app, and the programs cover the real ones.
  */
-const plainAppTypes = `import type { JobToEnqueue } from "../client/named/types.js";
+const plainAppTypes = `import type { JobToEnqueue, NamedJob } from "../client/named/types.js";
   export type TaskName<App> = string;
   export type InputOf<App, Name> = App;
   export type ResultOf<App, Name> = App;
+  export type HandleOf<App, Name> = NamedJob<App>;
   export type InputAnd<Input, Options> = [input: Input, options?: Options];
   export type JobOf<App> = JobToEnqueue<string, App>;`;
 

@@ -121,20 +121,22 @@ export interface NamedRetryOptions extends NamedCallOptions {
 }
 
 /** A mock that was written for 0.7.0 lacks these. */
-interface LaterJobCalls {
+interface LaterJobCalls<Emitted> {
   /**
    * Yields the values that the job emits, until it ends. It reconnects automatically, and keeps trying for 30 s each
-   * time. The type of the values is not checked.
+   * time. The type of the values comes from the task's `emits`.
    *
    * @example
    * for await (const item of job.stream<string>({ after })) if (item.kind === "value") show(item.value);
    * @throws SkeinError `not_found`; `bad_request` if `after` is not a cursor of this job
    */
-  stream<Value = unknown>(options?: StreamOptions): TaskStream<Value>;
+  stream<Value extends Emitted = Emitted>(options?: StreamOptions): TaskStream<Value>;
 }
 
 /** The job of a task that has a caller's id. Creating this handle sends nothing. */
-export interface NamedJob<Output = unknown> extends Added<LaterJobCalls> {
+export interface NamedJob<Output = unknown, Emitted = unknown> extends Added<
+  LaterJobCalls<Emitted>
+> {
   /** The name of the task. */
   readonly task: string;
   /** The caller's id. */

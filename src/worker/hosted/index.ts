@@ -22,6 +22,9 @@ export type {
 export { defineTask } from "../../sdk/define-task.ts";
 export type { TaskOptions } from "../../sdk/define-task.ts";
 export type { Task } from "../../sdk/task.ts";
+export { typeOnly } from "../../sdk/type-only.ts";
+export type { TypeOnly } from "../../sdk/type-only.ts";
+export type { TypedContext } from "../../sdk/typed-context.ts";
 export type { SetupContext, TaskContext } from "../../sdk/task-context.ts";
 export type { Producer } from "../../producer/producer.ts";
 export { SkeinError } from "../../protocol/errors.ts";
