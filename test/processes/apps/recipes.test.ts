@@ -1,0 +1,88 @@
+// The manual's recipes for Vitest, for several subscribers and for progress in a browser work as they are written.
+
+import { readFile, symlink } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { startTestCluster } from "../../../src/testing/index.ts";
+import { programsIn, projectOf, sectionOf } from "../../tools/document-programs.ts";
+import { recipeOf } from "../../tools/frameworks.ts";
+
+const root = join(import.meta.dirname, "..", "..", "..");
+
+async function projectWith(files: Iterable<[string, string]>, packages: readonly string[] = []) {
+  const project = await projectOf(new Map(files));
+  for (const name of packages)
+    await symlink(join(root, "node_modules", name), join(project.folder, "node_modules", name));
+  return project;
+}
+
+async function recipeIn(page: string, title: string) {
+  return programsIn(sectionOf(await readFile(join(root, "docs", page), "utf8"), title));
+}
+
+test("Vitest runs the recipe without a configuration", async () => {
+  const task = (await recipeOf("Jest")).get("remind.ts") ?? "";
+  const files = await recipeOf("Vitest");
+  await using project = await projectWith([...files, ["remind.ts", task]], ["vitest"]);
+  expect(await project.compile()).toBe("");
+  const said = await project.run("node_modules/vitest/vitest.mjs", { CI: "1", NO_COLOR: "1" });
+  expect(said).toMatch(/Tests +2 passed \(2\)/);
+  expect(said).not.toMatch(/^exit /m);
+});
+
+test("each subscriber runs once for an event that is published twice", async () => {
+  const main = `import { publishSignup, worker } from "./subscribers.ts";
+    await worker.start();
+    for (const _ of [1, 2]) {
+      await publishSignup("signup-1", "Ada");
+      for (const task of ["greet", "index"] as const) await worker.jobs.job(task, "signup-1").result();
+    }
+    await worker.close();`;
+  const files = await recipeIn("background-jobs.md", "Send one event to several subscribers");
+  await using project = await projectWith([...files, ["main.ts", main]]);
+  expect(await project.compile()).toBe("");
+  await using cluster = await startTestCluster({ workers: 0 });
+  const said = await project.run("main.ts", { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token });
+  expect(said.trim().split("\n").toSorted()).toEqual(["greeted Ada", "indexed Ada"]);
+});
+
+/** The relay has only a producer's token. The path stands in for the application's session. */
+const reportServer = `import { serve } from "srvx";
+  import { EventSource } from "undici";
+  import { createWorker } from "skein/worker";
+  import { showProgress } from "./page.js";
+  import { relay } from "./relay.ts";
+  import { report } from "./report.ts";
+
+  const fetchProgress = (request) => {
+    const [, id, user] = new URL(request.url).pathname.split("/");
+    return relay(request, id, user);
+  };
+  const server = await serve({ hostname: "127.0.0.1", port: 0, silent: true, fetch: fetchProgress }).ready();
+  const worker = createWorker({ app: "shop", token: process.env.APP_TOKEN }).handle(report);
+  await worker.jobs.enqueue("report", 4, { id: "7", tenant: "ada" });
+  await worker.jobs.enqueue("report", 4, { id: "unowned" });
+  for (const path of ["7/bo", "7", "8/ada", "unowned"]) console.log((await fetch(server.url + path)).status);
+
+  globalThis.EventSource = EventSource;
+  const bar = { set value(percent) { console.log(percent); } };
+  const ended = new Promise((resolve) => showProgress(server.url + "7/ada", bar, resolve));
+  await worker.start();
+  console.log(await ended);
+  await worker.close();
+  await server.close(true);`;
+
+test("a page gets the progress of its user's job, and of no other", async () => {
+  const files = await recipeIn("streams.md", "Show progress in a browser");
+  await using project = await projectWith(
+    [...files, ["main.js", reportServer]],
+    ["srvx", "undici"],
+  );
+  expect(await project.compile()).toBe("");
+  expect(await project.compile("--lib", "es2023,esnext.disposable,dom")).toBe("");
+  await using cluster = await startTestCluster({ workers: 0 });
+  const { token } = await cluster.skein.client.createToken({ name: "web", role: "producer" });
+  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: token, APP_TOKEN: cluster.token };
+  const said = await project.run("main.js", { ...env, NODE_NO_WARNINGS: "1" });
+  expect(said).toBe("404\n404\n404\n404\n25\n50\n75\n100\nsucceeded\n");
+});
