@@ -90,7 +90,11 @@ function inTasks(plain: (ctx: TaskContext) => void, full: (ctx: Required<TaskCon
   });
   void helper(fakeTaskContext());
 
-  const annotated = defineTask({ name: "a", ...declared, run: (n: number, _ctx: TaskContext) => n });
+  const annotated = defineTask({
+    name: "a",
+    ...declared,
+    run: (n: number, _ctx: TaskContext) => n,
+  });
   expectTypeOf(annotated).toEqualTypeOf<
     Task<number, number, "a", OrderEvents, { percent: number }>
   >();
