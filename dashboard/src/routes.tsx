@@ -8,6 +8,7 @@ import {
   retainSearchParams,
 } from "@tanstack/react-router";
 import { useIsPast, whenIn } from "./api/moment.ts";
+import { isMounted, mountedAddresses } from "./api/mount.ts";
 import { Apps } from "./screens/apps/apps.tsx";
 import { Data } from "./screens/data/data.tsx";
 import { Events } from "./screens/events.tsx";
@@ -130,6 +131,7 @@ export const router = createRouter({
     screen("/incidents/$incident", IncidentReport, noPast.incidents),
   ]),
   scrollRestoration: false,
+  ...(isMounted && { rewrite: mountedAddresses }),
 });
 
 declare module "@tanstack/react-router" {

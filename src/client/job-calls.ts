@@ -177,7 +177,7 @@ export interface JobClient extends Added<LaterJobCalls> {
 }
 
 /** The extra time allowed for a bulk change, which may have millions of jobs. */
-const bulkMs = 24 * 3_600_000;
+export const bulkMs = 24 * 3_600_000;
 
 export function submitCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups) {
   const calls: Pick<JobClient, "submit" | "submitJobs" | "part" | "close" | "cancelJob"> = {

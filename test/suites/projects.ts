@@ -38,7 +38,7 @@ const patterns = {
     "src/{link/node-transport,producer/silence}.test.ts",
     "src/sdk/{skein,services/calling}.test.ts",
     "src/worker/{logs/log-shipper,payloads/results,sessions/session,slots/gang/frames,slots/gang/mesh}.test.ts",
-    "test/{cancelled-readers,kept-values,links,multiplexing,named-waits,recovery,submit-groups,task-stream}.test.ts",
+    "test/{cancelled-readers,kept-values,links,mounted-dashboard,multiplexing,named-waits,recovery,submit-groups,task-stream}.test.ts",
     // These are expensive.
     "src/core/{flows/ends,packing/pack,steps/causes}.test.ts",
     "src/master/api/{named/large-inputs,tasks/large-jobs}.test.ts",

@@ -5,6 +5,7 @@ import { SkeinError, type JobView } from "../../../src/client/index.ts";
 import { may } from "../../../src/protocol/access/may.ts";
 import { client } from "./client.ts";
 import { useIsPast } from "./moment.ts";
+import { isMounted, mountMode } from "./mount.ts";
 
 export interface Access {
   /** Undefined until it is known, and for the cluster's own token in a cluster on one machine. */
@@ -24,6 +25,7 @@ const askAgainMs = 2_000;
 export function useAccess(): Access {
   const { data } = useQuery({
     queryKey: ["whoami"],
+    enabled: !isMounted,
     queryFn: ({ signal }) =>
       client.whoami({ signal }).catch((error: unknown) => {
         if (error instanceof SkeinError && error.code === "not_yet") return atOldMaster;
@@ -35,8 +37,10 @@ export function useAccess(): Access {
   });
   // Nobody acts in the past, because the action would hit the present (X9).
   const isPast = useIsPast();
-  const maySubmit = !isPast && may.submit.some((role) => role === data?.role);
-  const mayOperate = !isPast && may.operate.some((role) => role === data?.role);
+  const isAmong = (roles: readonly string[]) =>
+    !isPast && (isMounted ? mountMode === "read-write" : roles.includes(data?.role ?? ""));
+  const maySubmit = isAmong(may.submit);
+  const mayOperate = isAmong(may.operate);
   const listens = data !== undefined && data.pin !== null;
   const own = listens ? { name: "Cluster’s token", role: "admin" } : undefined;
   return {

@@ -8,9 +8,10 @@ import { errorIn } from "../../../src/protocol/responses.ts";
 import { noteDate } from "./clock.ts";
 import { freshness } from "./freshness.ts";
 import { noteLoggedOut } from "./logged-out.ts";
+import { isMounted, mountedTransport } from "./mount.ts";
 import { isSecure, mayUse, sessionHeader } from "./roaming.ts";
 
-const send: Transport = async (request) => {
+const sendToMaster: Transport = async (request) => {
   const header = await sessionHeader(request.url);
   const response = await onlyFromMaster(await pageTransport(() => header)(request));
   // The client takes a 401 from a master that it has learned for a wrong address, and would not report it.
@@ -19,13 +20,20 @@ const send: Transport = async (request) => {
   return response;
 };
 
+const send: Transport = isMounted
+  ? async (request) => onlyFromMaster(await mountedTransport(request))
+  : sendToMaster;
+
 /** A transport that records which master responds and what time its clock shows. */
 const watched: Transport = async (request) => {
   const asked = Date.now();
   try {
     const response = await send(request);
+    const index = response.header("skein-index");
     noteDate(response.header("date"), asked, Date.now());
-    freshness.heard(new URL(request.url).host, Number(response.header("skein-index")) || 0);
+    // The application itself responds if the login has expired, or the masters are down.
+    if (isMounted && index === undefined) freshness.missed();
+    else freshness.heard(new URL(request.url).host, Number(index) || 0);
     return response;
   } catch (error) {
     if (!request.signal?.aborted) freshness.missed();
@@ -41,9 +49,9 @@ export const untilDone = { retryMs: 60_000 };
 
 export const client = createClient({
   masters: [location.origin],
-  accepts: mayUse,
+  accepts: (origin) => !isMounted && mayUse(origin),
   // Another machine can vanish without closing its connections, and only a probe notices that.
-  transport: isSecure ? Object.assign(watched, { aside: send }) : watched,
+  transport: isSecure && !isMounted ? Object.assign(watched, { aside: send }) : watched,
   retryMs,
 });
 

@@ -1,6 +1,6 @@
 // Keeps the page current with one event stream per tab (docs/reference/events.md). Events mark queries as stale, and
 // those are refetched at most a few times a second. A hidden tab closes its stream, because all tabs share
-// the browser's few connections to a host.
+// the browser's few connections to a host. A mounted page polls instead.
 
 import {
   useQueryClient,
@@ -15,6 +15,7 @@ import { client, isUnauthorized } from "./client.ts";
 import { freshness } from "./freshness.ts";
 import { isRefused, isHighChurn, refetchMsOfPages } from "./lists.ts";
 import { noteLoggedOut } from "./logged-out.ts";
+import { isMounted, mountedPollMs } from "./mount.ts";
 import { isPaused, subscribePaused } from "./pause.ts";
 
 export const serviceQueries = ["services", "service", "service why"] as const;
@@ -83,6 +84,13 @@ class Live {
     };
   }
 
+  /** Like `start`, without a stream. */
+  poll(): () => void {
+    const names = [...(invalidatedBy.jobs ?? []), ...(invalidatedBy.job ?? [])];
+    const timer = setInterval(() => document.hidden || this.#markStale(names), mountedPollMs);
+    return () => clearInterval(timer);
+  }
+
   /** Also subscribes to the job that the page shows. */
   follow(job: string | undefined): void {
     if (job === this.#job) return;
@@ -120,7 +128,11 @@ class Live {
 
   #take(message: ClusterEvent): void {
     if (message.event === "tick") return freshness.ticked(message.data);
-    const names = message.event === "reset" ? undefined : (invalidatedBy[message.event] ?? []);
+    this.#markStale(message.event === "reset" ? undefined : (invalidatedBy[message.event] ?? []));
+  }
+
+  /** Without `names`, every query is stale. */
+  #markStale(names: readonly string[] | undefined): void {
     for (const query of this.#queries.getQueryCache().findAll({ type: "active" })) {
       const isTold = names === undefined || names.includes(String(query.queryKey[0]));
       if (isTold && !isRefused(query.state.error)) this.#old.add(query.queryHash);
@@ -173,7 +185,7 @@ export function useLive(): void {
   const queries = useQueryClient();
   useEffect(() => {
     live ??= new Live(queries);
-    return live.start();
+    return isMounted ? live.poll() : live.start();
   }, [queries]);
 }
 

@@ -8,6 +8,7 @@ import { useAccess } from "../api/access.ts";
 import { freshness } from "../api/freshness.ts";
 import { useLive } from "../api/live.ts";
 import { useMoment } from "../api/moment.ts";
+import { isMounted, mountMode } from "../api/mount.ts";
 import { isPaused, setPaused, subscribePaused } from "../api/pause.ts";
 import { useMasters, useOverview, useStatusAt } from "../api/queries.ts";
 import { isLoggedOut, subscribeLogin, whyLoggedOut } from "../api/logged-out.ts";
@@ -46,9 +47,7 @@ export function Shell() {
   return (
     <CliProvider>
       <MomentProvider>
-        <ActionProvider>
-          <Frame />
-        </ActionProvider>
+        <ActionProvider>{isMounted ? <MountedFrame /> : <Frame />}</ActionProvider>
       </MomentProvider>
     </CliProvider>
   );
@@ -117,6 +116,34 @@ function Frame() {
           setKeysOn(on);
         }}
       />
+    </div>
+  );
+}
+
+/** An application's page has only the screens of jobs, and the application's login. */
+function MountedFrame() {
+  const [theme, setTheme] = useState(currentTheme);
+  const paused = useSyncExternalStore(subscribePaused, isPaused);
+  useEffect(() => applyTheme(theme), [theme]);
+  useLive();
+  return (
+    <div className="frame mounted">
+      <header className="top">
+        <Link to="/jobs">
+          <b>Skein</b>
+        </Link>
+        {mountMode === "read-only" ? <span className="dim">read-only</span> : null}
+        <span className="grow" />
+        <Freshness paused={paused} />
+        <PauseTool paused={paused} />
+        <Tool icon="theme" label={`Theme: ${theme}`} onClick={() => setTheme(nextTheme)} />
+      </header>
+      <div role="status" aria-live="polite" className="banners">
+        <Banner paused={paused} />
+      </div>
+      <main id="main" tabIndex={-1}>
+        <Screen />
+      </main>
     </div>
   );
 }
@@ -253,8 +280,9 @@ function Banner({ paused }: { readonly paused: boolean }) {
     <>
       {isCut ? (
         <p className="banner">
-          <b>No master is reachable.</b> What you see is {duration(Math.max(0, now - at))} old. The
-          cluster may still be running. This page keeps retrying.
+          <b>No master is reachable{isMounted ? ", or your login has expired" : ""}.</b>{" "}
+          {at === 0 ? "" : `What you see is ${duration(Math.max(0, now - at))} old. `}
+          The cluster may still be running. This page keeps retrying.
         </p>
       ) : null}
       {paused && !isCut ? (

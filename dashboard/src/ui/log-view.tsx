@@ -3,12 +3,14 @@
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { useEffect, useMemo, useRef, useState } from "react";
 import type { TaskDetailView } from "../../../src/client/index.ts";
+import { pause } from "../../../src/client/wait.ts";
 import { shellWord } from "../../../src/protocol/command-line.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { hasNoLog } from "../../../src/protocol/summary-text.ts";
 import { count, plural, shortId, sizeText } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
+import { isMounted, mountedPollMs } from "../api/mount.ts";
 import { isPaused } from "../api/pause.ts";
 import { runsOf } from "./ansi.ts";
 import { fieldsOf } from "./log-fields.ts";
@@ -207,6 +209,8 @@ interface LogSource {
 
 function useLog({ job, task, attempt, step }: LogSource, isLive: boolean): LogState {
   const [state, setState] = useState(none);
+  const isStillLive = useRef(isLive);
+  useEffect(() => void (isStillLive.current = isLive), [isLive]);
   useEffect(() => {
     const stop = new AbortController();
     const gathered = new LineAssembler();
@@ -214,16 +218,29 @@ function useLog({ job, task, attempt, step }: LogSource, isLive: boolean): LogSt
     const timer = setInterval(() => {
       if (gathered.isNew && !isPaused()) setState(gathered.take());
     }, flushMs);
-    const read = async () => {
+    let from: number | undefined;
+    const read = async (follow: boolean) => {
       // Retry through any outage. The banner reports it, and the log resumes afterward.
       const retryMs = Infinity;
-      const options = { attempt, step, follow: isLive, tail, retryMs, signal: stop.signal };
+      const part = from === undefined ? { tail } : { from };
+      const options = { attempt, step, follow, ...part, retryMs, signal: stop.signal };
       for await (const record of client.logs(job, task, options)) {
+        from = record.end;
         if (record.missing) gathered.miss(record.stream, new TextDecoder().decode(record.bytes));
         else gathered.add(record.stream, record.bytes);
       }
     };
-    read().then(
+    const poll = async () => {
+      while (isStillLive.current) {
+        // A log is missing until its first line. The last read reports any error that remains.
+        // oxlint-disable-next-line no-await-in-loop -- one read after the other
+        if (!document.hidden) await read(false).catch(() => {});
+        // oxlint-disable-next-line no-await-in-loop -- the same
+        await pause(mountedPollMs, stop.signal);
+      }
+      await read(false);
+    };
+    (isMounted ? poll() : read(isLive)).then(
       () => gathered.end(undefined),
       (error: unknown) => gathered.end(error),
     );

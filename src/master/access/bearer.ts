@@ -24,7 +24,7 @@ export interface Bearer {
   readonly isAborted?: true | undefined;
   /** Only the pass of an app has this, which is the number of its worker. */
   readonly appWorker?: number;
-  /** Only an app's token and a scoped pass have this. Their `name` is then the app's `appOwnerName`. */
+  /** An app's token and a scoped pass have this, with the app's `appOwnerName` as `name`. An admin has it in a mounted dashboard. */
   readonly scope?: AppScope;
 }
 

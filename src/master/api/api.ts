@@ -38,6 +38,7 @@ import { Receipts } from "./resends/receipts.ts";
 import { IdLocks } from "./http/id-locks.ts";
 import { Searches } from "./http/searches.ts";
 import { Login, loginPath } from "./http/login.ts";
+import { serveMounted } from "./http/mounted.ts";
 import { noteRouted } from "./http/not-leading.ts";
 import { OpenRequests } from "./http/open-requests.ts";
 import { PackageDownload } from "./http/package-download.ts";
@@ -119,7 +120,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const download = new PackageDownload({ version: master.version, clock, log: master.log });
   const forwarder = new Forwarder(master, newId);
   const front = { forwarder, checkOrigin, checkAuth, answerProbe, login, download, dashboard };
-  const app = createApp(master, { ...front, claims: new DerivedRoute(context) }, newId);
+  const app = createApp(master, { ...front, claims: new DerivedRoute(context), context }, newId);
   // A submit must fit into one batch together with the other decisions of its turn.
   const submitBytesMax = Math.floor(master.journal.batchBytesMax * 0.75);
   addCompression(app);
@@ -176,6 +177,7 @@ interface RequestHooks {
   readonly claims: DerivedRoute;
   readonly download: PackageDownload;
   readonly dashboard: Dashboard;
+  readonly context: ApiContext;
 }
 
 /** Checks Host and Origin, and serves the paths that need no token. Returns true if it responded. */
@@ -234,6 +236,7 @@ function createApp(master: Master, front: RequestHooks, newId: () => string): Fa
         front.forwarder.forward(response, () => route(request, response));
       };
       const route: RequestListener = (request, response) => {
+        if (serveMounted(front.context, front.dashboard, request, response)) return;
         if (ready) return handle(request, response);
         whenReady().then(() => handle(request, response), logFailure);
       };

@@ -61,7 +61,7 @@ export const pictureRoutes = {
   errors: {
     method: "GET",
     path: "/v1/jobs/:job/errors",
-    may: may.view,
+    may: may.viewOwn,
     summary: "Errors of a job's attempts, grouped by similarity",
     params,
     answer: errorGroupsSchema,

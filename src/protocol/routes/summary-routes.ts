@@ -20,7 +20,7 @@ export const summaryRoutes = {
   jobErrors: {
     method: "GET",
     path: "/v1/jobs:errors",
-    may: may.view,
+    may: may.viewOwn,
     summary: "The failed jobs that match a filter, grouped by error",
     query: listQuery({ filter: pageQuery.filter }),
     answer: jobErrorsSchema,

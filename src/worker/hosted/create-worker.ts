@@ -24,15 +24,17 @@ import { DatabaseFinder, revokedHint } from "./database-finder.ts";
 import { Declarations } from "./declarations.ts";
 import { GivenFinder } from "./given-finder.ts";
 import { Listeners } from "./listeners.ts";
-import { hostedJobs } from "./hosted-jobs.ts";
+import { type Connect, connector, hostedJobs } from "./hosted-jobs.ts";
 import type { HostedTasks } from "./hosted-runner.ts";
 import { hostedTasks } from "./hosted-tasks.ts";
 import { LocalFinder } from "./local-finder.ts";
+import { mountDashboard } from "./mount/adapters.ts";
 import { Offers } from "./offers.ts";
 import { checkOptions, producerOptions } from "./options.ts";
 import { Siblings, type SiblingWorker } from "./siblings.ts";
 import { afterGraceMs, type ClusterAccess, isAboutOffer } from "./thread-wire.ts";
-import type { HostedWorker, HostedWorkerOptions, WorkerEvents, WorkerListener } from "./types.ts";
+import type { DashboardOptions, HostedWorker, HostedWorkerOptions } from "./types.ts";
+import type { MountedDashboard, WorkerEvents, WorkerListener } from "./types.ts";
 
 /**
  * Creates a worker that runs jobs inside this process. It does nothing until `start` or the first call of `jobs`.
@@ -66,6 +68,7 @@ class Host implements AsyncDisposable {
   readonly #o: HostedWorkerOptions;
   readonly #id: string;
   readonly #finder: ClusterFinder;
+  readonly #connect: Connect;
   readonly #offers: Offers;
   readonly #declarations: Declarations;
   readonly #tasks: HostedTasks;
@@ -113,8 +116,9 @@ class Host implements AsyncDisposable {
       retire: () => this.#retire(),
       leave: (graceMs) => this.#leave(graceMs),
     });
+    this.#connect = connector(this.#finder);
     const skein = hostedJobs(
-      this.#finder,
+      this.#connect,
       this.#declarations,
       () => this.#registering(),
       callTimeout,
@@ -144,6 +148,10 @@ class Host implements AsyncDisposable {
   off<Name extends keyof WorkerEvents>(name: Name, listener: WorkerListener<Name>): this {
     this.#listeners.remove(name, listener);
     return this;
+  }
+
+  dashboard(options: DashboardOptions): MountedDashboard {
+    return mountDashboard(this.#o.app, this.#connect, options);
   }
 
   async start(): Promise<void> {

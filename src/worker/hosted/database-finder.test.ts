@@ -10,7 +10,7 @@ import { FakeMaster } from "../sessions/master.fixture.ts";
 import { plainTransport } from "./cluster-finder.ts";
 import { DatabaseFinder } from "./database-finder.ts";
 import { Declarations } from "./declarations.ts";
-import { hostedJobs } from "./hosted-jobs.ts";
+import { connector, hostedJobs } from "./hosted-jobs.ts";
 import { lookUpEnv, withoutPassword, type lookUp } from "./look-up.ts";
 import { producerOptions } from "./options.ts";
 import { WatchedTransport } from "./watched-transport.ts";
@@ -27,7 +27,11 @@ function begin(...masters: string[]) {
   const closing = new AbortController();
   const host = { warn: (text: string) => void warnings.push(text), closing: closing.signal };
   const finder = new DatabaseFinder(options, host, launcher);
-  const skein = hostedJobs(finder, new Declarations("shop", () => false), () => undefined);
+  const skein = hostedJobs(
+    connector(finder),
+    new Declarations("shop", () => false),
+    () => undefined,
+  );
   const jobs = createProducer({ ...producerOptions(options), skein });
   return { launcher, warnings, closing, finder, jobs };
 }

@@ -2,6 +2,7 @@
 // matter which timer or rate limiter makes a call. It does not depend on the thread, so it outlives `close`.
 // During an attempt it waits out an outage, as every producer does (Y5).
 
+import { Caller } from "../../client/calls.ts";
 import { createClient, type WholeClient } from "../../client/client.ts";
 import type { NamedJobs } from "../../client/named/named-jobs.ts";
 import { namedJobsOf } from "../../client/named/over-client.ts";
@@ -20,22 +21,23 @@ import type { ClusterAccess } from "./thread-wire.ts";
 interface Connection {
   readonly access: ClusterAccess;
   readonly client: WholeClient;
+  /** Sends the requests of a mounted dashboard. */
+  readonly caller: Caller;
   readonly explained: (error: unknown) => unknown;
 }
 
-type Connect = (signal: AbortSignal | undefined) => Promise<Connection>;
+export type Connect = (signal: AbortSignal | undefined) => Promise<Connection>;
 
 /** A stream may last for days, so a short `callTimeout` does not apply to it. */
 const streamRetryMsMin = 30_000;
 
 /** `registering` returns a promise while the leader does not know all of the worker's tasks and limits. */
 export function hostedJobs(
-  finder: ClusterFinder,
+  connect: Connect,
   declarations: Declarations,
   registering: () => Promise<unknown> | undefined,
   callTimeout?: NamedCallOptions["callTimeout"],
 ): Pick<NamedJobs, keyof NamedJobs> {
-  const connect = connector(finder);
   const jobs = namedJobsOf({
     async request(request, options) {
       const registered = registering();
@@ -75,7 +77,8 @@ export function hostedJobs(
   };
 }
 
-function connector(finder: ClusterFinder): Connect {
+/** Create only one for a finder, which may close its previous transport. */
+export function connector(finder: ClusterFinder): Connect {
   let last: Connection | undefined;
   return async (signal) => {
     const access = await unlessAborted(finder.find(), signal);
@@ -83,7 +86,13 @@ function connector(finder: ClusterFinder): Connect {
     const transport = finder.transportFor?.(access) ?? plainTransport(access).transport;
     const explained = (error: unknown) =>
       error instanceof SkeinError && finder.explain ? finder.explain(error, access) : error;
-    return (last = { access, client: createClient({ ...access, transport }), explained });
+    const options = { ...access, transport };
+    return (last = {
+      access,
+      client: createClient(options),
+      caller: new Caller(options),
+      explained,
+    });
   };
 }
 

@@ -12,9 +12,11 @@
  */
 export { createWorker } from "./create-worker.ts";
 export type {
+  DashboardOptions,
   HostedWorker,
   HostedWorkerOptions,
   JobEvent,
+  MountedDashboard,
   WorkerEvents,
   WorkerListener,
   WorkerProblem,

@@ -2,6 +2,7 @@
 
 import type { LogFields, LogLevel } from "../../lib/log.ts";
 import type { Producer, ProducerOptions } from "../../producer/producer.ts";
+import type { Added } from "../../protocol/added.ts";
 import type { Duration } from "../../protocol/policy/units.ts";
 import type { AppOptions } from "../../sdk/define-app.ts";
 import type { Task } from "../../sdk/task.ts";
@@ -36,7 +37,7 @@ export interface HostedWorkerOptions
 }
 
 /** A worker inside the application's process. `App` is the type of an object or a module that has its tasks. */
-export interface HostedWorker<App = unknown> extends AsyncDisposable {
+export interface HostedWorker<App = unknown> extends AsyncDisposable, Added<DashboardHost> {
   /**
    * A producer for the worker's cluster. It also works after `close`, and without `start`. It can enqueue every task
    * that was passed to `handle`, even before any worker runs that task.
@@ -77,6 +78,45 @@ export interface HostedWorker<App = unknown> extends AsyncDisposable {
    * waits at most 5 s more. Aborted jobs run again without using an attempt. It never exits the process.
    */
   close(options?: { readonly grace?: Duration | undefined }): Promise<void>;
+}
+
+interface DashboardHost {
+  /**
+   * Returns the job screens of the dashboard, for the application to mount. They show the jobs of every tenant of this
+   * app, and no others. Like `jobs`, this works without `start` and after `close`.
+   *
+   * @example
+   * app.use("/admin/jobs", worker.dashboard({ authorize: (request) => request.user?.isAdmin }));
+   * @throws SkeinError `invalid`
+   */
+  dashboard(options: DashboardOptions): MountedDashboard;
+}
+
+/** The options of `worker.dashboard`. */
+export interface DashboardOptions {
+  /**
+   * Runs for every request, and gets the framework's own request, or Hono's context. Only `true`, or a promise of it,
+   * admits the request. Whatever it throws goes to the framework.
+   */
+  authorize(request: unknown): boolean | undefined | Promise<boolean | undefined>;
+  /** With `false`, users can retry, cancel, delete and start jobs, and send them events. Defaults to `true`. */
+  readonly readOnly?: boolean | undefined;
+}
+
+/** A mounted dashboard. It is a middleware for Express, and its members serve the other frameworks. */
+export interface MountedDashboard {
+  (request: object, response: object, next: (error: Error) => void): void;
+  /** A plugin: `app.register(dashboard.fastify, { prefix: "/admin/jobs" })`. */
+  readonly fastify: (app: object) => Promise<void>;
+  /** A handler: `app.all("/admin/jobs/*", dashboard.hono)`. */
+  readonly hono: (context: {
+    readonly req: { readonly raw: Request; text(): Promise<string> };
+  }) => Promise<Response>;
+  /** The handlers of a route in Next.js: `export const { GET, POST, PATCH, DELETE } = dashboard`. */
+  readonly GET: (request: Request) => Promise<Response>;
+  readonly POST: (request: Request) => Promise<Response>;
+  readonly PATCH: (request: Request) => Promise<Response>;
+  readonly DELETE: (request: Request) => Promise<Response>;
 }
 
 /** A listener of `worker.on`. If it throws or rejects, the worker emits `problem`. */

@@ -11,6 +11,7 @@ import { isEndState } from "../../../../src/protocol/model.ts";
 import type { EnqueuedView } from "../../../../src/protocol/routes/enqueue-routes.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
+import { isMounted } from "../../api/mount.ts";
 import { useApps, useTask } from "../../api/queries.ts";
 import { Command, Empty, Fact, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { shownState, State } from "../../ui/states.tsx";
@@ -28,7 +29,7 @@ const title = "Enqueue a job";
 
 /** Without `task`, the dialog offers the tasks of all apps. */
 export function EnqueueTask({ task }: { readonly task?: string }) {
-  if (!useAccess().maySubmit) return null;
+  if (!useAccess().maySubmit || isMounted) return null;
   return task === undefined ? (
     <ActionButton title={title} look="regular" form={<AnyTaskForm />}>
       Enqueue
@@ -43,7 +44,8 @@ export function EnqueueTask({ task }: { readonly task?: string }) {
 /** The form begins with the job's input and options. Only Skein enqueues an undo. */
 export function EnqueueAgain({ job }: { readonly job: JobView }) {
   const { maySubmit } = useAccess();
-  if (!maySubmit || job.app === undefined || job.tasks !== 1 || job.undoOf) return null;
+  if (!maySubmit || isMounted) return null;
+  if (job.app === undefined || job.tasks !== 1 || job.undoOf) return null;
   return (
     <ActionButton title={title} look="regular" form={<SameInputForm job={job} />}>
       Enqueue again

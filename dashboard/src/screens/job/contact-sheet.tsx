@@ -7,6 +7,7 @@ import { useCallback, useLayoutEffect, useState } from "react";
 import { SkeinError, type JobView, type TaskView } from "../../../../src/client/index.ts";
 import { count } from "../../../../src/protocol/text.ts";
 import { imageQuery, useImageShape, useTaskRange } from "../../api/images.ts";
+import { isMounted } from "../../api/mount.ts";
 import { useWidth } from "../../ui/canvas.ts";
 import { Card, messageOf, Trouble } from "../../ui/parts.tsx";
 import { shownState, State } from "../../ui/states.tsx";
@@ -19,6 +20,10 @@ const captionPx = 26;
 const partTasks = 100_000;
 
 export function ContactSheet({ job }: { readonly job: JobView }) {
+  return isMounted ? null : <SheetIfImages job={job} />;
+}
+
+function SheetIfImages({ job }: { readonly job: JobView }) {
   const shape = useImageShape(job);
   return shape === undefined ? null : <Sheet key={job.id} job={job} shape={shape} />;
 }

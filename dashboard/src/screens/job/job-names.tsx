@@ -4,6 +4,7 @@ import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { shortId } from "../../../../src/protocol/text.ts";
+import { isMounted } from "../../api/mount.ts";
 import { exactTime } from "../../ui/format.ts";
 import { Copy, Fact, Name } from "../../ui/parts.tsx";
 
@@ -17,7 +18,7 @@ export function NamedFacts({ job }: { readonly job: JobView }) {
   const { app, callerId, tenant, retriedBy, suspended, cancelledAfterFailure: late } = job;
   return (
     <>
-      {app === undefined ? null : (
+      {app === undefined || isMounted ? null : (
         <Fact name="App">
           <Link to="/apps">
             <Name text={app} />

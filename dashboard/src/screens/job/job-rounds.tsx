@@ -5,8 +5,9 @@ import type { JobView } from "../../../../src/client/index.ts";
 import { plural } from "../../../../src/protocol/text.ts";
 import { useRounds } from "../../api/queries.ts";
 import type { GangRound, RankRange } from "../../api/rounds.ts";
-import { Ago, Card, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Ago, Card, Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
+import { WorkerLink } from "../../ui/worker-link.tsx";
 
 const roundsShown = 10;
 
@@ -69,9 +70,7 @@ function Ranks({ job, place }: { readonly job: string; readonly place: RankRange
       {worker === "" ? (
         <span className="dim">no worker recorded</span>
       ) : (
-        <Link to="/workers/$worker" params={{ worker }}>
-          <Name text={worker} />
-        </Link>
+        <WorkerLink worker={worker} />
       )}
       <Link to="/jobs/$job/$task" params={{ job, task: String(first) }}>
         {first === last ? `rank ${first}` : `ranks ${first}–${last}`}

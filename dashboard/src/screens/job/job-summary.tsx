@@ -3,6 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import type { ErrorGroupsView, JobView } from "../../../../src/client/index.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
+import { isMounted } from "../../api/mount.ts";
 import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { percent } from "../../ui/format.ts";
@@ -50,7 +51,7 @@ export function Summary({ job }: { readonly job: JobView }) {
         {errors.data && failed > 0 ? <Groups job={job.id} errors={errors.data} /> : null}
       </Card>
       <JobUse job={job} />
-      {stream}
+      {isMounted ? null : stream}
     </div>
   );
 }

@@ -11,6 +11,7 @@ import { cacheText, count, duration, plural, shortId } from "../../../../src/pro
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useIsPast, useShownTime } from "../../api/moment.ts";
+import { isMounted } from "../../api/mount.ts";
 import { useJob, usePrefetchTask } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
@@ -46,6 +47,9 @@ const singleTabs: readonly JobTab[] = ["summary", "children"];
 /** The other tabs are made from the archive, which has no past. */
 const pastTabs: readonly JobTab[] = ["summary", "tasks", "children"];
 
+/** A mounted page has no pictures of a job. The graph could show the jobs of other apps. */
+const mountedTabs: readonly JobTab[] = ["summary", "tasks", "children", "logs"];
+
 const tabNames: Readonly<Record<JobTab, string>> = {
   summary: "Summary",
   stream: "Task stream",
@@ -72,7 +76,8 @@ export function Job() {
   const isOne = job.data !== undefined && isOneTask(job.data);
   const tabs = (version ? versionTabs : isOne && singleTabs.includes(wanted) ? singleTabs : jobTabs)
     .filter((one) => one !== "children" || job.data?.children)
-    .filter((one) => !isPast || pastTabs.includes(one));
+    .filter((one) => !isPast || pastTabs.includes(one))
+    .filter((one) => !isMounted || mountedTabs.includes(one));
   const tab = tabs.includes(wanted) ? wanted : "summary";
   const ofVersion = [{ does: "Its service", command: `skein service get ${version?.service}` }];
   const ofOne = [

@@ -3,6 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
 import { useIsPast } from "../../api/moment.ts";
+import { isMounted } from "../../api/mount.ts";
 import { useTask } from "../../api/queries.ts";
 import { Card, Loading, Trouble } from "../../ui/parts.tsx";
 import { TaskDetails, TaskProgress } from "../task/task.tsx";
@@ -31,7 +32,7 @@ export function SingleTask({ job }: { readonly job: JobView }) {
       {isPast ? null : <ContactSheet job={job} />}
       <TaskDetails key={job.id} job={job.id} task={task} />
       {isPast ? null : <JobUse job={job} />}
-      {isPast ? null : (
+      {isPast || isMounted ? null : (
         <p className="note">
           <Link to="/jobs/$job" params={{ job: job.id }} search={{ tab: "graph" }}>
             Graph and other views

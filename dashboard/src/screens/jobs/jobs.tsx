@@ -10,6 +10,7 @@ import { filterOption, valuesOf, withoutState } from "../../api/filter.ts";
 import { useFolding } from "../../api/folding.ts";
 import { isRefused, isHighChurn } from "../../api/lists.ts";
 import { useIsPast } from "../../api/moment.ts";
+import { isMounted } from "../../api/mount.ts";
 import { usePages } from "../../api/pages.ts";
 import { useJobs } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
@@ -174,6 +175,7 @@ function NoJobs({ filter, onClear }: { readonly filter: string; readonly onClear
     );
   }
   if (isPast) return <Empty why="There were no matching jobs." />;
+  if (isMounted) return <Empty why="This app has no jobs yet." />;
   return (
     <Empty why="No job has been submitted yet. Try one:">
       <Command text="skein run -- echo hi" />

@@ -1,10 +1,10 @@
 // Shows the master's explanation of a task's state, in the same sentences as `skein why`.
 
-import { Link } from "@tanstack/react-router";
 import type { AnyView } from "../../../../src/client/index.ts";
 import { count } from "../../../../src/protocol/text.ts";
 import { useIsPast } from "../../api/moment.ts";
-import { Command, Loading, Name } from "../../ui/parts.tsx";
+import { Command, Loading } from "../../ui/parts.tsx";
+import { WorkerLink } from "../../ui/worker-link.tsx";
 import { latestAttempts } from "../../../../src/protocol/latest-attempts.ts";
 
 type WhyView = AnyView<"why">;
@@ -51,9 +51,7 @@ function Reasons({ reasons }: { readonly reasons: WhyView["reasons"] }) {
             <td>
               {workers.length === 0 ? <span className="dim">–</span> : null}
               {workers.slice(0, 12).map((worker) => (
-                <Link key={worker} className="chip" to="/workers/$worker" params={{ worker }}>
-                  <Name text={worker} />
-                </Link>
+                <WorkerLink key={worker} className="chip" worker={worker} />
               ))}
               {workers.length > 12 ? `and ${count(workers.length - 12)} more` : ""}
             </td>

@@ -9,6 +9,7 @@ import { count, duration, shortId } from "../../../../src/protocol/text.ts";
 import { masterNow } from "../../api/clock.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useIsPast } from "../../api/moment.ts";
+import { isMounted } from "../../api/mount.ts";
 import { useJob, useTask, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
@@ -18,6 +19,7 @@ import { LogView } from "../../ui/log-view.tsx";
 import { Card, Command, Copy, Fact, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
 import { lookOf, shownState, State, TaskState } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
+import { WorkerLink } from "../../ui/worker-link.tsx";
 import { Answers } from "./answers.tsx";
 import { saysMore, Why } from "./task-why.tsx";
 import { Waited } from "./waited.tsx";
@@ -93,7 +95,7 @@ export function TaskDetails(props: {
         {isReplica ? null : <Values task={task} />}
       </div>
       {task.origin ? <Origin {...task.origin} /> : null}
-      <TaskFiles result={task.result} />
+      {isMounted ? null : <TaskFiles result={task.result} />}
       {attempt ? (
         <>
           <Card
@@ -119,7 +121,7 @@ export function TaskDetails(props: {
           </Card>
         </>
       ) : null}
-      {isReplica ? null : <Waited job={job} task={task.task} />}
+      {isReplica || isMounted ? null : <Waited job={job} task={task.task} />}
       {isPast ? <OnlyNow what="Attempts, the error, the result and the output" /> : null}
     </>
   );
@@ -193,10 +195,7 @@ function Head(props: {
         ) : null}
         {worker === null ? null : (
           <span className="dim">
-            on{" "}
-            <Link to="/workers/$worker" params={{ worker }}>
-              <Name text={worker} />
-            </Link>
+            on <WorkerLink worker={worker} />
           </span>
         )}
         {task.asks && view ? (

@@ -13,6 +13,8 @@ import { requireInScope } from "../jobs/app-scope.ts";
 import { wholeId } from "../jobs/list.ts";
 import { isNotFound, seeJob } from "../jobs/lookup.ts";
 
+const filtered: ReadonlySet<RouteName> = new Set(["jobs", "jobCounts", "jobErrors"]);
+
 /**
  * It may rewrite the call's parameters and query, and returns a promise only if the address names a job.
  * @throws SkeinError `forbidden`, `not_found`
@@ -26,7 +28,7 @@ export function guardScope(
   if (looksBack(request)) {
     throw new SkeinError("forbidden", "An app's token and passes cannot read past states.");
   }
-  if ((name === "jobs" || name === "jobCounts") && isObject(query)) {
+  if (filtered.has(name) && isObject(query)) {
     const filter = typeof query["filter"] === "string" ? query["filter"] : "";
     // The term comes first, where an open quote in the filter cannot swallow it.
     Object.assign(query, { filter: `${isTerm("app", scope.app)} ${filter}` });

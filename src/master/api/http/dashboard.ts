@@ -6,6 +6,7 @@
 //   Every other request goes to the API and needs a token.
 // - Files in /assets/ have a hash in their name and never change. index.html is always revalidated.
 // - The page may connect only to the cluster's masters. It runs no inline script and cannot be framed.
+// - A mounted page (mounted.ts) is index.html with its mode, and with the URLs of its files as queries.
 // - If the build is missing, the response explains how to make it.
 
 import { createHash } from "node:crypto";
@@ -14,6 +15,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
+import type { MountMode } from "../../../protocol/access/mount.ts";
 import { takesGzip } from "./compression.ts";
 
 const types: Readonly<Record<string, string>> = {
@@ -40,6 +42,8 @@ const screens = new Set([
 
 /** The first path segments that belong to the API, the probes and the assets. */
 const notScreens = new Set(["v1", "metrics", "livez", "readyz", "leaderz", "assets"]);
+
+const mountModes: readonly MountMode[] = ["read-only", "read-write"];
 
 interface File {
   readonly type: string;
@@ -82,11 +86,24 @@ export class Dashboard {
     const isScreen = screens.has(step) || isStray;
     const file = files.get(isScreen ? "/index.html" : path);
     if (!file && !isScreen) return false;
-    response.setHeader("content-security-policy", this.#policy());
-    for (const [name, value] of Object.entries(fixedHeaders)) response.setHeader(name, value);
+    setSecurityHeaders(response, this.#others());
     if (path === "/login" && this.#takesTokens()) response.setHeader("skein-login", "token");
     if (file) send(file, request, response);
     else sayMissing(method, response);
+    return true;
+  }
+
+  /** Like `serve`, for a mounted dashboard. The path of its page is its mode. */
+  serveMounted(request: IncomingMessage, response: ServerResponse): boolean {
+    const path = request.url?.split("?", 1)[0] ?? "";
+    const files = this.#read();
+    const mode = mountModes.find((one) => path === `/${one}`);
+    const page = files.get("/index.html");
+    const file = mode && page ? mountedPage(page, mode) : files.get(path);
+    if (!file || file === page) return false;
+    // Its page reaches the masters only through the application.
+    setSecurityHeaders(response, []);
+    send(file, request, response);
     return true;
   }
 
@@ -95,22 +112,33 @@ export class Dashboard {
     if (!this.#files?.size) this.#files = readBuild(this.#dir);
     return this.#files;
   }
+}
 
-  #policy(): string {
-    // A policy cannot name an IPv6 address, and browsers report each attempt as an error.
-    const others = this.#others().filter((origin) => !origin.includes("["));
-    return [
-      "default-src 'none'",
-      "script-src 'self'",
-      "style-src 'self'",
-      "img-src 'self' data: blob:",
-      ["connect-src 'self'", ...others].join(" "),
-      "base-uri 'none'",
-      "form-action 'none'",
-      "frame-ancestors 'none'",
-      "require-trusted-types-for 'script'",
-    ].join("; ");
-  }
+function mountedPage(page: File, mode: MountMode): File {
+  const html = page.bytes
+    .toString()
+    .replace("<html", `<html data-mount="${mode}"`)
+    .replaceAll(/ (src|href)="\//g, ' $1="?file=/');
+  const bytes = Buffer.from(html);
+  return { ...page, bytes, packed: undefined, etag: etagOf(bytes) };
+}
+
+function setSecurityHeaders(response: ServerResponse, others: readonly string[]): void {
+  // A policy cannot name an IPv6 address, and browsers report each attempt as an error.
+  const named = others.filter((origin) => !origin.includes("["));
+  const policy = [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "img-src 'self' data: blob:",
+    ["connect-src 'self'", ...named].join(" "),
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+    "require-trusted-types-for 'script'",
+  ];
+  response.setHeader("content-security-policy", policy.join("; "));
+  for (const [name, value] of Object.entries(fixedHeaders)) response.setHeader(name, value);
 }
 
 const fixedHeaders = {
@@ -170,12 +198,16 @@ function readBuild(dir: string): ReadonlyMap<string, File> {
         type,
         bytes,
         packed,
-        etag: `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`,
+        etag: etagOf(bytes),
         immutable: folder === "assets",
       });
     }
   }
   return files;
+}
+
+function etagOf(bytes: Buffer): string {
+  return `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`;
 }
 
 /** Finds dist/dashboard, whether this file runs from dist or from src. */

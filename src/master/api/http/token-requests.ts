@@ -89,6 +89,8 @@ export class TokenRequests {
     const invalid = [...this.#open].filter(([, { hash = "", pass, isAborted, appWorker }]) => {
       if (pass) return !this.#passes.isValid(state, pass, isAborted);
       if (appWorker === undefined) {
+        // The cluster's own token, on behalf of a mounted dashboard.
+        if (hash === "") return false;
         const token = state.tokens.get(hash);
         return token ? checkToken(token, wall) : !this.#derived.isPending(state, hash, wall);
       }

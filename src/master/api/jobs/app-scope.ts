@@ -24,9 +24,17 @@ export async function isInScope(context: ApiContext, scope: AppScope, job: numbe
 /** @throws SkeinError `forbidden`, `not_found` */
 export async function requireInScope(context: ApiContext, scope: AppScope, ref: string) {
   const known = context.master.loop.peek(({ jobNumbers }) => jobNumbers.get(ref));
-  const job = known ?? (await findJob(context, ref));
+  const job = known ?? (await findJob(context, ref).catch(withoutMatches(ref)));
   if (!(await isInScope(context, scope, job))) throw outOfScope(scope, `Job ${ref}`);
   return job;
+}
+
+/** The jobs that a prefix matches may be those of other apps. */
+function withoutMatches(ref: string) {
+  return (error: unknown): never => {
+    if (!(error instanceof SkeinError) || error.code !== "ambiguous") throw error;
+    throw new SkeinError("ambiguous", `${ref} is ambiguous: it matches several jobs.`);
+  };
 }
 
 /**

@@ -15,15 +15,15 @@ import { stateOf, upgrade, type Holder } from "./holders.fixture.ts";
 
 // Before you admit an app to a route, make sure that it cannot name another's job, task or payload there.
 const admitted = {
-  both: `version whoami queue schedules jobs jobCounts waitJobs cancelJobs retryJobs deleteJobs
+  both: `version whoami queue schedules jobs jobCounts jobErrors waitJobs cancelJobs retryJobs deleteJobs
     enqueue namedJob namedResult namedResults cancelNamedJob retryNamedJob changeNamedJob sendNamedEvent
-    job jobAttempts jobUse jobLogs outcomes results steps tasks task why logs taskStream namedStream
+    job errors jobAttempts jobUse jobLogs outcomes results steps tasks task why logs taskStream namedStream
     changeJob cancelJob retryJob deleteJob cancelTask retryTask sendEvent
     payload smallPayloads putPayload postPayload putSmallPayloads checkUpload`,
   token: "setQueue setSchedule removeSchedule declareTasks pushLogs",
   pass: "submit submitJobs part close waits passed attemptSteps undoWork hookWork saved save",
   neither: `probe openapi reference status overview series events incidents report whatIf
-    jobErrors findTasks taskImage markTask freeResults findCached stream grid errors graph
+    findTasks taskImage markTask freeResults findCached stream grid graph
     queues queueActivity apps appActivity removeApp schedule pauseSchedule runSchedule
     payloadCopies blobs names kept nameInfo keep removeName
     workers worker workerAttempts cordonWorker forgetWorker drainWorker masters stepDown acknowledgeLoss

@@ -1,0 +1,69 @@
+// Decides which calls of its page a mounted dashboard forwards (D23). The path that it forwards is built again from the
+// route's own, so no spelling of a path can reach another route.
+
+import { addresses, pathOf } from "../../../client/paths.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { RouteName } from "../../../protocol/routes.ts";
+
+/** The master limits each of them to the app. A new route stays closed until it is listed here. */
+// oxfmt-ignore
+const forwarded: readonly RouteName[] = [
+  "jobs", "jobCounts", "jobErrors",
+  "job", "jobUse", "jobLogs", "errors", "steps", "tasks", "task", "why", "logs",
+  "retryJob", "cancelJob", "changeJob", "deleteJob", "sendEvent", "retryTask", "cancelTask",
+  "retryJobs", "cancelJobs",
+];
+
+/** A proxy in front of the masters may decode and normalize a path, so a name must not contain a dot segment. */
+const shapes: Readonly<Record<string, RegExp>> = {
+  job: /^[0-9a-f]+$/,
+  task: /^\d+$/,
+  name: /^(?!(?:.*[/\\])?\.\.?(?:[/\\]|$)).+$/s,
+};
+
+export interface AllowedCall {
+  readonly name: RouteName;
+  /** Includes the query string. */
+  readonly path: string;
+}
+
+/** `target` is a path of the API with its query. @throws SkeinError `not_found`, `bad_request` */
+export function allowedCall(method: string, target: string): AllowedCall {
+  const [path = "", ...rest] = target.split("?");
+  const query = new URLSearchParams(rest.join("?"));
+  for (const name of forwarded) {
+    const params = addresses[name][0] === method && paramsIn(path, addresses[name][1]);
+    if (!params) continue;
+    if (query.has("wait") || query.getAll("follow").includes("1")) {
+      const message = "A mounted dashboard does not forward streams or long polls.";
+      throw new SkeinError("bad_request", message, { hint: "Omit wait and follow." });
+    }
+    return { name, path: pathOf(name, params) + (query.size > 0 ? `?${query.toString()}` : "") };
+  }
+  const message = `A mounted dashboard does not forward ${method} ${path.slice(0, 200)}.`;
+  throw new SkeinError("not_found", message, {
+    hint: "It has only the screens of jobs. Run `skein ui` for the others.",
+  });
+}
+
+function paramsIn(path: string, pattern: string): Record<string, string> | undefined {
+  const [given, wanted] = [path.split("/"), pattern.split("/")];
+  if (given.length !== wanted.length) return undefined;
+  const params: Record<string, string> = {};
+  for (const [place, segment] of wanted.entries()) {
+    if (segment.startsWith(":")) {
+      const [key, value] = [segment.slice(1), decoded(given[place] ?? "")];
+      if (!shapes[key]?.test(value)) return undefined;
+      params[key] = value;
+    } else if (segment !== given[place]) return undefined;
+  }
+  return params;
+}
+
+function decoded(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return ""; // No shape matches it.
+  }
+}
