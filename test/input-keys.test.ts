@@ -32,7 +32,7 @@ const keys = {
   concurrency: { key: { from: "account", prefix: "account:" }, hold: true },
 } as const;
 const postWith = (options: KeyOptions<Post>) =>
-  defineTask({ name: "post", ...options, run: (_: Post) => 1, undo() {} });
+  defineTask({ name: "post", ...options, run: (_post: Post) => 1, undo() {} });
 const post = postWith(keys);
 const plain = defineTask({ name: "plain", run() {} });
 const input: Post = { team: "acme", account: 7 };
@@ -157,6 +157,19 @@ describe("a named task", () => {
     expect(said(await submit([{ account: 7 }], {}, pass))).toContain(
       'tenant from the field "team"',
     );
+  });
+
+  test("a failed child that its parent submits again keeps its keys", async () => {
+    const keyed = (options: KeyOptions<Post>) => defineTask({ name: "post", ...options, run() {} });
+    await deploy(keyed(keys));
+    const { jobId } = await skein.enqueue("plain", null, { retry: { attempts: 2, backoff: 0 } });
+    const first = String((await submit([input], {}, await running(world, jobId))).json["id"]);
+    await fail(world, first);
+    await fail(world, jobId);
+    await deploy(keyed({ concurrency: { key: { from: "team" }, hold: true } }));
+    const again = await submit([input], {}, await running(world, jobId, 0, 2));
+    expect(again.json).toMatchObject({ retryOf: first, concurrencyKey: "account:7" });
+    expect(warnings()).toHaveLength(1);
   });
 
   test("a job has one key, an open job needs its first input, and an empty job needs no key", async () => {
@@ -301,7 +314,7 @@ test("a field must be a string or a number that every caller sends", () => {
     plan: z.string().default("free"),
     on: z.boolean(),
   });
-  const [name, run] = ["t", (_: Post) => {}];
+  const [name, run] = ["t", (_post: Post) => {}];
   defineTask({ name, input: schema, tenant: { from: "id" }, run: ({ id }) => id + 1 });
   defineTask({ name, tenant: { from: "team" }, run: ({ team }: Post, ctx) => [team, ctx.attempt] });
   // @ts-expect-error -- A default is not sent.
@@ -309,7 +322,7 @@ test("a field must be a string or a number that every caller sends", () => {
   // @ts-expect-error -- It is a boolean.
   defineTask({ name, input: schema, concurrency: { key: { from: "on" }, limit: 1 }, run() {} });
   // @ts-expect-error -- It is misspelled.
-  defineTask({ name, tenant: { from: "teem" }, run: (_: Post, _ctx) => {} });
+  defineTask({ name, tenant: { from: "teem" }, run: (_post: Post, _ctx) => {} });
   // @ts-expect-error -- It is optional.
   defineTask({ name, tenant: { from: "text" }, run });
   for (const tenant of ["acme", { from: "" }, { from: "team", prefx: "a" }, () => "a"])
