@@ -3,11 +3,9 @@
 
 import { has } from "./customers.ts";
 import type { Desk, Findings } from "./desk.ts";
-import { isStanding, standing, type Entry } from "./providers.ts";
+import { isStanding, standing, type Entry, type EntryOf } from "./providers.ts";
 
-type Of<Kind> = Entry & { readonly kind: Kind };
-
-export function* checkGift(desk: Desk, gift: Of<"gift">, before: readonly Entry[]): Findings {
+export function* checkGift(desk: Desk, gift: EntryOf<"gift">, before: readonly Entry[]): Findings {
   const { order, friend } = gift;
   if (desk.was(order, "rewound", "resent")) return;
   // A failed step keeps its key, even if `--from` discards its children.
@@ -22,7 +20,7 @@ export function* checkGift(desk: Desk, gift: Of<"gift">, before: readonly Entry[
 }
 
 /** This only explains a fault, and decides nothing. */
-function circumstancesOf(desk: Desk, first: Entry, second: Of<"gift">): string {
+function circumstancesOf(desk: Desk, first: Entry, second: EntryOf<"gift">): string {
   const [child, again] = [desk.seen.get(first.job), desk.seen.get(second.job)];
   if (!child?.childOf || !again?.childOf) return "from jobs with unknown parents";
   const rounds = desk.customer.gifts?.rounds.filter((one) => one.friends.includes(second.friend));
@@ -38,7 +36,7 @@ function circumstancesOf(desk: Desk, first: Entry, second: Of<"gift">): string {
 /** A shipment lists what the order believes about its gifts. */
 export function* checkReceipts(
   desk: Desk,
-  { order, receipts = [], noted }: Of<"ship">,
+  { order, receipts = [], noted }: EntryOf<"ship">,
   before: readonly Entry[],
 ): Findings {
   if (desk.was(order, "rewound")) return;

@@ -8,9 +8,13 @@
 // - "resent": a bulk retry with `--from-start` has restarted a submitted child itself.
 // - "discarded": `--from` discards the children of its steps, and what the order has noted about others.
 // - "rewound": a restore forgets what happened after the backup. Only the keys of steps stay the same.
+//
+// Only a restore, or a retry by id whose response names the step, excuses a repeated `once` step.
 
 import { checkGift, checkReceipts } from "./audit-gifts.ts";
-import { has, supersedes, taskOf } from "./customers.ts";
+import { checkPosts } from "./audit-posts.ts";
+import { checkTries } from "./audit-tries.ts";
+import { has, keyOf, supersedes, taskOf } from "./customers.ts";
 import type { Desk, Findings } from "./desk.ts";
 import { isStanding, reversalOf, standing, wholeTicket, type Entry } from "./providers.ts";
 import { drawingOf } from "./schemas.ts";
@@ -30,6 +34,9 @@ export function* audit(desk: Desk, ledger: readonly Entry[]): Findings {
   if (supersedes(customer) || has(customer, "heldKey")) yield* checkSeat(desk, ledger);
   if (supersedes(customer)) yield* checkLastUpdateWins(desk, ledger);
   if (has(customer, "heldKey")) yield* checkHeldKey(desk, ledger);
+  if (has(customer, "inputKeys")) yield* checkKeys(desk);
+  if (customer.posting) yield* checkPosts(desk, ledger);
+  if (customer.screening) yield* checkTries(desk, customer.screening, ledger);
 }
 
 function* checkEntry(desk: Desk, entry: Entry, before: readonly Entry[]): Findings {
@@ -132,10 +139,21 @@ function* checkLastUpdateWins(desk: Desk, ledger: readonly Entry[]): Findings {
 function* checkHeldKey(desk: Desk, ledger: readonly Entry[]): Findings {
   const effects = ledger.filter(
     ({ kind, order }) =>
-      kind !== "deposit" && kind !== "wish" && !desk.was(order, "retried", "rewound"),
+      !["deposit", "wish", "mark"].includes(kind) && !desk.was(order, "retried", "rewound"),
   );
   for (const [late, newer] of inversions(effects))
     yield ["key violated", late.order, `${late.kind} after ${newer.order.id}`];
+}
+
+/** However an order's job was created, it has the keys that its task takes from the input. */
+function* checkKeys(desk: Desk): Findings {
+  const { customer } = desk;
+  const key = has(customer, "key", "heldKey") ? keyOf(customer) : undefined;
+  for (const job of desk.seen.values()) {
+    if (job.task !== taskOf(customer)) continue;
+    if (job.tenant !== customer.name || job.concurrencyKey !== key)
+      yield ["wrong key", desk.orderOf(job), `${job.tenant} and ${job.concurrencyKey}`];
+  }
 }
 
 /** Yields each entry that follows an entry of a newer order. */

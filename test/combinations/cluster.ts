@@ -1,4 +1,4 @@
-// One master, the application's processes and a client, with the operations that affect all jobs.
+// A leading master, the application's processes and a client, with the operations that affect all jobs.
 
 import { createClient, type WholeClient } from "../../src/client/client.ts";
 import { namedJobsOf } from "../../src/client/named/over-client.ts";
@@ -29,9 +29,10 @@ export class Cluster {
   readonly #app: App;
   readonly #report: Report;
   #now: Connected;
+  #standby: RunningMaster | undefined;
 
   static async start(app: App, report: Report): Promise<Cluster> {
-    const cluster = new Cluster(await connect(new MemoryStore(), 0, report), app, report);
+    const cluster = new Cluster(await lead(new MemoryStore(), report), app, report);
     await cluster.addHost();
     return cluster;
   }
@@ -65,11 +66,37 @@ export class Cluster {
     host.close(graceMs);
   }
 
+  /** The other processes lose their connections for a moment, so that the leader hears no more of this one. */
+  async crash(host: Host): Promise<void> {
+    const { server, port } = this.#now.master;
+    this.#report.say(`${host.id} crashes`);
+    this.hosts = this.hosts.filter((other) => other !== host);
+    server.close();
+    await host.crash();
+    server.listen(port);
+  }
+
+  /** Resolves when the workers have had the time to learn its address. */
+  async addStandby(): Promise<void> {
+    const { store, master } = this.#now;
+    const id = master.parts.identity.id === "m1" ? "m2" : "m1";
+    this.#standby = await startOn(store, this.#report, id, 0);
+    await pause(2_000);
+  }
+
+  async failOver(): Promise<void> {
+    const { store, master } = this.#now;
+    if (!this.#standby) throw new Error("there is no standby");
+    master.kill();
+    this.#now = await connect(store, this.#standby);
+    this.#standby = undefined;
+  }
+
   async restartMaster(): Promise<void> {
     const { master, store } = this.#now;
     master.kill();
     await pause(100);
-    this.#now = await connect(store, master.port, this.#report);
+    this.#now = await lead(store, this.#report, master.parts.identity.id, master.port);
   }
 
   backUp(): MemoryStore {
@@ -85,7 +112,7 @@ export class Cluster {
   }
 
   async restore(backup: MemoryStore): Promise<void> {
-    this.#now = await connect(backup, 0, this.#report);
+    this.#now = await lead(backup, this.#report);
     await this.addHost();
   }
 
@@ -104,11 +131,19 @@ export class Cluster {
   }
 }
 
-async function connect(store: MemoryStore, port: number, report: Report): Promise<Connected> {
+async function lead(store: MemoryStore, report: Report, id = "m1", port = 0): Promise<Connected> {
+  return connect(store, await startOn(store, report, id, port));
+}
+
+async function startOn(store: MemoryStore, report: Report, id: string, port: number) {
   const journal = new MemoryJournal(store, { latencyMs: 2 });
-  const master = await startMaster({ id: "m1", journal, port, report });
+  const master = await startMaster({ id, journal, port, report });
   // A journaled trouble would shift the timing of the recorded seeds. The seeds in `liveness` keep the watch.
   master.parts.troubles.stop();
+  return master;
+}
+
+async function connect(store: MemoryStore, master: RunningMaster): Promise<Connected> {
   while (!master.parts.loop.leads) await pause(20);
   const { transport } = nodeTransport(new Dialer(), 8);
   const client = createClient({ masters: [master.url], token, transport });

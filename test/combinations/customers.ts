@@ -16,6 +16,10 @@ export interface Customer {
   readonly attempts: number;
   readonly sleepMs: number;
   readonly gifts?: Gifts;
+  readonly screening?: Screening;
+  readonly posting?: Posting;
+  /** With "inputKeys", the concurrency key comes from this. Each order sends it as a number or as a string. */
+  readonly account?: number | string;
   readonly drawing?: DrawingName;
   /** The schema of `drawing` replaces this. */
   readonly drawn?: unknown;
@@ -38,12 +42,37 @@ export interface Round {
   readonly isTolerant: boolean;
 }
 
+/** The fraud check. Without "stepRetry", its attempts and delays are those of the job. */
+export interface Screening {
+  readonly attempts: number;
+  /** The shortest wait after each failure. The last one repeats. */
+  readonly delaysMs: readonly number[];
+  /** Whether the order continues after the last failure. */
+  readonly isOptional: boolean;
+}
+
+/** The announcement, which is a `once` step. */
+export interface Posting {
+  /** The order makes the call itself, or through a child. */
+  readonly by: "order" | "invoke" | "run";
+  readonly hasChildUndo: boolean;
+  readonly when: "afterHold" | "afterPayment";
+  /** Whether the task catches the step's error. */
+  readonly isOptional: boolean;
+  /** Whether version 2 has an ordinary step in its place. */
+  readonly losesOption: boolean;
+}
+
 export interface Order {
   readonly customer: Customer;
   /** It is the same in all retries. */
   readonly id: string;
   readonly placedAt: number;
 }
+
+export const account = 7;
+const jobBackoffMs = 300;
+const jobDelaysMs = [200, 1_100];
 
 export function drawCustomer(name: string, random: Random, without: readonly string[]): Customer {
   const groups: Feature[][][] = [
@@ -66,9 +95,11 @@ export function drawCustomer(name: string, random: Random, without: readonly str
     hasDrawing && !without.includes("drawnInput")
       ? withDrawing(customer, random.fork("drawing"))
       : customer;
-  return hasGifts && !without.includes("submits")
-    ? withGifts(drawing, random.fork("gifts"), without)
-    : drawing;
+  const giving =
+    hasGifts && !without.includes("submits")
+      ? withGifts(drawing, random.fork("gifts"), without)
+      : drawing;
+  return withOptions(giving, random.fork("options"), without);
 }
 
 function withDrawing(customer: Customer, random: Random): Customer {
@@ -117,6 +148,53 @@ function withGifts(customer: Customer, random: Random, without: readonly string[
   };
 }
 
+function withOptions(customer: Customer, random: Random, without: readonly string[]): Customer {
+  const hasSteps = has(customer, "steps");
+  // Some customers keep to the other features, because each option makes more orders fail early.
+  if (random.chance(0.3)) return customer;
+  const chances: [Feature, number][] = [
+    ["stepRetry", hasSteps ? 0.45 : 0],
+    ["stepTimeout", hasSteps ? 0.45 : 0],
+    ["once", hasSteps ? 0.7 : 0],
+    ["backoffList", hasSteps ? 0.4 : 0],
+    ["inputKeys", has(customer, "key", "heldKey") ? 0.7 : 0.2],
+    ["longestWait", has(customer, "unique") && !has(customer, "reuseId") ? 0.9 : 0],
+  ];
+  const chosen = chances.flatMap(([feature, chance]) =>
+    random.chance(chance) && !without.includes(feature) ? feature : [],
+  );
+  const result = { ...customer, features: [...customer.features, ...chosen] };
+  return {
+    ...result,
+    ...(has(result, "stepRetry", "stepTimeout", "backoffList") && {
+      screening: drawScreening(result, random),
+    }),
+    ...(has(result, "once") && { posting: drawPosting(random) }),
+    ...(has(result, "inputKeys") && { account }),
+    ...(has(result, "longestWait") && { overlap: "follow" as const }),
+  };
+}
+
+function drawScreening(customer: Customer, random: Random): Screening {
+  const isOwn = has(customer, "stepRetry");
+  const [list, first] = isOwn ? [[100, 1_400], 700] : [jobDelaysMs, jobBackoffMs];
+  return {
+    attempts: isOwn ? random.between(1, 4) : customer.attempts,
+    delaysMs: has(customer, "backoffList") ? list : [first],
+    isOptional: random.chance(0.5),
+  };
+}
+
+function drawPosting(random: Random): Posting {
+  return {
+    by: random.pick(["order", "order", "invoke", "run"]),
+    hasChildUndo: random.chance(0.6),
+    when: random.pick(["afterHold", "afterHold", "afterPayment"]),
+    isOptional: random.chance(0.5),
+    losesOption: random.chance(0.25),
+  };
+}
+
 /** Whether the customer's jobs have any of these features. */
 export function has({ features }: Customer, ...wanted: Feature[]): boolean {
   return wanted.some((feature) => features.includes(feature));
@@ -131,16 +209,25 @@ export function taskOf(customer: Customer): string {
   return has(customer, "undo") ? "order" : "finalOrder";
 }
 
-export function optionsOf(customer: Customer): NamedJobOptions {
+/** `givesKey` passes the concurrency key even if the task takes it from the input. */
+export function optionsOf(customer: Customer, givesKey = false): NamedJobOptions {
   const { name, overlap, attempts } = customer;
   return {
     queue: name,
-    retry: { attempts, backoff: "300ms" },
+    retry: { attempts, backoff: has(customer, "backoffList") ? jobDelaysMs : "300ms" },
     ...(has(customer, "unique") && { unique: name, overlap }),
     ...(has(customer, "reuseId") && { id: name, reuseId: true }),
-    ...(has(customer, "key") && { concurrency: { key: name, limit: 1 } }),
-    ...(has(customer, "heldKey") && { concurrency: { key: name, hold: true } }),
+    ...((givesKey || !has(customer, "inputKeys")) && concurrencyOf(customer, keyOf(customer))),
   };
+}
+
+export function keyOf(customer: Customer): string {
+  return has(customer, "inputKeys") ? `account:${account}` : customer.name;
+}
+
+export function concurrencyOf<const Key>(customer: Customer, key: Key) {
+  if (has(customer, "key")) return { concurrency: { key, limit: 1 } };
+  return has(customer, "heldKey") ? { concurrency: { key, hold: true } } : undefined;
 }
 
 /** Identifies an order by the labels of one of its jobs. */

@@ -1,17 +1,21 @@
 // What the shop's web server does for one customer, and what its staff know about that customer's orders. It uses
 // only the public API.
 
+import type { NamedJobOptions } from "../../src/client/named/types.ts";
 import { SkeinError } from "../../src/protocol/errors.ts";
 import type { JobView } from "../../src/protocol/views.ts";
 import type { Random } from "../simulator/random.ts";
 import type { Cluster } from "./cluster.ts";
-import { has, optionsOf, orderOf, taskOf, type Customer, type Order } from "./customers.ts";
+import { account, has, optionsOf, orderOf, taskOf } from "./customers.ts";
+import type { Customer, Order } from "./customers.ts";
+import { checkDebounce, debounce } from "./debounce.ts";
 import type { Entry, Providers } from "./providers.ts";
 import type { FaultKind, Report } from "./report.ts";
 import { pause } from "./virtual-time.ts";
 
 export interface World {
   readonly random: Random;
+  readonly ambushes: Random;
   readonly report: Report;
   readonly providers: Providers;
   readonly cluster: Cluster;
@@ -38,6 +42,14 @@ export type Intervention =
   /** It was active after the backup that was later restored. */
   | "rewound";
 
+/** A retry by id, with the length of the ledger before its request and after its response. */
+interface RetryWarning {
+  readonly order: Order;
+  readonly text: string;
+  readonly from: number;
+  readonly until: number;
+}
+
 export class Desk {
   readonly customer: Customer;
   /** The last view of each job that was ever listed. */
@@ -48,6 +60,7 @@ export class Desk {
   withdrawn = new Set<string>();
   /** The jobs that a bulk retry or a recovery has created. */
   readonly bulkRetries = new Set<string>();
+  readonly warnings: RetryWarning[] = [];
   #depositsInFlight = 0;
   readonly #world: World;
   readonly #runSeconds = new Set<number>();
@@ -74,15 +87,35 @@ export class Desk {
   }
 
   async placeOrder(): Promise<void> {
+    if (has(this.customer, "schedule")) return this.#runSchedule();
+    if (has(this.customer, "longestWait")) return this.#editSteadily();
+    await this.#enqueue({ delay: this.#world.random.pick([0, 0, 0, 800]) });
+  }
+
+  /** Each edit replaces the delayed order before it, so only the longest wait lets one of them run. */
+  async #editSteadily(): Promise<void> {
+    const { random, report } = this.#world;
+    const ids = [await this.#enqueue(debounce)];
+    for (let left = random.pick([0, 0, 2, 4]); left > 0; left--) {
+      await pause(400);
+      ids.push(await this.#enqueue(debounce));
+    }
+    const jobs = (await this.listOrders()).filter(({ id }) => ids.includes(id));
+    checkDebounce(jobs.toReversed(), report);
+  }
+
+  async #enqueue(timing: NamedJobOptions): Promise<string> {
     const { customer } = this;
     const { cluster, report, random } = this.#world;
-    if (has(customer, "schedule")) return this.#runSchedule();
     const labels = { placed: new Date(Date.now()).toISOString() };
     const order = orderOf(customer, labels);
-    const options = { ...optionsOf(customer), labels, delay: random.pick([0, 0, 0, 800]) };
-    const { jobId, created } = await cluster.jobs.enqueue(taskOf(customer), customer, options);
+    const way = has(customer, "inputKeys") && random.pick(["number", "string", "explicit"]);
+    const input = way === "string" ? { ...customer, account: String(account) } : customer;
+    const options = { ...optionsOf(customer, way === "explicit"), labels, ...timing };
+    const { jobId, created } = await cluster.jobs.enqueue(taskOf(customer), input, options);
     report.say(`${order.id} is ${created ? "job" : "dropped in favor of"} ${jobId.slice(0, 6)}`);
     if (created && random.chance(0.4)) this.payDeposit(order, jobId, 0);
+    return jobId;
   }
 
   /** An order is identified by its scheduled time, so each run needs a second of its own. */
@@ -160,9 +193,22 @@ export class Desk {
   was({ id }: Order, ...any: Intervention[]): boolean {
     return any.some((intervention) => this.#interventions.has(`${id} ${intervention}`));
   }
+
+  /** Whether a retry by id has named the step between these two places of the ledger. */
+  wasWarned({ id }: Order, step: string, first: number, second: number): boolean {
+    return this.warnings.some(
+      ({ order, text, from, until }) =>
+        order.id === id && text.includes(step) && until > first && from <= second,
+    );
+  }
 }
 
-/** Whether it is a submitted child, or the undo of one. */
+/** Whether it is a child that makes the announcement. */
+export function isNotice({ task }: JobView): boolean {
+  return task === "notice" || task === "finalNotice";
+}
+
+/** Whether it is a submitted child with a gift, or the undo of one. */
 export function isGift({ task }: JobView): boolean {
   return /^(gift|finalGift)\b/.test(task);
 }

@@ -1,7 +1,7 @@
 // An application's process with a real hosted worker. The worker's two threads share this one, so this file stands in
 // for src/worker/hosted/agent-thread.ts.
 
-import { systemClock } from "../../src/lib/clock.ts";
+import { systemClock, type Clock } from "../../src/lib/clock.ts";
 import { inRootContext } from "../../src/lib/root-context.ts";
 import { defer } from "../../src/sdk/deferred.ts";
 import { HostedLife } from "../../src/worker/hosted/hosted-life.ts";
@@ -24,6 +24,8 @@ export class Host implements Caller {
   readonly exited = defer<void>();
   readonly jobsWithProblems = new Set<string>();
   isDead = false;
+  leftAt = Infinity;
+  #speed = 1;
   readonly #runner: HostedRunner;
   readonly #life: HostedLife;
   #withheld: ToRunner[] | undefined;
@@ -50,15 +52,28 @@ export class Host implements Caller {
     );
     const rows = this.#runner.rows.shared;
     const post = (message: FromThread) => inOtherThread(() => this.#take(message));
+    const clock: Clock = {
+      ...systemClock,
+      after: (ms, fire) => systemClock.after(ms / this.#speed, fire),
+    };
     this.#life = new HostedLife(
       { id, version: "0.0.0", labels: {}, access, source: "url", offer: offers.first(), rows },
-      { address: "", clock: systemClock, post },
+      { address: "", clock, post },
     );
   }
 
   /** Like `worker.close`, followed by the exit of the process. */
   close(graceMs: number): void {
     this.#life.receive({ kind: "leave", graceMs });
+    this.leftAt = Math.min(this.leftAt, Date.now());
+  }
+
+  /** No thread can be killed here, so the worker closes in fast motion. Keep it off the network until this resolves. */
+  crash(): Promise<void> {
+    this.isDead = true;
+    this.#speed = 100;
+    this.close(0);
+    return this.exited.promise;
   }
 
   /** The worker keeps taking jobs and responding to pings, but calls no handler until the result is called. */

@@ -4,8 +4,9 @@ import type { QueueRecovery } from "../../src/client/named/queue-types.ts";
 import type { NamedRetryOptions } from "../../src/client/named/types.ts";
 import { SkeinError } from "../../src/protocol/errors.ts";
 import type { JobView } from "../../src/protocol/views.ts";
-import { has, supersedes, taskOf } from "./customers.ts";
-import { isGift, isRetriable, isUnfinished, type Desk, type World } from "./desk.ts";
+import { mayRepeatPost } from "./audit-posts.ts";
+import { has, supersedes, taskOf, type Customer } from "./customers.ts";
+import { isGift, isNotice, isRetriable, isUnfinished, type Desk, type World } from "./desk.ts";
 import type { Operation } from "./pairs.ts";
 
 /** Resolves to whether it has affected a job. */
@@ -38,15 +39,20 @@ const replace: Act = async (world, desk, job) => {
 function retryWith(
   options: Pick<NamedRetryOptions, "fromStart" | "again" | "from" | "later">,
 ): Act {
-  return async ({ cluster }, desk, job) => {
+  return async ({ cluster, providers: { ledger }, report }, desk, job) => {
     const order = desk.orderOf(job);
-    await cluster.client.retryJob(job.id, options);
+    const from = ledger.length;
+    const { warnings = [] } = await cluster.client.retryJob(job.id, options);
+    const text = warnings.join(" ");
+    if (text && desk.customer.posting) report.say(`warned: ${text}`);
+    if (options.from ?? options.fromStart ?? options.again)
+      desk.warnings.push({ order, text, from, until: ledger.length });
     desk.note(order, "retried");
     if (!job.undoOf) desk.withdrawn.delete(order.id);
-    const discardsGifts = options.from === "hold" || options.from?.startsWith("gifts:");
+    const discardsGifts = options.from !== undefined && !isLate(desk.customer, options.from);
     if (discardsGifts) desk.note(order, "discarded");
     const repeatsPayment =
-      (options.fromStart && !isGift(job)) || (discardsGifts && options.later === "repeat");
+      (options.fromStart && !isGift(job) && !isNotice(job)) || (discardsGifts && options.later === "repeat");
     if (options.again || (repeatsPayment && !has(desk.customer, "undo")))
       desk.note(order, "repeated");
     await desk.list();
@@ -58,9 +64,19 @@ function retryWith(
   };
 }
 
+/** Whether the step follows the order's payments and gifts. */
+function isLate({ posting }: Customer, step: string): boolean {
+  if (step === "announce" || step === "notice") return posting?.when === "afterPayment";
+  return step === "write" || step === "ship";
+}
+
 const retryFromStep: Act = (world, desk, job) => {
   const rounds = desk.customer.gifts?.rounds.filter(({ isInStep }) => isInStep) ?? [];
   const steps = ["hold", "hold", "hold", "write", "ship", ...rounds.map(({ name }) => name)];
+  const { screening, posting } = desk.customer;
+  if (screening) steps.push("screen");
+  if (posting?.by === "order") steps.push("announce", "announce", "announce");
+  if (posting?.by === "invoke") steps.push("notice", "notice", "notice");
   const from = world.random.pick(steps);
   const later = world.random.pick(["keep", "repeat"] as const);
   return retryWith({ from, later })(world, desk, job);
@@ -69,6 +85,9 @@ const retryFromStep: Act = (world, desk, job) => {
 /** A child that was undone can only start over. */
 const retryChild: Act = (world, desk, job) =>
   retryWith({ fromStart: has(desk.customer, "childUndo") })(world, desk, job);
+
+const retryNotice: Act = (world, desk, job) =>
+  retryWith(world.random.pick([{}, { fromStart: true }, { from: "announce" }]))(world, desk, job);
 
 /** The customer no longer wants an order that has failed. */
 const cancelFailed: Act = async ({ cluster }, desk, job) => {
@@ -115,6 +134,7 @@ export async function recoverAll(world: World, desk: Desk): Promise<void> {
     const order = desk.orderOf(job);
     if (!isRetriable(job) || !failed.some(({ id }) => id === job.id)) continue;
     if (desk.withdrawn.has(order.id) || desk.was(order, "erased", "rewound")) continue;
+    if (mayRepeatPost(order, world.providers.ledger)) continue;
     world.report.fault("not recovered", desk.describe(job));
   }
 }
@@ -204,6 +224,7 @@ function allChoicesFor({ customer }: Desk, job: JobView): readonly Choice[] {
   const inOrder: Choice = ["recover", recover];
   if (job.undoOf) return isRetriable(job) ? [retryUndo, retryUndo, inBulk, inOrder] : [];
   if (isGift(job)) return isRetriable(job) ? [["retryChild", retryChild]] : [];
+  if (isNotice(job)) return isRetriable(job) ? [["retryChild", retryNotice], inBulk] : [];
   if (job.task !== taskOf(customer) || job.retriedBy !== undefined) return [];
   if (isUnfinished(job)) {
     const stops: Choice[] = [

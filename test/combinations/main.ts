@@ -1,5 +1,5 @@
 // Runs seeds of the combinations: `npm run sim:combinations -- --seeds 1..2000`, or `--seeds 17,40 --trace`.
-// `npm run sim:liveness` takes the same options.
+// `npm run sim:liveness` and `npm run sim:parity` take the same options.
 
 import { parseArgs } from "node:util";
 import { countPairs } from "./pairs.ts";
@@ -10,6 +10,7 @@ const options = {
   seeds: { type: "string", default: "1..2000" },
   trace: { type: "boolean" },
   liveness: { type: "boolean" },
+  parity: { type: "boolean" },
   build: { type: "string" },
   without: { type: "string", multiple: true },
 } as const;
@@ -41,7 +42,7 @@ function printTotals(): void {
     const examples = found.slice(0, 5).map(({ seed }) => seed);
     console.log(`${kind}: ${found.length} seeds, such as ${examples.join(", ")}`);
   }
-  if (runOptions.liveness) printSituations();
+  if (runOptions.liveness ?? runOptions.parity) printSituations();
   else printPairs();
   console.log(`${failures.length} of ${results.length} seeds failed.`);
 }

@@ -18,6 +18,12 @@ export const features = [
   "toleratedFailures",
   "changedOptions",
   "childUndo",
+  "stepRetry",
+  "stepTimeout",
+  "once",
+  "backoffList",
+  "inputKeys",
+  "longestWait",
 ] as const;
 
 export const operations = [
@@ -42,6 +48,8 @@ export const operations = [
   "retention",
   "restart",
   "restore",
+  "crash",
+  "failover",
 ] as const;
 
 export type Feature = (typeof features)[number];
@@ -51,13 +59,24 @@ export type Pair = `${Feature} × ${Operation}`;
 /** A variant of "submits" with "drawnInput". It can be left out like a feature, but is too rare to meet every operation. */
 export const earlySubmits = "earlySubmits";
 
-/** Without these, a seed plays exactly as it did before they were added. */
+/** Without the entries of one of these lists, a seed plays exactly as it did before they were added. */
+export const addedWithStepOptions: readonly (Feature | Operation)[] = [
+  "stepRetry",
+  "stepTimeout",
+  "once",
+  "backoffList",
+  "inputKeys",
+  "longestWait",
+  "crash",
+  "failover",
+];
 export const addedAfter090: readonly (Feature | Operation)[] = [
   "drawnInput",
   "submits",
   "retryChild",
   "recover",
   "cancelFailed",
+  ...addedWithStepOptions,
 ];
 
 /** Counts the seeds in which each pair occurred. Pairs that never did are included. */

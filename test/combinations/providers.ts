@@ -1,19 +1,22 @@
-// The outside world: a bank, a box office, a carrier and a language model. They honor idempotency keys, can be slow
-// or down, and write what they do in a ledger. They know nothing of Skein.
+// The outside world: a bank, a box office, a carrier, a language model, a fraud check and a social network. All but
+// the last two honor idempotency keys. They can be slow or down, write what they do in a ledger, and know nothing of Skein.
 
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import { never } from "../../src/worker/slots/steps/step-port.ts";
 import type { Random } from "../simulator/random.ts";
-import type { Order } from "./customers.ts";
+import { has, type Order } from "./customers.ts";
 import type { Report } from "./report.ts";
 import { pause } from "./virtual-time.ts";
 
 export const wholeTicket = "admit one to row seven";
+export const screeningFailed = "the screening failed";
 
 export interface Caller {
   readonly id: string;
   readonly version: number;
   readonly isDead: boolean;
+  /** When it crashed or was told to stop. It is `Infinity` until then. */
+  readonly leftAt: number;
   /** The jobs for which its worker has emitted a `problem`. */
   readonly jobsWithProblems: ReadonlySet<string>;
 }
@@ -42,12 +45,39 @@ export interface PackingList {
   readonly noted?: { readonly first: string; readonly now: string } | undefined;
 }
 
+interface Post {
+  readonly step: "announce" | "apologize";
+  readonly isOnce: boolean;
+}
+
+/** One try of the fraud check. `abortedAt` and `isAborted` are about the signal of its step. */
+interface Try {
+  readonly id: string;
+  readonly beganAt: number;
+  abortedAt?: number;
+  end?: {
+    readonly at: number;
+    readonly hasThrown: boolean;
+    readonly isAborted: boolean;
+    isAttemptAborted: boolean;
+  };
+}
+
+/**
+ * What a task has seen, which is no effect. It has "reached" or "passed" a post, and "accepted" or "waived" a fraud
+ * check. Its undo was "told" that the post may have been made, or was left "untold".
+ */
+type Mark = "reached" | "passed" | "accepted" | "waived" | "told" | "untold";
+
 /** A payment, a hold and a shipment are identified by the keys that created them. */
 type Action =
   | { readonly kind: "hold" | "charge" | "deposit" | "mail" }
   | { readonly kind: "refund" | "release" | "recall"; readonly of: string }
   | { readonly kind: "gift"; readonly friend: string }
   | { readonly kind: "wish"; readonly friend: string; readonly owner: string }
+  | { readonly kind: "mark"; readonly what: Mark }
+  | ({ readonly kind: "post" } & Post)
+  | ({ readonly kind: "try" } & Try)
   | ({
       readonly kind: "ship";
       readonly payments: readonly string[];
@@ -56,6 +86,7 @@ type Action =
 
 export type Entry = Action &
   Omit<Source, "caller"> & { readonly key: string; readonly caller?: Caller };
+export type EntryOf<Kind> = Entry & { readonly kind: Kind };
 export type ProviderClient = ReturnType<Providers["clientFor"]>;
 export type Connect = (
   order: Order,
@@ -76,6 +107,10 @@ export class Providers {
   losesCharges = false;
   /** The share of the gifts for Eve that fail. Half of those have been delivered nevertheless. */
   bounceRate = 0;
+  /** The share of posts and fraud checks that fail or are slow. */
+  troubleRate = 0;
+  /** It sees each call and each mark. */
+  watcher: ((source: Source, kind: string) => void) | undefined;
   onCall: (source: Source, kind: Action["kind"] | "write") => void = () => {};
   readonly #random: Random;
   readonly #report: Report;
@@ -105,6 +140,15 @@ export class Providers {
       recall: (key: string, of: string) => call(key, { kind: "recall", of }),
       write: (signal: AbortSignal) =>
         this.#serve(source, "write", () => this.#write(source, signal)),
+      post: (key: string, post: Post, busyError: () => unknown) =>
+        this.#serve(source, "post", () => this.#post({ ...source, ...post, key }, busyError)),
+      screen: (key: string, attempt: AbortSignal, step: AbortSignal | undefined) =>
+        this.#serve(source, "try", () => this.#screen(source, key, attempt, step)),
+      mark: (what: Mark, key: string) => {
+        if (source.caller.isDead) return;
+        this.ledger.push({ ...source, kind: "mark", what, key });
+        this.watcher?.(source, what);
+      },
     };
   }
 
@@ -115,6 +159,7 @@ export class Providers {
   ): Promise<string> {
     if (source.caller.isDead) return never();
     this.onCall(source, kind);
+    this.watcher?.(source, kind);
     this.inFlight.add(source);
     return respond().finally(() => this.inFlight.delete(source));
   }
@@ -160,6 +205,50 @@ export class Providers {
     return words.join(" ");
   }
 
+  /** Whatever goes wrong, the post has been made. */
+  async #post(post: Source & Post & { key: string }, busyError: () => unknown): Promise<string> {
+    this.ledger.push({ ...post, kind: "post" });
+    const trouble =
+      this.#random.chance(this.troubleRate / 2) && this.#random.pick(["lost", "busy", "slow"]);
+    this.#say(post, `${post.step} ${post.key.slice(0, 6)}${trouble ? `: ${trouble}` : ""}`);
+    await pause(trouble === "slow" ? 800 : this.#random.pick([5, 30, 150]));
+    if (trouble === "lost") throw new Error("the response was lost");
+    if (trouble === "busy") throw busyError();
+    return post.key;
+  }
+
+  /** After an abort, a slow check throws, returns at once, or returns much later. */
+  async #screen(
+    source: Source,
+    key: string,
+    attempt: AbortSignal,
+    step: AbortSignal | undefined,
+  ): Promise<string> {
+    const id = `try ${this.ledger.length}`;
+    const entry: EntryOf<"try"> = { ...source, kind: "try", key, id, beganAt: Date.now() };
+    this.ledger.push(entry);
+    const isTimed = has(source.order.customer, "stepTimeout");
+    const troubles = isTimed ? ["fails", "fails slowly", "stops", "lingers"] : ["fails"];
+    const trouble = this.#random.chance(this.troubleRate) ? this.#random.pick(troubles) : "";
+    this.#say(source, `screening, ${id} ${trouble}`);
+    const aborted = new Promise<void>((resolve) => {
+      step?.addEventListener("abort", () => {
+        if (!entry.end) entry.abortedAt = Date.now();
+        resolve();
+      });
+    });
+    if (trouble === "" || trouble === "fails") await pause(this.#random.pick([5, 30, 150]));
+    else await Promise.race([pause(1_200), trouble === "lingers" ? never() : aborted]);
+    const hasThrown = trouble.startsWith("fails");
+    const isAborted = step?.aborted === true;
+    const end = { at: Date.now(), hasThrown, isAborted, isAttemptAborted: attempt.aborted };
+    entry.end = end;
+    // An abort that arrives while the failure is being recorded decides how the attempt ends.
+    void pause(100).then(() => (end.isAttemptAborted = attempt.aborted));
+    if (hasThrown) throw new Error(screeningFailed);
+    return id;
+  }
+
   #say({ order, task, job, caller }: Source, text: string): void {
     this.#report.say(`    ${order.id} ${task} ${job.slice(0, 6)} on ${caller.id}: ${text}`);
   }
@@ -170,6 +259,13 @@ export function standing(kind: Entry["kind"], { id }: Order, ledger: readonly En
   return ledger.filter(
     (entry) => entry.kind === kind && entry.order.id === id && !reversalOf(entry.key, ledger),
   );
+}
+
+export function entriesOf<Kind extends Entry["kind"]>(
+  kind: Kind,
+  ledger: readonly Entry[],
+): EntryOf<Kind>[] {
+  return ledger.filter((entry): entry is EntryOf<Kind> => entry.kind === kind);
 }
 
 export function isStanding(key: string, ledger: readonly Entry[]): boolean {

@@ -1,7 +1,7 @@
-// The seeds that have found a fault. A new feature or operation changes what a seed plays, so each group leaves out
+// The seeds of the gate, most of which have found a fault. A new feature or operation changes what a seed plays, so each group leaves out
 // those that were added after it was recorded.
 
-import { addedAfter090, earlySubmits } from "./pairs.ts";
+import { addedAfter090, addedWithStepOptions, earlySubmits } from "./pairs.ts";
 
 const groups = [
   {
@@ -16,7 +16,7 @@ const groups = [
     ],
   },
   {
-    without: [earlySubmits],
+    without: [earlySubmits, ...addedWithStepOptions],
     seeds: [
       // A child ran again beside its failed undo, because the run between them had been cancelled for that undo.
       900_702,
@@ -26,6 +26,8 @@ const groups = [
       920_666,
     ],
   },
+  // These have found no fault, but the gate has run them since before steps had options.
+  { without: addedWithStepOptions, seeds: Array.from({ length: 16 }, (_, i) => i + 1) },
 ];
 
 export const regressionSeeds: readonly number[] = groups.flatMap(({ seeds }) => seeds);

@@ -2,11 +2,12 @@
 
 import { expect, test } from "vitest";
 import { installRelease } from "../released/releases.ts";
+import { addedWithStepOptions } from "./pairs.ts";
 import { runSeeds, seedsFrom } from "./run.ts";
 
 test("the seeds find the ways in which 0.9.0 repeats a child or changes an input", async () => {
   using release = installRelease("0.9.0");
-  const options = { build: release.folder, without: ["recover"] };
+  const options = { build: release.folder, without: ["recover", ...addedWithStepOptions] };
   const results = await runSeeds(seedsFrom(1, 150), options);
   const found = results.flatMap(({ faults }) => faults.map(({ kind, text }) => `${kind}: ${text}`));
   for (const fault of [

@@ -20,6 +20,16 @@ export type FaultKind =
   | "cancel ignored"
   | "not recovered"
   | "false success"
+  | "posted twice"
+  | "undo not told"
+  | "tries overlap"
+  | "wrong timeout"
+  | "tried too often"
+  | "tried too soon"
+  | "gave up early"
+  | "wrong key"
+  | "starved"
+  | "runTask differs"
   | "never ends"
   | "silent stall"
   | "avoidable stall"
@@ -29,6 +39,8 @@ export type FaultKind =
   | "internal error";
 
 export interface SeedResult {
+  /** The script `sim:NAME` repeats the seed. */
+  readonly scenario: string;
   readonly seed: number;
   readonly faults: readonly { readonly kind: FaultKind; readonly text: string }[];
   readonly pairs: readonly Pair[];
@@ -56,8 +68,8 @@ export class Report {
     for (const feature of features) this.#pairs.add(`${feature} × ${operation}`);
   }
 
-  resultOf(seed: number): SeedResult {
+  resultOf(scenario: string, seed: number): SeedResult {
     const { situations } = this;
-    return { seed, faults: this.#faults, pairs: [...this.#pairs], situations, trace: this.#trace };
+    return { scenario, seed, faults: this.#faults, pairs: [...this.#pairs], situations, trace: this.#trace };
   }
 }

@@ -7,15 +7,15 @@ import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
-import { bundleHarness } from "../simulator/mutate.ts";
+import type { Mutant } from "../simulator/mutants.ts";
+import { bundleHarness, patching } from "../simulator/mutate.ts";
 import type { SeedResult } from "./report.ts";
 
 /** A thread never reuses a virtual port, so it cannot run any number of seeds. */
 const seedsPerThread = 2_000;
 
-const seedFile = fileURLToPath(new URL("./seed.ts", import.meta.url));
-const entry = `
-import { checkSeed } from ${JSON.stringify(seedFile)};
+const entryOf = (seedFile: string) => `
+import { checkSeed } from ${JSON.stringify(fileURLToPath(new URL(seedFile, import.meta.url)))};
 import { parentPort, workerData } from "node:worker_threads";
 parentPort.on("message", async (seed) => parentPort.postMessage(await checkSeed(seed, workerData)));
 `;
@@ -39,15 +39,20 @@ export interface SeedOptions {
 export interface RunOptions extends SeedOptions {
   /** The folder of another build of Skein, to test in place of this source. */
   readonly build?: string | undefined;
+  /** Compares `runTask` with the cluster, in place of the shop's scenario. */
+  readonly parity?: boolean | undefined;
+  /** A bug to plant in the source. The run then ends with the first seed that fails. */
+  readonly mutant?: Mutant;
   readonly onResult?: (result: SeedResult) => void;
 }
 
 export async function runSeeds(
   seeds: readonly number[],
-  { build, onResult, ...seedOptions }: RunOptions = {},
+  { build, parity, mutant, onResult, ...seedOptions }: RunOptions = {},
 ): Promise<SeedResult[]> {
-  const code = await bundleHarness(entry, [
+  const code = await bundleHarness(entryOf(parity ? "./parity/seed.ts" : "./seed.ts"), [
     withoutCollections,
+    ...(mutant ? [patching(mutant)] : []),
     ...(build === undefined ? [] : [importingFrom(build)]),
   ]);
   const results: SeedResult[] = [];
@@ -65,6 +70,7 @@ export async function runSeeds(
         const [result] = await once(thread, "message");
         results.push(result);
         onResult?.(result);
+        if (mutant && result.faults.length > 0) return results;
       }
     } finally {
       await thread.terminate();
@@ -110,10 +116,9 @@ export function seedsFrom(first: number, count: number): number[] {
 
 /** Describes each seed that has failed, with the command that repeats it. */
 export function failuresIn(results: readonly SeedResult[]): string[] {
-  return results.flatMap(({ seed, situations, faults: [first] }) => {
-    const script = situations.length > 0 ? "sim:liveness" : "sim:combinations";
+  return results.flatMap(({ seed, scenario, faults: [first] }) => {
     return first
-      ? `npm run ${script} -- --seeds ${seed} --trace  # ${first.kind}: ${first.text}`
+      ? `npm run sim:${scenario} -- --seeds ${seed} --trace  # ${first.kind}: ${first.text}`
       : [];
   });
 }

@@ -2,6 +2,7 @@
 // the staff retry the undos that have failed or run a recovery, and the ledger is audited.
 
 import type { Random } from "../simulator/random.ts";
+import { ambush } from "./ambushes.ts";
 import { audit } from "./audit.ts";
 import { deploy, drain, restart, restore, rollOut } from "./cluster-operations.ts";
 import { Cluster } from "./cluster.ts";
@@ -36,7 +37,7 @@ export async function play(
   const customer = drawCustomer("ann", random, without);
   const tasks = (caller: Caller) => shopTasks(caller, providers, customer);
   const cluster = await Cluster.start({ tasks }, report);
-  const world = { random, report, providers, cluster, without };
+  const world = { random, ambushes: random.fork("ambushes"), report, providers, cluster, without };
   const desk = new Desk(world, customer);
   // Otherwise a child rarely fails after its charge, so its undo has nothing to refund.
   providers.losesCharges = has(desk.customer, "children") && random.fork("bank").chance(0.5);
@@ -52,7 +53,7 @@ export async function play(
     }
     await endOutages(world, desk);
     await settle(world, desk);
-    if (has(customer, "submits") && random.chance(0.25)) await repeatSuccess(world, desk);
+    if (has(customer, "submits", "once") && random.chance(0.25)) await repeatSuccess(world, desk);
     for (const [kind, order, text] of audit(desk, providers.ledger))
       report.fault(kind, `${order.id}: ${text}`);
   } finally {
@@ -72,7 +73,8 @@ function watchCalls({ providers, cluster, random, report }: World, desk: Desk): 
 
 async function move(world: World, desk: Desk): Promise<void> {
   const { random } = world;
-  if (has(desk.customer, "submits") && (await replayParent(world, desk))) return;
+  if (await ambush(world, desk)) return;
+  if (has(desk.customer, "submits", "once") && (await replayParent(world, desk))) return;
   const percent = random.between(1, 100);
   if (percent <= 1) return restart(world, desk);
   if (percent <= 3) return restore(world, desk);
@@ -86,17 +88,17 @@ async function move(world: World, desk: Desk): Promise<void> {
   await operate(world, desk, job, random.pick(choicesFor(world, desk, job)));
 }
 
-/** The usual moves rarely deploy or retry after a child has run. Returns whether this one did. */
+/** The usual moves rarely deploy or retry after a child has run or a post was made. Returns whether this one did. */
 async function replayParent(world: World, desk: Desk): Promise<boolean> {
   const { random, cluster, providers } = world;
-  const gifts = providers.ledger.filter(({ kind }) => kind === "gift");
-  if (gifts.length === 0 || !random.chance(0.4)) return false;
+  const effects = providers.ledger.filter(({ kind }) => kind === "gift" || kind === "post");
+  if (effects.length === 0 || !random.chance(0.4)) return false;
   if (has(desk.customer, "changedOptions") && cluster.hosts.some(({ version }) => version === 1)) {
     await rollOut(world);
     return true;
   }
   const job = (await desk.listOrders()).find(
-    (one) => isRetriable(one) && gifts.some(({ order }) => order.id === desk.orderOf(one).id),
+    (one) => isRetriable(one) && effects.some(({ order }) => order.id === desk.orderOf(one).id),
   );
   if (!job) return false;
   const wanted = random.pick([/^bulkRetry$/, /retry|recover/i, /retry|recover/i]);
@@ -113,6 +115,7 @@ function changeOutages({ providers, random, report }: World, { customer }: Desk)
     // The order then fails or times out after its children have run.
     if (random.chance(0.4)) providers.outages = [random.pick(["ship", "ship", "write"])];
   }
+  if (customer.screening ?? customer.posting) providers.troubleRate = random.pick([0, 0.4, 0.8]);
   report.say(`outages: ${providers.outages.join(", ") || "none"}`);
 }
 
@@ -121,6 +124,7 @@ async function endOutages({ cluster, providers, report }: World, desk: Desk): Pr
   providers.outages = [];
   providers.lossRate = 0;
   providers.bounceRate = 0;
+  providers.troubleRate = 0;
   if (has(desk.customer, "schedule")) await cluster.jobs.unschedule(desk.customer.name);
 }
 
@@ -158,7 +162,7 @@ async function finishUndos(world: World, desk: Desk): Promise<boolean> {
   let isAnyLeft = false;
   for (const job of await desk.list()) {
     isAnyLeft ||= isUnfinished(job);
-    if (!isRetriable(job) || !has(desk.customer, "undo", "childUndo")) continue;
+    if (!isRetriable(job) || !has(desk.customer, "undo", "childUndo", "once")) continue;
     // A deleted job is listed until its attempts have stopped.
     if (!job.undoOf && desk.was(desk.orderOf(job), "erased")) continue;
     if (job.undoOf) await operate(world, desk, job, retryUndo);

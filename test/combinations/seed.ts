@@ -13,22 +13,31 @@ import { play } from "./scenario.ts";
 
 const runMsMax = 3_000_000;
 
-export async function checkSeed(
+export function checkSeed(
   seed: number,
   { liveness = false, without = [] }: SeedOptions,
 ): Promise<SeedResult> {
-  const random = new Random(`${liveness ? "liveness" : "combinations"} ${seed}`);
+  if (liveness) return playSeed("liveness", seed, playLiveness);
+  const leftOut = [...without, ...leftOutOf(seed)];
+  return playSeed("combinations", seed, (random, report) => play(random, report, leftOut));
+}
+
+export async function playSeed(
+  name: string,
+  seed: number,
+  scenario: (random: Random, report: Report) => Promise<void>,
+): Promise<SeedResult> {
+  const random = new Random(`${name} ${seed}`);
   const report = new Report();
   const onError = (error: unknown) => report.fault("internal error", inspect(error));
   process.on("uncaughtException", onError);
   await inVirtualTime(random.fork("runtime"), runMsMax, () => {
     discardJobIds();
-    if (liveness) return playLiveness(random, report);
-    return play(random, report, [...without, ...leftOutOf(seed)]);
+    return scenario(random, report);
   }).catch(onError);
   closeAllServers();
   process.off("uncaughtException", onError);
-  return report.resultOf(seed);
+  return report.resultOf(name, seed);
 }
 
 /** A master draws its job ids in advance, so the first ones would come from the previous seed. */

@@ -4,8 +4,10 @@
 import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
-import { has, orderOf, type Customer, type Order } from "./customers.ts";
+import { concurrencyOf, has, orderOf, type Customer, type Order } from "./customers.ts";
+import { screenForFraud } from "./fraud-check.ts";
 import { beginGifts, giftTasks, sendGifts, type Sender } from "./gifts.ts";
+import { postsOf, type Posts } from "./posts.ts";
 import type { Caller, Connect, Providers } from "./providers.ts";
 import { drawingOf, schemaOf, textOf } from "./schemas.ts";
 
@@ -15,23 +17,31 @@ interface Shop extends ReturnType<typeof childTasks> {
   readonly version: number;
   readonly connect: Connect;
   readonly gifts: Sender["tasks"];
+  readonly posts: Posts;
 }
 
-export function shopTasks(caller: Caller, providers: Providers, { drawing }: Customer): object[] {
+export function shopTasks(caller: Caller, providers: Providers, given: Customer): object[] {
+  const { drawing } = given;
   const connect: Connect = (order, { job, name }, input) =>
     providers.clientFor({ caller, order, job, task: name, input });
   const children = childTasks(connect);
   const gifts = giftTasks(connect);
-  const shop = { ...children, gifts, connect, version: caller.version };
+  const posts = postsOf(connect, caller.version);
+  const shop = { ...children, gifts, posts, connect, version: caller.version };
   const order = {
     // The cast selects the overload without a schema, so that `run` gets a `Customer` in both cases.
     ...((drawing && { input: schemaOf(drawing) }) as object | undefined),
+    ...(has(given, "inputKeys") && {
+      tenant: { from: "name" as const },
+      ...concurrencyOf(given, { from: "account", prefix: "account:" }),
+    }),
     timeouts: { run: "3s" },
     run: (customer: Customer, ctx: Context) => book(shop, customer, ctx),
   } as const;
   return [
     ...Object.values(children),
     ...Object.values(gifts),
+    ...(has(given, "once") ? Object.values(posts.tasks) : []),
     defineTask({ ...order, name: "finalOrder" }),
     defineTask({
       ...order,
@@ -88,6 +98,8 @@ async function book(shop: Shop, { drawn, ...customer }: Customer, ctx: Context):
   const isPrepaid = shop.version > 1 && terms > 1;
   const payments: string[] = [];
   await step("hold", (key) => providers.hold(key));
+  if (customer.screening) await screenForFraud(customer, customer.screening, providers, ctx);
+  if (customer.posting?.when === "afterHold") await shop.posts.announce(order, ctx);
   if (isPrepaid) payments.push(await pay("prepay"));
   if (has(customer, "events")) {
     const deposit = await ctx.waitFor<string>("deposit", { timeout: "7s" });
@@ -98,6 +110,7 @@ async function book(shop: Shop, { drawn, ...customer }: Customer, ctx: Context):
   if (hasSteps && customer.sleepMs > 0) await ctx.sleep("review", `${customer.sleepMs}ms`);
   if (!isPrepaid) payments.push(await pay("pay"));
   const list = finishGifts && (await finishGifts());
+  if (customer.posting?.when === "afterPayment") await shop.posts.announce(order, ctx);
   if (!hasSteps) {
     // Without steps, nothing stops a function after an abort. So only its result depends on the model.
     await step("ship", (key) => providers.ship(key, payments, undefined, list));
@@ -114,10 +127,13 @@ async function unbook(
   shop: Shop,
   { drawn, ...customer }: Customer,
   ctx: Context,
-  { keyOf, values }: UndoneTask,
+  undone: UndoneTask,
 ): Promise<void> {
+  const { keyOf, values } = undone;
+  const order = orderOf(customer, ctx.labels);
   const input = customer.drawing && { of: keyOf("input"), drawn: textOf(drawn) };
-  const providers = shop.connect(orderOf(customer, ctx.labels), ctx, input);
+  const providers = shop.connect(order, ctx, input);
+  if (customer.posting) await shop.posts.apologize(order, ctx, undone);
   const step = stepsFor(customer, ctx);
   await step("recall", (key) => providers.recall(key, keyOf("ship")));
   for (const name of shop.version > 1 ? ["deposit", "pay", "prepay"] : ["deposit", "pay"]) {

@@ -1,5 +1,6 @@
-// The list of all mutants, those of the simulator and those of steps.
+// The list of all mutants, those of the simulator, of steps and of the combinations.
 
+import { combinationMutants } from "../combinations/mutants.ts";
 import { stepMutants } from "../steps/mutants.ts";
 import { appMutants } from "./apps/mutants.ts";
 import { dataMutants, placeMutants } from "./data/mutants.ts";
@@ -16,8 +17,13 @@ import { workloadOf, type Workload } from "./workloads.ts";
 export interface ListedMutant extends Mutant {
   /** The file that defines the mutant and holds its seed. */
   readonly definedIn: string;
-  readonly workload: Workload | "steps";
+  readonly workload: Workload | "steps" | "combinations";
 }
+
+const ownHarnesses = new Map([
+  [stepMutants, "steps"],
+  [combinationMutants, "combinations"],
+] as const);
 
 export const allMutants: readonly ListedMutant[] = Object.entries({
   "test/simulator/mutants.ts": mutants,
@@ -31,10 +37,11 @@ export const allMutants: readonly ListedMutant[] = Object.entries({
   "test/simulator/objects/mutants.ts": objectMutants,
   "test/simulator/hosted/mutants.ts": hostedMutants,
   "test/steps/mutants.ts": stepMutants,
+  "test/combinations/mutants.ts": combinationMutants,
 }).flatMap(([definedIn, list]) =>
   list.map((mutant) => ({
     ...mutant,
     definedIn,
-    workload: list === stepMutants ? "steps" : workloadOf(mutant.seed),
+    workload: ownHarnesses.get(list) ?? workloadOf(mutant.seed),
   })),
 );

@@ -1,6 +1,7 @@
 // Checks a mutant's recorded seed, and finds a new one. A change to the product can shift a seed's events so that it
 // no longer reaches the bug. A search can take minutes, so tests never search.
 
+import { runSeeds } from "../combinations/run.ts";
 import type { ListedMutant } from "./mutant-list.ts";
 import type { Mutant } from "./mutants.ts";
 import { huntMutant } from "./mutate.ts";
@@ -22,7 +23,7 @@ export async function checkMutant(mutant: ListedMutant): Promise<string> {
 export async function findSeed(mutant: ListedMutant): Promise<number> {
   const { workload } = mutant;
   const seeds =
-    workload === "steps" ? seedRange(1, 10_000) : seedRange(firstSeeds[workload], 1_000);
+    workload === "steps" || workload === "combinations" ? seedRange(1, 10_000) : seedRange(firstSeeds[workload], 1_000);
   let candidates = [mutant.seed, ...seeds];
   for (;;) {
     const caught = await firstFailure(mutant, candidates);
@@ -38,6 +39,10 @@ export async function findSeed(mutant: ListedMutant): Promise<number> {
 }
 
 async function firstFailure(mutant: ListedMutant, seeds: readonly number[]) {
+  if (mutant.workload === "combinations") {
+    const { seed = 0, faults: [fault] = [] } = (await runSeeds(seeds, { mutant })).at(-1) ?? {};
+    return fault && { seed, message: `${fault.kind}: ${fault.text}` };
+  }
   const harness = mutant.workload === "steps" ? "steps" : "simulator";
   return (await huntMutant(mutant, seeds, { harness })).caught;
 }

@@ -109,7 +109,7 @@ export async function bundleHarness(contents: string, plugins: Plugin[]): Promis
   return file.text;
 }
 
-function patching(mutant: Mutant): Plugin {
+export function patching(mutant: Mutant): Plugin {
   return {
     name: "mutant",
     setup(build) {

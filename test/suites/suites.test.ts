@@ -68,6 +68,7 @@ describe("the sweep's shards", () => {
   const fresh = [
     "test/combinations/fresh-seeds.test.ts",
     "test/combinations/liveness/fresh-seeds.test.ts",
+    "test/combinations/parity/fresh-seeds.test.ts",
     "test/simulator/fresh-seeds.test.ts",
     "test/steps/fresh-seeds.test.ts",
   ];

@@ -1,0 +1,82 @@
+// Turns a program into a task that notes all that it can observe.
+
+import { defineTask } from "../../../src/sdk/define-task.ts";
+import type { TaskContext } from "../../../src/sdk/task-context.ts";
+import type { Task } from "../../../src/sdk/task.ts";
+import { pause } from "../virtual-time.ts";
+import type { Call, Program, Step } from "./programs.ts";
+
+/** What each step and each undo has seen, in the order of its calls. */
+export type Observations = Record<string, unknown[]>;
+
+type Context = TaskContext<undefined>;
+
+interface Scope {
+  readonly ctx: Context;
+  readonly seen: Observations;
+  /** A step beside another one takes longer, so that their order does not depend on the network. */
+  readonly workMs: number;
+}
+
+const workMs = 200;
+
+/** `all` includes the tasks of its children. */
+export function taskOf({ name, retry, calls }: Program, seen: Observations) {
+  const children = new Map<Call, Task<null, unknown>>(
+    calls.flatMap((call) => (call.kind === "invoke" ? [[call, taskOf(call.child, seen).task]] : [])),
+  );
+  const make = (call: Call, ctx: Context): Promise<unknown> => {
+    if (call.kind === "step") return runStep(call, { ctx, seen, workMs });
+    if (call.kind === "sleep") return ctx.sleep(call.name, "6s").then(() => "slept");
+    if (call.kind === "parallel") {
+      const scopeOf = (i: number) => ({ ctx, seen, workMs: workMs * (1 + 4 * i) });
+      return Promise.all(call.steps.map((step, i) => runStep(step, scopeOf(i))));
+    }
+    const child = children.get(call);
+    if (!child) throw new Error(`${call.child.name} has no task`);
+    return ctx.invoke(child.name, child, null).catch((error: unknown) => Object(error).code);
+  };
+  const task: Task<null, unknown> = defineTask({
+    name,
+    retry,
+    async run(_input: null, ctx: Context) {
+      const outcomes: unknown[] = [];
+      for (const call of calls) outcomes.push(await make(call, ctx));
+      return outcomes;
+    },
+    undo(_input, _ctx, { begun, values, error }) {
+      const undone = { begun: begun.toSorted(), values: { ...values }, error: error?.message };
+      (seen[`${name}/undo`] ??= []).push(undone);
+    },
+  });
+  return { task, all: [task, ...children.values()] };
+}
+
+async function runStep(step: Step, scope: Scope): Promise<unknown> {
+  const { name, retry, isOnce, isTimed, isCaught } = step;
+  const timeout = isTimed ? 2 * scope.workMs : undefined;
+  const options = isOnce ? ({ once: true, timeout } as const) : { retry, timeout };
+  try {
+    return await scope.ctx.step(name, (own) => act(step, scope, () => own.signal), options);
+  } catch (error) {
+    if (!isCaught) throw error;
+    const { name: type, message, code } = Object(error);
+    return `${type} ${code}: ${message}`;
+  }
+}
+
+async function act(step: Step, scope: Scope, signal: () => AbortSignal): Promise<unknown> {
+  const { ctx, seen } = scope;
+  const calls = (seen[step.name] ??= []);
+  const does = step.script[calls.length] ?? "returns";
+  const call = { does, isLast: ctx.isLastAttempt, failures: ctx.failures };
+  const text = `${step.name} #${calls.push(call)}`;
+  const inner = step.nested && (await runStep(step.nested, scope));
+  const watched = does.endsWith("late") ? signal() : undefined;
+  await pause(watched || does === "returns blindly" ? 2 * scope.workMs + 50 : scope.workMs);
+  if (watched) Object.assign(call, { isAborted: watched.aborted });
+  if (does === "defers") throw ctx.retryAfter("50ms");
+  if (does === "throws finally") throw Object.assign(new Error(text), { final: true });
+  if (does.startsWith("throws")) throw new Error(text);
+  return inner === undefined ? text : [text, inner];
+}
