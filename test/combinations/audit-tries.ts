@@ -46,7 +46,8 @@ function* checkTimeout({ id, order, beganAt, abortedAt, end }: Try, earlier: Try
   if (running) yield ["tries overlap", order, `${id} began beside ${running.id}`];
   if (!end) return;
   const unabortedMs = (abortedAt ?? end.at) - beganAt;
-  const isEarly = end.isAborted && !end.isAttemptAborted && unabortedMs < stepTimeoutMs - toleranceMs;
+  const isEarly =
+    end.isAborted && !end.isAttemptAborted && unabortedMs < stepTimeoutMs - toleranceMs;
   if (isEarly || unabortedMs > stepTimeoutMs + toleranceMs)
     yield ["wrong timeout", order, `${id} ran for ${unabortedMs} ms without an abort`];
 }

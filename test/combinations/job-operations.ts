@@ -52,7 +52,8 @@ function retryWith(
     const discardsGifts = options.from !== undefined && !isLate(desk.customer, options.from);
     if (discardsGifts) desk.note(order, "discarded");
     const repeatsPayment =
-      (options.fromStart && !isGift(job) && !isNotice(job)) || (discardsGifts && options.later === "repeat");
+      (options.fromStart && !isGift(job) && !isNotice(job)) ||
+      (discardsGifts && options.later === "repeat");
     if (options.again || (repeatsPayment && !has(desk.customer, "undo")))
       desk.note(order, "repeated");
     await desk.list();

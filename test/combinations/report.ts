@@ -70,6 +70,13 @@ export class Report {
 
   resultOf(scenario: string, seed: number): SeedResult {
     const { situations } = this;
-    return { scenario, seed, faults: this.#faults, pairs: [...this.#pairs], situations, trace: this.#trace };
+    return {
+      scenario,
+      seed,
+      faults: this.#faults,
+      pairs: [...this.#pairs],
+      situations,
+      trace: this.#trace,
+    };
   }
 }

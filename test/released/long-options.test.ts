@@ -21,7 +21,11 @@ afterAll(() => old[Symbol.dispose]());
 const patient = { timeout: 60_000 };
 const refused = (why: RegExp): unknown => expect.stringMatching(`^refused: [^]*(${why.source})`);
 
-const verdicts = (ofSteps: unknown, ofTasks: unknown, ofJobs: unknown): Record<Option, unknown> => ({
+const verdicts = (
+  ofSteps: unknown,
+  ofTasks: unknown,
+  ofJobs: unknown,
+): Record<Option, unknown> => ({
   retry: ofSteps,
   timeout: ofSteps,
   once: ofSteps,
@@ -44,12 +48,15 @@ test.for([
   ["0.9.0", "submitted"],
   ["held", "hosted"],
   ["held", "submitted"],
-] as const)("under a master that is %s, a %s task has every option refused", async ([master, way]) => {
-  await using site = await siteOf(master);
-  const start = way === "hosted" ? site.hosted(createWorker) : site.submitted(cli);
-  const why = refused(/XXX/);
-  expect(await site.probe(start)).toEqual(verdicts(why, why, why));
-});
+] as const)(
+  "under a master that is %s, a %s task has every option refused",
+  async ([master, way]) => {
+    await using site = await siteOf(master);
+    const start = way === "hosted" ? site.hosted(createWorker) : site.submitted(cli);
+    const why = refused(/XXX/);
+    expect(await site.probe(start)).toEqual(verdicts(why, why, why));
+  },
+);
 
 const tooOld = refused(/Upgrade the worker/);
 
@@ -168,7 +175,11 @@ async function siteOf(master: "today" | "held" | "0.9.0") {
       enqueuing(async (task) => {
         const file = join(dir, `${task}.mjs`);
         await writeFile(file, `export { ${task} } from "./app.mjs";`);
-        await registration(cluster, task, startWorker(worker, task, ["--app", file, "--app-dir", dir]));
+        await registration(
+          cluster,
+          task,
+          startWorker(worker, task, ["--app", file, "--app-dir", dir]),
+        );
       }),
     [Symbol.asyncDispose]: () => closer[Symbol.asyncDispose](),
   };

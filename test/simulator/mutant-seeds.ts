@@ -23,7 +23,9 @@ export async function checkMutant(mutant: ListedMutant): Promise<string> {
 export async function findSeed(mutant: ListedMutant): Promise<number> {
   const { workload } = mutant;
   const seeds =
-    workload === "steps" || workload === "combinations" ? seedRange(1, 10_000) : seedRange(firstSeeds[workload], 1_000);
+    workload === "steps" || workload === "combinations"
+      ? seedRange(1, 10_000)
+      : seedRange(firstSeeds[workload], 1_000);
   let candidates = [mutant.seed, ...seeds];
   for (;;) {
     const caught = await firstFailure(mutant, candidates);

@@ -23,7 +23,9 @@ const workMs = 200;
 /** `all` includes the tasks of its children. */
 export function taskOf({ name, retry, calls }: Program, seen: Observations) {
   const children = new Map<Call, Task<null, unknown>>(
-    calls.flatMap((call) => (call.kind === "invoke" ? [[call, taskOf(call.child, seen).task]] : [])),
+    calls.flatMap((call) =>
+      call.kind === "invoke" ? [[call, taskOf(call.child, seen).task]] : [],
+    ),
   );
   const make = (call: Call, ctx: Context): Promise<unknown> => {
     if (call.kind === "step") return runStep(call, { ctx, seen, workMs });
