@@ -58,7 +58,7 @@ function applyChildAdded(state: State, job: Job, family: Family, entry: ChildAdd
   const own = state.jobNumbers.get(retryOf ?? "");
   const earlier = first && updateChild(job, family, { first, own }, { continuedBy: child });
   const { reused: _reused, ...identity } = earlier || { born: attempt, reused: 0 };
-  setChild(job, family, child, { ...identity, body, inParts, attempt });
+  setChild(job, family, child, { body, ...identity, inParts, attempt });
   flowOf(job).children++;
   pinByChild(state, job, family.task);
   state.bytes += bytesPerChild;

@@ -18,7 +18,10 @@ export interface Match {
   readonly child: Job | undefined;
 }
 
-/** An identical submit takes precedence over one with other options, and then the oldest child does. */
+/**
+ * The oldest child takes precedence, unless the same version has submitted a later one with identical options. Those of
+ * another version say nothing, because a deploy may have changed the options of every submit.
+ */
 export function findChild(state: State, job: Job, parent: Parent): Match | undefined {
   const family = job.flow?.families.get(parent.task);
   if (!family || (parent.attempt === 1 && !family.inherited)) return undefined;
@@ -33,7 +36,7 @@ export function findChild(state: State, job: Job, parent: Parent): Match | undef
     for (const entry of records ?? []) {
       const [key, record] = latestRun(family, entry);
       const how = fitOf(record);
-      if (!how || (how === "loose" && loose)) continue;
+      if (!how || (loose && (how === "loose" || record.rank !== loose.record.rank))) continue;
       const child = typeof key === "number" ? jobNumbered(state, key) : undefined;
       const match = { record, child };
       // An earlier release may have replaced such a child, so only the newest of them can run again.

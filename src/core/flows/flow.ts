@@ -35,7 +35,7 @@ export interface Family {
 }
 
 export interface Child {
-  /** The hash of the submit's body. An inherited child has only its beginning. */
+  /** The hash of the body of its first submit. An inherited child has only its beginning. */
   readonly body: string;
   /** The submit left the job open, so its body does not cover all inputs. */
   readonly inParts: boolean;
@@ -46,6 +46,8 @@ export interface Child {
   readonly first?: JobId;
   readonly work?: string;
   readonly step?: string;
+  /** The rank of the version that submitted it first, if its parent has one. */
+  readonly rank?: number;
   /** The run whose failure the parent has continued past. */
   readonly final?: JobId;
   /** A run outside the family that the latest claim has returned. */

@@ -15,10 +15,12 @@ export function foldChildRecord(state: State, job: Job, task: number, record: St
   const family = familyOf(job, task);
   const first = childNamed(record.name);
   const { work, step } = submit ?? {};
-  const change = work ? { first, work, ...(step && { step }) } : { final: record.value };
+  const rank = record.call?.versionRank;
+  const known = { first, ...(step && { step }), ...(rank && { rank }) };
+  const change = work ? { ...known, work } : { final: record.value };
   const own = state.jobNumbers.get(record.value);
   if (updateChild(job, family, { first, own }, change) || !submit) return;
-  (family.inherited ??= new Map()).set(first, { ...submit, first, born: 0, attempt: 0 });
+  (family.inherited ??= new Map()).set(first, { ...submit, ...known, born: 0, attempt: 0 });
   state.bytes += bytesPerChild;
 }
 
