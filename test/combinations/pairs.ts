@@ -59,14 +59,18 @@ export type Pair = `${Feature} × ${Operation}`;
 /** A variant of "submits" with "drawnInput". It can be left out like a feature, but is too rare to meet every operation. */
 export const earlySubmits = "earlySubmits";
 
-/** Without the entries of one of these lists, a seed plays exactly as it did before they were added. */
-export const addedWithStepOptions: readonly (Feature | Operation)[] = [
+export const optionFeatures: readonly Feature[] = [
   "stepRetry",
   "stepTimeout",
   "once",
   "backoffList",
   "inputKeys",
   "longestWait",
+];
+
+/** Without the entries of one of these lists, a seed plays exactly as it did before they were added. */
+export const addedWithStepOptions: readonly (Feature | Operation)[] = [
+  ...optionFeatures,
   "crash",
   "failover",
 ];

@@ -1,7 +1,7 @@
 // The seeds of the gate, most of which have found a fault. A new feature or operation changes what a seed plays, so each group leaves out
 // those that were added after it was recorded.
 
-import { addedAfter090, addedWithStepOptions, earlySubmits } from "./pairs.ts";
+import { addedAfter090, addedWithStepOptions, earlySubmits, optionFeatures } from "./pairs.ts";
 
 const groups = [
   {
@@ -24,6 +24,13 @@ const groups = [
       900_810,
       // A retry of an order that was being deleted missed its child, and advised starting over.
       920_666,
+    ],
+  },
+  {
+    without: optionFeatures,
+    seeds: [
+      // Equal submits swapped their results, because a deploy between them had changed their options.
+      102,
     ],
   },
   // These have found no fault, but the gate has run them since before steps had options.
