@@ -43,7 +43,7 @@ function retryWith(
     const order = desk.orderOf(job);
     const from = ledger.length;
     const { warnings = [] } = await cluster.client.retryJob(job.id, options);
-    const text = warnings.join(" ");
+    const text = warnings.filter((one) => one.includes("repeat")).join(" ");
     if (text && desk.customer.posting) report.say(`warned: ${text}`);
     if (options.from ?? options.fromStart ?? options.again)
       desk.warnings.push({ order, text, from, until: ledger.length });

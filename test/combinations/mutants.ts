@@ -1,5 +1,44 @@
 // Hand-written bugs in the options of steps and tasks. The oracle of the combinations must catch them all.
 
-import type { Mutant } from "../simulator/mutants.ts";
+import { one, type Mutant } from "../simulator/mutants.ts";
 
-export const combinationMutants: readonly Mutant[] = [];
+const work = "src/worker/slots/steps/step-work.ts";
+
+export const combinationMutants: readonly Mutant[] = [
+  one("once: the start is not recorded", work, "await this.#recordStart(call);", "void 0;", 17),
+  one(
+    "once: a bulk retry that repeats the step is not refused",
+    "src/master/api/jobs/retrying/plan.ts",
+    "once.repeated.length > 0 && !isAskedFor",
+    "false",
+    17,
+  ),
+  one(
+    "once: an undo is not told that the step has begun",
+    "src/worker/slots/child/undone-task.ts",
+    "begun: begunIn(records)",
+    "begun: []",
+    17,
+  ),
+  one(
+    "a try that has timed out is not waited for",
+    "src/worker/slots/steps/step-try.ts",
+    "this.#host.overdueMs ?? limits.killGraceMs",
+    "1",
+    17,
+  ),
+  one(
+    "a list of delays has only its first",
+    "src/protocol/model/backoff.ts",
+    "backoffListMs: list }",
+    "backoffListMs: list.slice(0, 1) }",
+    17,
+  ),
+  one(
+    "each enqueue restarts the longest wait of a debounce",
+    "src/core/flows/debounce.ts",
+    "replaced ? seriesMs(now, replaced) : 0",
+    "0",
+    17,
+  ),
+];

@@ -25,6 +25,7 @@ const names: Record<ListedMutant["workload"], string> = {
   "the store": "a payload that the store lacks is admitted",
   "hosted workers": "the leader keeps a hosted worker's first limits",
   steps: "a drain holds no step",
+  combinations: "once: the start is not recorded",
 };
 
 it.each(Object.entries(names))("a mutant of %s is caught: %s", async (workload, name) => {
