@@ -13,6 +13,9 @@ import { taskOf, type Observations } from "./tasks.ts";
 
 const programsPerSeed = 5;
 
+// `runTask` prints a warning for each step that returns late, and this thread prints nothing else.
+console.error = () => {};
+
 export function checkSeed(seed: number): Promise<SeedResult> {
   return playSeed("parity", seed, compare);
 }
