@@ -14,7 +14,7 @@ const lossMs = 20_000;
 
 /** Returns whether it has made this move. It draws from `world.ambushes`, so that it shifts no other move. */
 export async function ambush(world: World, desk: Desk): Promise<boolean> {
-  const { ambushes: random, cluster, without } = world;
+  const { ambushes: random, cluster, providers, without } = world;
   const hasOptions = has(desk.customer, "once", "stepRetry", "stepTimeout", "backoffList");
   if (!random.chance(hasOptions ? 0.2 : 0.04)) return false;
   const others = hasOptions ? (["crash", "drain", "deploy", "restart", "cancel"] as const) : [];
@@ -24,12 +24,14 @@ export async function ambush(world: World, desk: Desk): Promise<boolean> {
   if (operation === "failover") await cluster.addStandby();
   if (!(await desk.listOrders()).some(isUnfinished)) await desk.placeOrder();
   const source = await nextCall(world, hasOptions ? ["reached", "post", "try"] : undefined);
+  providers.stalled = source;
   await pause(random.pick([0, 0, 3, 20, 100]));
   if (operation === "failover") await failOver(world, desk, source);
   else if (operation === "restart") await restart(world, desk);
   else if (operation === "deploy") await rollOut(world);
   else if (source && operation === "cancel") await cancel(world, desk, source);
   else if (source) await stopHost(world, desk, source, operation === "crash");
+  providers.stalled = undefined;
   return true;
 }
 

@@ -109,6 +109,8 @@ export class Providers {
   bounceRate = 0;
   /** The share of posts and fraud checks that fail or are slow. */
   troubleRate = 0;
+  /** Its post gets no response for now. */
+  stalled: Source | undefined;
   /** It sees each call and each mark. */
   watcher: ((source: Source, kind: string) => void) | undefined;
   onCall: (source: Source, kind: Action["kind"] | "write") => void = () => {};
@@ -141,7 +143,7 @@ export class Providers {
       write: (signal: AbortSignal) =>
         this.#serve(source, "write", () => this.#write(source, signal)),
       post: (key: string, post: Post, busyError: () => unknown) =>
-        this.#serve(source, "post", () => this.#post({ ...source, ...post, key }, busyError)),
+        this.#serve(source, "post", () => this.#post(source, { ...post, key }, busyError)),
       screen: (key: string, attempt: AbortSignal, step: AbortSignal | undefined) =>
         this.#serve(source, "try", () => this.#screen(source, key, attempt, step)),
       mark: (what: Mark, key: string) => {
@@ -206,12 +208,13 @@ export class Providers {
   }
 
   /** Whatever goes wrong, the post has been made. */
-  async #post(post: Source & Post & { key: string }, busyError: () => unknown): Promise<string> {
-    this.ledger.push({ ...post, kind: "post" });
+  async #post(source: Source, post: Post & { key: string }, busyError: () => unknown) {
+    this.ledger.push({ ...source, ...post, kind: "post" });
     const trouble =
       this.#random.chance(this.troubleRate / 2) && this.#random.pick(["lost", "busy", "slow"]);
-    this.#say(post, `${post.step} ${post.key.slice(0, 6)}${trouble ? `: ${trouble}` : ""}`);
+    this.#say(source, `${post.step} ${post.key.slice(0, 6)}${trouble ? `: ${trouble}` : ""}`);
     await pause(trouble === "slow" ? 800 : this.#random.pick([5, 30, 150]));
+    while (this.stalled === source) await pause(50);
     if (trouble === "lost") throw new Error("the response was lost");
     if (trouble === "busy") throw busyError();
     return post.key;

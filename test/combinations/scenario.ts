@@ -101,7 +101,8 @@ async function replayParent(world: World, desk: Desk): Promise<boolean> {
     (one) => isRetriable(one) && effects.some(({ order }) => order.id === desk.orderOf(one).id),
   );
   if (!job) return false;
-  const wanted = random.pick([/^bulkRetry$/, /retry|recover/i, /retry|recover/i]);
+  const inBulk = has(desk.customer, "once") ? [/^bulkRetry$/, /^recover$/] : [/^bulkRetry$/];
+  const wanted = random.pick([...inBulk, /retry|recover/i, /retry|recover/i]);
   const retries = choicesFor(world, desk, job).filter(([name]) => wanted.test(name));
   if (retries.length === 0) return false;
   await operate(world, desk, job, random.pick(retries));
