@@ -225,7 +225,7 @@ export function keyOf(customer: Customer): string {
   return has(customer, "inputKeys") ? `account:${account}` : customer.name;
 }
 
-export function concurrencyOf<const Key>(customer: Customer, key: Key) {
+export function concurrencyOf<Key>(customer: Customer, key: Key) {
   if (has(customer, "key")) return { concurrency: { key, limit: 1 } };
   return has(customer, "heldKey") ? { concurrency: { key, hold: true } } : undefined;
 }

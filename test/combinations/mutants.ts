@@ -5,40 +5,45 @@ import { one, type Mutant } from "../simulator/mutants.ts";
 const work = "src/worker/slots/steps/step-work.ts";
 
 export const combinationMutants: readonly Mutant[] = [
-  one("once: the start is not recorded", work, "await this.#recordStart(call);", "void 0;", 17),
+  one("once: the start is not recorded", work, "await this.#recordStart(call);", "void 0;", 106),
   one(
     "once: a bulk retry that repeats the step is not refused",
     "src/master/api/jobs/retrying/plan.ts",
     "once.repeated.length > 0 && !isAskedFor",
     "false",
-    17,
+    104,
   ),
   one(
     "once: an undo is not told that the step has begun",
     "src/worker/slots/child/undone-task.ts",
     "begun: begunIn(records)",
     "begun: []",
-    17,
+    104,
   ),
-  one(
-    "a try that has timed out is not waited for",
-    "src/worker/slots/steps/step-try.ts",
-    "this.#host.overdueMs ?? limits.killGraceMs",
-    "1",
-    17,
-  ),
+  {
+    name: "a try that has timed out is not waited for",
+    patches: [
+      {
+        file: "src/worker/slots/steps/step-try.ts",
+        find: "this.#host.overdueMs ?? limits.killGraceMs",
+        replace: "1",
+      },
+      { file: work, find: "this.overdue.add(late);", replace: "" },
+    ],
+    seed: 107,
+  },
   one(
     "a list of delays has only its first",
     "src/protocol/model/backoff.ts",
     "backoffListMs: list }",
     "backoffListMs: list.slice(0, 1) }",
-    17,
+    18,
   ),
   one(
     "each enqueue restarts the longest wait of a debounce",
     "src/core/flows/debounce.ts",
     "replaced ? seriesMs(now, replaced) : 0",
     "0",
-    17,
+    107,
   ),
 ];

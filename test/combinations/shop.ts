@@ -31,10 +31,7 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
   const order = {
     // The cast selects the overload without a schema, so that `run` gets a `Customer` in both cases.
     ...((drawing && { input: schemaOf(drawing) }) as object | undefined),
-    ...(has(given, "inputKeys") && {
-      tenant: { from: "name" as const },
-      ...concurrencyOf(given, { from: "account", prefix: "account:" }),
-    }),
+    ...keysOf(given),
     timeouts: { run: "3s" },
     run: (customer: Customer, ctx: Context) => book(shop, customer, ctx),
   } as const;
@@ -49,6 +46,13 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
       undo: (customer, ctx, undone) => unbook(shop, customer, ctx, undone),
     }),
   ];
+}
+
+/** Only these customers have an `account`, so the type of the input does not allow it as a key. */
+function keysOf(customer: Customer): object | undefined {
+  if (!has(customer, "inputKeys")) return undefined;
+  const key = { from: "account", prefix: "account:" };
+  return { tenant: { from: "name" }, ...concurrencyOf(customer, key) };
 }
 
 function childTasks(connect: Connect) {

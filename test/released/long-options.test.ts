@@ -53,7 +53,7 @@ test.for([
   async ([master, way]) => {
     await using site = await siteOf(master);
     const start = way === "hosted" ? site.hosted(createWorker) : site.submitted(cli);
-    const why = refused(/XXX/);
+    const why = refused(/level 10|0\.10\.0|backoff|keysFrom|delayMax/);
     expect(await site.probe(start)).toEqual(verdicts(why, why, why));
   },
 );
@@ -71,7 +71,9 @@ test.for(["hosted", "app"] as const)(
     await using site = await siteOf("today");
     const worker = createRequire(join(old.project, "app.js"))("skein/worker");
     const start = way === "app" ? site.inApp(old.cli) : site.hosted(worker.createWorker);
-    expect(await site.probe(start)).toEqual(verdicts(tooOld, refused(/XXX/), "honored"));
+    expect(await site.probe(start)).toEqual(
+      verdicts(tooOld, refused(/backoff|keysFrom/), "honored"),
+    );
   },
 );
 
@@ -126,7 +128,7 @@ test("a job whose once step has begun, its retry and its undo all wait for a wor
 
   await startWorker("w2", cli, cluster.dir);
   await expect(skein.job("finalPost", "crashed").result()).rejects.toThrow("may have taken effect");
-  await expect(skein.job("finalPost", "retried").result()).rejects.toThrow("has failed");
+  await expect(skein.job("finalPost", "retried").result()).rejects.toThrow("response was lost");
   const effects = ["cancelled", "crashed", "retried", "undo cancelled publish"];
   await expect.poll(lines, patient).toEqual(effects);
 });
@@ -169,7 +171,14 @@ async function siteOf(master: "today" | "held" | "0.9.0") {
       enqueuing(async (task) => {
         const worker = create({ app: task, version: "v1", url, token });
         closer.defer(() => worker.close());
-        await worker.handle(tasks[task]).start();
+        // A worker that must wait for the feature level says so, and does not start.
+        const waiting = new Promise((_, reject) =>
+          worker.on(
+            "problem",
+            ({ message }) => message.includes("level") && reject(new Error(message)),
+          ),
+        );
+        await Promise.race([worker.handle(tasks[task]).start(), waiting]);
       }),
     inApp: (worker: string) =>
       enqueuing(async (task) => {

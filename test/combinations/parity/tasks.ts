@@ -20,8 +20,13 @@ interface Scope {
 
 const workMs = 200;
 
-/** `all` includes the tasks of its children. */
-export function taskOf({ name, retry, calls }: Program, seen: Observations) {
+interface Tasks {
+  readonly task: Task<null, unknown>;
+  /** This includes the tasks of its children. */
+  readonly all: readonly Task<null, unknown>[];
+}
+
+export function taskOf({ name, retry, calls }: Program, seen: Observations): Tasks {
   const children = new Map<Call, Task<null, unknown>>(
     calls.flatMap((call) =>
       call.kind === "invoke" ? [[call, taskOf(call.child, seen).task]] : [],
