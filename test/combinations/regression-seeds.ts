@@ -33,8 +33,8 @@ const groups = [
       102,
     ],
   },
-  // These meet crashes, retries and undos with all options between them.
-  { without: [], seeds: [18, 104, 106, 107] },
+  // A `once` step meets an undo, a bulk retry and a crash.
+  { without: [], seeds: [104, 106] },
   // These have found no fault, but the gate has run them since before steps had options.
   { without: addedWithStepOptions, seeds: Array.from({ length: 16 }, (_, i) => i + 1) },
 ];

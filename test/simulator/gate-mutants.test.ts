@@ -1,4 +1,4 @@
-// One mutant per workload shows that its seeds can fail. The sweep runs all mutants.
+// One mutant per workload shows that its seeds can fail. The sweep runs all mutants, including those of the combinations.
 
 import { expect, it } from "vitest";
 import { present } from "../../src/core/invariants.ts";
@@ -6,7 +6,7 @@ import { allMutants, type ListedMutant } from "./mutant-list.ts";
 import { checkMutant } from "./mutant-seeds.ts";
 
 /** Prefer a mutant that most seeds catch, because its recorded seed rarely becomes stale. */
-const names: Record<ListedMutant["workload"], string> = {
+const names: Record<Exclude<ListedMutant["workload"], "combinations">, string> = {
   tasks: "answers are given before the batch is durable",
   "small jobs": "a cancel hits the attempts of another job on the lane",
   blobs: "a result is secured with one copy",
@@ -25,7 +25,6 @@ const names: Record<ListedMutant["workload"], string> = {
   "the store": "a payload that the store lacks is admitted",
   "hosted workers": "the leader keeps a hosted worker's first limits",
   steps: "a drain holds no step",
-  combinations: "once: the start is not recorded",
 };
 
 it.each(Object.entries(names))("a mutant of %s is caught: %s", async (workload, name) => {
