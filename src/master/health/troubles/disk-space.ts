@@ -30,8 +30,7 @@ export class DiskSpace {
   readonly #dir: string;
   readonly #ownDir: string;
   readonly #clock: Clock;
-  #disk: Space | undefined;
-  #ownBytes: number | undefined;
+  #space: Space | undefined;
   #isLooking = false;
   #addedUpAt = -Infinity;
 
@@ -43,7 +42,7 @@ export class DiskSpace {
 
   /** Undefined before the first measurement. */
   get space(): Space | undefined {
-    return this.#disk && { ...this.#disk, ownBytes: this.#ownBytes };
+    return this.#space;
   }
 
   /** Starts a measurement, unless one is under way. */
@@ -63,9 +62,10 @@ export class DiskSpace {
     // Some file systems do not tell their size.
     if (blocks === 0) return;
     const temporaryBytes = Math.max(before, await temporaryBytesIn(this.#ownDir));
-    this.#disk = { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize, temporaryBytes };
+    const disk = { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize, temporaryBytes };
+    this.#space = { ...disk, ownBytes: this.#space?.ownBytes };
     if (!isTrouble || this.#clock.now() - this.#addedUpAt < addUpMs) return;
-    this.#ownBytes = await bytesUnder(this.#dir);
+    this.#space = { ...disk, ownBytes: await bytesUnder(this.#dir) };
     this.#addedUpAt = this.#clock.now();
   }
 }

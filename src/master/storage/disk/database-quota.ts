@@ -95,6 +95,7 @@ export class DatabaseQuota {
     if (!this.#last) return undefined;
     const { facts, budget, backlogBytes } = this.#last;
     const arrived = Math.max(0, this.#ports.backlogBytes() - backlogBytes);
+    if (arrived === 0) return facts;
     return { ...facts, committedBytes: facts.committedBytes + arrived * budget.copiesPerInput };
   }
 
