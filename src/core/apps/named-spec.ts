@@ -2,7 +2,7 @@
 
 import type { AppCode, JobSpec } from "../../protocol/model.ts";
 import type { GivenOptions, ManifestTask } from "../../protocol/model/apps.ts";
-import type { Needs, Retry } from "../../protocol/model.ts";
+import type { KeysFrom, Needs, Retry } from "../../protocol/model.ts";
 import { appOfOwner } from "../../protocol/model/cluster.ts";
 import { overrideConcurrency, unlessGiven } from "../../protocol/model/concurrency.ts";
 import { listed, nearest } from "../../protocol/text.ts";
@@ -56,9 +56,7 @@ export function namedSpec(
     group: null,
   };
   assignSet(spec, plain);
-  if (task.keysFrom) spec.keysFrom = unlessGiven(task.keysFrom, given);
-  // Many languages write an option that is not set as null, which must not remove a declared key.
-  if (spec.keysFrom?.key) spec.concurrency = task.concurrency;
+  if (task.keysFrom) Object.assign(spec, declaredKeys(task, unlessGiven(task.keysFrom, given)));
   if (given.concurrency) {
     const own = overrideConcurrency(task.concurrency, given.concurrency);
     if ("message" in own) return refuse("invalid", own.message, { hint: own.hint });
@@ -134,6 +132,11 @@ function codeOf({ code }: Definition, { retry, timeouts }: GivenOptions): AppCod
   };
   const set = Object.entries(own).filter(([, fields]) => Object.keys(fields).length > 0);
   return Object.assign({}, code, Object.fromEntries(set));
+}
+
+/** Many languages write an option that is not set as null, which must not remove a declared key. */
+function declaredKeys({ concurrency }: ManifestTask, keysFrom: KeysFrom) {
+  return keysFrom.key ? { keysFrom, concurrency } : { keysFrom };
 }
 
 function needsOf({ needs }: ManifestTask, given: NonNullable<GivenOptions["needs"]>): Needs {
