@@ -197,7 +197,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
 function backoffOf(text: string | undefined): string | string[] | undefined {
   if (!text?.includes(",")) return text;
   const parts = text.split(",").map((part) => part.trim());
-  const units = parts.map((part) => msOfWords(part.replace(/^(?:and +)?[\d.]+/, "1")) ?? 0);
+  const units = (text.match(/(?<=\d *)[a-zµμ]+/gi) ?? []).map((unit) => msOfWords(`1${unit}`) ?? 0);
   const doUnitsShrink = units.every((unit, at) => unit < (units[at - 1] ?? Infinity));
   return doUnitsShrink && msOfWords(text.trim()) !== undefined ? text : parts;
 }
