@@ -50,7 +50,7 @@ const taskSchema = z.object({
   failedAttempts: column,
   /** The attempts that ended with `ctx.retryAfter`. They are not in `attempts`. Masters before 0.10.0 omit it. */
   deferrals: column.optional(),
-  /** The error of its newest job that has failed or is retrying. Only the five worst tasks can have it. */
+  /** The error of its newest failed job, or else of one that is retrying. Only the five worst tasks can have it. */
   error: z.object({ job: z.string(), text: z.string() }).optional(),
   /** The most ready jobs that a sample found. The last value is the current number. */
   backlog: column,

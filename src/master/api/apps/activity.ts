@@ -76,6 +76,8 @@ async function withStillFailed(context: ApiContext, items: AppActivityView["item
 
 /** Each error takes a search. The Overview shows this many tasks. */
 const errorsMax = 5;
+/** The newest of the retrying jobs may only have been deferred, and then has no error. */
+const candidatesMax = 10;
 
 async function withErrors(context: ApiContext, items: AppActivityView["items"]) {
   const { master, searches } = context;
@@ -84,8 +86,8 @@ async function withErrors(context: ApiContext, items: AppActivityView["items"]) 
   for (const [i, item] of items.slice(0, errorsMax).entries()) {
     const filter = errorFilterOf(item);
     if (filter === undefined) continue;
-    const { items: newest } = await listJobs(context, { filter, limit: 1 }, { read });
-    const [job] = await withPreviews(master.archive, newest);
+    const { items: newest } = await listJobs(context, { filter, limit: candidatesMax }, { read });
+    const job = (await withPreviews(master.archive, newest)).find(({ error }) => error);
     const text = job && errorOf(job);
     if (job && text) explained[i] = { ...item, error: { job: job.id, text } };
   }

@@ -256,3 +256,17 @@ test("deferrals are counted apart from failures, and a task with failures shows 
   ]);
   expect((await world.get("/metrics")).text).toContain('skein_app_deferrals_total{task="poll"} 1');
 });
+
+test("a newer job that is only deferred does not hide the error of a retrying one", async () => {
+  const slow = { ...retry, backoffMs: 7_200_000, backoffMaxMs: 7_200_000 };
+  await deploy([{ name: "pay", retry: slow }]);
+  const failed = await submitAs(world, own, named("pay"));
+  await fail(world, failed);
+  const later = await submitAs(world, own, named("pay"));
+  await running(world, later);
+  const value = Buffer.from('{"name":"RetryAfter","message":"later","fields":{"afterMs":60000}}');
+  await world.report(1, later, [{ task: 0, attempt: 1, code: endReasons.retryLater.code, value }]);
+  await world.master.archive.flush();
+  const { items } = appActivitySchema.parse((await world.get("/v1/apps:activity")).json);
+  expect(items.map(({ error }) => error?.job)).toEqual([failed]);
+});
