@@ -506,6 +506,8 @@ export interface StepRetry {
   readonly tries: number;
   /** These override the task's policy. */
   readonly backoff: Some<Backoff>;
+  /** The most tries among the attempt's failed steps that use the task's backoff, or 0. */
+  readonly taskTries?: number;
 }
 
 /** The JSON value of a successful command's outcome. */

@@ -7,15 +7,17 @@ import { StepCluster } from "./steps.fixture.ts";
 
 const { code } = endReasons.error;
 
-function running(taskAttempts: number) {
+function running(taskAttempts: number, backoffMs = 0) {
   const cluster = new StepCluster();
   cluster.join("w", { cpu: 1_000 });
-  const job = cluster.submit({ spec: attempts(taskAttempts) });
+  const retry = { ...attempts(taskAttempts).retry, backoffMs, backoffMaxMs: backoffMs };
+  const job = cluster.submit({ spec: { retry } });
   /** Fails a try of a step with 9 attempts, and returns the delay before the next attempt. */
-  const fail = (tries: number, backoff: StepRetry["backoff"]): number | undefined => {
+  const fail = (tries: number, backoff: StepRetry["backoff"], taskTries = 0) => {
     const call = { code: "v1", after: 0, tries, attempts: 9 };
     cluster.record(job, { type: "failed", name: "a", value: "{}", call });
-    const error = { stepRetry: { step: "a", tries, backoff }, name: "Error", message: "no" };
+    const stepRetry = { step: "a", tries, backoff, taskTries };
+    const error = { stepRetry, name: "Error", message: "no" };
     const value = Uint8Array.from(JSON.stringify(error), (letter) => letter.charCodeAt(0));
     const item = { task: 0, attempt: attemptOf(job.tasks, 0), code, micros: 1, logBytes: 0, value };
     const { number: worker, info, reports } = cluster.workerOf(workerOf(job.tasks, 0));
@@ -37,7 +39,13 @@ test("a step's own policy retries a task that has one attempt, after the delays 
   expect([job.ended, attemptOf(job.tasks, 0)]).toEqual(["", 4]);
 });
 
-test("the tries of such a step count as one failure of the task", () => {
+test("the task's longer backoff applies if a step that uses it has failed too", () => {
+  const { fail } = running(3, 2_000);
+  const backoff = { backoffListMs: [100] };
+  expect([fail(1, backoff), fail(2, backoff, 1)]).toEqual([100, 2_000]);
+});
+
+test("the tries of a step with its own attempts count as one failure of the task", () => {
   const { cluster, job, fail } = running(3);
   for (const tries of [1, 2, 3, 4]) fail(tries, {});
   cluster.end(job, endReasons.crashed.code);

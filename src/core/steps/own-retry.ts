@@ -20,9 +20,11 @@ export function heedStepRetry(
   const { code, task, value } = item;
   if (code !== endReasons.error.code || job.gang || !stepsOf(job, task)) return item;
   if (prefix.some((byte, at) => value[at] !== byte)) return item;
-  const { tries, backoff } = membersOf(parseError(value).stepRetry);
-  const afterMs = item.afterMs ?? backoffAfter(countOf(tries) || 1, backoffOf(backoff));
-  return { ...item, afterMs, hasTriesLeft: true };
+  const { tries, backoff, taskTries } = membersOf(parseError(value).stepRetry);
+  const ownMs = backoffAfter(countOf(tries) || 1, backoffOf(backoff));
+  const failures = countOf(taskTries);
+  const taskMs = failures ? backoffAfter(failures, {}) : 0;
+  return { ...item, afterMs: item.afterMs ?? Math.max(ownMs, taskMs), hasTriesLeft: true };
 }
 
 function backoffOf(said: unknown): Some<Backoff> {

@@ -5,6 +5,7 @@ import { parseDuration } from "../../../protocol/data/duration.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { StepRetry } from "../../../protocol/model.ts";
+import { backoffWith, defaultBackoff } from "../../../protocol/model/backoff.ts";
 import { parseBackoff } from "../../../protocol/policy/backoff.ts";
 import type { StepOptions } from "../../../protocol/policy/policy.ts";
 import { invalid } from "./step-texts.ts";
@@ -40,6 +41,13 @@ export function stepPolicyOf(step: string, given: unknown): StepPolicy {
 export function isBusyLoop({ attempts, backoff }: OwnRetry): boolean {
   const lastMs = backoff.backoffListMs?.at(-1) ?? backoff.backoffMs;
   return attempts === undefined && (lastMs === 0 || backoff.backoffMaxMs === 0);
+}
+
+/** The delay before the next try, without jitter. It is 0 if it depends on the task's policy. */
+export function ownDelayOf({ tries, backoff }: StepRetry): number {
+  const own = backoffWith({ ...defaultBackoff, backoffMs: 0 }, backoff);
+  if (own.backoffListMs) return own.backoffListMs.slice(0, tries).at(-1) ?? 0;
+  return own.backoffMs === 0 ? 0 : Math.min(own.backoffMs * 2 ** (tries - 1), own.backoffMaxMs);
 }
 
 function policyOf(given: unknown): StepPolicy {

@@ -285,6 +285,20 @@ describe("a step with once", () => {
   });
 });
 
+test.each([
+  ["1s", "1h"],
+  ["1h", "1s"],
+])("parallel steps with backoffs of %s and %s wait for the longer", async (one, other) => {
+  const { run } = attempt();
+  const fail = () => new Promise((_, reject) => setImmediate(reject, new Error("no")));
+  await Promise.allSettled([
+    run.step(`after-${one}`, fail, { retry: { backoff: one } }),
+    run.step(`after-${other}`, fail, { retry: { backoff: [other] } }),
+    run.step("plain", fail),
+  ]);
+  expect(run.verdictOn(undefined)).toMatchObject({ step: "after-1h", tries: 1, taskTries: 1 });
+});
+
 test.each([{ once: true }, { timeout: "1m" }, { retry: { attempts: 1 } }])(
   "below feature level 10, the option %j fails the attempt before the step",
   async (options) => {

@@ -22,7 +22,7 @@ import { isFinalError, toTaskError } from "../common/task-errors.ts";
 import type { Burst, CallOrder } from "./call-order.ts";
 import { retriedLine, type StepErrors } from "./step-errors.ts";
 import type { StepLog } from "./step-log.ts";
-import { isBusyLoop, stepPolicyOf, type StepPolicy } from "./step-options.ts";
+import { isBusyLoop, ownDelayOf, stepPolicyOf, type StepPolicy } from "./step-options.ts";
 import type { FunctionEnd, Invocation, StepAnswer, StepHost } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import { StepTry } from "./step-try.ts";
@@ -105,10 +105,10 @@ export class StepWork {
   readonly unrecorded = new Set<Call>();
   /** The functions that have outlasted the grace period of a timeout. Each promise also covers the record of a late value. */
   readonly overdue = new Set<Promise<unknown>>();
-  /** Set once a step with options needs another attempt. */
-  retry: StepRetry | undefined;
   /** Set once the attempt has given up on those functions. */
   isClosed = false;
+  #retry: StepRetry | undefined;
+  #taskTries = 0;
   #abort: { readonly reason: unknown } | undefined;
   #unknownOptions: Set<string> | undefined;
   #cutOff: SkeinError | undefined;
@@ -133,6 +133,11 @@ export class StepWork {
     const own =
       attempts === undefined ? attempts : { failures: this.#o.log.triesOf(name), attempts };
     return { name, isLastTry: this.#isLastTry(call), own };
+  }
+
+  /** Set once a step with options needs another attempt. */
+  get retry(): StepRetry | undefined {
+    return this.#retry && { ...this.#retry, taskTries: this.#taskTries };
   }
 
   abortSignals(reason: unknown): void {
@@ -317,7 +322,7 @@ export class StepWork {
       .catch(() => ending)
       .finally(() => this.overdue.delete(late));
     this.overdue.add(late);
-    return failing.finally(() => (this.retry ??= { step: call.name, ...withoutBackoff }));
+    return failing.finally(() => (this.#retry ??= { step: call.name, ...withoutBackoff }));
   }
 
   async #submit(call: Call, invocation: Invocation): Promise<boolean> {
@@ -424,12 +429,21 @@ export class StepWork {
       const facts = { tries, ...(attempts && { attempts }) };
       await this.#record(call, { type: "failed", name, value: retriedLine(error) }, facts);
       host.onRetry?.(failuresAfter(facts));
-      if (policy && host.hasOptions && (this.retry?.tries ?? 0) === 0)
-        this.retry = { step: name, tries, backoff: policy.retry?.backoff ?? {} };
+      this.#noteFailure(call, tries);
     }
     if (isLast) call.reject(errors.deliver(name, errors.thrown(name, error), unmarked));
     else call.reject(error);
     return false;
+  }
+
+  /** The next attempt retries all failed steps, so it waits for the longest of their backoffs. */
+  #noteFailure({ name, policy }: Call, tries: number): void {
+    const backoff = policy?.retry?.backoff ?? {};
+    if (Object.keys(backoff).length === 0) this.#taskTries = Math.max(this.#taskTries, tries);
+    if (!policy || !this.#o.host.hasOptions) return;
+    const retry = { step: name, tries, backoff };
+    const known = this.#retry;
+    if (!known || known.tries === 0 || ownDelayOf(retry) > ownDelayOf(known)) this.#retry = retry;
   }
 
   /** `attempts` are the step's own. The task's attempts then do not apply to this error either. */
