@@ -52,6 +52,7 @@ function attempt(
     hasOptions,
     code,
     quietMs: hour,
+    overdueMs: 1,
     warn() {},
     onLate() {},
     onFail() {},
@@ -297,6 +298,14 @@ test.each([
     run.step("plain", fail),
   ]);
   expect(run.verdictOn(undefined)).toMatchObject({ step: "after-1h", tries: 1, taskTries: 1 });
+});
+
+test("an overdue step whose try cannot be recorded does not override the task's attempts", async () => {
+  const { run, leader } = attempt();
+  leader.onAdd = () => Promise.reject(new Error("refused"));
+  const step = run.step("hang", () => new Promise(() => {}), { timeout: 1 });
+  await expect(step).rejects.toMatchObject({ name: "StepOverdue" });
+  expect(run.needsRetry).toBe(false);
 });
 
 test.each([{ once: true }, { timeout: "1m" }, { retry: { attempts: 1 } }])(

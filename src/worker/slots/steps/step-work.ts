@@ -303,7 +303,7 @@ export class StepWork {
    * Fails the try of a function that ignores its timeout. Only the end of its process can stop it, so the attempt fails
    * even after the last try, whose error then reaches the task in a replay. A late value is still recorded (Q24).
    */
-  #giveUp(call: Call, ending: Promise<FunctionEnd>): Promise<boolean> {
+  async #giveUp(call: Call, ending: Promise<FunctionEnd>): Promise<boolean> {
     const { host, doom } = this.#o;
     const error = texts.overdue(call.name);
     host.warn(error.message, true);
@@ -322,7 +322,10 @@ export class StepWork {
       .catch(() => ending)
       .finally(() => this.overdue.delete(late));
     this.overdue.add(late);
-    return failing.finally(() => (this.#retry ??= { step: call.name, ...withoutBackoff }));
+    // If the try cannot be recorded, this throws, and the task's own attempts limit the retries.
+    const hasOutcome = await failing;
+    this.#retry ??= { step: call.name, ...withoutBackoff };
+    return hasOutcome;
   }
 
   async #submit(call: Call, invocation: Invocation): Promise<boolean> {
