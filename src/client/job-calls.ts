@@ -270,14 +270,10 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
       const deletion = options.deletion ? "true" : undefined;
       return ask("job", { params: { job }, query: { wait: waitMs, deletion }, waitMs }, options);
     },
-    retryJob: (job, { fromStart, again, from, later, unlessSuperseded, ...options } = {}) =>
-      keys.use(options.signal, (key) =>
-        ask(
-          "retryJob",
-          { params: { job }, json: { fromStart, again, from, later, unlessSuperseded }, key },
-          options,
-        ),
-      ),
+    retryJob: (job, { fromStart, again, from, later, unlessSuperseded, dryRun, ...rest } = {}) => {
+      const json = { fromStart, again, from, later, unlessSuperseded, dryRun };
+      return keys.use(rest.signal, (key) => ask("retryJob", { params: { job }, json, key }, rest));
+    },
     cancelJobs: (body, options) => ask("cancelJobs", { json: body, waitMs: bulkMs }, options),
     retryJobs: (body, options = {}) =>
       keys.use(options.signal, (key) =>

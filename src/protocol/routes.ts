@@ -73,6 +73,9 @@ const unlessSuperseded = z.boolean().optional().meta({
   description:
     "Refuses a job that a later one has superseded, or that would repeat a success under new keys, as a retry by filter does.",
 });
+const dryRunOfRetry = z.boolean().optional().meta({
+  description: "Creates no job, and returns this one with the warnings that its retry would have.",
+});
 const recoveryFields = {
   ids: z.array(jobRef).min(1).max(1_000).optional().meta({
     description: "Selects these jobs, instead of a filter.",
@@ -220,7 +223,9 @@ export const routes = {
     summary:
       "Create a new job from the inputs of unsuccessful tasks; if the job is unfinished, retry its held tasks",
     params: jobPath,
-    body: z.strictObject({ ...namedRetryFields, unlessSuperseded }).default({}),
+    body: z
+      .strictObject({ ...namedRetryFields, unlessSuperseded, dryRun: dryRunOfRetry })
+      .default({}),
     answer: jobSchema,
   },
   cancelJobs: {

@@ -8,6 +8,8 @@ import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { unknownField } from "../../protocol/old-messages.ts";
 import { plural, shortId, sizeText } from "../../protocol/text.ts";
 import { bulkOptions } from "../invocation/lists.ts";
 import {
@@ -250,11 +252,13 @@ function defineRetry(retry: Command, cli: Cli): void {
         cli.sayNext(text, ["see", `skein job get ${first}`]);
         return old;
       }
+      const how = { signal, fromStart, again, from, later };
       if (options.dryRun) {
-        if (!options.json) sayPlanned(old, tasks, cli);
-        return old;
+        const planned = await withRetryWarnings(client, old, how);
+        if (!options.json) sayPlanned(planned, tasks, cli);
+        return planned;
       }
-      const job = await client.retryJob(old.id, { signal, fromStart, again, from, later });
+      const job = await client.retryJob(old.id, how);
       if (!options.json) sayRetried(old, job, { tasks, from }, cli);
       return job;
     });
@@ -273,9 +277,26 @@ function checkRetryOptions({ filter, again, from, later }: RetryOptions): void {
   );
 }
 
-function sayPlanned({ id, retryWarning }: JobView, tasks: string, cli: Cli): void {
+/** Adds what the retry would warn of, or why it would be refused. Masters before 0.10.0 cannot tell. */
+async function withRetryWarnings(
+  client: Client,
+  job: JobView,
+  how: Parameters<Client["retryJob"]>[1],
+): Promise<JobView> {
+  try {
+    const { warnings } = await client.retryJob(job.id, { ...how, dryRun: true });
+    return warnings ? { ...job, warnings } : job;
+  } catch (error) {
+    if (!(error instanceof SkeinError) || error.kind.retryable) throw error;
+    return unknownField(error) === undefined ? { ...job, warnings: [error.message] } : job;
+  }
+}
+
+function sayPlanned({ id, retryWarning, warnings = [] }: JobView, tasks: string, cli: Cli): void {
+  const { warn } = cli.err.symbols;
   cli.say(`Would retry ${tasks} of job ${shortId(id)}.`);
-  if (retryWarning) cli.say(`${cli.err.symbols.warn} ${retryWarning}`);
+  if (retryWarning) cli.say(`${warn} ${retryWarning}`);
+  for (const text of warnings) if (!retryWarning?.includes(text)) cli.say(`${warn} ${text}`);
 }
 
 function sayRetried(

@@ -16,7 +16,7 @@ import { planned, tried, type Eligible } from "./bulk.ts";
 import { liveStates, matchOf, type Match } from "./list.ts";
 import { seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
-import { checkBulkRetry, retry } from "./retry.ts";
+import { checkRetry, retry } from "./retry.ts";
 import { bulkKeyOf, earlierRetries } from "./retrying/bulk-keys.ts";
 import { retryInOrder } from "./retrying/in-order.ts";
 import type { PlaceInOrder } from "./retrying/submit-retry.ts";
@@ -41,7 +41,7 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
     const start = body.limit !== undefined && body.after === undefined ? 0 : after;
     const items = await changeAll(oldestFirst, checksAtOnce, (job) =>
       withFindings(context, job, body, async (how) => {
-        const warnings = await checkBulkRetry(context, job.number, how);
+        const warnings = await checkRetry(context, job.number, how, { isBulk: true });
         return warnings.length > 0 ? { warnings } : {};
       }),
     );

@@ -44,6 +44,11 @@ export async function handleRetryJob(
 ): Promise<JobView> {
   const number = await findOwnJob(context, call);
   const { request, bearer: actor, body } = call;
+  if (body.dryRun) {
+    const job = await seeJob(context, number, jobView, viewOfRow);
+    const warnings = job.retriedBy ? [] : await checkRetry(context, number, body);
+    return warnings.length > 0 ? { ...job, warnings } : job;
+  }
   const keyOf: KeyOf = (scope, content) => requestKey({ request, own: undefined, scope, content });
   return retry(context, number, { ...body, actor, keyOf, trace: request.headers["traceparent"] });
 }
@@ -51,7 +56,7 @@ export async function handleRetryJob(
 /** Returns the request's idempotency key for a scope and content. */
 export type KeyOf = (scope: string, content: Uint8Array) => RequestKey | null;
 
-export interface RetryRequest extends NonNullable<Call<"retryJob">["body"]> {
+export interface RetryRequest extends Omit<NonNullable<Call<"retryJob">["body"]>, "dryRun"> {
   /** The new job belongs to whoever asks for the retry. */
   readonly actor: Bearer;
   readonly keyOf: KeyOf;
@@ -106,16 +111,17 @@ export async function retry(
   return whenStopped(context.clock, request.place ? create : locked);
 }
 
-/** For a dry run: throws or warns as a bulk retry of the job would now, and changes nothing. */
-export async function checkBulkRetry(
+/** For a dry run: throws or warns as a retry of the job would now, and changes nothing. */
+export async function checkRetry(
   context: ApiContext,
   number: number,
-  choices: BulkChoices,
+  choices: BulkChoices & Pick<RetryRequest, "again" | "from" | "later">,
+  { isBulk = false } = {},
 ): Promise<string[]> {
   const source = await sourceOf(context, number);
   // Its held tasks are retried in place.
   if (!source.ended) return [];
-  const checks = { ...choices, mode: modeOf(choices), isRepeat: false, isBulk: true };
+  const checks = { ...choices, mode: modeOf(choices), isRepeat: false, isBulk };
   try {
     return await warningsOf(context, source, await checkedPlan(context, source, checks));
   } catch (error) {

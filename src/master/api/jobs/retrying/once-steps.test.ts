@@ -99,10 +99,14 @@ describe("a job's own step", () => {
   });
 
   test.each([{ from: "publish" }, { fromStart: true }, { again: true }])(
-    "a retry by id with %j repeats it, and names it",
+    "a retry by id with %j repeats it, and names it, also in a dry run",
     async (body) => {
-      const next = await retry(await failed(await submit("post"), start), body);
-      expect(next).toMatchObject(warningOf('repeats steps that have `once`: "publish".'));
+      const id = await failed(await submit("post"), start);
+      const warning = warningOf('repeats steps that have `once`: "publish".');
+      expect(await retry(id, { ...body, dryRun: true })).toMatchObject({ id, ...warning });
+      expect((await viewOf(world, id)).retriedBy).toBeUndefined();
+      const next = await retry(id, body);
+      expect(next).toMatchObject(warning);
       expect(await recordsOf(next.id)).toBe("");
     },
   );
