@@ -19,6 +19,7 @@ import type { BulkChoices } from "./retry.ts";
 import { jobView, viewOfRow } from "./view.ts";
 import { loadForRetry } from "./retrying/findings.ts";
 import { failedTasks } from "./retrying/plan.ts";
+import { checkOnceAfterUndos } from "./retrying/runs.ts";
 
 type Body = Call<"retryJobs">["body"];
 type Act = (how: BulkChoices) => Promise<Partial<BulkItem>>;
@@ -51,7 +52,8 @@ export async function withFindings(
   // The held tasks of an unfinished job are retried in place, whatever becomes of its undos.
   const isHeld = job.ended === null && !job.undoOf;
   if (!recover || isHeld) return { ...(await tried(match, () => act(how))), ...marks };
-  const lineage = await loadForRetry(context.master, await storedJob(context, job.number));
+  const stored = await storedJob(context, job.number);
+  const lineage = await loadForRetry(context.master, stored);
   const { own, needed } = await owedUndos(context, job, lineage);
   const item = await tried(match, async () => {
     if (isSkipped) throw new SkeinError("conflict", `Job ${job.id} was cancelled.`);
@@ -60,6 +62,7 @@ export async function withFindings(
     const warnings = checkAfterUndos(lineage, how);
     if (!mayResume) throw mustStartOver(job);
     if (!body.dryRun) throw stillOwed(job, needed);
+    await checkOnceAfterUndos(context.master, stored);
     return warnings.length > 0 ? { warnings } : {};
   });
   const undos = [...needed, ...own];

@@ -132,6 +132,16 @@ describe("a job's own step", () => {
     expect(await retryInBulk(other, body)).toMatchObject({ ok: true });
   });
 
+  test("a recovery's dry run foresees the refusal while the undo is still owed", async () => {
+    const body = { recover: true, restartUndone: true, dryRun: true };
+    const id = await failed(await submit("ship"), start);
+    const undos = [{ job: await undoOf(id) }];
+    expect(await retryInBulk(id, body)).toMatchObject({ ...refusalOf('"publish"'), undos });
+    const other = await failed(await submit("ship"), value("draft"));
+    await undoOf(other);
+    expect(await retryInBulk(other, body)).toMatchObject({ ok: true });
+  });
+
   test("a job that may have several retries is refused another once one has begun it", async () => {
     const id = await submit("post", [null, null]);
     await succeed(world, id, 1);

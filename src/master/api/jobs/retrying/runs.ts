@@ -9,7 +9,8 @@ import { jobWithId } from "../../../lineage/load.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { fromStartHint } from "../../records/retry-copy.ts";
-import { failedTasks, planRetry, type RetryPlan, type Source } from "./plan.ts";
+import { RepeatsOnceStep } from "./once-steps.ts";
+import { failedTasks, planRetry, type Manual, type RetryPlan, type Source } from "./plan.ts";
 import { StillStopping } from "./stopping.ts";
 
 /** A job as the archive has it. The counts of an unfinished one are those of its creation. */
@@ -87,6 +88,24 @@ export async function checkChildren(
     for (const step of await checkChildren(master, own, lineage)) replayed.add(step);
   }
   return [...replayed];
+}
+
+/** For a recovery's dry run, while undos are still owed. Other refusals are left to the retry. @throws RepeatsOnceStep */
+export async function checkOnceAfterUndos(master: Master, job: Source): Promise<void> {
+  if (master.loop.peek(({ onceTasks }) => onceTasks.size === 0)) return;
+  const check = async (run: Source, manual?: Manual): Promise<void> => {
+    const places = await failedTasks(master.archive, run.number);
+    // Only this mode can be planned before the undos have succeeded.
+    const plan = await planRetry(master, run, places, { kind: "submitted", places }, manual);
+    for (const record of [...plan.invokes, ...plan.submits]) {
+      const runs = await runsOf(master, record);
+      if (!runs.some(({ state }) => state === "succeeded")) await check(runs.at(-1) ?? runs[0]);
+    }
+  };
+  await check(job, { isById: false, others: [] }).catch((error: unknown) => {
+    const isRefusal = error instanceof SkeinError || error instanceof StillStopping;
+    if (error instanceof RepeatsOnceStep || !isRefusal) throw error;
+  });
 }
 
 /** One that is being cancelled does not count, because the request waits for it. */
