@@ -149,13 +149,16 @@ describe("a job's own step", () => {
     expect((await tryRetry(id))["detail"]).toContain('"publish" of post');
   });
 
-  test("the retry of a gang repeats only its other steps", async () => {
+  test("the retry of a gang repeats only its other steps, and needs all its records", async () => {
     vi.spyOn(world.master.sessions, "remoteOf").mockReturnValue("127.0.0.1:1");
     vi.spyOn(world.master.sessions, "isConnected").mockReturnValue(true);
     const id = await submit("post", [null, null], { gang: true });
     await record(id, value("draft"), start, value("publish"));
     await succeed(world, id, 1);
     await world.report(w1, id, [{ code: endReasons.finalError.code }]);
+    world.archive.lacks = [{ first: 1, last: 1_000_000 }];
+    expect((await tryRetry(id))["detail"]).toContain("that are missing from the archive");
+    world.archive.lacks = [];
     expect(await recordsOf((await retry(id)).id)).toBe("started publish, value publish");
   });
 

@@ -67,8 +67,8 @@ export async function onceStepsOf(
     return { repeated: [], replayed: [] };
   const { source, tasks, restarted } = draft;
   const search = new Search(master, source);
-  // Any other plan is refused if the archive may lack records.
-  if (mode.kind === "fromStart") await search.checkGap(source);
+  // Any other plan has already been refused if the archive may lack records.
+  if (mode.kind === "fromStart" || source.spec.gang) await search.checkGap(source);
   for (const task of tasks) {
     const kept = draft.recordsOf(task);
     if (kept) await search.compare(task, await kept);
