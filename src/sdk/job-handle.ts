@@ -299,6 +299,11 @@ export class JobHandle<out Output, out Emitted = unknown> {
    */
   async retry(options: JobRetryOptions = {}): Promise<JobHandle<Output>> {
     const job = await this.#client.retryJob(this.id, options);
+    // Only this response names the steps with `once` that run again.
+    if (options.fromStart === true || options.from !== undefined) {
+      for (const text of job.warnings ?? [])
+        process.emitWarning(`Job ${job.id} retries job ${this.id}. ${text}`, "SkeinWarning");
+    }
     return new JobHandle(this.#client, job.id, { isNew: !job.id.startsWith(this.id) });
   }
 
