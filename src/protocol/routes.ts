@@ -239,7 +239,8 @@ export const routes = {
       ...bulkRange,
       reason,
       skipCleanup: z.boolean().optional().meta({
-        description: "Skips undos and their descendants, and jobs that are already being stopped.",
+        description:
+          "Skips undos and their descendants, jobs that are already being stopped, and the calling task's job and its ancestors.",
       }),
     }),
     answer: bulkSchema,

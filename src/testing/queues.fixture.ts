@@ -65,3 +65,8 @@ export const tolerant = defineTask({
   name: "tolerant",
   run: (_: null, ctx) => ctx.invoke("ask", approve, null).catch(() => "continued"),
 });
+
+export const offboard = defineTask({
+  name: "offboard",
+  run: async (tenant: string, ctx) => (await ctx.skein.where({ tenant }).cancel()).done,
+});

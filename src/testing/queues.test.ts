@@ -355,6 +355,13 @@ test("a cancel stops a parent before its child, and a second one spares the undo
   expect(await queue.counts()).toEqual({ ...zeros, cancelled: 3, suspended: 2 });
 }, 60_000);
 
+test("a task that cancels its own tenant's jobs keeps running", async () => {
+  const tenant = "soylent";
+  await jobs.enqueue("echo", 1, { tenant, delay: "1h" });
+  const { id } = await jobs.enqueue("offboard", tenant, { tenant });
+  expect(await jobs.job("offboard", id).result()).toBe(1);
+}, 60_000);
+
 test("undone jobs are retried in bulk only from the start", async () => {
   const selected = jobs.where({ tenant: "hooli" });
   await jobs.enqueue("book", true, { tenant: "hooli", queue: "full", retry: { attempts: 1 } });

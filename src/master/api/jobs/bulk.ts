@@ -5,6 +5,7 @@
 // The jobs of services never match, so that a script that cancels everything keeps working beside them.
 
 import { isPacked } from "../../../core/packing/scanned.ts";
+import { jobsAbove } from "../../../core/settling/settled.ts";
 import { undoAtOrAbove } from "../../../core/undos/failing.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
@@ -73,7 +74,7 @@ export async function handleCancelJobs(
   const takesFailed = namesValue(context, body.filter, "state", "failed");
   const eligible = takesFailed ? [...unfinished, failed] : unfinished;
   const narrow = (jobs: readonly Match[]) =>
-    body.skipCleanup ? withoutCleanup(context, jobs) : jobs;
+    body.skipCleanup ? withoutCleanup(context, actor, jobs) : jobs;
   const selected = await fittingJobs(context, actor, body, { eligible, narrow }, thisTry);
   const { fitting, upTo, next } = selected;
   // The dry run has given the notes about all parts.
@@ -101,16 +102,22 @@ export async function handleCancelJobs(
   return { ...view, note: joined(note, stillComing(later)) };
 }
 
-/** An undo has the tenant and the labels of its job, so a repeated cancel would stop the undos that it has started. */
-function withoutCleanup({ master }: ApiContext, jobs: readonly Match[]): Promise<Match[]> {
-  return readState(master, (state) =>
-    jobs.filter(({ number, task }) => {
+/**
+ * An undo has the tenant and the labels of its job, so a repeated cancel would stop the undos that it has started.
+ * A task that cancelled itself or an ancestor would never send the remaining parts.
+ */
+function withoutCleanup({ master }: ApiContext, { pass }: Bearer, jobs: readonly Match[]) {
+  return readState(master, (state) => {
+    const caller = pass && state.jobs.get(pass.job);
+    const spared = caller ? [caller, ...jobsAbove(state, caller.spec)] : [];
+    return jobs.filter(({ number, task }) => {
       if (undoneName(task) !== undefined) return false;
+      if (spared.some((one) => one.number === number)) return false;
       const job = state.jobs.peek(number);
       if (!job || isPacked(job) || job.ended !== "") return true;
       return job.stopping === null && !undoAtOrAbove(state, job);
-    }),
-  );
+    });
+  });
 }
 
 function leftFailed(jobs: number): string | undefined {
