@@ -91,15 +91,28 @@ async function cancelJobs(
   { reason, dryRun, ...options }: SelectionCancelOptions,
 ): Promise<QueueBulkResult> {
   const filter = filterOf(selection, [...phases, "failed"]);
-  const cancel = (child: boolean) => {
-    const json = { filter: `${filter} child:${child}`, skipCleanup: true, reason, dryRun };
-    return inParts(asking(calls, producerPaths.cancelJobs, json, options)).catch(explainTooOld);
+  const ask = (terms: string) => {
+    const json = { filter: terms, skipCleanup: true, reason, dryRun };
+    return asking(calls, producerPaths.cancelJobs, json, options);
   };
-  const parents = await cancel(false);
-  const children = await cancel(true);
-  const result = resultOf([...parents.items, ...children.items], parents.note ?? children.note);
+  const parents = await inParts(ask(`${filter} child:false`)).catch(explainTooOld);
+  const children = await inParts(ask(`${filter} child:true`));
+  const items = [...parents.items, ...children.items];
+  // This finds the jobs that were missed, and its note covers both groups.
+  const rest = await ask(filter)({ dryRun: true, limit: dryRun ? 1 : undefined });
+  if (dryRun) return resultOf(items, rest.note);
   // After a failover, the items may lack jobs that an earlier try has cancelled.
-  return dryRun ? result : { ...result, done: parents.done + children.done };
+  const done = parents.done + children.done;
+  return { ...resultOf(items, rest.note, missedNote(items, rest.items)), done };
+}
+
+/** A job may have been enqueued or retried during the cancel, or have entered the selected state. */
+function missedNote(tried: readonly BulkItem[], left: readonly BulkItem[]): string | undefined {
+  const ids = new Set(tried.map(({ id }) => id));
+  const missed = left.filter(({ id }) => !ids.has(id)).length;
+  if (missed === 0) return undefined;
+  const jobs = missed === 1 ? "1 more job" : `${missed} more jobs`;
+  return `${jobs} began to match during the cancel. Call cancel() again.`;
 }
 
 function explainTooOld(cause: unknown): never {
