@@ -28,9 +28,19 @@ export function inputOf(job: JobView): string | undefined {
   return (kind === "command" ? placeholderText(inputText) : undefined) ?? inputText;
 }
 
+const limitTexts: Readonly<Record<NonNullable<JobView["limitedBy"]>, string>> = {
+  queuePause: "for its paused queue",
+  queueLimit: "for its queue's limit",
+  keyPause: "for its paused key",
+  heldKey: "for its held key",
+  keyLimit: "for its key's limit",
+  rate: "for a rate limit",
+};
+
 /** When an unfinished job is due, or what it waits for: "due in 5 min", 'for event "paid"'. */
 export function waitingText(job: JobView, now: number): string | undefined {
-  const { phase, due, retryAt, blockedBy, suspended } = job;
+  const { phase, due, retryAt, blockedBy, limitedBy, suspended } = job;
+  if (phase === "ready") return limitedBy && limitTexts[limitedBy];
   if (phase === "delayed") return due && dueText(due, now);
   if (phase === "retrying") return retryAt && dueText(retryAt, now);
   if (phase === "blocked") return blockedBy && `for job ${shortId(blockedBy)}`;

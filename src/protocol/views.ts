@@ -120,6 +120,10 @@ export const jobSchema = z.object({
   retryAt: z.string().optional(),
   /** For a job that is `blocked`: one of the jobs that it waits for, such as the holder of its key. */
   blockedBy: z.string().optional(),
+  /** For a job that is `ready`: what keeps it from starting, other than a lack of workers. */
+  limitedBy: z
+    .enum(["queuePause", "queueLimit", "keyPause", "heldKey", "keyLimit", "rate"])
+    .optional(),
   unique: z.string().optional(),
   /** The longest wait of its debounce. `delayMs` is at most what was left of it. */
   delayMaxMs: z.int().optional(),

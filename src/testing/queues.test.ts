@@ -387,6 +387,27 @@ test("a list says when a retry is due, and which job holds a key", async () => {
   expect(minutes).toBeLessThan(125);
 });
 
+test("a list says which limit keeps a ready job from starting", async () => {
+  const queue = jobs.queue("limited");
+  const options = { queue: queue.name, concurrency: { key: "limited", limit: 1 } };
+  const waitsFor = (limitedBy: string) =>
+    expect
+      .poll(async () => (await queue.list({ state: "ready" })).jobs, patience)
+      .toMatchObject([{ limitedBy }]);
+  try {
+    await jobs.enqueue("busy", null, options);
+    await reaches(queue, { running: 1 });
+    await jobs.enqueue("echo", 1, options);
+    await waitsFor("keyLimit");
+    await queue.set({ runningMax: 1 });
+    await waitsFor("queueLimit");
+    await queue.set({ paused: true });
+    await waitsFor("queuePause");
+  } finally {
+    await jobs.where({ queue: queue.name }).cancel();
+  }
+}, 60_000);
+
 test("the last progress stays visible in every later suspension", async () => {
   const { id, jobId } = await jobs.enqueue("render", null, { queue: "prints" });
   const progress = { percent: 60, message: "drafted" };

@@ -1,5 +1,6 @@
 // Converts live and archived jobs into the API's JSON views.
 
+import { readyLimitOf } from "../../../core/explain/ready-limit.ts";
 import { waitLeft } from "../../../core/explain/wait-left.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
 import { blockerOf, phaseOf } from "../../../core/jobs/phases.ts";
@@ -37,6 +38,9 @@ export function currentView(state: State, job: Job): JobView {
     const left = waitLeft(state, job, 0, state);
     if (left !== "unconfirmed" && left > 0)
       view.retryAt = new Date(state.wall + left).toISOString();
+  } else if (view.phase === "ready") {
+    const limit = readyLimitOf(state, job);
+    if (limit) view.limitedBy = limit;
   }
   return view;
 }
