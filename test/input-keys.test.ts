@@ -210,6 +210,16 @@ describe("a deploy that adds the declaration", () => {
     expect(warnings()).toHaveLength(1);
   });
 
+  test("is reported for jobs with the earlier fixed key, but not for a later explicit key", async () => {
+    await deploy(postWith({ concurrency: { key: "all", hold: true } }));
+    await enqueued(input, { delay: "1h" });
+    await deploy(post);
+    await enqueued(input, { concurrency: { key: "own", hold: true } });
+    expect(warnings()).toEqual([
+      expect.stringMatching(/^Version v3 of task post .* 1 unfinished job /),
+    ]);
+  });
+
   test("is reported if a newer version lacks it again, while both run the jobs", async () => {
     await deploy(post);
     await deploy(postWith({}), "w2");
