@@ -140,12 +140,12 @@ function withBackoffMax<Given extends z.output<z.ZodObject<typeof retryShape>>>(
   return { attempts, ...backoff, ...rest };
 }
 
-/** The compiler requires exactly the fields of `jobFields` that a client can set. */
 const keySourceSchema = z.strictObject({
   from: z.string().min(1).max(100),
   prefix: z.string().min(1).max(100).optional(),
 });
 
+/** The compiler requires exactly the fields of `jobFields` that a client can set. */
 export const jobSpecSchema = z.strictObject({
   /** The name of the task. */
   task: name,
