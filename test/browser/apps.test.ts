@@ -345,7 +345,10 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     const timeline = page.getByRole("region", { name: "Timeline" });
     const rows = timeline.getByRole("list", { name: "Steps" }).getByRole("listitem");
     await timeline.getByRole("button", { name: "Next failure" }).click();
-    await timeline.getByText("caused by: RangeError: no space left").waitFor();
+    await timeline
+      .getByText("caused by: RangeError: no space left")
+      .filter({ visible: true })
+      .waitFor();
     await timeline.getByRole("button", { name: "Retry from here" }).waitFor();
     expect(await rows.count()).toBeLessThan(100);
 
