@@ -5,10 +5,10 @@ import type { Desk, Findings } from "./desk.ts";
 import { entriesOf, type Entry } from "./providers.ts";
 
 export function* checkPosts(desk: Desk, ledger: readonly Entry[]): Findings {
-  const posts = entriesOf("post", ledger).filter(({ order }) => !desk.was(order, "rewound"));
+  const posts = entriesOf("post", ledger);
   for (const [i, post] of posts.entries()) {
     const { order, step, key, isOnce } = post;
-    if (!isOnce) continue;
+    if (!isOnce || desk.was(order, "rewound")) continue;
     // Each run of an order from its start has an undo of its own.
     const next = posts
       .slice(i + 1)
@@ -17,7 +17,7 @@ export function* checkPosts(desk: Desk, ledger: readonly Entry[]): Findings {
           other.step === step &&
           (step === "announce" ? other.order.id === order.id : other.key === key),
       );
-    if (next && !desk.wasWarned(order, step, ledger.indexOf(post), ledger.indexOf(next)))
+    if (next && !desk.wasWarned(order, step, i, posts.indexOf(next)))
       yield ["posted twice", order, `${step} by ${post.job} and ${next.job}`];
     if (isMarked("untold", key, ledger)) yield ["undo not told", order, `${step} by ${post.job}`];
   }

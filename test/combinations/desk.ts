@@ -42,7 +42,7 @@ export type Intervention =
   /** It was active after the backup that was later restored. */
   | "rewound";
 
-/** A retry by id, with the length of the ledger before its request and after its response. */
+/** A retry by id, with the number of posts before its request and after its response. */
 interface RetryWarning {
   readonly order: Order;
   readonly text: string;
@@ -194,7 +194,7 @@ export class Desk {
     return any.some((intervention) => this.#interventions.has(`${id} ${intervention}`));
   }
 
-  /** Whether a retry by id has named the step between these two places of the ledger. */
+  /** Whether a retry by id has named the step between the posts with these indexes. */
   wasWarned({ id }: Order, step: string, first: number, second: number): boolean {
     return this.warnings.some(
       ({ order, text, from, until }) =>

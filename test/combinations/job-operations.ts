@@ -8,6 +8,7 @@ import { mayRepeatPost } from "./audit-posts.ts";
 import { has, supersedes, taskOf, type Customer } from "./customers.ts";
 import { isGift, isNotice, isRetriable, isUnfinished, type Desk, type World } from "./desk.ts";
 import type { Operation } from "./pairs.ts";
+import { entriesOf } from "./providers.ts";
 
 /** Resolves to whether it has affected a job. */
 type Act = (world: World, desk: Desk, job: JobView) => Promise<boolean>;
@@ -41,12 +42,12 @@ function retryWith(
 ): Act {
   return async ({ cluster, providers: { ledger }, report }, desk, job) => {
     const order = desk.orderOf(job);
-    const from = ledger.length;
+    const from = entriesOf("post", ledger).length;
     const { warnings = [] } = await cluster.client.retryJob(job.id, options);
     const text = warnings.filter((one) => one.includes("repeat")).join(" ");
     if (text && desk.customer.posting) report.say(`warned: ${text}`);
     if (options.from ?? options.fromStart ?? options.again)
-      desk.warnings.push({ order, text, from, until: ledger.length });
+      desk.warnings.push({ order, text, from, until: entriesOf("post", ledger).length });
     desk.note(order, "retried");
     if (!job.undoOf) desk.withdrawn.delete(order.id);
     const discardsGifts = options.from !== undefined && !isLate(desk.customer, options.from);

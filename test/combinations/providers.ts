@@ -227,7 +227,7 @@ export class Providers {
     attempt: AbortSignal,
     step: AbortSignal | undefined,
   ): Promise<string> {
-    const id = `try ${this.ledger.length}`;
+    const id = `try ${entriesOf("try", this.ledger).length + 1}`;
     const entry: EntryOf<"try"> = { ...source, kind: "try", key, id, beganAt: Date.now() };
     this.ledger.push(entry);
     const isTimed = has(source.order.customer, "stepTimeout");
