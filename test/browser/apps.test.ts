@@ -269,6 +269,19 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     expect(await jobsOf("task:trip")).toHaveLength(2);
   });
 
+  test("a retry from the start asks before it repeats a step that has once", async () => {
+    const { client } = dashboard;
+    await client.enqueue({ jobs: [{ task: "trip", id: "t2", input: { isPaid: true } }] });
+    const { id } = await client.namedJob("trip", "t2", { waitMs: 60_000 });
+    const page = await pageAt(`/jobs/${id}`);
+    await button(page, "Retry 1 task from the start").click();
+    await inDialog(page, 'repeats steps that have `once`: "pay"');
+    expect((await client.job(id)).retriedBy).toBeUndefined();
+
+    await button(page, "Retry anyway").click();
+    await expect.poll(async () => (await client.job(id)).retriedBy).toBeDefined();
+  });
+
   test("the retry of a superseded job shows its warning", async () => {
     const job = await failedJob("ship", "s2");
     const later = { task: "ship", id: "s2", input: { parcel: 2 }, reuseId: true };

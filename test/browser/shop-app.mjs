@@ -54,8 +54,9 @@ export const ship = defineTask({
 export const trip = defineTask({
   name: "trip",
   retry: { attempts: 1 },
-  run: async (_, ctx) => {
+  run: async (input, ctx) => {
     await ctx.step("book", () => "room 4");
+    if (input?.isPaid) await ctx.step("pay", () => "receipt 1", { once: true });
     throw new Error("The flight is full");
   },
   undo: () => "released",

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { namedQueue } from "./queue.ts";
 import { selectedJobs } from "./selected-jobs.ts";
 import type { SendNamed } from "./tries.ts";
 
@@ -20,6 +21,11 @@ test("a cancel reports the jobs that began to match while it ran", async () => {
     done: 1,
     note: "1 more job began to match during the cancel. Call cancel() again.",
   });
+});
+
+test("a queue's counts refuse a tenant instead of counting every tenant", async () => {
+  const counting = namedQueue(masterWith([]), "mail").counts({ tenant: "acme" } as never);
+  await expect(counting).rejects.toThrow("counts covers the whole queue");
 });
 
 test("a job whose cancel was refused is not also reported as missed", async () => {
