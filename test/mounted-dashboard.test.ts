@@ -227,6 +227,14 @@ test("streams and long polls are refused", async () => {
     expect((await call("GET", `/v1/jobs/${shop.job}${rest}`)).text).toContain("does not forward");
 });
 
+test("a read cannot record or withdraw a wait in the name of another job", async () => {
+  const waiter = await delayed();
+  for (const value of ["true", "false"]) {
+    const target = `/v1/jobs/${shop.job}?waiter=${waiter}&waiting=${value}`;
+    expect((await call("GET", target, { to: mount(admit) })).text).toContain("does not forward");
+  }
+});
+
 describe("authorize", () => {
   const everyKind = [page, `${page}?file=/favicon.svg`, page + apiQuery("/v1/jobs")];
   const get = (to: MountedDashboard, url: string) =>

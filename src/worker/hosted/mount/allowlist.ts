@@ -34,9 +34,10 @@ export function allowedCall(method: string, target: string): AllowedCall {
   for (const name of forwarded) {
     const params = addresses[name][0] === method && paramsIn(path, addresses[name][1]);
     if (!params) continue;
-    if (query.has("wait") || query.getAll("follow").includes("1")) {
-      const message = "A mounted dashboard does not forward streams or long polls.";
-      throw new SkeinError("bad_request", message, { hint: "Omit wait and follow." });
+    // With `waiting`, a GET records a wait in the name of any attempt, which can fail a job (F14).
+    if (query.has("wait") || query.has("waiting") || query.getAll("follow").includes("1")) {
+      const message = "A mounted dashboard does not forward streams or waits.";
+      throw new SkeinError("bad_request", message, { hint: "Omit wait, waiting and follow." });
     }
     return { name, path: pathOf(name, params) + (query.size > 0 ? `?${query.toString()}` : "") };
   }
