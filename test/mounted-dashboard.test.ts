@@ -148,6 +148,21 @@ describe("the confinement to the app", () => {
     expect((await call("GET", `/v1/jobs:counts${query}`)).text).not.toMatch(/"failed":[1-9]/);
   });
 
+  test("holds for a filter with an ambiguous prefix", async () => {
+    // Two of 17 ids begin with the same digit.
+    const pay = () => enqueue(shop.world, { task: "pay", delay: "1h" });
+    const digits = (await Promise.all(Array.from({ length: 17 }, pay))).map((id) => id.charAt(0));
+    const shared = digits.find((digit, place) => digits.indexOf(digit) !== place) ?? "";
+    for (const filter of [`parent:${shared}`, `undoOf:${shared}`]) {
+      const responses = [
+        await call("GET", `/v1/jobs?filter=${filter}`),
+        await call("GET", `/v1/jobs:errors?filter=${filter}`),
+        await call("POST", "/v1/jobs:cancel", { body: { filter, dryRun: true } }),
+      ];
+      for (const { text } of responses) expect(text).toContain("it matches several jobs");
+    }
+  });
+
   test("holds for a bulk retry by ids, and for past states", async () => {
     const { text } = await call("POST", "/v1/jobs:retry", { body: { ids: [foreign] } });
     expect(JSON.parse(text)).toMatchObject({ done: 0, items: [{ code: "forbidden" }] });

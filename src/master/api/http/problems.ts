@@ -70,6 +70,7 @@ export function createErrorHandler(master: Master) {
 /** Logs the failure of an admitted request if it is unexpected or a refusal, and returns the error for the client. */
 export function explainFailure(master: Master, error: unknown, request: BareRequest): SkeinError {
   const known = error instanceof SkeinError ? error : undefined;
+  if (known?.code === "ambiguous" && bearerOf(request.raw).scope) return ambiguousForApp();
   if (!known || known.kind.status === 500) {
     const { id: requestId, method, url } = request;
     master.log.error("request failed", { requestId, method, url, error: known?.cause ?? error });
@@ -86,6 +87,11 @@ export function explainFailure(master: Master, error: unknown, request: BareRequ
   if (isProxied(request.raw)) return withoutLeader(told);
   // Plain HTTP comes from this machine, so that client can reach a leader here on loopback too.
   return request.protocol === "http" ? withLeaderAt(master.nearest, told) : told;
+}
+
+/** Lists no matches, because they may be the jobs of other apps (D18). */
+export function ambiguousForApp(): SkeinError {
+  return new SkeinError("ambiguous", "The prefix is ambiguous: it matches several jobs.");
 }
 
 /** A running task is told to wait for room (D12). */

@@ -7,6 +7,7 @@ import { jobIdPattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import type { ApiContext } from "../http/handler.ts";
+import { ambiguousForApp } from "../http/problems.ts";
 import { isObject, parseJson } from "../http/validation.ts";
 import { findJob, isNotFound, seeJob } from "./lookup.ts";
 import { specOfRow } from "./view.ts";
@@ -24,17 +25,14 @@ export async function isInScope(context: ApiContext, scope: AppScope, job: numbe
 /** @throws SkeinError `forbidden`, `not_found` */
 export async function requireInScope(context: ApiContext, scope: AppScope, ref: string) {
   const known = context.master.loop.peek(({ jobNumbers }) => jobNumbers.get(ref));
-  const job = known ?? (await findJob(context, ref).catch(withoutMatches(ref)));
+  const job = known ?? (await findJob(context, ref).catch(throwWithoutMatches));
   if (!(await isInScope(context, scope, job))) throw outOfScope(scope, `Job ${ref}`);
   return job;
 }
 
-/** The jobs that a prefix matches may be those of other apps. */
-function withoutMatches(ref: string) {
-  return (error: unknown): never => {
-    if (!(error instanceof SkeinError) || error.code !== "ambiguous") throw error;
-    throw new SkeinError("ambiguous", `${ref} is ambiguous: it matches several jobs.`);
-  };
+/** A bulk request reports this error in an item, which `explainFailure` never sees. */
+function throwWithoutMatches(error: unknown): never {
+  throw error instanceof SkeinError && error.code === "ambiguous" ? ambiguousForApp() : error;
 }
 
 /**
