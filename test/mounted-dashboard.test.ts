@@ -282,6 +282,12 @@ describe("authorize", () => {
     expect(authorize.mock.calls).toEqual(everyKind.map(() => [expect.any(Request)]));
   });
 
+  test("compiles with and without a type for its parameter", async () => {
+    const untyped = mount({ authorize: (request) => request.method === "GET" });
+    const typed = mount({ authorize: (request: Request) => request.method === "GET" });
+    for (const to of [untyped, typed]) expect((await get(to, page)).status).toBe(200);
+  });
+
   test("passes what it throws to the framework, and never lets Express continue", async () => {
     const to = mount({ authorize: () => Promise.reject("route") });
     await expect(get(to, page)).rejects.toBe("route");

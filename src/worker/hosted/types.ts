@@ -98,7 +98,8 @@ export interface DashboardOptions {
    * Runs for every request, and gets the framework's own request, or Hono's context. Only `true`, or a promise of it,
    * admits the request. Whatever it throws goes to the framework.
    */
-  authorize(request: unknown): boolean | undefined | Promise<boolean | undefined>;
+  // oxlint-disable-next-line typescript/no-explicit-any -- The framework is not known, and `unknown` needs an annotation.
+  authorize(request: any): boolean | undefined | Promise<boolean | undefined>;
   /** With `false`, users can retry, cancel, delete and start jobs, and send them events. Defaults to `true`. */
   readonly readOnly?: boolean | undefined;
 }
