@@ -58,6 +58,7 @@ describe("a filter", () => {
 describe("a filter is refused that", () => {
   it.each([
     ["statte:failed", 'unknown field "statte"', "Did you mean state?"],
+    ["tenant:Acme Inc", 'unknown field "Inc"', "in double quotes"],
     ["owner:ana", 'unknown field "owner"', "Valid fields: state, queue, task, app, label.NAME, by"],
     ["state:faild", 'unknown state "faild"', "Did you mean failed?"],
     ["state", '"state" has no value', "Use state:ready."],

@@ -69,7 +69,8 @@ function parseTerm(resource: FilterResource, reader: FilterReader, now: number):
   const isLabel = reader.startsWith(labelPrefix);
   const field = reader.name(isLabel);
   const sign = reader.sign();
-  const kind = kindOf(resource, field, isLabel) ?? unknownField(resource, field, reader, start);
+  const kind =
+    kindOf(resource, field, isLabel) ?? unknownField(resource, field, reader, { start, sign });
   if (kind.kind === "time") {
     if (sign !== ">" && sign !== "<") {
       throw bad(`${field} is a time`, `Use ${field}>2h or ${field}<2026-11-21T00:00:00Z.`);
@@ -101,7 +102,7 @@ function unknownField(
   resource: FilterResource,
   field: string,
   { text }: FilterReader,
-  start: number,
+  { start, sign }: { readonly start: number; readonly sign: string },
 ): never {
   const known = Object.keys(filterFields[resource]);
   const names = known.map((name) => (name === "label" ? `${labelPrefix}NAME` : name)).join(", ");
@@ -112,7 +113,8 @@ function unknownField(
   const near = nearest(field, known);
   const meant = near === "label" ? `${labelPrefix}NAME=` : near;
   const guess = meant === undefined ? "" : `Did you mean ${meant}? `;
-  throw bad(`unknown field ${JSON.stringify(field)}`, `${guess}Valid fields: ${names}.`);
+  const quote = start > 0 && sign === "" ? "Put a value that has spaces in double quotes. " : "";
+  throw bad(`unknown field ${JSON.stringify(field)}`, `${guess}${quote}Valid fields: ${names}.`);
 }
 
 function exampleOf(kind: FieldKind): string {

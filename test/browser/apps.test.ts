@@ -274,7 +274,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await client.enqueue({ jobs: [{ task: "trip", id: "t2", input: { isPaid: true } }] });
     const { id } = await client.namedJob("trip", "t2", { waitMs: 60_000 });
     const page = await pageAt(`/jobs/${id}`);
-    await button(page, "Retry 1 task from the start").click();
+    await button(page, "Retry").click();
     await inDialog(page, 'repeats steps that have `once`: "pay"');
     expect((await client.job(id)).retriedBy).toBeUndefined();
 

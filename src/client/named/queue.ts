@@ -29,7 +29,10 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
     async counts(options) {
       // The other methods take these, so a program without types would expect them to apply.
       if (options && ("tenant" in options || "labels" in options))
-        throw invalid("counts covers the whole queue.", "Use jobs.where({ queue, tenant }).count().");
+        throw invalid(
+          "counts covers the whole queue.",
+          "Use jobs.where({ queue, tenant }).count().",
+        );
       const query = { filter: filterOf({ queue: name }), phases: true };
       const all = await read<Required<JobCountsView>>(producerPaths.jobCounts, query, options);
       const { succeeded, failed, cancelled } = all.states;

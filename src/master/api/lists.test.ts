@@ -268,7 +268,7 @@ describe("a list is refused", () => {
     const answer = await jobs("stat:failed");
     expect(problem(answer)).toBe(
       '400 bad_request filter: unknown field "stat". Did you mean state? ' +
-        "Valid fields: state, queue, task, app, label.NAME, by, created, ended, parent, child, undoOf, asks, phase, retried, replaced, unique, callerId, tenant, schedule, error.",
+        "Valid fields: state, queue, task, app, label.NAME, by, created, ended, parent, child, undoOf, asks, phase, retried, replaced, unique, callerId, tenant, schedule, search, error.",
     );
     expect(answer.json["errors"]).toEqual([{ pointer: "/filter", detail: 'unknown field "stat"' }]);
     expect(problem(await jobs("created>tomorrow"))).toContain("neither a duration nor a time");

@@ -137,7 +137,7 @@ function Undone() {
   return (
     <p>
       This job was undone, so its finished steps are no longer valid. It can be retried only from
-      the start, which runs all steps again with new keys, including those that have <code>once</code>.
+      the start, which runs all steps again with new keys.
     </p>
   );
 }

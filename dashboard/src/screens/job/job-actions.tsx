@@ -55,11 +55,10 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
         <Confirmed verb="Retry" what="anyway" act={retry}>
           {job.retryWarning}
         </Confirmed>
-      ) : retried > 0 && undo ? (
-        <Restart job={job} tasks={retried} act={retry} />
       ) : retried > 0 ? (
         <button type="button" className="primary" disabled={isBusy} onClick={() => attempt(retry)}>
           Retry {plural(retried, "task")}
+          {undo ? " from the start" : ""}
         </button>
       ) : null}
       <RetryFromAnyStep job={job} />
@@ -79,34 +78,6 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
         {job.callerId === undefined ? "" : " Its caller’s id can then be reused for a new job."}
       </Confirmed>
     </span>
-  );
-}
-
-/** Asks first only if the master warns, as it does when a step with `once` would run again. */
-function Restart(props: {
-  readonly job: JobView;
-  readonly tasks: number;
-  readonly act: () => Promise<void>;
-}) {
-  const { job, tasks, act } = props;
-  const [warnings, setWarnings] = useState<readonly string[]>();
-  const { isBusy, trouble, attempt } = useAttempt();
-  const check = async () => {
-    const planned = await client.retryJob(job.id, { ...untilDone, fromStart: true, dryRun: true });
-    if (planned.warnings) setWarnings(planned.warnings);
-    else await act();
-  };
-  const close = () => setWarnings(undefined);
-  return (
-    <>
-      {trouble}
-      <button type="button" className="primary" disabled={isBusy} onClick={() => attempt(check)}>
-        Retry {plural(tasks, "task")} from the start
-      </button>
-      <Confirmation verb="Retry" what="anyway" act={act} open={!!warnings} onClose={close}>
-        {warnings?.join(" ")}
-      </Confirmation>
-    </>
   );
 }
 
@@ -152,45 +123,37 @@ function waitsForTime(job: JobView, now: number): boolean {
   return isDelayed || job.counts.backoff > 0;
 }
 
-interface Question {
+/** A button that asks first. The dialog shows a refusal itself, because it covers the page. */
+function Confirmed(props: {
   readonly verb: string;
   readonly what: string;
   readonly act: () => Promise<void>;
   readonly children: ReactNode;
-}
-
-/** A button that asks first. */
-function Confirmed(props: Question) {
+}) {
+  const { verb, what, act, children } = props;
   const [asks, setAsks] = useState(false);
+  const { isBusy, trouble, attempt } = useAttempt();
+  const close = () => setAsks(false);
   return (
     <>
       <button type="button" onClick={() => setAsks(true)}>
-        {props.verb}
+        {verb}
       </button>
-      <Confirmation {...props} open={asks} onClose={() => setAsks(false)} />
+      <Dialog title={`${verb} this job`} open={asks} onClose={close}>
+        <p>{children}</p>
+        {trouble}
+        <DialogFooter onClose={close}>
+          <button
+            type="button"
+            className="danger"
+            disabled={isBusy}
+            onClick={() => attempt(() => act().then(close))}
+          >
+            {verb} {what}
+          </button>
+        </DialogFooter>
+      </Dialog>
     </>
-  );
-}
-
-/** The dialog shows a refusal itself, because it covers the page. */
-function Confirmation(props: Question & { readonly open: boolean; readonly onClose: () => void }) {
-  const { verb, what, act, children, open, onClose } = props;
-  const { isBusy, trouble, attempt } = useAttempt();
-  return (
-    <Dialog title={`${verb} this job`} open={open} onClose={onClose}>
-      <p>{children}</p>
-      {trouble}
-      <DialogFooter onClose={onClose}>
-        <button
-          type="button"
-          className="danger"
-          disabled={isBusy}
-          onClick={() => attempt(() => act().then(onClose))}
-        >
-          {verb} {what}
-        </button>
-      </DialogFooter>
-    </Dialog>
   );
 }
 

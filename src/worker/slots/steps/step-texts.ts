@@ -123,7 +123,7 @@ export function overdue(name: string): Error {
 export function outcomeUnknown(name: string, timeout?: Error): SkeinError {
   const why = timeout ? "exceeded its timeout" : "began, but its outcome was not recorded";
   const message = `The step ${quoted(name)} ${why}. It may have taken effect, and is not run again because it has once.`;
-  const hint = `Catch this error and ask the other system what happened, or check it yourself. To run the step again, retry the job with --from ${quoted(name)}.`;
+  const hint = `Catch this error and ask the other system what happened, or check it yourself. If it had no effect, retry the job with --from ${quoted(name)}, or with --from-start if it has an undo.`;
   return Object.assign(new SkeinError("outcome_unknown", message, { hint, cause: timeout }), {
     final: true,
   });

@@ -132,6 +132,15 @@ describe("a job's own step", () => {
     expect(await retryInBulk(other, body)).toMatchObject({ ok: true });
   });
 
+  test("nothing suggests that an undone job start over without naming it", async () => {
+    const id = await undone(await submit("ship"), start);
+    const why = (await world.get(`/v1/jobs/${id}/tasks/0/why`)).json;
+    expect(why["retry"]).toBe("none");
+    expect((await viewOf(world, id)).retryWarning).toContain('steps that have `once`: "publish".');
+    const other = await undone(await submit("ship"), value("draft"));
+    expect((await viewOf(world, other)).retryWarning).toBeUndefined();
+  });
+
   test("a recovery's dry run foresees the refusal while the undo is still owed", async () => {
     const body = { recover: true, restartUndone: true, dryRun: true };
     const id = await failed(await submit("ship"), start);

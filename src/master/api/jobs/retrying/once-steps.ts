@@ -78,6 +78,17 @@ export async function onceStepsOf(
   return { repeated: [...search.repeated.values()], replayed: [...search.replayed] };
 }
 
+/** The steps that these tasks would repeat if they started over. */
+export async function onceStepsIn(
+  master: Master,
+  source: Run,
+  tasks: readonly number[],
+): Promise<string[]> {
+  const search = new Search(master, source);
+  for (const task of tasks) await search.compare(task, []);
+  return [...search.repeated.values()];
+}
+
 interface Original {
   readonly number: number;
   /** The tasks that have records, by `originKey`. */
