@@ -17,7 +17,7 @@ export function* checkPosts(desk: Desk, ledger: readonly Entry[]): Findings {
           other.step === step &&
           (step === "announce" ? other.order.id === order.id : other.key === key),
       );
-    if (next && !desk.wasWarned(order, step, i, posts.indexOf(next)))
+    if (next && !desk.wasWarned(post, i, posts.indexOf(next)))
       yield ["posted twice", order, `${step} by ${post.job} and ${next.job}`];
     if (isMarked("untold", key, ledger)) yield ["undo not told", order, `${step} by ${post.job}`];
   }

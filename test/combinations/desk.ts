@@ -194,11 +194,15 @@ export class Desk {
     return any.some((intervention) => this.#interventions.has(`${id} ${intervention}`));
   }
 
-  /** Whether a retry by id has named the step between the posts with these indexes. */
-  wasWarned({ id }: Order, step: string, first: number, second: number): boolean {
+  /** Whether a retry by id has named the step, or its deleted job, between the posts with these indexes. */
+  wasWarned({ order: { id }, step, job }: Entry, first: number, second: number): boolean {
+    const names = [step, `job ${job.slice(0, 8)}, which is no longer retained`];
     return this.warnings.some(
       ({ order, text, from, until }) =>
-        order.id === id && text.includes(step) && until > first && from <= second,
+        order.id === id &&
+        names.some((name) => text.includes(name)) &&
+        until > first &&
+        from <= second,
     );
   }
 }

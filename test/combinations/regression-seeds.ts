@@ -35,6 +35,8 @@ const groups = [
   },
   // A `once` step meets an undo, a bulk retry and a crash.
   { without: [], seeds: [104, 106] },
+  // The warning of a retry named only the last of the deleted children that it might repeat.
+  { without: [], seeds: [20_103] },
   // These have found no fault, but the gate has run them since before steps had options.
   { without: addedWithStepOptions, seeds: Array.from({ length: 16 }, (_, i) => i + 1) },
 ];

@@ -203,7 +203,7 @@ class Search {
   }
 
   #addGone(id: string): void {
-    this.repeated.set("gone", `any in or below job ${shortId(id)}, which is no longer retained`);
+    this.repeated.set(id, `any in or below job ${shortId(id)}, which is no longer retained`);
   }
 
   #useOf({ spec }: Run): OnceUse | undefined {
