@@ -161,7 +161,7 @@ describe("a named task", () => {
 
   test("a failed child that its parent submits again keeps its keys", async () => {
     const keyed = (options: KeyOptions<Post>) =>
-      defineTask({ name: "post", ...options, run(_: Post) {} });
+      defineTask({ name: "post", ...options, run: (sent: Post) => sent });
     await deploy(keyed(keys));
     const { jobId } = await skein.enqueue("plain", null, { retry: { attempts: 2, backoff: 0 } });
     const first = String((await submit([input], {}, await running(world, jobId))).json["id"]);
