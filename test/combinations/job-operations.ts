@@ -136,6 +136,8 @@ export async function recoverAll(world: World, desk: Desk): Promise<void> {
     const order = desk.orderOf(job);
     if (!isRetriable(job) || !failed.some(({ id }) => id === job.id)) continue;
     if (desk.withdrawn.has(order.id) || desk.was(order, "erased", "rewound")) continue;
+    // The manual retry of a child ends the withdrawal, but not the order's own cancel.
+    if (job.cancelledAfterFailure) continue;
     if (mayRepeatPost(order, world.providers.ledger)) continue;
     world.report.fault("not recovered", desk.describe(job));
   }
