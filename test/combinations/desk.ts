@@ -9,7 +9,7 @@ import type { Cluster } from "./cluster.ts";
 import { account, has, optionsOf, orderOf, taskOf } from "./customers.ts";
 import type { Customer, Order } from "./customers.ts";
 import { checkDebounce, debounce } from "./debounce.ts";
-import type { Entry, Providers } from "./providers.ts";
+import type { Entry, EntryOf, Providers } from "./providers.ts";
 import type { FaultKind, Report } from "./report.ts";
 import { pause } from "./virtual-time.ts";
 
@@ -195,11 +195,12 @@ export class Desk {
   }
 
   /** Whether a retry by id has named the step, or its deleted job, between the posts with these indexes. */
-  wasWarned({ order: { id }, step, job }: Entry, first: number, second: number): boolean {
+  wasWarned(post: EntryOf<"post">, first: number, second: number): boolean {
+    const { step, job } = post;
     const names = [step, `job ${job.slice(0, 8)}, which is no longer retained`];
     return this.warnings.some(
       ({ order, text, from, until }) =>
-        order.id === id &&
+        order.id === post.order.id &&
         names.some((name) => text.includes(name)) &&
         until > first &&
         from <= second,
