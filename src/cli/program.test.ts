@@ -315,7 +315,10 @@ describe("job cancel and retry", () => {
         "stdout": "",
       }
     `);
-    expect(cluster.requests.every(({ route }) => route.startsWith("GET"))).toBe(true);
+    const others = cluster.requests.filter(({ route }) => !route.startsWith("GET"));
+    expect(others).toMatchObject([
+      { route: expect.stringMatching(/\/retry$/), body: '{"dryRun":true}' },
+    ]);
   });
 
   test("continue after one that fails, and give exit 8", async () => {

@@ -42,9 +42,9 @@ describe("what is offered", () => {
   test("are commands, and then theirs", async () => {
     await using fake = await cluster();
     expect(await offered(fake, "jo")).toEqual([
+      "job\tlist, get, cancel, retry, recover jobs; group errors",
       "join\tjoin a cluster with an invitation",
       "journal\tmove the journal, or acknowledge lost batches",
-      "job\tlist, get, cancel, retry, recover jobs; group errors",
     ]);
     expect(valuesOf(await offered(fake, "job ''"))).toEqual(
       expect.arrayContaining(["list", "get", "cancel", "retry", "report"]),
