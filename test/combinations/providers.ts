@@ -64,7 +64,7 @@ interface Try {
 }
 
 /**
- * What a task has seen, which is no effect. It has "reached" or "passed" a post, and "accepted" or "waived" a fraud
+ * An observation by a task, not an effect. It has "reached" or "passed" a post, and "accepted" or "waived" a fraud
  * check. Its undo was "told" that the post may have been made, or was left "untold".
  */
 type Mark = "reached" | "passed" | "accepted" | "waived" | "told" | "untold";

@@ -507,7 +507,7 @@ test("a list by phase finds its jobs in both orders, however many have left betw
   }
 });
 
-test("a longest wait shortens the time of an enqueue, and a retry of that job is no debounce", async () => {
+test("a longest wait shortens the time of an enqueue, and a retry of that job is not debounced", async () => {
   const { jobId } = await order("1", { unique: "u", delay: "1h", delayMax: "1m" });
   expect(await view("1")).toMatchObject({ delayMs: 60_000, delayMaxMs: 60_000 });
   await world.post(`/v1/jobs/${jobId}/cancel`, {});

@@ -384,7 +384,7 @@ export class StepWork {
     host.onProgress();
   }
 
-  /** The value is no outcome, and is kept only for an undo (K14). */
+  /** The value does not count as an outcome. It is kept only for an undo (K14). */
   async #recordInterrupted(
     call: Call,
     value: unknown,
