@@ -22,10 +22,12 @@ export function sectionOf(document: string, title: string): string {
   return rest.split("\n## ")[0] ?? "";
 }
 
-/** Returns the indented command lines of a document's section, without their comments. */
+/** Returns the command lines of a document's section, without their comments. */
 export function commandsIn(document: string, section: string): readonly string[] {
-  const own = sectionOf(document, section).replaceAll(/```.*?```/gs, "");
-  const lines = own.split("\n").filter((line) => line.startsWith("    "));
+  const blocks = sectionOf(document, section).matchAll(/^```(\w*)\n(.*?)\n```|^ {4}([^\n]*)/gms);
+  const lines = [...blocks].flatMap(
+    ([, language, code = "", indented]) => indented ?? (language === "sh" ? code.split("\n") : []),
+  );
   return lines.map((line) => line.replace(/\s+# .*$/, "").trim());
 }
 
