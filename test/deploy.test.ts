@@ -126,10 +126,24 @@ test("docs/reference/metrics.md has every metric as the registry has it", () => 
     `\`${name}\``,
     type,
     own.map((label) => `\`${label}\``).join(", "),
-    help,
+    ...helpCells(help),
   ]);
   expect(rows).toEqual(expected);
 });
+
+/** The page explains the sentences that many metrics share once, and names them in a column. */
+function helpCells(help: string): readonly [masters: string, description: string] {
+  const shared = Object.entries({
+    " Counted by the leader: sum over all masters.": "sum",
+    " Identical on all up-to-date masters; aggregate with max.": "max",
+    " Not reported by a standby.": "leader",
+    " Reported only by the leader.": "leader",
+    " Reported by the leader, from the start of its term.": "term",
+  });
+  const [sentence, masters] = shared.find(([one]) => help.includes(one)) ?? ["", ""];
+  const labelLimit = / At most (100 queues|200 tasks) are named; the rest are counted as "other"\./;
+  return [masters, help.replace(sentence, "").replace(labelLimit, "")];
+}
 
 test("names follow the conventions: units in full, counters end in _total", () => {
   for (const { name, type } of all) {

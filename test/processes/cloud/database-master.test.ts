@@ -190,7 +190,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
       new URL("../../../docs/reference/postgresql.md", import.meta.url),
       "utf8",
     );
-    const drops = manual.match(/(?<=^ {4})DROP [^;]+;/gm) ?? [];
+    const drops = manual.match(/^DROP [^;]+;/gm) ?? [];
     await postgres.query(`set role shop; ${drops.join("").replaceAll("skein.", "shop.")}`);
     for (const last of ["checked", "prepared", "closed", "begun", "stored"]) {
       const onStep = (step: string) => expect(step, "interrupted").not.toBe(last);
