@@ -10,8 +10,8 @@ import { noWorkers } from "./network-tools.ts";
 const manual = readFileSync(new URL("../../docs/fleet.md", import.meta.url), "utf8");
 
 function blocksIn(section: string): string[] {
-  const blocks = sectionOf(manual, section).match(/(^ {4}.*\n)+/gm) ?? [];
-  return blocks.map((block) => block.replaceAll(/^ {4}/gm, ""));
+  const blocks = sectionOf(manual, section).matchAll(/```sh\n(.*?)```/gs);
+  return [...blocks].map(([, block = ""]) => block);
 }
 
 describe.skipIf(!mayRunLab)("a lab with one home directory (needs root, sshd and Slurm)", () => {
