@@ -18,11 +18,10 @@ interface Entry {
 const index = "docs/README.md";
 
 export function readContents(): Section[] {
-  const start = ["README.md", index].map((path) => ({
-    path,
-    title: titleOf(path),
-    description: "",
-  }));
+  const start = [
+    { path: "README.md", title: "Getting started", description: "" },
+    { path: index, title: titleOf(index), description: "" },
+  ];
   const sections: Section[] = [{ title: "Start", entries: start }];
   const tokens = parse(index);
   for (const [at, token] of tokens.entries()) {
@@ -80,7 +79,7 @@ function firstText(path: string, tag: string): string {
   return textOf(tokens[tokens.findIndex((token) => token.tag === tag) + 1]);
 }
 
-function textOf(inline?: Token): string {
+export function textOf(inline?: Token): string {
   const tokens = inline?.children ?? [];
   return tokens.map(({ type, content }) => (type === "softbreak" ? " " : content)).join("");
 }

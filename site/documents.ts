@@ -51,7 +51,7 @@ export function markdownPath(path: string): string {
   return isMarkdown(path) ? path : `${path.replace(/\.(?=\w+$)/, "-")}.md`;
 }
 
-/** The name under which VitePress gets that Markdown. As on GitHub, a README is its folder's page. */
+/** The name under which VitePress gets that Markdown. As on GitHub, a README is its folder's page, except at the root. */
 export function pagePath(path: string): string {
-  return markdownPath(path).replace(/(?<=^|\/)README\.md$/, "index.md");
+  return markdownPath(path).replace(/\/README\.md$/, "/index.md");
 }

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import type { DefaultTheme, UserConfig } from "vitepress";
 import { llmsTextOf, readContents, readSummary, sidebarOf } from "./contents.ts";
 import { findFiles, isImage, markdownOf, markdownPath, pagePath, read, root } from "./documents.ts";
+import { homePage } from "./home.ts";
 import { markdown } from "./markdown.ts";
 import { searchOf } from "./search.ts";
 
@@ -16,6 +17,7 @@ export function config(): UserConfig<DefaultTheme.Config> {
   const sections = readContents();
   rmSync(srcDir, { recursive: true, force: true });
   writePages(files, srcDir, pagePath);
+  writeFileSync(join(srcDir, "index.md"), homePage());
   copy(files.filter(isImage), srcDir);
   cpSync(join(root, "dashboard/public/favicon.svg"), join(srcDir, "public/favicon.svg"));
   return {

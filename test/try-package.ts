@@ -45,16 +45,16 @@ function pack(): string {
 function install(source: string): void {
   writeFileSync(join(project, "package.json"), '{ "name": "shop", "private": true }');
   const spec = existsSync(source) ? resolve(source) : source;
-  npm(["install", "--no-audit", "--no-fund", spec, "express@5"]);
+  npm(["install", "--no-audit", "--no-fund", spec, "express@5", "tsx"]);
 }
 
 async function runFirstJob(): Promise<void> {
   const [port] = await freePorts(1);
   const readme = readFileSync(join(project, "node_modules/skein/README.md"), "utf8");
-  const program = programsIn(readme).get("server.js") ?? "";
-  assert.match(program, /listen\(3000/, "The README has no server.js that listens on port 3000.");
+  const program = programsIn(readme).get("server.ts") ?? "";
+  assert.match(program, /listen\(3000/, "The README has no server.ts that listens on port 3000.");
   const onLoopback = program.replace("listen(3000", `listen(${port}, "127.0.0.1"`);
-  writeFileSync(join(project, "server.js"), onLoopback);
+  writeFileSync(join(project, "server.ts"), onLoopback);
 
   await using first = startServer();
   await first.prints("Listening");
@@ -75,8 +75,8 @@ async function runFirstJob(): Promise<void> {
 }
 
 function startServer() {
-  console.log("$ node server.js");
-  const child = spawn(process.execPath, ["server.js"], { cwd: project });
+  console.log("$ node --import tsx server.ts");
+  const child = spawn(process.execPath, ["--import", "tsx", "server.ts"], { cwd: project });
   let output = "";
   child.stdout.on("data", (bytes) => (output += bytes)).pipe(process.stdout);
   child.stderr.pipe(process.stderr);

@@ -28,7 +28,7 @@ let pages: Map<string, Awaited<ReturnType<typeof readPage>>>;
 const built = (path = "") => join(checkout, "out/site", path);
 const read = (path: string) => readFileSync(built(path), "utf8");
 const fileAt = (pathname: string) => pathname.replace(/\/$/, "/index.html").slice(base.length);
-const htmlOf = (path: string) => path.replace("README.md", "index.md").replace(/\.md$/, ".html");
+const htmlOf = (path: string) => path.replace("/README.md", "/index.md").replace(/\.md$/, ".html");
 
 describe.skipIf(!findChromium())("the site (needs Chromium and the npm registry)", () => {
   beforeAll(() => {
@@ -52,7 +52,7 @@ describe.skipIf(!findChromium())("the site (needs Chromium and the npm registry)
       },
     );
     pages = new Map();
-    for (const path of globSync("**/*.md", { cwd: built() }).map(htmlOf)) {
+    for (const path of ["index.md", ...globSync("**/*.md", { cwd: built() })].map(htmlOf)) {
       pages.set(path, await readPage(path));
     }
     return () => browser.close();
@@ -71,6 +71,15 @@ describe.skipIf(!findChromium())("the site (needs Chromium and the npm registry)
     const ignore = ["docs/{PLAN,limits,metrics}.md"];
     const documents = globSync(["*.md", "docs/**/*.md"], { cwd: checkout, ignore });
     expect(documents.filter((path) => !pages.has(htmlOf(path)))).toEqual([]);
+  });
+
+  test("has a home page that says why to use Skein, and needs no checkout", () => {
+    const { text, links } = pages.get("index.html") ?? {};
+    for (const reason of ["Durable steps with undo", "Ordered keys", "skein why"]) {
+      expect(text).toContain(reason);
+    }
+    expect(text).not.toMatch(/npm|checkout/);
+    expect(links).toContain(`${base}README.html#your-first-job`);
   });
 
   test("has no dead link or anchor", () => {
@@ -101,7 +110,7 @@ describe.skipIf(!findChromium())("the site (needs Chromium and the npm registry)
     expect(new Set(listed)).toEqual(new Set(["README.md", "docs/README.md", ...indexed]));
     for (const path of listed) expect(read(path), path).toMatch(/^# /m);
     expect(checkLinks(readRepository(built()))).toEqual([]);
-    expect(pages.get("index.html")?.sidebar.map(fileAt)).toEqual(listed.map(htmlOf));
+    expect(pages.get("README.html")?.sidebar.map(fileAt)).toEqual(listed.map(htmlOf));
   });
 
   test.for([
@@ -172,7 +181,7 @@ function readPage(path: string) {
     const links = [...values("href"), ...values("src")];
     for (const label of parsed.querySelectorAll("span.lang")) label.remove();
     for (const image of parsed.querySelectorAll("img")) image.replaceWith(image.alt);
-    const text = parsed.querySelector("main")?.textContent ?? "";
+    const text = parsed.querySelector("main, .VPHome")?.textContent ?? "";
     return {
       title: parsed.title,
       text,

@@ -1,7 +1,7 @@
 // Workers load real projects unbundled: a NestJS module with decorators, and a pnpm workspace in TypeScript.
 // Express and NestJS also host a worker, with the code of the README, docs/production.md and docs/frameworks.md.
 
-import { readFile } from "node:fs/promises";
+import { readFile, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -20,7 +20,10 @@ afterAll(() => terminal[Symbol.asyncDispose]());
 const isInstalled = await installApp(terminal, "apps");
 const withNpm = test.skipIf(!isInstalled);
 const { project } = terminal;
-beforeAll(() => installSkein(project));
+beforeAll(async () => {
+  await installSkein(project);
+  await symlink(join(root, "node_modules/tsx"), join(project, "node_modules/tsx"));
+});
 
 const decorators = { experimentalDecorators: true, emitDecoratorMetadata: true };
 /** Under a test runner, the master would exit with the first process that used it. */
@@ -119,8 +122,8 @@ withNpm(
   async () => {
     const readme = await readFile(join(root, "README.md"), "utf8");
     const [port] = await freePorts(1);
-    const server = programsIn(readme).get("server.js") ?? "";
-    await write({ "server.js": server.replace("listen(3000)", `listen(${port}, "127.0.0.1")`) });
+    const server = programsIn(readme).get("server.ts") ?? "";
+    await write({ "server.ts": server.replace("listen(3000)", `listen(${port}, "127.0.0.1")`) });
     const commands = commandsIn(readme, "Your first job").map((line) => line.replace(/^npx /, ""));
     const [start = "", curl = "", , list = "", why = "", stop = ""] = commands;
     // A newcomer has no variable that names the data directory.
@@ -151,10 +154,10 @@ test.skipIf(!isInstalled || !hasPostgres() || !hasNginx()).for(["directly", "thr
     const page = await readFile(join(root, "docs/production.md"), "utf8");
     const [port, masterPort = 0] = await freePorts(2);
     const changed = /^const worker = .*/m;
-    const server = (programsIn(readme).get("server.js") ?? "")
+    const server = (programsIn(readme).get("server.ts") ?? "")
       .replace(changed, changed.exec(page)?.[0] ?? "")
       .replace("listen(3000)", `listen(${port}, "127.0.0.1")`);
-    await write({ "server.js": server });
+    await write({ "server.ts": server });
     // The commands are directly under the title.
     const [, , master = "", start = "", status = "", ui = ""] = commandsIn(
       `\n#${page}`,
