@@ -3,11 +3,12 @@
 
 import react from "@vitejs/plugin-react";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { defineConfig, type Plugin } from "vite";
 
+const root = fileURLToPath(new URL(".", import.meta.url));
 const outDir = fileURLToPath(new URL("../dist/dashboard", import.meta.url));
 const visibleJsx = fileURLToPath(new URL("src/ui/visible-jsx.ts", import.meta.url));
 
@@ -25,12 +26,27 @@ function packed(): Plugin {
   };
 }
 
+/** Records the bundled modules and assets for scripts/list-licenses.mjs. */
+function recordInputs(): Plugin {
+  return {
+    name: "record-inputs",
+    writeBundle(_options, bundle) {
+      const inputs = Object.values(bundle).flatMap((output) =>
+        output.type === "chunk"
+          ? output.moduleIds
+          : output.originalFileNames.map((name) => resolve(root, name)),
+      );
+      writeFileSync(join(outDir, "../vite-inputs.json"), JSON.stringify(inputs));
+    },
+  };
+}
+
 // A shell may have another NODE_ENV, which would give the page the slow runtime for development.
 process.env["NODE_ENV"] = "production";
 
 export default defineConfig({
-  root: fileURLToPath(new URL(".", import.meta.url)),
-  plugins: [react({ jsxImportSource: "visible" }), packed()],
+  root,
+  plugins: [react({ jsxImportSource: "visible" }), packed(), recordInputs()],
   resolve: { alias: { "visible/jsx-runtime": visibleJsx } },
   build: {
     // In kB. This is about the 250 kB of gzipped script that the page may have.

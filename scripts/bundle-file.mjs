@@ -1,5 +1,5 @@
 // Bundles compiled modules into one file, for bundle.mjs and bundle-commonjs.mjs.
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { dirname, join, relative, sep } from "node:path";
 import { build, transform } from "esbuild";
 
@@ -8,6 +8,8 @@ export const root = join(import.meta.dirname, "..");
 export const compact = { minifyWhitespace: true, minifySyntax: true };
 /** The text of each module, by path. Most modules are in several bundles. */
 const texts = new Map();
+/** The modules that have contributed code to any bundle so far. */
+export const includedModules = new Set();
 
 /** Writes a bundle, and returns the paths of its modules. */
 export async function bundle(file, options) {
@@ -32,8 +34,11 @@ export async function bundled(outFolder, { plugins = [], edit = (text) => text, 
     ...options,
     plugins: [...plugins, modules(outFolder, edit)],
   });
-  const inputs = Object.keys(metafile.inputs);
-  return { code: asAscii(outputFiles[0].text + (await licensesOf(inputs))), inputs };
+  const [output] = Object.values(metafile.outputs);
+  for (const [path, { bytesInOutput }] of Object.entries(output.inputs)) {
+    if (bytesInOutput > 0) includedModules.add(path);
+  }
+  return { code: asAscii(outputFiles[0].text), inputs: Object.keys(metafile.inputs) };
 }
 
 /** Loads the modules. Each keeps its `import.meta.url`, by which it finds other files. */
@@ -67,21 +72,4 @@ async function trimmed(path) {
  */
 function asAscii(code) {
   return code.replace(/[^\0-\x7f]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
-}
-
-async function licensesOf(inputs) {
-  const packageOf = (path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [];
-  const notices = [...new Set(inputs.flatMap(packageOf))].map(async (path) => {
-    const license = await licenseIn(join(root, path));
-    return `\n/* This file includes ${path.split("node_modules/").at(-1)}.\n\n${license}*/\n`;
-  });
-  return (await Promise.all(notices)).join("");
-}
-
-/** A package without a license file names its license in its manifest. */
-async function licenseIn(folder) {
-  const file = (await readdir(folder)).find((name) => /^licen[cs]e/i.test(name));
-  if (file) return readFile(join(folder, file), "utf8");
-  const { license, author } = JSON.parse(await readFile(join(folder, "package.json"), "utf8"));
-  return `${license} License. Copyright (c) ${author.name ?? author}\n`;
 }

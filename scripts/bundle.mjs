@@ -6,7 +6,7 @@
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { bundleCommonjs } from "./bundle-commonjs.mjs";
-import { bundle, compact, root } from "./bundle-file.mjs";
+import { bundle, compact, includedModules, root } from "./bundle-file.mjs";
 
 /** The commands of one list share a bundle, because they consist of nearly the same modules. */
 const commands = [["run"], ["map"], ["status"], ["job"], ["data"], ["task", "logs", "results", "why", "queue", "events"]];
@@ -44,6 +44,8 @@ await Promise.all([
   ...children.map(bundleChild),
   bundleCommonjs(),
 ]);
+// list-licenses.mjs reads this.
+await writeFile(join(root, "dist/esbuild-inputs.json"), JSON.stringify([...includedModules]));
 
 /** The bundle is named after the first command. The files of the others only load it. */
 async function bundleCommands(names) {

@@ -80,6 +80,32 @@ test("no link leads to a missing file, and no file names a source map", () => {
   expect(mapped.map(({ path }) => path)).toEqual([]);
 });
 
+test("its notices credit every bundled package, with the locked version and its license", () => {
+  const notices = read("THIRD-PARTY-NOTICES.md");
+  const rows = [...notices.matchAll(/^\| `(\S+)` \| (\S+) \| (\S+) \|/gm)];
+  // esbuild leaves the paths of most modules in a bundle. Vite leaves none.
+  const inBundles = paths
+    .filter((path) => /^dist\/.*\.[cm]js$/.test(path))
+    .flatMap((path) => [
+      ...read(path).matchAll(/(?:\/\/ |")node_modules\/((?:@[\w-]+\/)?\w[\w.-]*)\//g),
+    ])
+    .map(([, name]) => name);
+  expect(inBundles).toEqual(expect.arrayContaining(["fastify", "zod"]));
+  const inDashboard = ["react", "react-dom", "scheduler", "@tanstack/query-core"];
+  expect(rows.map(([, name]) => name)).toEqual(
+    expect.arrayContaining([...new Set(inBundles), ...inDashboard]),
+  );
+  const locked = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")).packages;
+  for (const [, name, version, license] of rows) {
+    const copies = Object.keys(locked).filter((path) => path.endsWith(`node_modules/${name}`));
+    expect(copies.map((path) => locked[path])).toContainEqual(
+      expect.objectContaining({ version, license }),
+    );
+    const section = notices.split(`\n## ${name} ${version}\n`)[1]?.split("\n## ")[0];
+    expect(section, name).toMatch(/copyright/i);
+  }
+});
+
 test("every module imports only the package's files, its dependencies and Node", async () => {
   const modules = paths.filter((path) => /^dist\/(?!dashboard\/|cli\/main\.js).*\.js$/.test(path));
   const contents = modules.map((path) => `import "./${path}";`).join("\n");
