@@ -1,9 +1,9 @@
-// The style guide as a test (docs/internals/style.md). Every failure names the file and line, the rule, and what to do.
+// Checks the conventions in docs/internals/style.md for which oxlint has no rule. Every failure names the file and
+// line, the rule, and what to do.
 
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 
-import { checkCircles } from "./tidy/circles.ts";
 import { checkCitedDocuments, checkRuleNumbers } from "./tidy/citations.ts";
 import { checkCoreWords } from "./tidy/core-words.ts";
 import {
@@ -15,8 +15,7 @@ import {
 } from "./tidy/documents.ts";
 import { checkFolderCircles } from "./tidy/folders.ts";
 import { checkLayers } from "./tidy/layers.ts";
-import { checkLengths, checkNames } from "./tidy/lengths.ts";
-import { checkDeadFiles, checkDefaultExports, checkPackages } from "./tidy/modules.ts";
+import { checkDeadFiles, checkPackages } from "./tidy/modules.ts";
 import { checkPlatform } from "./tidy/platform.ts";
 import { checkParsedSentences } from "./tidy/sentences.ts";
 import { checkSignals } from "./tidy/signals.ts";
@@ -25,7 +24,6 @@ import { checkCertificateChecks, checkHttpClients } from "./tidy/tls.ts";
 import {
   checkLock,
   checkMachinePaths,
-  checkNotes,
   checkOwnName,
   checkSkippedTests,
   checkWordList,
@@ -35,19 +33,14 @@ const sources = readRepository(fileURLToPath(new URL("..", import.meta.url)));
 
 const rules: ReadonlyMap<string, Rule> = new Map([
   ["layers import only what stands below them", checkLayers],
-  ["no files import each other in a circle", checkCircles],
   ["imports between folders run in one direction", checkFolderCircles],
   ["every cited rule number is defined, and only once", checkRuleNumbers],
   ["every cited document is in the repository", checkCitedDocuments],
   ["the core has no clock, chance, locale or waiting", checkCoreWords],
   ["no code parses a message of Skein", checkParsedSentences],
-  ["functions are short enough to read", checkLengths],
-  ["file names are in kebab-case", checkNames],
   ["only one module detects the operating system", checkPlatform],
-  ["exports have names", checkDefaultExports],
   ["every file is imported or started by someone", checkDeadFiles],
   ["every imported package is declared", checkPackages],
-  ["nothing is left to do in a comment", checkNotes],
   ["no path of one machine is written down", checkMachinePaths],
   ["no test is focused, left open, or skipped without a reason", checkSkippedTests],
   ["only the silent first contact accepts any certificate", checkCertificateChecks],

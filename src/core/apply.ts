@@ -53,6 +53,7 @@ import { applyJobBlocked } from "./settling/retried-undos.ts";
 import { applyPlaceLent } from "./flows/loans.ts";
 import { applyWorkerProbed } from "./retries/streaks.ts";
 
+// oxlint-disable-next-line max-lines-per-function -- It only dispatches, with one case per kind of entry.
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
     case "kindAdded":

@@ -244,6 +244,7 @@ export interface Answers {
 export type AnswerOf<R extends Request> = Answers[R["kind"]];
 
 export function decide<R extends Request>(turn: Turn, request: R): AnswerOf<R>;
+// oxlint-disable-next-line max-lines-per-function -- After one check, it only dispatches by the kind of request.
 export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
   // Check the token again. It may have been revoked or expired while the request was being read or was queued.
   const hash = request.actor?.hash;

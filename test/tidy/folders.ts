@@ -1,6 +1,5 @@
 // Imports between sibling folders run in one direction.
 
-import { shortestCircles } from "./circles.ts";
 import { importsOf, resolveFrom } from "./imports.ts";
 import { isCode, servesTests, type Rule, type Source } from "./source.ts";
 
@@ -43,4 +42,35 @@ function siblingsOf(one: string, other: string): readonly [string, string] {
   const depth = a.findIndex((name, at) => name !== b[at]) + 1;
   const cut = (names: string[]) => names.slice(0, depth).join("/").replace(":", "/");
   return [cut(a), cut(b)];
+}
+
+type Graph = ReadonlyMap<string, ReadonlyMap<string, unknown>>;
+
+/** Among circles that share a node, returns only the shortest: breaking it often breaks the others. */
+function shortestCircles(graph: Graph): readonly (readonly string[])[] {
+  const reported = new Set<string>();
+  return [...graph.keys()]
+    .map((node) => circleThrough(node, graph))
+    .toSorted((a, b) => a.length - b.length)
+    .filter((circle) => {
+      if (circle.length === 0 || circle.some((node) => reported.has(node))) return false;
+      for (const node of circle) reported.add(node);
+      return true;
+    });
+}
+
+/** Returns the shortest cycle through `start`, with `start` listed once, or an empty array. */
+function circleThrough(start: string, imports: Graph): readonly string[] {
+  const seen = new Set<string>();
+  const ways = [{ at: start, way: [start] }];
+  // This is a breadth-first search: `ways` grows during the loop.
+  for (const { at, way } of ways) {
+    for (const next of imports.get(at)?.keys() ?? []) {
+      if (next === start) return way;
+      if (seen.has(next)) continue;
+      seen.add(next);
+      ways.push({ at: next, way: [...way, next] });
+    }
+  }
+  return [];
 }

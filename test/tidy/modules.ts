@@ -1,20 +1,7 @@
-// Checks that exports are named, packages are declared, and every file is used.
+// Checks that packages are declared, and that every file is used.
 
 import { importsOf, referencesOf } from "./imports.ts";
 import { isCode, servesTests, textAt, type Finding, type Rule, type Source } from "./source.ts";
-
-export const checkDefaultExports: Rule = (sources) =>
-  sources
-    .filter(({ path }) => isCode(path) && !path.endsWith(".config.ts") && !path.endsWith(".d.ts"))
-    .flatMap(({ path, code }) =>
-      code
-        .filter(({ text }, at) => text === "default" && code[at - 1]?.text === "export")
-        .map(({ line }) => {
-          const what = "a default export.";
-          const remedy = "export it by name, so that one word finds every use.";
-          return { path, line, rule: "default export", what, remedy };
-        }),
-    );
 
 interface Manifest {
   readonly bin?: Readonly<Record<string, string>>;

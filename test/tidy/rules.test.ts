@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 
-import { checkCircles } from "./circles.ts";
 import { checkCitedDocuments, checkRuleNumbers } from "./citations.ts";
 import { checkCoreWords } from "./core-words.ts";
 import {
@@ -16,11 +15,9 @@ import {
   checkTitles,
 } from "./documents.ts";
 import { checkFolderCircles } from "./folders.ts";
-import { functionsOf } from "./functions.ts";
 import { importsOf } from "./imports.ts";
 import { checkLayers } from "./layers.ts";
-import { checkLengths, checkNames } from "./lengths.ts";
-import { checkDeadFiles, checkDefaultExports, checkPackages } from "./modules.ts";
+import { checkDeadFiles, checkPackages } from "./modules.ts";
 import { checkParsedSentences } from "./sentences.ts";
 import { checkSignals } from "./signals.ts";
 import { describeFinding, readRepository, sourceOf, type Rule } from "./source.ts";
@@ -29,7 +26,6 @@ import { tokensOf } from "./tokens.ts";
 import {
   checkLock,
   checkMachinePaths,
-  checkNotes,
   checkOwnName,
   checkSkippedTests,
   checkWordList,
@@ -97,17 +93,6 @@ describe("the scanner", () => {
     ]);
     expect(imports[0]?.names).toEqual(["a", "b"]);
   });
-  it("finds functions of every form, and nothing else", () => {
-    const text = [
-      "function a(): Promise<{ x: 1 }> { if (b) { c(); } }",
-      "const d = async (e: string): Map<string, number[]> => { for (;;) { } };",
-      "class F { #g({ h }: I): asserts h is J { } get k() { return { l: m(), n: { } }; } }",
-      "const o = p => { }; switch (q(r)) { case s(t): { } }",
-      "const u = v ? w() : { }; const y = (): { z: 1 } => { return aa; };",
-    ].join("\n");
-    const names = functionsOf(sourceOf("x.ts", text).code).map(({ name }) => name);
-    expect(names).toEqual(["a", "d", "#g", "k", "p => …", "y"]);
-  });
 });
 
 describe("rules about layers and the core", () => {
@@ -169,31 +154,6 @@ describe("rules about layers and the core", () => {
 });
 
 describe("rules about files and modules", () => {
-  it("refuse long functions, tests excepted", () => {
-    const long = `function f() {\n${"a();\n".repeat(80)}}\n`;
-    expect(found(checkLengths, { "src/lib/a.ts": long })).toEqual([
-      "src/lib/a.ts:1 f has 82 lines, 12 too many.",
-    ]);
-    expect(found(checkLengths, { "src/lib/a.test.ts": long.repeat(9) })).toEqual([]);
-  });
-  it("count neither the members of a union nor the cases that return in one line", () => {
-    const switchOf = (body: string) =>
-      `function f() {\nswitch (a) {\n${`case 1:\n${body}\n`.repeat(300)}}\n}\n`;
-    const lengths = (text: string) => found(checkLengths, { "src/lib/a.ts": text });
-    expect(lengths(switchOf("return b();"))).toEqual([]);
-    expect(lengths(switchOf("b();\nreturn;"))).toHaveLength(1);
-    expect(lengths(`function f() {\ntype A =\n${"  | B\n".repeat(80)};\n}\n`)).toEqual([]);
-  });
-  it("refuse names that are not in kebab-case", () => {
-    const files = { "src/lib/fooBar.ts": "", "src/lib/foo-bar.test.ts": "" };
-    expect(found(checkNames, files)).toEqual([
-      "src/lib/fooBar.ts:1 the name is not in kebab-case.",
-    ]);
-  });
-  it("refuse default exports outside of configuration", () => {
-    const files = { "src/lib/a.ts": "export default 1;", "vitest.config.ts": "export default 1;" };
-    expect(found(checkDefaultExports, files)).toEqual(["src/lib/a.ts:1 a default export."]);
-  });
   it("find what nobody imports, and what only tests import", () => {
     const files = {
       "src/cli/main.ts": 'import "./a.ts"; new URL("./thread.ts", import.meta.url);',
@@ -209,31 +169,6 @@ describe("rules about files and modules", () => {
       "src/cli/tested.ts:1 only tests import this file.",
     ]);
   });
-  it("find the shortest circle of imports, types included", () => {
-    const files = {
-      "src/lib/a.ts": 'import { b } from "./b.ts";',
-      "src/lib/b.ts": '\nimport { c } from "./c.ts";\nimport { d } from "./d.ts";',
-      "src/lib/c.ts": 'import type { B } from "./b.ts";',
-      "src/lib/d.ts": 'import { a } from "./a.ts";',
-      "bench/a.ts": 'type B = import("./b.ts").B;',
-      "bench/b.ts": 'export * from "./a.ts";',
-    };
-    expect(found(checkCircles, files)).toEqual([
-      "src/lib/b.ts:2 these import each other: src/lib/b.ts → src/lib/c.ts → src/lib/b.ts.",
-      "bench/a.ts:1 these import each other: bench/a.ts → bench/b.ts → bench/a.ts.",
-    ]);
-    expect(found(checkCircles, { ...files, "src/lib/c.ts": "", "bench/b.ts": "" })).toEqual([
-      "src/lib/a.ts:1 these import each other: src/lib/a.ts → src/lib/b.ts → src/lib/d.ts → src/lib/a.ts.",
-    ]);
-    expect(found(checkCircles, { ...files, "src/lib/b.ts": "", "bench/b.ts": "" })).toEqual([]);
-  });
-  it("let the parts of the simulated world know its type, and nothing else of it", () => {
-    const world = { "test/simulator/world.ts": 'import { Part } from "./part.ts";' };
-    const part = (line: string): readonly string[] =>
-      found(checkCircles, { ...world, "test/simulator/part.ts": line });
-    expect(part('import type { World } from "./world.ts";')).toEqual([]);
-    expect(part('import { World } from "./world.ts";')).toHaveLength(1);
-  });
   it("refuse packages that users do not install", () => {
     const text = 'import "zod/v4";\nimport "vitest";\nimport "left-pad";';
     expect(found(checkPackages, { "src/lib/a.ts": text, "test/a.ts": text })).toHaveLength(3);
@@ -244,11 +179,10 @@ describe("rules about files and modules", () => {
 });
 
 describe("rules about words", () => {
-  it("refuse open notes and paths of one machine", () => {
-    const files = { "src/lib/a.ts": `// ${"TO"}DO\nconst a = "/home/x";` };
-    expect(found(checkNotes, files)).toHaveLength(1);
+  it("refuse paths of one machine", () => {
+    const files = { "src/lib/a.ts": 'const a = "/home/x";' };
     expect(found(checkMachinePaths, files)).toEqual([
-      "src/lib/a.ts:2 “/home/x…” exists on one machine only.",
+      "src/lib/a.ts:1 “/home/x…” exists on one machine only.",
     ]);
     expect(found(checkMachinePaths, { "a.md": "https://a.b/work/c and ../work/d" })).toEqual([]);
   });

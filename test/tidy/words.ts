@@ -1,18 +1,9 @@
-// Finds text that must not be merged: to-do notes, local paths, disabled tests and registry URLs.
+// Finds text that must not be merged: local paths, paraphrases, disabled tests and registry URLs.
 
 import { isTest, lineAt, type Finding, type Rule, type Source } from "./source.ts";
 
 /** The rules and their tests are exempt, because they contain the words that they look for. */
 const ofTidy = (path: string): boolean => /^test\/tidy(\/|\.test\.ts$)/.test(path);
-
-const notes = /\b(TODO|FIXME|XXX|HACK)\b/g;
-
-export const checkNotes: Rule = (sources) =>
-  textFindings(sources, notes, (word) => ({
-    rule: "open note",
-    what: `“${word}” says that this is not finished.`,
-    remedy: "finish it, or open an issue and delete the note.",
-  }));
 
 const machinePath = /(?<![\w.:/*-])\/(work|farm|home|Users|root)\/[\w.]/g;
 

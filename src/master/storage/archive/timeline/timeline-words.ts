@@ -60,13 +60,10 @@ export function noteWords(
       return ofMaster(note.master, kind, "info", `became the leader in term ${note.term}`);
     case "master.joined":
       return ofMaster(note.master, kind, "info", "joined as a standby");
-    case "master.left":
-      return ofMaster(
-        note.master,
-        kind,
-        "warn",
-        "has been down for so long that the cluster no longer waits for it",
-      );
+    case "master.left": {
+      const text = "has been down for so long that the cluster no longer waits for it";
+      return ofMaster(note.master, kind, "warn", text);
+    }
     case "master.resigned": {
       const text =
         note.to === null
