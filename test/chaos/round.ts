@@ -79,6 +79,8 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
     longMs: 3_000,
     paceMs: options.paceMs ?? [5, 40],
   });
+  // On a busy machine, a short round could otherwise end before its clients have a job to read.
+  await until(() => recorder.operations.some((one) => one.kind === "read" && one.index), settleMs);
   const troubles: string[] = [];
   const strikes = await strike(world, random.fork("nemeses"), options).catch((error: unknown) => {
     troubles.push(`P6: a nemesis could not go on: ${String(error)}`);
