@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Said } from "../faults/tools.ts";
 import { hasEnded } from "../processes/tools.ts";
+import { root } from "../suites/projects.ts";
 import { linkSkein } from "../tools/frameworks.ts";
 import { mayNetwork, type Host } from "../tools/hosts.ts";
 import { hasPostgres, Postgres } from "../tools/postgres.ts";
@@ -244,7 +245,7 @@ describe.skipIf(!mayRun)(
   () => {
     const server = `const { createWorker, defineTask } = require("skein/worker");
     const welcome = defineTask({ name: "welcome", run: (name) => "Hello, " + name });
-    ${onProductionPage(/```js\n(.*)/)}
+    ${onProductionPage(/```ts\n(.*)/)}
     worker.on("problem", ({ message }) => console.warn(message));
     worker.start().then(async () => {
       const { id } = await worker.jobs.enqueue("welcome", "Ada");
@@ -261,7 +262,8 @@ describe.skipIf(!mayRun)(
       await linkSkein(folder);
       mkdirSync(join(folder, "node_modules/.bin"));
       symlinkSync("../skein/dist/cli/main.js", join(folder, "node_modules/.bin/skein"));
-      writeFileSync(join(folder, "server.js"), server);
+      symlinkSync(join(root, "node_modules/tsx"), join(folder, "node_modules/tsx"));
+      writeFileSync(join(folder, "server.ts"), server);
       const secret = { DATABASE_URL: `postgres://test@database/${name}` };
       const start = (host: Host, line: string, env: Env) => {
         const script = `cd ${folder}; exec ${line} 2>&1`;
@@ -308,7 +310,7 @@ describe.skipIf(!mayRun)(
           return one;
         };
         const first = await pod("master", 7430, secret);
-        await start(web, "node server.js", secret).prints("Hello, Ada");
+        await start(web, "node --import tsx server.ts", secret).prints("Hello, Ada");
         expect(await first.exec(onProductionPage(/kubectl exec .* -- skein (.*)/))).toContain(
           "leader",
         );
@@ -347,7 +349,7 @@ describe.skipIf(!mayRun)(
       await start(master, onProductionPage(/master = "(.*)"/), env).prints("master ready");
       const check = onProductionPage(/port = (\d+)/) + onProductionPage(/path = "(.*?)"/);
       await expect.poll(() => platform.get(`http://${master.address}:${check}`)).toBe("ready\n");
-      await start(web, "node server.js", secret).prints("Hello, Ada");
+      await start(web, "node --import tsx server.ts", secret).prints("Hello, Ada");
     });
   },
 );
