@@ -1,87 +1,111 @@
-/**
- * `npm run bench`: Skein's goals, beside its peers (goals.ts).
- * `npm run bench -- published …`: every figure in the README and the manual (published/main.ts).
- * `npm run bench -- production …`: twelve quiet instances on PostgreSQL, beside the peers and the last release (production/main.ts).
- * `npm run bench -- day …`: single jobs at low rates, beside the peers and the last release (day/main.ts).
- * `npm run bench -- lone …`: the goals for a lone job or workflow, beside BullMQ, DBOS and the last release (day/lone.ts).
- * `npm run bench -- waiting …`: a million delayed or suspended jobs, beside the last release (waiting/main.ts).
- * `npm run bench -- jobs …`: many small jobs and flows, beside BullMQ and graphile-worker (jobs/main.ts).
- * `npm run bench -- apps …`: reloads, steps, suspended workflows, tenants and hooks (apps/main.ts).
- * `npm run bench -- hosted …`: a worker in the application's process, beside BullMQ (jobs/hosted.ts).
- * `npm run bench -- cloud …`: PostgreSQL and a bucket, beside graphile-worker, pg-boss and DBOS (cloud/main.ts).
- * `npm run bench -- restore …`: a new master on an empty disk, with a million finished jobs (restore/main.ts).
- * `npm run bench -- compute …`: files, environments and the cache, beside GNU parallel (compute/main.ts).
- * `npm run bench -- batch …`: short commands and a map of functions, beside GNU parallel and Dask (batch/main.ts).
- * `npm run bench -- first-version …`: this version and 0.1.0 in pairs (first-version.ts).
- * `npm run bench -- fleet …`: joining, TLS and silent hosts, on several hosts (fleet/main.ts).
- * `npm run bench -- data …`: large files between workers, against the limit of their links (data/main.ts).
- * `npm run bench -- calls …`: calls to services, beside nginx and during faults (calls/main.ts).
- * `npm run bench -- work …`: children, schedules and gangs (work/main.ts).
- * `npm run bench -- replay …`: what-if against real second runs (replay/main.ts).
- * `npm run bench -- past …`: answers about the past, and what they cost a working cluster (past/main.ts).
- * `npm run bench -- failover …`: recovery times after masters and workers die (failover/main.ts).
- * `npm run bench -- dashboard …`: responses, viewers and pages of a large cluster (dashboard/main.ts).
- * `npm run bench -- commands …`: command times, compared with an empty Node process (commands/main.ts).
- */
+/** `npm run bench`: measures parts of the list, saves their results, and rewrites the published tables. */
 import { spawnSync } from "node:child_process";
-import { findNode } from "../test/tools/find-node.ts";
-import { runApps } from "./apps/main.ts";
-import { runBatch } from "./batch/main.ts";
-import { runCalls } from "./calls/main.ts";
-import { runCloud } from "./cloud/main.ts";
-import { runCommands } from "./commands/main.ts";
-import { runCompute } from "./compute/main.ts";
-import { runDashboard } from "./dashboard/main.ts";
-import { runData } from "./data/main.ts";
-import { runLone } from "./day/lone.ts";
-import { runDay } from "./day/main.ts";
-import { runFailover } from "./failover/main.ts";
-import { runFirstVersion } from "./first-version.ts";
-import { runFleet } from "./fleet/main.ts";
-import { runGoals } from "./goals.ts";
-import { runHosted } from "./jobs/hosted.ts";
-import { runJobs } from "./jobs/main.ts";
-import { runReplay } from "./replay/main.ts";
-import { runRestore } from "./restore/main.ts";
-import { runPast } from "./past/main.ts";
-import { runProduction } from "./production/main.ts";
-import { runPublished } from "./published/main.ts";
-import { runWaiting } from "./waiting/main.ts";
-import { runWork } from "./work/main.ts";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { isDeepStrictEqual, parseArgs } from "node:util";
+import { conditionsOf, findBenchNode } from "./conditions.ts";
+import { cellOf, type Row } from "./lib/rows.ts";
+import { total } from "./lib/statistics.ts";
+import { parts, type Part } from "./list.ts";
+import { withFigures, withSpeed } from "./pages.ts";
+import { publishable, readResults, type Result } from "./results.ts";
+import { verdictOf } from "./target.ts";
 
-// pg-boss needs the newest Node of all peers. The suites that include it run every system on that version.
-const bossNode = 22;
-const hasBoss =
-  ["published", "production", "day", "cloud"].includes(process.argv[2] ?? "") &&
-  !process.argv.includes("commands");
-if (hasBoss && Number.parseInt(process.versions.node) < bossNode) {
-  const args = [...process.execArgv, ...process.argv.slice(1)];
-  process.exit(spawnSync(findNode(bossNode), args, { stdio: "inherit" }).status ?? 1);
+const root = new URL("../", import.meta.url);
+const scratch = new URL("out/bench/", root);
+const pages = { "README.md": withSpeed, "docs/performance.md": withFigures };
+
+try {
+  const flag = { type: "boolean", default: false } as const;
+  const options = { quick: flag, help: { ...flag, short: "h" } };
+  const { values, positionals } = parseArgs({ options, allowPositionals: true });
+  if (values.help || positionals.length === 0) console.log(usage());
+  else run(positionals, values.quick);
+} catch (error) {
+  console.error(error instanceof Error ? error.message : error);
+  process.exitCode = 1;
 }
 
-const suite = new Map([
-  ["published", runPublished],
-  ["production", runProduction],
-  ["day", runDay],
-  ["lone", runLone],
-  ["waiting", runWaiting],
-  ["jobs", runJobs],
-  ["apps", runApps],
-  ["hosted", runHosted],
-  ["cloud", runCloud],
-  ["restore", runRestore],
-  ["compute", runCompute],
-  ["batch", runBatch],
-  ["first-version", runFirstVersion],
-  ["fleet", runFleet],
-  ["data", runData],
-  ["calls", runCalls],
-  ["work", runWork],
-  ["replay", runReplay],
-  ["past", runPast],
-  ["failover", runFailover],
-  ["dashboard", runDashboard],
-  ["commands", runCommands],
-]).get(process.argv[2] ?? "");
-await (suite ? suite(process.argv.slice(3)) : runGoals(process.argv.slice(2)));
-process.exit();
+function usage(): string {
+  const line = (name: string, minutes: number, text: string) =>
+    `  ${name.padEnd(15)} ${String(minutes).padStart(2)} min  ${text}`;
+  return [
+    "Usage: npm run bench -- PART... [--quick]",
+    "",
+    "Each part publishes its table in docs/performance.md, and its main rows in README.md.",
+    "",
+    ...parts.map(({ name, minutes, purpose }) => line(name, minutes, purpose)),
+    line(
+      "all",
+      total(parts.map(({ minutes }) => minutes)),
+      "every part that has no current result",
+    ),
+    "",
+    "--quick only checks that the parts work, and writes to out/bench. bench/README.md has the setup.",
+  ].join("\n");
+}
+
+/** Continues after a part has failed, and throws at the end. */
+function run(names: readonly string[], quick: boolean): void {
+  const wanted = partsNamed(names);
+  const node = findBenchNode();
+  const chosen = wanted.map((part) => ({ part, conditions: conditionsOf(part.needs, node) }));
+  if (spawnSync("npm", ["run", "build"], { cwd: root, stdio: "inherit" }).status !== 0)
+    throw new Error("The build failed.");
+  for (const folder of ["bench", "docs"]) mkdirSync(new URL(folder, scratch), { recursive: true });
+  const problems: string[] = [];
+  for (const { part, conditions } of chosen) {
+    const isCurrent = isDeepStrictEqual(readResults()[part.name]?.conditions, conditions);
+    if (isCurrent && !quick && !names.includes(part.name)) {
+      console.log(`${part.name} has a current result. To measure it again, name it.`);
+      continue;
+    }
+    const rows = measure(part, node, quick);
+    if (!rows) {
+      problems.push(`${part.name} failed. Its error is above.`);
+      continue;
+    }
+    publish(quick ? scratch : root, part, { conditions, date: new Date().toISOString(), rows });
+    const missed = quick ? [] : rows.filter((row) => verdictOf(row)?.isMet === false);
+    problems.push(...missed.map(({ what }) => `${part.name} missed its target: ${what}.`));
+  }
+  const published = publishable(readResults());
+  const absent = parts.map(({ name }) => name).filter((name) => !published[name]);
+  if (!quick && absent.length > 0) console.log(`The pages still lack: ${absent.join(", ")}.`);
+  if (problems.length > 0) throw new Error(problems.join("\n"));
+}
+
+function partsNamed(names: readonly string[]): readonly Part[] {
+  const known = [...parts.map(({ name }) => name), "all"];
+  const unknown = names.find((name) => !known.includes(name));
+  if (unknown !== undefined)
+    throw new Error(`There is no part named "${unknown}". Choose from: ${known.join(", ")}.`);
+  return names.includes("all") ? parts : parts.filter(({ name }) => names.includes(name));
+}
+
+/** Each part has its own process, so that it leaves nothing behind for the next. Returns nothing if it fails. */
+function measure({ name, minutes }: Part, node: string, quick: boolean): Row[] | undefined {
+  console.log(`\n${name}${quick ? "" : `, about ${minutes} min`} …`);
+  const began = performance.now();
+  const file = fileURLToPath(new URL("rows.json", scratch));
+  const program = fileURLToPath(new URL("./measure.ts", import.meta.url));
+  const args = [...process.execArgv, program, name, file, ...(quick ? ["--quick"] : [])];
+  if (spawnSync(node, args, { stdio: "inherit" }).status !== 0) return undefined;
+  const rows: Row[] = JSON.parse(readFileSync(file, "utf8"));
+  for (const row of rows) {
+    const cells = Object.keys(row.samples).map((column) => `${column} ${cellOf(row, column)}`);
+    console.log(`${row.what}: ${cells.join(", ")}`);
+    const verdict = verdictOf(row);
+    if (verdict && !quick) console.log(`  ${verdict.text}`);
+  }
+  console.log(`${name} took ${Math.round((performance.now() - began) / 1_000)} s`);
+  return rows;
+}
+
+function publish(folder: URL, { name }: Part, result: Result): void {
+  const file = new URL("bench/results.json", folder);
+  const results = { ...readResults(file), [name]: result };
+  writeFileSync(file, `${JSON.stringify(results, null, 2)}\n`);
+  for (const [path, fill] of Object.entries(pages))
+    writeFileSync(new URL(path, folder), fill(readFileSync(new URL(path, root), "utf8"), results));
+}

@@ -3,11 +3,12 @@
  * the thread of tsx would count toward its memory.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import * as app from "../application.ts";
-import { serveParent } from "../program.ts";
+import * as app from "../lib/application.ts";
+import { serveParent } from "../lib/program.ts";
+import { total } from "../lib/statistics.ts";
 import { backendOf, loadBullmq, type BullmqJob, type BullmqStore } from "./bullmq-api.ts";
 import { launchDbos, type DbosSettings } from "./dbos-api.ts";
-import { startGraphileWorker, type GraphileWorkerSettings } from "./graphile-api.ts";
+import { startGraphileWorker, type GraphileSettings } from "./graphile-api.ts";
 import { openBoss, queue, type BossSettings } from "./pg-boss-api.ts";
 
 /** graphile-worker keeps nothing of a finished job, so its worker counts. */
@@ -17,19 +18,13 @@ const tally = { runs: 0, sum: 0 };
 const pollMs = 100;
 
 const methods = {
-  ready: () => {},
-
   async bullmq(
     settings: { connection: BullmqStore; queue: string; concurrency: number },
     work: app.Work,
   ): Promise<void> {
     const { Worker } = await loadBullmq();
     const run = async (job: BullmqJob<app.Input>) => {
-      if (job.name === "sum") return app.total(Object.values(await job.getChildrenValues()));
-      if (work === "printing") await job.log(app.lineOf(job.data));
-      if (work === "waiting") await sleep(app.waitMs);
       if (work === "ordinary") await app.runOrdinary(job.data);
-      if (work === "crowd") await app.joinCrowd();
       return job.data.n;
     };
     const { queue, connection, concurrency } = settings;
@@ -38,14 +33,13 @@ const methods = {
     await worker.waitUntilReady();
   },
 
-  async graphile(settings: GraphileWorkerSettings, work: app.Work): Promise<void> {
+  async graphile(settings: GraphileSettings): Promise<void> {
     const run = async ({ n }: app.Input) => {
-      if (work === "waiting") await sleep(app.waitMs);
       tally.runs += 1;
       tally.sum += n;
     };
     const tasks = Object.fromEntries(app.names.map((name) => [name, run]));
-    await startGraphileWorker(settings, () => {}, tasks);
+    await startGraphileWorker(settings, tasks);
   },
 
   /** `work` rests for half a second after each batch. This loop is faster, and rests only when it has caught up. */
@@ -60,7 +54,7 @@ const methods = {
         if (work === "ordinary") await Promise.all(jobs.map(({ data }) => app.runOrdinary(data)));
         if (ids.length > 0) await boss.complete(queue, ids);
         tally.runs += jobs.length;
-        tally.sum += app.total(jobs.map(({ data }) => data.n));
+        tally.sum += total(jobs.map(({ data }) => data.n));
         if (jobs.length < batchSize) await sleep(pollMs);
       }
     };

@@ -1,6 +1,5 @@
 /** Local types for the parts of DBOS that the benchmark uses, and the ways to start it. */
-import type { Input } from "../application.ts";
-import { TUNED } from "./graphile-variants.ts";
+import { poolSize, type Input } from "../lib/application.ts";
 import { loadPeer } from "./install.ts";
 
 export interface DbosSettings {
@@ -59,6 +58,6 @@ function databaseOf({ url, schema }: DbosSettings) {
   return {
     systemDatabaseUrl: url,
     systemDatabaseSchemaName: schema,
-    systemDatabasePoolSize: TUNED.maxPoolSize,
+    systemDatabasePoolSize: poolSize,
   };
 }

@@ -9,12 +9,11 @@ import { join } from "node:path";
 const FOLDER = import.meta.dirname;
 
 /** Throws with npm's output if the installation fails. */
-export function ensurePeersInstalled(log: (line: string) => void): void {
+export function ensurePeersInstalled(): void {
   if (arePeersInstalled()) return;
-  log("bench/peers: installing the peers (npm ci --prefix bench/peers)");
-  const npm = process.platform === "win32" ? "npm.cmd" : "npm";
+  console.error("Installing the peers: npm ci --prefix bench/peers");
   // No install script is needed: msgpackr falls back to JavaScript or to its prebuilt package.
-  const result = spawnSync(npm, ["ci", "--ignore-scripts", "--prefix", FOLDER], {
+  const result = spawnSync("npm", ["ci", "--ignore-scripts", "--prefix", FOLDER], {
     cwd: FOLDER,
     encoding: "utf8",
   });

@@ -2,9 +2,9 @@
  * An instance of a production day that uses the peer $BENCH_PEER, with that peer's defaults unless a comment says
  * otherwise. Nothing listens for errors, so an error ends the process and the run.
  */
-import { keyOf, stepsEach, type Input } from "../application.ts";
-import { concurrency, instanceOf, runEffect, type Queues, type Settings } from "../instance.ts";
-import { serveParent } from "../program.ts";
+import { keyOf, stepsEach, type Input } from "../lib/application.ts";
+import { concurrency, instanceOf, runEffect, type Queues, type Settings } from "../lib/instance.ts";
+import { serveParent } from "../lib/program.ts";
 import { backendOf, loadBullmq, type BullmqJob } from "./bullmq-api.ts";
 import { launchDbos } from "./dbos-api.ts";
 import { idOf, openBoss, queue } from "./pg-boss-api.ts";

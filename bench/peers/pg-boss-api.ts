@@ -1,6 +1,5 @@
 /** Local types for the parts of pg-boss that the benchmark uses. */
-import type { Input } from "../application.ts";
-import { TUNED } from "./graphile-variants.ts";
+import { poolSize, type Input } from "../lib/application.ts";
 import { loadPeer } from "./install.ts";
 
 export interface BossSettings {
@@ -27,7 +26,7 @@ export const idOf = (n: number): string => `00000000-0000-4000-8000-${String(n).
 
 export async function openBoss(settings: BossSettings): Promise<Boss> {
   const loaded = await loadPeer<{ PgBoss: new (options: object) => Boss }>("pg-boss", ["PgBoss"]);
-  const boss = new loaded.PgBoss({ ...settings, max: TUNED.maxPoolSize, schedule: false });
+  const boss = new loaded.PgBoss({ ...settings, max: poolSize, schedule: false });
   await boss.start();
   return boss;
 }

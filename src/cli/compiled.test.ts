@@ -113,7 +113,6 @@ describe("a bundled command", () => {
 
 /**
  * Keeps `skein --help` and simple queries fast. Each slow module costs more than everything else they load.
- * `npm run bench -- commands` measures the time.
  */
 describe("a start loads little:", () => {
   const slow = /esbuild|fastify|sqlite|undici|zod|msgpack|opentelemetry|\/ws\//;

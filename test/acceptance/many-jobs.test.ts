@@ -1,5 +1,4 @@
-// Checks that pages stay small, totals are exact, and no job is skipped or repeated while jobs change. For
-// timings at full size, run `npm run bench -- dashboard`.
+// Checks that pages stay small, totals are exact, and no job is skipped or repeated while jobs change.
 
 import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

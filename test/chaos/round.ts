@@ -7,7 +7,7 @@ import { cp, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createProducer } from "skein/producer";
-import { builtApp } from "../../bench/built-app.ts";
+import { builtApp } from "../../bench/lib/built-app.ts";
 import { until } from "../processes/process-cluster.ts";
 import { Random } from "../simulator/random.ts";
 import { openFront, type Front } from "../tools/link-front.ts";

@@ -7,7 +7,7 @@ import { connect } from "skein";
 import { createClient } from "skein/client";
 import { createProducer } from "skein/producer";
 import { createWorker } from "skein/worker";
-import { builtApp } from "../../bench/built-app.ts";
+import { builtApp } from "../../bench/lib/built-app.ts";
 import { createProducer as createFetchProducer } from "../../dist/producer/index.js";
 import { cli, endProcess, hasEnded, until } from "../processes/process-cluster.ts";
 import { apiOf, valuesOf, type Api } from "./api.ts";

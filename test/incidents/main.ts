@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { describeMachine } from "../../bench/machine.ts";
+import { describeMachine } from "../../bench/lib/machine.ts";
 import { Random } from "../simulator/random.ts";
 import { development, heldOut } from "./halves.ts";
 import { runAll, type Round } from "./side-by-side.ts";

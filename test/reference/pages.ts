@@ -1,8 +1,8 @@
 // The generated pages, by their paths in docs.
 
 import { readFileSync } from "node:fs";
-import { withFigures, withSpeed } from "../../bench/published/pages.ts";
-import { readResults } from "../../bench/published/results.ts";
+import { withFigures, withSpeed } from "../../bench/pages.ts";
+import { readResults } from "../../bench/results.ts";
 import { cliPage } from "./cli.ts";
 import { errorsPage } from "./errors.ts";
 import { allLimitsPage, limitsPage, readLimits } from "./limits.ts";

@@ -108,7 +108,6 @@ const patterns = {
   sweep: [
     "test/{acceptance,browser,connections,faults,fleet,fuzz,operations,processes,released,versions}/**/*.test.ts",
     "test/{chaos/rounds,incidents/round,past/damage,values/lent-places}.test.ts",
-    "bench/failover/world.test.ts",
     "src/cli/{commands/ui,compiled,invocation/database-flag,tunnel/tunnel,up,watch/watch}.test.ts",
     "src/{core/footprint,gateway/proxy,lib/port/accept-bursts,worker/worker}.test.ts",
     "src/master/{api/cluster/peer-files,feature-level,masters/keying,past/replay/what-if}.test.ts",

@@ -13,8 +13,8 @@ const run = promisify(execFile);
 /** PostgreSQL and PgBouncer refuse to run as root. */
 export const nobody = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
 
-/** Debian keeps the server's programs out of PATH. */
-function findPrograms(): string | undefined {
+/** Returns the folder of the server's programs, which Debian keeps out of PATH. */
+export function findPostgres(): string | undefined {
   const debian = "/usr/lib/postgresql";
   const versions = existsSync(debian) ? readdirSync(debian) : [];
   const folders = versions.map((version) => join(debian, version, "bin"));
@@ -25,7 +25,7 @@ function findPrograms(): string | undefined {
 }
 
 export function hasPostgres(): boolean {
-  return findPrograms() !== undefined || skipBecause("PostgreSQL is not installed");
+  return findPostgres() !== undefined || skipBecause("PostgreSQL is not installed");
 }
 
 /** The password of the superuser `test`. Tests search output for it. */
@@ -45,7 +45,7 @@ export class Postgres implements AsyncDisposable {
   readonly folder: string;
   /** All that the server has logged. */
   log = "";
-  readonly #programs = findPrograms() ?? "";
+  readonly #programs = findPostgres() ?? "";
   #server: ChildProcess | undefined;
   #schemas = 0;
 

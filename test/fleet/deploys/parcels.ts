@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { defineTask } from "skein";
 import type { Producer } from "skein/producer";
-import { note } from "../../../bench/task-notes.ts";
+import { note } from "../../../bench/lib/task-notes.ts";
 
 const steps = ["pack", "deliver"];
 const pieces = [1, 2, 3];

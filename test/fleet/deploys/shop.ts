@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { finished } from "node:stream/promises";
 import type { Producer } from "skein/producer";
 import { createWorker } from "skein/worker";
-import { note } from "../../../bench/task-notes.ts";
+import { note } from "../../../bench/lib/task-notes.ts";
 import { FlowLoad } from "../../processes/jobs/flow-load.ts";
 import { tasks } from "../../processes/jobs/flow-tasks.ts";
 import { Random } from "../../simulator/random.ts";

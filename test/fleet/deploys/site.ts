@@ -1,7 +1,7 @@
 /** The containers of a deployment from one database URL. Each has a new address, which falls silent when it stops. */
 import { appendFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { builtProgram } from "../../../bench/built-app.ts";
+import { builtProgram } from "../../../bench/lib/built-app.ts";
 import { Said } from "../../faults/tools.ts";
 import { hasEnded } from "../../processes/tools.ts";
 import { root } from "../../suites/projects.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobView } from "skein";
 import type { Page } from "skein/client";
-import { readNotes } from "../../../bench/task-notes.ts";
+import { readNotes } from "../../../bench/lib/task-notes.ts";
 import { auditFlows, countEffects } from "../../processes/jobs/flow-audit.ts";
 import type { Told } from "../../processes/jobs/flow-load.ts";
 import { startPgBouncer } from "../../tools/pgbouncer.ts";

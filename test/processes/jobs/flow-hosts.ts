@@ -1,7 +1,7 @@
 /** The processes of the soak that host a worker. They serve the same app as the workers with `--app`. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
-import { builtProgram } from "../../../bench/built-app.ts";
+import { builtProgram } from "../../../bench/lib/built-app.ts";
 import { endProcess, hasEnded, until } from "../tools.ts";
 
 export const hostCount = 2;

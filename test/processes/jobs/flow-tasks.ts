@@ -3,7 +3,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask, type JobHookEvent, type TaskContext } from "skein";
-import { note } from "../../../bench/task-notes.ts";
+import { note } from "../../../bench/lib/task-notes.ts";
 
 /** A number has a trait if it leaves this remainder. No job is both `failing` and declined. */
 const traits = {

@@ -1,5 +1,5 @@
 /** Decides whether what a soak has sampled is flat. */
-import { percentile } from "../../../bench/statistics.ts";
+import { percentile } from "../../../bench/lib/statistics.ts";
 
 export type Unit = "MiB of memory" | "handles" | "files" | "MiB on disk";
 

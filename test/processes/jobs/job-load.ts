@@ -7,7 +7,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { SkeinError, type JobView, type Skein, type SubmitOptions, type TaskHandle } from "skein";
-import { inputOf, keyOf, labelsOf } from "../../../bench/application.ts";
+import { inputOf, keyOf, labelsOf } from "../../../bench/lib/application.ts";
 import { errorOf, is, taskOf } from "./soak-tasks.ts";
 
 export interface Pace {

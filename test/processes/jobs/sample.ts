@@ -1,8 +1,8 @@
 /** Samples the memory, handles, files and disk of every process of a cluster. */
 import { lstat, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { total } from "../../../bench/application.ts";
-import { mibOf } from "../../../bench/usage.ts";
+import { total } from "../../../bench/lib/statistics.ts";
+import { mibOf } from "../../../bench/lib/usage.ts";
 import { descendantsOf, type ProcessCluster } from "../process-cluster.ts";
 import type { Sample } from "./growth.ts";
 

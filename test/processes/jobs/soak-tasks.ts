@@ -2,7 +2,7 @@
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask, type Task, type TaskContext } from "skein";
-import { lineOf, names, pick, type Input } from "../../../bench/application.ts";
+import { names, pick, type Input } from "../../../bench/lib/application.ts";
 
 export const every = {
   shared: 3,
@@ -27,7 +27,7 @@ async function run(input: Input, ctx: TaskContext): Promise<number> {
     appendFileSync(process.env["TEST_LEDGER"] ?? "", line);
   }
   if (is("shared", n)) await sleep(20);
-  if (is("printing", n)) console.log(lineOf(input));
+  if (is("printing", n)) console.log(`sent message ${n} to ${input.to}`);
   if (is("failing", n)) throw new RangeError(errorOf(n));
   if (is("flaky", n) && ctx.attempt === 1) throw new Error("the mail server is busy");
   return n;

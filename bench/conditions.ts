@@ -1,0 +1,60 @@
+/** Finds what a part needs, so that a missing peer fails the run before its first measurement. */
+import { spawnSync } from "node:child_process";
+import { statfsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { previousRelease } from "../test/released/releases.ts";
+import { findNode } from "../test/tools/find-node.ts";
+import { findPostgres } from "../test/tools/postgres.ts";
+import { describeMachine, skeinVersion } from "./lib/machine.ts";
+import { findLastRelease } from "./lib/release.ts";
+import { ensurePeersInstalled, peerVersion } from "./peers/install.ts";
+import type { Conditions } from "./results.ts";
+
+/** pg-boss and graphile-worker need this version. All parts run on it, so that their figures can be published together. */
+const nodeMajorMin = 22;
+const tmpfsType = 0x01_02_19_94;
+
+/** Each returns a name and a version, or throws. */
+const finders = {
+  BullMQ: () => findPackage("BullMQ", "bullmq"),
+  "pg-boss": () => findPackage("pg-boss", "pg-boss"),
+  "graphile-worker": () => findPackage("graphile-worker", "graphile-worker"),
+  DBOS: () => findPackage("DBOS", "@dbos-inc/dbos-sdk"),
+  PostgreSQL: () => findProgram("PostgreSQL", join(findPostgres() ?? "", "postgres")),
+  Redis: () => findProgram("Redis", "redis-server"),
+  "GNU parallel": () => findProgram("GNU parallel", "parallel"),
+  Dask: () =>
+    findProgram("Dask", "python3", ["-c", "import distributed as d; print(d.__version__)"]),
+  "last release": () => findLastRelease() && `Skein ${previousRelease}`,
+};
+export type Dependency = keyof typeof finders;
+
+/** Returns the Node binary that runs every system. */
+export function findBenchNode(): string {
+  const isRecent = Number.parseInt(process.versions.node) >= nodeMajorMin;
+  return isRecent ? process.execPath : findNode(nodeMajorMin);
+}
+
+export function conditionsOf(needs: readonly Dependency[], node: string): Conditions {
+  if (statfsSync(tmpdir()).type === tmpfsType)
+    throw new Error(`Commits must reach a disk, but ${tmpdir()} is in memory. Set TMPDIR.`);
+  const machine = describeMachine(`v${versionOf("Node", node)}`);
+  return { version: skeinVersion(), machine, peers: needs.map((name) => finders[name]()) };
+}
+
+function findPackage(name: string, npmName: string): string {
+  ensurePeersInstalled();
+  return `${name} ${peerVersion(npmName)}`;
+}
+
+function findProgram(name: string, program: string, args?: readonly string[]): string {
+  return `${name} ${versionOf(name, program, args)}`;
+}
+
+function versionOf(name: string, program: string, args: readonly string[] = ["--version"]): string {
+  const { status, stdout } = spawnSync(program, args, { encoding: "utf8" });
+  const version = status === 0 && /\d[\d.]+/.exec(stdout)?.[0];
+  if (version) return version;
+  throw new Error(`${name} is not installed, or not on the PATH. bench/README.md has the setup.`);
+}

@@ -1,0 +1,101 @@
+/** The list of parts. Each loads its code only when it runs, because that code needs a build. */
+import type { Dependency } from "./conditions.ts";
+import type { Row } from "./lib/rows.ts";
+
+export interface Part {
+  /** Also the name of its table in docs/performance.md. */
+  readonly name: string;
+  /** An estimate for two slow cores. */
+  readonly minutes: number;
+  readonly purpose: string;
+  readonly needs: readonly Dependency[];
+  /** A quick run is too small to measure anything, and only shows that the part works. */
+  readonly load: () => Promise<(quick: boolean) => Promise<Row[]>>;
+}
+
+export const parts: readonly Part[] = [
+  {
+    name: "production",
+    minutes: 6,
+    purpose: "a production day: twelve quiet instances on PostgreSQL",
+    needs: ["BullMQ", "pg-boss", "DBOS", "PostgreSQL"],
+    load: async () => (await import("./parts/production/production.ts")).productionDay,
+  },
+  {
+    name: "day",
+    minutes: 7,
+    purpose: "an ordinary day: up to 100 single jobs per second, on SQLite",
+    needs: ["BullMQ", "Redis"],
+    load: async () => (await import("./parts/day/day.ts")).sqliteDay,
+  },
+  {
+    name: "postgres-day",
+    minutes: 4,
+    purpose: "an ordinary day on PostgreSQL",
+    needs: ["BullMQ", "pg-boss", "DBOS", "PostgreSQL"],
+    load: async () => (await import("./parts/day/day.ts")).postgresDay,
+  },
+  {
+    name: "rates",
+    minutes: 8,
+    purpose: "jobs at full speed, on SQLite",
+    needs: ["BullMQ", "Redis"],
+    load: async () => (await import("./parts/rates.ts")).sqliteRates,
+  },
+  {
+    name: "postgres-rates",
+    minutes: 6,
+    purpose: "jobs at full speed, on PostgreSQL",
+    needs: ["BullMQ", "graphile-worker", "pg-boss", "PostgreSQL"],
+    load: async () => (await import("./parts/rates.ts")).postgresRates,
+  },
+  {
+    name: "workflows",
+    minutes: 5,
+    purpose: "workflows of five steps, on PostgreSQL",
+    needs: ["DBOS", "PostgreSQL"],
+    load: async () => (await import("./parts/rates.ts")).workflowRates,
+  },
+  {
+    name: "commands",
+    minutes: 5,
+    purpose: "short commands and tiny files with skein map",
+    needs: ["GNU parallel"],
+    load: async () => (await import("./parts/commands/commands.ts")).shortCommands,
+  },
+  {
+    name: "last-release",
+    minutes: 10,
+    purpose: "failover and three rates; guards 0.95 of the last release's speed",
+    needs: ["last release", "PostgreSQL"],
+    load: async () => (await import("./parts/last-release.ts")).besideLastRelease,
+  },
+  {
+    name: "functions",
+    minutes: 1,
+    purpose: "a map of functions",
+    needs: ["Dask"],
+    load: async () => (await import("./parts/map/map.ts")).mapOfFunctions,
+  },
+  {
+    name: "idle",
+    minutes: 2,
+    purpose: "the load of two idle masters on PostgreSQL",
+    needs: ["PostgreSQL"],
+    load: async () => (await import("./parts/idle.ts")).idleLoad,
+  },
+  {
+    name: "waiting",
+    minutes: 7,
+    purpose: "a master's memory and restarts with a million waiting jobs",
+    needs: [],
+    load: async () => (await import("./parts/waiting/waiting.ts")).waitingJobs,
+  },
+  {
+    name: "restore",
+    minutes: 15,
+    purpose: "a new master on an empty disk, with a million finished jobs",
+    needs: ["PostgreSQL"],
+    load: async () => (await import("./parts/restore/restore.ts")).newMaster,
+  },
+];

@@ -1,0 +1,46 @@
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { parts } from "./list.ts";
+import { withFigures, withSpeed } from "./pages.ts";
+import type { Conditions, Result } from "./results.ts";
+
+const page = readFileSync(new URL("../docs/performance.md", import.meta.url), "utf8");
+const readme = "<!-- speed:begin --><!-- speed:end -->";
+const conditions = { version: "2.0.0", machine: "a laptop", peers: ["Dask 1"] };
+
+function resultOf(...whats: string[]): Result {
+  const samples = { Skein: [9_000, 1, 1_234], DBOS: [3] };
+  const rows = whats.map((what) => ({ what, unit: "/s", samples }));
+  return { conditions, date: "2030-01-02T03:04:05Z", rows };
+}
+
+const workflows = resultOf("5 steps, 1 at a time", "5 steps, 64 at a time");
+
+test("every part has a table, which shows medians", () => {
+  const results = Object.fromEntries(parts.map(({ name }) => [name, resultOf(name)]));
+  const text = withFigures(page, results);
+  expect(text).toContain("version 2.0.0, measured on 2030-01-02. Machine: a laptop.");
+  for (const { name } of parts)
+    expect(text).toContain(`| Skein | DBOS |\n| --- | ---: | ---: |\n| ${name} | 1,230/s | 3/s |`);
+});
+
+test("the README's table begins with the production day, and omits parts without results", () => {
+  const production = resultOf("all processes", "until the job starts", "enqueue, p50");
+  const rows = withSpeed(readme, { workflows, production }).split("\n").slice(4, -2);
+  expect(rows.map((row) => /production day|workflows/.exec(row)?.[0])).toEqual([
+    ...Array.from({ length: 3 }, () => "production day"),
+    "workflows",
+    "workflows",
+  ]);
+});
+
+test.each<[string, Partial<Conditions>]>([
+  ["of another version", { version: "1.9.0" }],
+  ["from another machine", { machine: "a server" }],
+])("a part that is %s than the newest is left out of both pages", (_, change) => {
+  const older = { ...workflows, conditions: { ...conditions, ...change }, date: "2029-12-31" };
+  const results = { workflows: older, functions: resultOf("a map") };
+  expect(withFigures(page, results)).toContain("| a map |");
+  expect(withFigures(page, results)).not.toContain("| 5 steps");
+  expect(withSpeed(readme, results)).not.toContain("workflows");
+});

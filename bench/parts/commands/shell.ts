@@ -1,0 +1,33 @@
+/** A user's folder and shell, beside a cluster whose one worker has its own data directory. */
+import { execFile } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import type { Closer } from "../../../src/lib/closer.ts";
+import { cli, ProcessCluster } from "../../../test/processes/process-cluster.ts";
+
+export const cores: number = availableParallelism();
+
+export interface Shell {
+  readonly dir: string;
+  /** Runs a line in the user's folder, where `skein` reaches the cluster. It throws if the line fails. */
+  run(line: string): Promise<{ stdout: string; stderr: string; seconds: number }>;
+}
+
+export async function startShell(open: Closer): Promise<Shell> {
+  const cluster = open.use(await ProcessCluster.start({ workers: 1, cpus: cores, machines: true }));
+  const dir = join(cluster.dir, "user");
+  mkdirSync(dir);
+  const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
+  const skein = `skein() { '${process.execPath}' '${cli}' "$@"; }`;
+  return {
+    dir,
+    async run(line) {
+      const began = performance.now();
+      const args = ["-ec", `exec < /dev/null; ${skein}; ${line}`];
+      const output = await promisify(execFile)("bash", args, { cwd: dir, env });
+      return { ...output, seconds: (performance.now() - began) / 1_000 };
+    },
+  };
+}

@@ -1,0 +1,40 @@
+/** A production day: twelve quiet instances of an application on PostgreSQL and TLS, beside a backlog. */
+import { Closer } from "../../../src/lib/closer.ts";
+import { samplesOf, type Row } from "../../lib/rows.ts";
+import { openFleet, type Fleet } from "./fleet.ts";
+import { runDay } from "./schedule.ts";
+
+const systems = ["Skein", "BullMQ", "pg-boss", "DBOS"] as const;
+
+const plans = {
+  full: {
+    size: { instances: 12, backlog: 10_000, backlogSeconds: 5 },
+    day: { rounds: 5, roundMs: 30_000, settleMs: 20_000, warmJobs: 50 },
+  },
+  quick: {
+    size: { instances: 2, backlog: 100, backlogSeconds: 5 },
+    day: { rounds: 1, roundMs: 10_000, settleMs: 1_000, warmJobs: 4 },
+  },
+};
+
+const figures = [
+  ["CPU per job, all processes", "ms", "cpu"],
+  ["of that, the instances", "ms", "instancesCpu"],
+  ["of that, PostgreSQL", "ms", "databaseCpu"],
+  ["of that, the master", "ms", "masterCpu"],
+  ["enqueue, p50", "ms", "enqueue"],
+  ["enqueue until the job starts, p50", "ms", "start"],
+  ["jobs started from the backlog", "/min", "backlogPerMinute"],
+] as const;
+
+export async function productionDay(quick: boolean): Promise<Row[]> {
+  const { size, day } = plans[quick ? "quick" : "full"];
+  await using open = new Closer();
+  const fleets: Fleet[] = [];
+  for (const system of systems) fleets.push(await openFleet(open, size, system));
+  const results = await runDay(fleets, day);
+  const rounds = Object.fromEntries(systems.map((system, at) => [system, results[at] ?? []]));
+  return figures.map(([what, unit, field]) => {
+    return { what, unit, samples: samplesOf(rounds, (round) => round[field]) };
+  });
+}

@@ -1,0 +1,67 @@
+/** The rates of jobs and workflows at full speed, beside the peers. */
+import { Closer } from "../../src/lib/closer.ts";
+import { stepsEach } from "../lib/application.ts";
+import type { Row } from "../lib/rows.ts";
+import { compareRates } from "../systems/compare.ts";
+import type { Load } from "../systems/side.ts";
+import { startDatabase } from "../systems/stores.ts";
+import type { SystemName } from "../systems/system.ts";
+
+interface Shape extends Load {
+  readonly what: string;
+  /** A round is this many jobs, instead of a time. */
+  readonly jobs?: number;
+}
+
+const plans = {
+  full: { rounds: 5, seconds: 4, warmSeconds: 4, scale: 1 },
+  quick: { rounds: 1, seconds: 0.1, warmSeconds: 0.1, scale: 0.005 },
+};
+
+const stream: Shape = { what: "64 callers, fire-and-forget", work: "plain", callers: 64 };
+
+function separate(programs: number): Shape {
+  return { what: `${programs} separate programs`, work: "plain", callers: 1, programs };
+}
+
+export function sqliteRates(quick: boolean): Promise<Row[]> {
+  const backlog = { concurrency: 10, isBacklog: true, jobs: 15_000 };
+  const shapes: Shape[] = [
+    stream,
+    { ...stream, what: `${stream.what}, concurrency 10`, concurrency: 10 },
+    { ...stream, what: "64 callers, awaiting each result", work: "answer" },
+    separate(quick ? 2 : 16),
+    { ...stream, what: "enqueuing 50,000 delayed jobs", work: "delayed", jobs: 50_000 },
+    { ...stream, what: "a backlog of 15,000 jobs, concurrency 10", ...backlog },
+  ];
+  return measure(["Skein", "BullMQ on Redis"], shapes, { quick, onPostgres: false });
+}
+
+export function postgresRates(quick: boolean): Promise<Row[]> {
+  const systems = ["Skein", "Skein in SQL", "BullMQ", "graphile-worker", "pg-boss"] as const;
+  return measure(systems, [stream, separate(quick ? 1 : 4)], { quick, onPostgres: true });
+}
+
+export function workflowRates(quick: boolean): Promise<Row[]> {
+  const shapes = [1, 64].map((callers): Shape => {
+    return { what: `${stepsEach} steps, ${callers} at a time`, work: "steps", callers };
+  });
+  return measure(["Skein", "Skein `--app`", "DBOS"], shapes, { quick, onPostgres: true });
+}
+
+async function measure(
+  systems: readonly SystemName[],
+  shapes: readonly Shape[],
+  { quick, onPostgres }: { quick: boolean; onPostgres: boolean },
+): Promise<Row[]> {
+  const rows: Row[] = [];
+  for (const { what, jobs, ...shape } of shapes) {
+    console.error(`${what} …`);
+    await using open = new Closer();
+    const load = { ...shape, ...(onPostgres && { database: await startDatabase(open) }) };
+    const entrants = systems.map((system) => ({ name: system, system, load }));
+    const plan = { ...plans[quick ? "quick" : "full"], ...(jobs && { jobs }) };
+    rows.push({ what, unit: "/s", samples: await compareRates(entrants, plan) });
+  }
+  return rows;
+}

@@ -1,0 +1,25 @@
+/** An application that runs jobs in its own process. */
+import type { TaskContext } from "skein";
+import { createWorker, defineTask } from "skein/worker";
+import { runOrdinary, runSteps, taskNamesOf, type Input, type Work } from "../lib/application.ts";
+import { serveParent } from "../lib/program.ts";
+
+type Run = (input: Input, ctx: Required<TaskContext>) => number | Promise<number>;
+
+function runOf(work: Work): Run {
+  if (work === "ordinary") return runOrdinary;
+  if (work === "steps") return ({ n }, ctx) => runSteps(n, (name, run) => ctx.step(name, run));
+  return ({ n }) => n;
+}
+
+const methods = {
+  async start(cluster: { url: string; token: string }, work: Work, concurrency: number) {
+    const worker = createWorker({ app: "bench", ...cluster });
+    for (const name of taskNamesOf(work)) worker.handle(defineTask({ name, run: runOf(work) }));
+    worker.on("problem", ({ message }) => console.error("skein:", message));
+    await worker.setConcurrency({ queue: "default" }, concurrency).start();
+  },
+};
+export type HostProgram = typeof methods;
+
+serveParent(methods);
