@@ -1,4 +1,4 @@
-// The parts of a master, wired as wiring.ts does it, but synchronously and over the simulated journal and network:
+// The parts of a master, wired as in src/master/wiring, but synchronously and over the simulated journal and network:
 // the real loop, tail, leadership, peers, sessions and client watch.
 
 import { noBlobs } from "../../src/core/data/blob-facts.ts";

@@ -17,15 +17,10 @@ import { DatabaseQuota, type MasterContent } from "../storage/disk/database-quot
 import { cutoffToFree } from "../storage/disk/value-retention.ts";
 import { DatabaseLogs } from "../storage/logs/database-logs.ts";
 import { addressesOf } from "../workers/greeting.ts";
+import type { Wiring } from "./context.ts";
 import type { Master, Stores } from "./parts.ts";
 
-interface DatabaseWiring extends Pick<Master, "loop" | "log" | "identity"> {
-  readonly dir: string;
-  readonly stores: Stores;
-  readonly parts: () => Master;
-}
-
-export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
+export function wireDatabase(wiring: Wiring): Master["database"] {
   const { stores, loop, log, identity, dir, parts } = wiring;
   const database = databaseOf(stores.journal);
   if (!database) {

@@ -1,4 +1,4 @@
-// The leader's real handling of gateways and its replica policy, wired as src/master/wiring/wiring.ts does it.
+// The leader's real handling of gateways and its replica policy, wired as in src/master/wiring/controllers-wiring.ts.
 
 import { scalingTimes } from "../../../src/autoscaler/times.ts";
 import type { Loop } from "../../../src/master/deciding/loop/loop.ts";

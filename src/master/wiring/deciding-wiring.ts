@@ -1,0 +1,153 @@
+// Connects the loop to the journal and to the parts that act on its decisions, and creates the parts that feed it.
+
+import { asError } from "../../lib/as-error.ts";
+import { processMemory } from "../../lib/capacity.ts";
+import { OutcomeHub } from "../deciding/hub.ts";
+import { admit } from "../deciding/loop/admission.ts";
+import { createDefer } from "../deciding/loop/defer.ts";
+import { journalPorts } from "../deciding/loop/journal-ports.ts";
+import type { LoopPorts } from "../deciding/loop/loop-ports.ts";
+import { JournalTail } from "../deciding/loop/tail.ts";
+import { MemoryBudget } from "../deciding/memory-budget.ts";
+import { adopted, perform } from "../deciding/perform.ts";
+import { readInStep } from "../deciding/recovery/load-state.ts";
+import { WatchedWaits } from "../deciding/watched-waits.ts";
+import type { Metrics } from "../health/metrics/metrics.ts";
+import { traceQueued } from "../health/metrics/queued-spans.ts";
+import { isArchiveCrowded } from "../storage/disk/archive-limit.ts";
+import { checkBucket } from "../storage/store/store.ts";
+import type { Wiring, WiringOptions } from "./context.ts";
+import type { Master } from "./parts.ts";
+import { workerHost } from "./workers-wiring.ts";
+
+export function loopPorts(
+  options: WiringOptions,
+  parts: () => Master,
+  metrics: Metrics,
+): LoopPorts {
+  const { stores, usage, log, halt, clock } = options;
+  const ofJournal = journalPorts(stores.journal, halt);
+  const append = metrics.timed(ofJournal.append);
+  const isStored = (hash: string) => stores.payloads.has(hash);
+  const needsStore = stores.objects.database !== undefined;
+  const isOnWorkers = (hash: string) => parts().blobs.has(hash);
+  return {
+    clock,
+    log,
+    ...ofJournal,
+    defer: createDefer(clock),
+    append(expected, batch, done) {
+      const { stalls } = parts().troubles;
+      stalls.appending(batch.index);
+      append(expected, batch, (result) => {
+        if (result.kind === "refused") stalls.refused();
+        done(result);
+      });
+    },
+    refusal() {
+      const { refusal } = stores.journal;
+      if (refusal) parts().troubles.stalls.withheld(parts().loop.durableIndex + 1);
+      return refusal?.text;
+    },
+    appending: (index, isRenewal) => parts().peers.appending(index, isRenewal),
+    look: (done) => parts().tail.look(done),
+    perform(durable) {
+      const { loop } = parts();
+      const wrongBucket = loop.peek(({ store }) => checkBucket(store.bucket, stores.objects));
+      if (wrongBucket) return halt(wrongBucket);
+      perform(parts(), durable, halt);
+      parts().keyWatch?.look();
+      loop.peek((state) => {
+        metrics.performed(state, durable, loop.leads);
+        parts().workerEnds.performed(state, durable.effects);
+        parts().troubles.evidence.performed(state, durable.effects);
+        parts().troubles.progress.performed(state, durable.effects);
+        if (durable.bytes.length > 0) parts().troubles.stalls.performed(state);
+        if (loop.leads) traceQueued(state, durable);
+      });
+    },
+    rebuild: (why) => void rebuild(options, parts(), why),
+    stuck: () => parts().stoppedWriters?.stuck(),
+    deposed: () => endTerm(parts()),
+    mayHaveHiddenStandby: () => parts().leadership.mayHaveHiddenStandby,
+    leaderElsewhere: () => parts().leadership.leaderElsewhere(),
+    halt,
+    admit(request, turn) {
+      const admitted = admit(request, turn, isStored, isOnWorkers, needsStore);
+      return "ok" in admitted ? admitted : parts().appPayloads.screen(turn.state, admitted);
+    },
+    get blobs() {
+      return parts().blobs.facts;
+    },
+    retentionClock: stores.retentionClock,
+    isArchiveCrowded: () => isArchiveCrowded(parts()),
+    memory: () => parts().memory.masters(),
+    dispatchMax: () => (parts().memory.mayDispatch() ? usage.dispatchMax() : 0),
+    recalling: () => parts().sessions.recalls.recalling(),
+    hostOf: (worker) => workerHost(parts(), worker),
+    waits: () => parts().waits.ifAny(),
+    runsApp: (worker) => parts().sessions.conditions.runsApp(worker),
+    resting() {
+      const { conditions, recalls } = parts().sessions;
+      return conditions.resting(recalls.resting());
+    },
+  };
+}
+
+function endTerm({ tail, sessions, services, planner, store, database, waits }: Master): void {
+  tail.resume();
+  waits.clear();
+  database?.logs.deposed();
+  sessions.deposed();
+  services.deposed();
+  planner.stop();
+  store?.deposed();
+}
+
+/** Any journal error halts the master, except for an unavailable engine, which the load waits for. */
+async function rebuild(
+  { loadState, log, halt }: WiringOptions,
+  master: Master,
+  why: string,
+): Promise<void> {
+  const { loop } = master;
+  log.warn("rebuilding state", { why });
+  master.losses.rememberPosition();
+  try {
+    await master.repairFiles.install();
+    const loaded = await loadState();
+    loop.adopt(loaded);
+    loop.peek((state) => adopted(master, state));
+    master.keyWatch?.look();
+  } catch (error) {
+    halt(asError(error));
+  }
+}
+
+export function wireMemory({ identity, memoryBytes, loop, stores, clock }: Wiring): MemoryBudget {
+  const own = { master: identity.id, ...processMemory(memoryBytes) };
+  return new MemoryBudget({ own, loop, archive: stores.archive, clock });
+}
+
+export function wireWaits({ loop, parts }: Wiring): Pick<Master, "hub" | "waits"> {
+  const waits = new WatchedWaits(() => loop.peek((state) => state), {
+    isStarted: (worker, attempt) => parts().sessions.isStarted(worker, attempt),
+    onReport: () => loop.poke(),
+  });
+  return { hub: new OutcomeHub(() => void loop.hurry()), waits };
+}
+
+export function wireTail({ stores, loop, log, halt, clock }: Wiring): JournalTail {
+  const { journal, archive } = stores;
+  return new JournalTail({
+    clock,
+    log,
+    loop,
+    readAfter: (index, done) => void readInStep(journal, archive, index).then(done, done),
+    highestHead: () => journal.highestHead,
+    head: (done) => void journal.head().then(({ index }) => done(index), done),
+    refusal: () => journal.refusal?.text,
+    overtaken: (why) => loop.overtaken(why),
+    halt,
+  });
+}

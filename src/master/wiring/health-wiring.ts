@@ -1,0 +1,74 @@
+// Connects the parts that observe the cluster: troubles, lost batches and the process of the past.
+
+import { dirname } from "node:path";
+import { databaseOf } from "../../journal/postgres/database.ts";
+import { backlogSampler } from "../health/metrics/backlogs.ts";
+import { ProgressWatch } from "../health/progress/progress-watch.ts";
+import { archivedDuration } from "../health/progress/usual-durations.ts";
+import { watchedProblems } from "../health/troubles/cluster-problems.ts";
+import { LossWatch } from "../health/troubles/loss-watch.ts";
+import { blockingStalls } from "../health/troubles/of-progress.ts";
+import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
+import { journalFailure } from "../masters/leading/known-leader.ts";
+import { standbysOf } from "../masters/peers/addresses.ts";
+import { PastClient } from "../past/past-client.ts";
+import { StallWarnings } from "../workers/stall-warnings.ts";
+import { StrandedJobs } from "../workers/stranded-jobs.ts";
+import type { SendWarning } from "../workers/warning-schedule.ts";
+import type { Wiring } from "./context.ts";
+
+export function wireTroubles(wiring: Wiring): Troubles {
+  const { identity, loop, metrics, dir, workersDir, log, parts, clock } = wiring;
+  const sampleBacklog = backlogSampler(clock, wiring.stores.archive);
+  const send: SendWarning = (worker, warning) => parts().sessions.sendTo(worker, warning);
+  const [stranded, stallWarnings] = [new StrandedJobs(send), new StallWarnings(send)];
+  const progress = new ProgressWatch({
+    clock,
+    activeAt: (...attempt) => parts().sessions.activity.lastAt(...attempt),
+    isStarted: (...attempt) => parts().sessions.isStarted(...attempt),
+    awaitedBy: (...task) => parts().waits.awaitedBy(...task),
+    ailing: (state) => parts().sessions.conditions.ailing(state),
+    recallDuration: (task) => archivedDuration(parts().archive, task, clock.wall()),
+  });
+  return watchTroubles({
+    progress,
+    clock,
+    loop,
+    log,
+    metrics,
+    own: identity.id,
+    dataDir: workersDir === undefined ? dir : dirname(workersDir),
+    ownDir: dir,
+    sample(state) {
+      sampleBacklog(state);
+      parts().losses.look(state);
+      const canCommit = !journalFailure(parts());
+      progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit });
+      if (!loop.leads) return;
+      stranded.look(state, clock.now());
+      stallWarnings.look(state, clock.now(), blockingStalls(state, loop.time(), progress));
+    },
+    live: () => standbysOf(parts()),
+    problems: (state) => watchedProblems(parts(), state, loop.time()),
+  });
+}
+
+export function wireLosses({ identity, loop, dir, stores, log, parts, clock }: Wiring): LossWatch {
+  const [database, live] = [databaseOf(stores.journal), () => parts().peers.live()];
+  return new LossWatch({ clock, log, loop, own: identity.id, dir, database, live });
+}
+
+export function wirePast({ identity, loop, dir, stores, log, parts, clock }: Wiring): PastClient {
+  const { history, journal } = stores;
+  return new PastClient({
+    owner: { master: identity.id, dir, journalId: journal.journalId },
+    clock,
+    log,
+    write: () => history.write(),
+    present: () => ({
+      index: history.added,
+      wall: clock.wall(),
+      isCurrent: loop.leads || parts().leadership.leaderElsewhere() !== undefined,
+    }),
+  });
+}
