@@ -266,12 +266,7 @@ export function unended(job: Job): number {
   );
 }
 
-/** The end of the task's backoff, in cluster time. */
-export function dueOf(job: Job, task: number): number {
-  return job.createdTime + (job.tasks.run?.since[task] ?? 0);
-}
-
-/** When an assigned task was assigned, in cluster time. */
-export function assignedTime(job: Job, task: number): number {
+/** The task's `since`, in cluster time: when it was assigned or became ready, or when its backoff ends. */
+export function sinceOf(job: Job, task: number): number {
   return job.createdTime + (job.tasks.run?.since[task] ?? 0);
 }

@@ -11,7 +11,7 @@ import { book, bookBorrower, unbook } from "./accounting.ts";
 import { readyAssigned, readyChanged } from "./classes.ts";
 import {
   attemptOf,
-  dueOf,
+  sinceOf,
   growColumns,
   isHeld,
   runColumns,
@@ -139,7 +139,7 @@ export function noteReady(state: State, job: Job, first: number, count: number):
 
 /** How long a ready task has been ready. Before its first attempt, that is unknown for one with dependencies. */
 export function readyForMs(state: State, job: Job, task: number): number | null {
-  if (attemptOf(job.tasks, task) > 0) return Math.max(0, state.time - dueOf(job, task));
+  if (attemptOf(job.tasks, task) > 0) return Math.max(0, state.time - sinceOf(job, task));
   if (job.pairedWith.length > 0 || job.spec.after.length > 0) return null;
   const created = partOf(job, task)?.createdTime ?? job.createdTime;
   return Math.max(0, state.time - Math.max(created, job.wakeTime));

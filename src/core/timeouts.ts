@@ -13,7 +13,7 @@ import { forgetHosted, forgetWorkers } from "./workers/forget-worker.ts";
 import { finishDrains } from "./workers/worker.ts";
 import { expireNames } from "./data/names.ts";
 import { freePayloads } from "./data/payloads.ts";
-import { dueOf, isParked, stateOf } from "./columns.ts";
+import { sinceOf, isParked, stateOf } from "./columns.ts";
 import { noteHolders } from "./data/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
 import { isAsking } from "./flows/asks.ts";
@@ -91,7 +91,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
     if (!job || stateOf(job.tasks, timer.task) !== taskState.backoff) return;
     if (isAsking(job, timer.task) || isSuspended(job, timer.task)) return;
     if (hasOutgrown(job, timer.task)) return;
-    if (dueOf(job, timer.task) <= turn.time) {
+    if (sinceOf(job, timer.task) <= turn.time) {
       emit(turn, { kind: "woken", v: 1, job: timer.job, ...wholeIfGang(job, timer.task, 1) });
     }
   } else if (timer.kind === "wake") endDelayAt(turn, timer);
@@ -143,7 +143,7 @@ function endTimeOf(job: ScannedJob, task: number | undefined, wall: number): num
   if (job.ended !== "" || isStopping(job)) return 0;
   if (task === undefined) return delayEndWall(job) === wall ? job.wakeTime : 0;
   if (isPacked(job) || job.backoffWalls?.get(task) !== wall) return 0;
-  return dueOf(job, task);
+  return sinceOf(job, task);
 }
 
 /**

@@ -3,7 +3,7 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { workerOf } from "../columns.ts";
-import { dueOf } from "../columns.ts";
+import { sinceOf } from "../columns.ts";
 import { explain } from "../explain/explain.ts";
 import { dataCluster, filesJson, hashOf, send } from "./data-cluster.fixture.ts";
 
@@ -14,7 +14,7 @@ describe("an input that is away", () => {
     const waits = Array.from({ length: 40 }, () => {
       cluster.end(job, 0, { lacks: 1 });
       expect(cluster.workerOf(1).activeCount).toBe(0);
-      const ms = dueOf(job, 0) - cluster.time;
+      const ms = sinceOf(job, 0) - cluster.time;
       cluster.wait(ms);
       return ms / 1_000;
     });

@@ -5,7 +5,7 @@
 import { lasting, plural } from "../../protocol/text.ts";
 import { slotCount } from "../accounting.ts";
 import { classFor } from "../classes.ts";
-import { assignedTime } from "../columns.ts";
+import { sinceOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { competeOn, placesOf } from "../hosted/places.ts";
@@ -172,7 +172,7 @@ function isFullOfOverdue(
     if (!job || !competeOn(worker, waiting, job)) continue;
     const meanMs = (meanMicros(job, known) ?? meanMicros(waiting, known) ?? Infinity) / 1_000;
     for (let task = first; task < first + count; task++)
-      if (time - assignedTime(job, task) <= overdueFactor * meanMs + startMs) return false;
+      if (time - sinceOf(job, task) <= overdueFactor * meanMs + startMs) return false;
     hasOverdue = true;
   }
   return hasOverdue;

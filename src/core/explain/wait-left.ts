@@ -2,7 +2,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { taskState } from "../../protocol/model.ts";
-import { dueOf, stateOf } from "../columns.ts";
+import { sinceOf, stateOf } from "../columns.ts";
 import type { Job, State } from "../state.ts";
 import { delayEndWall, hasWallWaits } from "../wall-waits.ts";
 
@@ -17,7 +17,7 @@ export function waitLeft(
 ): WaitLeft {
   const [endTime, endWall] =
     stateOf(job.tasks, task) === taskState.backoff
-      ? [dueOf(job, task), job.backoffWalls?.get(task)]
+      ? [sinceOf(job, task), job.backoffWalls?.get(task)]
       : [job.wakeTime, delayEndWall(job)];
   const left = Math.max(0, endTime - time);
   if (endWall === undefined || !hasWallWaits(state)) return left;

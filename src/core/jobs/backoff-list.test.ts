@@ -4,7 +4,7 @@ import { backoffWith, defaultBackoff } from "../../protocol/model/backoff.ts";
 import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 import { Cluster } from "../cluster.fixture.ts";
-import { dueOf } from "../columns.ts";
+import { sinceOf } from "../columns.ts";
 import { tenthLevel } from "../masters/feature-level.ts";
 
 const backoff = backoffWith(defaultBackoff, { backoffListMs: [10, 600_000, 70] });
@@ -24,7 +24,7 @@ test.for([
   const fail = () => cluster.report(worker, job, [{ task: 0, code: endReasons.error.code }]);
   const waits = expected.map(() => {
     fail();
-    const ms = cluster.letters(job) === "b" ? dueOf(job, 0) - cluster.time : 0;
+    const ms = cluster.letters(job) === "b" ? sinceOf(job, 0) - cluster.time : 0;
     cluster.wait(ms);
     return ms;
   });

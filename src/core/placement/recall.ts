@@ -6,7 +6,7 @@ import { limits } from "../../protocol/limits.ts";
 import { taskState } from "../../protocol/model.ts";
 import { servicesQueue } from "../../protocol/model/services.ts";
 import { fitCount, freeSlots } from "../accounting.ts";
-import { stateOf, workerOf } from "../columns.ts";
+import { sinceOf, stateOf, workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
@@ -112,7 +112,7 @@ function keepsUntil(state: State, worker: Worker, smallSince: number): number {
   const last = range.first + range.count - 1;
   const isThere =
     stateOf(job.tasks, last) === taskState.assigned && workerOf(job.tasks, last) === worker.number;
-  return isThere ? job.createdTime + (job.tasks.run?.since[last] ?? 0) + overdueMs(worker, job) : 0;
+  return isThere ? sinceOf(job, last) + overdueMs(worker, job) : 0;
 }
 
 /** A busy leader records at least this many outcomes per millisecond. */

@@ -2,7 +2,7 @@
 
 import { taskState, type Serves } from "../../protocol/model.ts";
 import type { ReplicaState } from "../../protocol/model/services.ts";
-import { attemptOf, stateOf, workerOf } from "../columns.ts";
+import { attemptOf, sinceOf, stateOf, workerOf } from "../columns.ts";
 import { runningRecord } from "./service-record.ts";
 import { isDraining, shownState } from "../workers/worker.ts";
 import { present } from "../invariants.ts";
@@ -44,7 +44,7 @@ export function replicasOf(state: State, service: Service): Replica[] {
         state: now && now.state !== "ended" ? now.state : runs ? "starting" : "waiting",
         worker: runs ? state.workers.get(workerOf(job.tasks, task)) : undefined,
         record: service.replicas.get(replicaKey(job.number, task)),
-        since: now?.since ?? job.createdTime + (job.tasks.run?.since[task] ?? 0),
+        since: now?.since ?? sinceOf(job, task),
       });
     }
   }

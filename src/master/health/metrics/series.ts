@@ -2,7 +2,7 @@
 // other program, and survive a failover. The series is kept in memory, so a restarted master begins with
 // none.
 
-import { attemptOf, dueOf, unended } from "../../../core/columns.ts";
+import { attemptOf, sinceOf, unended } from "../../../core/columns.ts";
 import type { JobLine, Queue, State, Worker } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { onNextTick } from "../../../lib/deadline.ts";
@@ -192,7 +192,7 @@ export function waitingSince(line: JobLine): number {
   for (const job of jobsIn(line, resumedJobsMax)) {
     const isResumed = job.tasks.count === 1 && attemptOf(job.tasks, 0) > 0;
     if (!isResumed) return Math.min(since, Math.max(job.createdTime, job.wakeTime));
-    since = Math.min(since, dueOf(job, 0));
+    since = Math.min(since, sinceOf(job, 0));
   }
   return since;
 }

@@ -1,7 +1,7 @@
 // A cluster on the pure core with only the rule of progress, in virtual time. No diagnosis runs, and an attempt hangs
 // until the test ends it.
 
-import { assignedTime, workerOf } from "../../../core/columns.ts";
+import { sinceOf, workerOf } from "../../../core/columns.ts";
 import { HostedCluster } from "../../../core/hosted/hosted.fixture.ts";
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import type { Job } from "../../../core/state.ts";
@@ -61,7 +61,7 @@ export class ProgressCluster extends HostedCluster {
       activeAt: (_worker, job) => (this.active.has(jobOf(job)) ? this.time : undefined),
       // A worker reports its starts with a delay, so the leader never hears of a short attempt.
       isStarted: (worker, [job, task]) =>
-        this.workerOf(worker).active.has(job) && this.time > assignedTime(jobOf(job), task),
+        this.workerOf(worker).active.has(job) && this.time > sinceOf(jobOf(job), task),
       awaitedBy: (job) =>
         (this.awaits.get(jobOf(job)) ?? []).flatMap((one) => (one.ended ? [] : one.number)),
       ailing: () => new Map(),

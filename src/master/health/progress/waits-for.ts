@@ -4,7 +4,7 @@
 import { isLendable } from "../../../core/accounting.ts";
 import { versionFloor } from "../../../core/apps/fallback.ts";
 import { classFor } from "../../../core/classes.ts";
-import { assignedTime, peekFirstReady } from "../../../core/columns.ts";
+import { peekFirstReady, sinceOf } from "../../../core/columns.ts";
 import { failedBuildOf } from "../../../core/environments/failed-builds.ts";
 import { isStuck } from "../../../core/explain/stuck.ts";
 import { awaitsInputs } from "../../../core/flows/children.ts";
@@ -288,5 +288,5 @@ function groupsOf(attempts: readonly Attempt[]): Map<string, Attempt[]> {
 function orderOf(node: Node): [rank: number, age: number] {
   if (node.kind === "group") return [3, 0];
   if (node.kind !== "attempt") return [2, node.job.number];
-  return [Number(node.attempt.isQueued), assignedTime(node.job, node.attempt.task)];
+  return [Number(node.attempt.isQueued), sinceOf(node.job, node.attempt.task)];
 }

@@ -2,7 +2,7 @@
 // are active on a worker. They start in the order sent (W8), so that number says which ones they are.
 // The history and the replays are both read this way, so a run time means the same in both.
 
-import { attemptOf } from "../../../core/columns.ts";
+import { attemptOf, sinceOf } from "../../../core/columns.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { Job, State } from "../../../core/state.ts";
 
@@ -42,7 +42,7 @@ export class Slots {
         const job = state.jobs.get(number);
         if (!job || job.spec.serves) continue;
         for (let task = first; task < first + count; task++) {
-          const assignedTime = job.createdTime + (job.tasks.run?.since[task] ?? 0);
+          const assignedTime = sinceOf(job, task);
           const name = { job, task, number: attemptOf(job.tasks, task), worker: worker.number };
           found.push({ ...name, assignedTime, startedTime: undefined });
         }
