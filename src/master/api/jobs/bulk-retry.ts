@@ -5,7 +5,6 @@ import { invalid, SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
 import { plural } from "../../../protocol/text.ts";
-import { toError } from "../../deciding/loop/propose.ts";
 import { Sequence } from "../../deciding/loop/sequence.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
@@ -62,13 +61,13 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
         ({ id, warnings }) => ({ job: id, warnings }),
         (error: unknown) => {
           // The resend will retry this job, and newer ones must not get ahead of it.
-          if (thisTry.causesResend(error)) place.leave(error);
+          if (error instanceof SkeinError && thisTry.causesResend(error.code)) place.leave(error);
           throw error;
         },
       ),
     );
   };
-  const sequence = new Sequence((refusal) => thisTry.causesResend(toError(refusal)));
+  const sequence = new Sequence(({ code }) => thisTry.causesResend(code));
   const all = await retryInOrder(context, oldestFirst, sequence, (job, place) =>
     tried(job, () => retryOne(job, place)),
   );

@@ -4,7 +4,7 @@
 // A cancelled or deleted job does not show which request has changed it, so these two also journal their counts
 // before they respond. Retries are found by their keys (../jobs/retrying/bulk-keys.ts).
 
-import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
+import { errorKinds, isErrorCode, SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { requestIdOf, sentKeyOf, type Receipts, type Try } from "./receipts.ts";
@@ -104,14 +104,17 @@ export class BulkTry {
   }
 
   /** A part fails as a whole after a transient error, because its sender would otherwise continue with the next. */
-  causesResend(error: unknown): error is SkeinError {
+  causesResend(code: ErrorCode): boolean {
     const isPart = (this.#body.limit ?? this.#body.ids) !== undefined;
-    return isPart && error instanceof SkeinError && error.kind.retryable;
+    return isPart && errorKinds[code].retryable;
   }
 
   /** Returns the first error among the items that causes a resend. */
   failureIn(items: BulkView["items"]): SkeinError | undefined {
-    return items.map(errorOf).find((error) => this.causesResend(error));
+    for (const { code = "", message = "" } of items) {
+      if (isErrorCode(code) && this.causesResend(code)) return new SkeinError(code, message);
+    }
+    return undefined;
   }
 
   /** If this throws, the resend also reports the jobs that this try has changed. */
@@ -127,9 +130,4 @@ export class BulkTry {
     if (id !== undefined) partlyDone.set(id, done, done.length * itemBytes);
     throw failure;
   }
-}
-
-function errorOf({ code, message = "" }: BulkView["items"][number]): SkeinError | undefined {
-  // The item took the code from such an error.
-  return code === undefined ? undefined : new SkeinError(code as ErrorCode, message);
 }
