@@ -9,7 +9,7 @@ import { LogRecordReader } from "../../../protocol/log-record.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import type { ApiContext } from "../http/handler.ts";
 import type { AttemptEnd, StreamedAttempt } from "./streamed-attempts.ts";
-import { isComing, lastPushMs, WorkerLog } from "./worker-log.ts";
+import { expectsLastPush, isComing, WorkerLog } from "./worker-log.ts";
 
 /** `offset` is the position behind it. A value outside a step has the step "". */
 export type Found =
@@ -135,7 +135,7 @@ export class AttemptValues {
   }
 
   #awaitsPush({ wall, logBytes, isLost }: AttemptEnd, result: WorkerResult): boolean {
-    if (isLost || Math.abs(this.#context.clock.wall() - wall) > lastPushMs) return false;
+    if (isLost || !expectsLastPush(wall, this.#context.clock.wall())) return false;
     if (result === "gone") return true;
     return logBytes !== undefined && !(this.#hasHole && result === "complete");
   }

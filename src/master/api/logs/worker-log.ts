@@ -130,11 +130,19 @@ export function isComing(state: State, worker: number | undefined): boolean {
   return known !== undefined && known.state !== "lost" && known.state !== "gone";
 }
 
-/** How long readers wait for the last push of a worker that has left. It includes a cancel's grace period. */
-export const lastPushMs = 10_000;
+/** How long readers wait for a worker's last push. It includes a cancel's grace period. */
+const lastPushMs = 10_000;
+
+/**
+ * Whether the last push may still come for output that ended at `endedWall`. A stream counts from its attempt's end.
+ * A log may be followed from before that end, so it counts from the worker's goodbye.
+ */
+export function expectsLastPush(endedWall: number, wall: number): boolean {
+  return Math.abs(wall - endedWall) <= lastPushMs;
+}
 
 /** A worker pushes its last output after its goodbye. */
 export function hasJustLeft(state: State, worker: number | undefined, wall: number): boolean {
   const known = worker === undefined ? undefined : state.workers.get(worker);
-  return known?.state === "gone" && Math.abs(wall - known.changedWall) <= lastPushMs;
+  return known?.state === "gone" && expectsLastPush(known.changedWall, wall);
 }
