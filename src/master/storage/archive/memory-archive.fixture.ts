@@ -2,11 +2,9 @@
 // batches stay in a `MemoryArchiveDisk`, and opening a new archive on that disk simulates a restart after a
 // crash.
 
+import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { holds, type Term } from "../../../protocol/filter.ts";
-import { splitLines } from "../../../protocol/lines.ts";
-import { endReason, type EndState } from "../../../protocol/model.ts";
-import { storedBit } from "../../../protocol/outcome-block.ts";
-import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
+import type { EndState } from "../../../protocol/model.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import {
   archiveLimits,
@@ -15,49 +13,34 @@ import {
   type ArchiveEvent,
   type ArchiveExtent,
   type ArchiveUsage,
+  type AddedBatch,
+  type IndexRange,
+  type JobRow,
+  type JobsPage,
+  type JobsQuery,
+  type Pruned,
+  type PruneQuery,
+  type TimelinePage,
+  type TimelineQuery,
+  type TimelineSpan,
+  type CallerJob,
 } from "./archive.ts";
-import type {
-  AddedBatch,
-  EndedInOrder,
-  EndedInOrderQuery,
-  EndedTask,
-  EndedTasks,
-  EndedTasksQuery,
-  ErrorGroups,
-  IndexRange,
-  InputLines,
-  JobRow,
-  StreamQuery,
-  TaskSpan,
-} from "./archive.ts";
-import type { JobsPage, JobsQuery, Pruned, PruneQuery, RecordedBlock } from "./archive.ts";
-import type { AttemptRecord, ResultsPage, ResultsQuery, TaskRecord } from "./archive.ts";
-import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
 import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob } from "./job-json.ts";
 import { errorGroupsOf, firstFailure, previewOf } from "./job-summaries.ts";
-import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
-import { amendRow, copied, itemsOf, markSuperseded, valueOf } from "./memory-rows.fixture.ts";
-import type { Block, Job } from "./memory-rows.fixture.ts";
+import { MemoryFacts } from "./memory-facts.fixture.ts";
+import { MemoryOutcomes } from "./memory-outcomes.fixture.ts";
+import { amendRow, copied, markSuperseded, valueOf, type Job } from "./memory-rows.fixture.ts";
+import { MemoryStepRecords } from "./memory-steps.fixture.ts";
+import { MemoryTimeline, MemoryTimelineDisk } from "./memory-timeline.fixture.ts";
+import { MemoryTasks } from "./named/memory-tasks.fixture.ts";
 import {
   activityOf,
   activitySpans,
   type ActivityQuery,
   type QueueActivity,
 } from "./queue-activity.ts";
-import { MemoryTimeline, MemoryTimelineDisk } from "./memory-timeline.fixture.ts";
-import { newestPlace, pageOfAttempts } from "./ended-attempts.ts";
-import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
-import { inOrder } from "./pictures/ended-in-order.ts";
-import { drawn, endsOf, type EndRows } from "./pictures/ends.ts";
-import { codesPicture, errorsOf } from "./pictures/codes-and-errors.ts";
-import { taskStreamPicture } from "./pictures/task-stream.ts";
-import { ranTasksOf, type RanTask } from "./ran-tasks.ts";
-import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
-import type { CallerJob } from "./archive.ts";
 import { bytesOfRecords } from "./step-records.ts";
-import { MemoryStepRecords } from "./memory-steps.fixture.ts";
-import { MemoryTasks } from "./named/memory-tasks.fixture.ts";
-import { MemoryFacts } from "./memory-facts.fixture.ts";
+import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
 
 export class MemoryArchiveDisk {
   readonly log: (AddedBatch | IndexRange)[] = [];
@@ -70,20 +53,30 @@ export class MemoryArchive extends MemoryTasks implements Archive {
   readonly #disk: MemoryArchiveDisk;
   readonly #autoCommit: boolean;
   readonly #jobs = new Map<number, Job>();
-  readonly #lines = new Map<number, Map<number, Uint8Array>>();
-  readonly #attempts: { seq: number; job: number; task: number; record: AttemptRecord }[] = [];
   readonly #happened: { queue: string; wall: number; what: "submitted" | EndState }[] = [];
   readonly #steps = new MemoryStepRecords(() => [...this.#jobs.values()].map(({ row }) => row));
   readonly steps = this.#steps.after;
   readonly steppedTasks = this.#steps.tasks;
   readonly neededChildren = this.#steps.needed;
+  readonly #outcomes = new MemoryOutcomes();
+  readonly blocks = this.#outcomes.blocks;
+  readonly inputs = this.#outcomes.inputs;
+  readonly endedTasks = this.#outcomes.endedTasks;
+  readonly endedInOrder = this.#outcomes.endedInOrder;
+  readonly taskOutcomes = this.#outcomes.taskOutcomes;
+  readonly ranTasks = this.#outcomes.ranTasks;
+  readonly stream = this.#outcomes.stream;
+  readonly codes = this.#outcomes.codes;
+  readonly errors = this.#outcomes.errors;
+  readonly endedAttempts = this.#outcomes.endedAttempts;
+  // Tests replace these two to delay or count reads.
+  results = this.#outcomes.results;
+  task = this.#outcomes.task;
   readonly #facts = new MemoryFacts();
   readonly facts = this.#facts.of;
   readonly use = this.#facts.use;
   readonly cached = this.#facts.cached;
-  #seq = 0;
   readonly #listeners = new Set<(watermark: number) => void>();
-  #blocks: Block[] = [];
   readonly #timeline: MemoryTimeline;
   #uncommitted: (AddedBatch | IndexRange)[] = [];
   lacks: readonly IndexRange[] = [];
@@ -161,21 +154,15 @@ export class MemoryArchive extends MemoryTasks implements Archive {
         this.#happened.push({ queue, wall, what: "submitted" });
         return;
       }
-      case "inputs": {
-        const lines = this.#lines.get(event.job) ?? new Map<number, Uint8Array>();
-        this.#lines.set(event.job, lines);
-        const offsets = splitLines(event.bytes, event.count);
-        for (let i = 0; i < event.count; i++) {
-          lines.set(event.first + i, event.bytes.subarray(offsets[i], offsets[i + 1]));
-        }
+      case "inputs":
+        this.#outcomes.addInputs(event);
         return this.#grow(event.job, event.bytes.length);
-      }
       case "outcomes":
-        this.#blocks.push({ ...event, index, wall });
+        this.#outcomes.addBlock({ ...event, index, wall });
         return this.#grow(event.job, event.block.length);
       case "attempt": {
         const { kind: _, asks: _asks, job, task, ...record } = event;
-        this.#attempts.push({ seq: ++this.#seq, job, task, record: { ...record, ended: wall } });
+        this.#outcomes.addAttempt(job, task, { ...record, ended: wall });
         return this.#grow(job, 64 + (event.error?.length ?? 0));
       }
       case "measures":
@@ -192,7 +179,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
         const json = encodeJob(event.job, event.facts);
         const job = this.#jobs.get(event.job);
         if (!job) return;
-        if (state === "failed") job.error = firstFailure(this.#blocksOf(event.job))?.group;
+        if (state === "failed") job.error = firstFailure(this.#outcomes.blocksOf(event.job))?.group;
         this.#happened.push({ queue: job.row.queue, wall, what: state });
         job.row = { ...job.row, state, json, ended: wall, endedIndex: index };
         return;
@@ -218,124 +205,8 @@ export class MemoryArchive extends MemoryTasks implements Archive {
     if (job) job.bytes += bytes;
   }
 
-  #blocksOf(job: number): Block[] {
-    return this.#blocks.filter((block) => block.job === job);
-  }
-
-  #after(job: number, after: Position): Block[] {
-    return this.#blocksOf(job).filter(
-      ({ index, n }) => index > after.index || (index === after.index && n > after.n),
-    );
-  }
-
   async flush(): Promise<void> {
     this.commit();
-  }
-
-  async blocks(job: number, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]> {
-    const blocks: RecordedBlock[] = [];
-    let bytes = 0;
-    for (const { index, n, block } of this.#after(job, after)) {
-      bytes += block.length;
-      if (blocks.length > 0 && bytes > bytesMax) break;
-      blocks.push({ index, n, block });
-    }
-    return blocks;
-  }
-
-  async results(job: number, query: ResultsQuery): Promise<ResultsPage> {
-    const byTask = new Map<number, OutcomeItem>();
-    for (const { block } of this.#blocksOf(job)) {
-      for (const item of itemsOf(block)) if (!byTask.has(item.task)) byTask.set(item.task, item);
-    }
-    const until = query.from + Math.max(1, Math.min(query.count, archiveLimits.resultsMax));
-    const items: OutcomeItem[] = [];
-    const missing: TaskSpan[] = [];
-    let bytes = 0;
-    for (let task = query.from; task < until; task++) {
-      const found = byTask.get(task);
-      if (!found) {
-        const last = missing.at(-1);
-        if (last?.first !== undefined && last.first + last.count === task) missing.pop();
-        const first = last && last.first + last.count === task ? last.first : task;
-        missing.push({ first, count: task - first + 1 });
-        continue;
-      }
-      const item = query.values === false ? { ...found, value: new Uint8Array(0) } : found;
-      bytes += item.value.length;
-      const full = bytes > (query.bytesMax ?? archiveLimits.resultsBytesDefault);
-      if (items.length > 0 && full) return { items, missing, next: task };
-      items.push(item);
-    }
-    return { items, missing, next: until };
-  }
-
-  async task(job: number, task: number): Promise<TaskRecord> {
-    const attempts = this.#attempts
-      .filter((attempt) => attempt.job === job && attempt.task === task)
-      .map(({ record }) => record);
-    for (const { block, index, n, wall, worker } of this.#blocksOf(job)) {
-      const item = itemsOf(block).find((each) => each.task === task);
-      if (item) return { outcome: { ...item, index, n, wall, worker }, attempts };
-    }
-    return { outcome: undefined, attempts };
-  }
-
-  async inputs(job: number, first: number, count: number): Promise<InputLines> {
-    const lines: Uint8Array[] = [];
-    for (let task = first; task < first + count; task++) {
-      const line = this.#lines.get(job)?.get(task);
-      if (!line) break;
-      lines.push(line);
-    }
-    return { first, count: lines.length, bytes: new Uint8Array(Buffer.concat(lines)) };
-  }
-
-  async endedTasks(job: number, query: EndedTasksQuery): Promise<EndedTasks> {
-    const tasks: EndedTask[] = [];
-    for (const { block, index, n } of this.#after(job, query.after ?? { index: 0, n: 0 })) {
-      for (const { task, attempt, code } of itemsOf(block)) {
-        if (!query.states.includes(endReason(code & ~storedBit).state)) continue;
-        tasks.push({ task, attempt, code });
-      }
-      if (tasks.length >= query.limit) return { tasks, next: { index, n } };
-    }
-    return { tasks, next: undefined };
-  }
-
-  async endedInOrder(job: number, query: EndedInOrderQuery): Promise<EndedInOrder> {
-    return drawn(endsOf(this.#ends(job)), inOrder(query));
-  }
-
-  async taskOutcomes(job: number, tasks: readonly number[]) {
-    const records = await Promise.all(tasks.map((task) => this.task(job, task)));
-    return new Map(
-      records.flatMap(({ outcome }) => (outcome ? [[outcome.task, outcome] as const] : [])),
-    );
-  }
-
-  async ranTasks(job: number, tasks: readonly number[]): Promise<readonly RanTask[]> {
-    return ranTasksOf(this.#blocksOf(job), tasks);
-  }
-
-  async stream(job: number, query: StreamQuery): Promise<Uint8Array> {
-    return drawn(endsOf(this.#ends(job)), taskStreamPicture(query));
-  }
-
-  async codes(job: number, count: number): Promise<Uint8Array> {
-    return drawn(endsOf(this.#ends(job)), codesPicture(count));
-  }
-
-  async errors(job: number, lookMax: number): Promise<ErrorGroups> {
-    return errorsOf(this.#ends(job), lookMax);
-  }
-
-  #ends(job: number): EndRows {
-    const own = this.#attempts.filter((attempt) => attempt.job === job);
-    return {
-      blocks: () => this.#blocksOf(job),
-      attempts: () => own.map(({ task, record }) => ({ task, ...record })),
-    };
   }
 
   async timelineAfter(after: Position, limit: number): Promise<TimelineSpan> {
@@ -344,22 +215,6 @@ export class MemoryArchive extends MemoryTasks implements Archive {
 
   async timeline(query: TimelineQuery): Promise<TimelinePage> {
     return this.#timeline.page(query);
-  }
-
-  async endedAttempts(query: AttemptsQuery): Promise<EndedAttempts> {
-    const { of, before = newestPlace } = query;
-    const isOf = (one: { job: number; worker: string }) =>
-      "job" in of ? one.job === of.job : one.worker === of.worker;
-    const blocks = this.#blocks
-      .filter(isOf)
-      .filter(({ index, n }) => index < before.index || (index === before.index && n <= before.n))
-      .toReversed();
-    const rows = this.#attempts
-      .map(({ seq, job, task, record }) => ({ seq, job, task, ...record }))
-      .filter((row) => isOf(row) && row.seq < before.seq)
-      .toReversed();
-    const rowsOf = (job: number, at: number) => rows.filter((r) => r.job === job && r.task === at);
-    return pageOfAttempts(query, { blocks: blocks.values(), rows: rows.values(), rowsOf });
   }
 
   async job(ref: number | string): Promise<readonly JobRow[]> {
@@ -406,7 +261,9 @@ export class MemoryArchive extends MemoryTasks implements Archive {
   async endedBy(worker: string, ids: readonly string[]): Promise<readonly string[]> {
     const rows = [...this.#jobs.values()].map(({ row }) => row);
     const isBy = ({ number, retired, json }: JobRow) =>
-      retired && decodeJob(json).tasks === 1 && this.#blocksOf(number)[0]?.worker === worker;
+      retired &&
+      decodeJob(json).tasks === 1 &&
+      this.#outcomes.blocksOf(number)[0]?.worker === worker;
     return ids.filter((id) => rows.some((row) => row.id === id && isBy(row)));
   }
 
@@ -419,7 +276,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
 
   jobPreviews(jobs: readonly number[]): Promise<readonly JobPreview[]> {
     return Promise.all(
-      jobs.map(async (job) => previewOf(await this.inputs(job, 0, 1), this.#ends(job))),
+      jobs.map(async (job) => previewOf(await this.inputs(job, 0, 1), this.#outcomes.ends(job))),
     );
   }
 
@@ -428,7 +285,11 @@ export class MemoryArchive extends MemoryTasks implements Archive {
     const failed = items.map((row) => {
       return { number: row.number, id: row.id, ended: row.ended ?? 0, error: this.#errorOf(row) };
     });
-    return { groups: errorGroupsOf(failed, (job) => this.#ends(job)), looked: items.length, total };
+    return {
+      groups: errorGroupsOf(failed, (job) => this.#outcomes.ends(job)),
+      looked: items.length,
+      total,
+    };
   }
 
   async queueActivity(query: ActivityQuery): Promise<QueueActivity[]> {
@@ -466,12 +327,9 @@ export class MemoryArchive extends MemoryTasks implements Archive {
 
   #drop(job: number): void {
     this.#jobs.delete(job);
-    this.#lines.delete(job);
+    this.#outcomes.drop(job);
     this.#facts.drop(job);
     this.#steps.drop(job);
-    this.#blocks = this.#blocks.filter((block) => block.job !== job);
-    const kept = this.#attempts.filter((attempt) => attempt.job !== job);
-    this.#attempts.splice(0, this.#attempts.length, ...kept);
   }
 
   #bytes(): number {
