@@ -8,6 +8,7 @@
 // - A cloud may carry out a request after its script was killed. So if the outcome of a name's last `add` is unknown,
 //   the name is removed a second time later, unless its machine has joined by then.
 
+import { exponentialMs } from "../lib/backoff.ts";
 import { limits } from "../protocol/limits.ts";
 import type { PoolBeat, PoolOrders } from "../protocol/services/pool-routes.ts";
 import type { ScalingTimes } from "./times.ts";
@@ -166,7 +167,8 @@ export class MachineReconciler {
   }
 
   #delayMs(failures: number): number {
-    return Math.min(this.#times.poolRetryMs * 2 ** failures, this.#times.poolRetryMaxMs);
+    const { poolRetryMs: firstMs, poolRetryMaxMs: maxMs } = this.#times;
+    return exponentialMs(failures, { firstMs, maxMs });
   }
 
   #isRemoved({ machine, incarnation, state }: PoolOrders["workers"][number]): boolean {

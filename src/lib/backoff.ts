@@ -1,4 +1,4 @@
-// How long to wait before the next try: exponential with full jitter
+// How long to wait before the next try: exponential, and with full jitter where many callers may fail together
 // (Marc Brooker, "Exponential Backoff And Jitter", AWS Architecture Blog, 2015).
 
 export interface BackoffOptions {
@@ -6,14 +6,18 @@ export interface BackoffOptions {
   readonly maxMs: number;
 }
 
-/** Milliseconds before try number `tries` (from 0). `random` yields [0, 1). */
+/** Milliseconds before try number `tries` (from 0), without jitter. */
+export function exponentialMs(tries: number, { firstMs, maxMs }: BackoffOptions): number {
+  return Math.min(maxMs, firstMs * 2 ** Math.min(tries, 30));
+}
+
+/** A random part of `exponentialMs`. `random` yields [0, 1). */
 export function backoffMs(
   tries: number,
-  { firstMs, maxMs }: BackoffOptions,
+  options: BackoffOptions,
   random: () => number = Math.random,
 ): number {
-  const ceiling = Math.min(maxMs, firstMs * 2 ** Math.min(tries, 30));
-  return Math.ceil(random() * ceiling);
+  return Math.ceil(random() * exponentialMs(tries, options));
 }
 
 /** A `random` for tries that are so costly that one must never come right after another. */

@@ -7,6 +7,7 @@
 // - A gateway is restarted for ever. Its port may be taken, and jobs must not suffer from that.
 
 import { delay } from "../../lib/abort.ts";
+import { exponentialMs } from "../../lib/backoff.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Child, Exit } from "./children.ts";
 
@@ -70,7 +71,6 @@ export class Supervisor {
 
   async #keep(service: Service): Promise<void> {
     const { signal, onEnd, onLeave } = this.#o;
-    const { firstMs, maxMs } = this.#timing;
     for (;;) {
       const { child } = service;
       const exit = await child.exited;
@@ -80,7 +80,7 @@ export class Supervisor {
         return onLeave(child);
       }
       const failures = this.#noteFailure(service);
-      const waitMs = Math.min(maxMs, firstMs * 2 ** (failures - 1));
+      const waitMs = exponentialMs(failures - 1, this.#timing);
       const isLost = service.kind !== "gateway" && this.#isLost(service.kind);
       onEnd(child, exit, isLost ? undefined : waitMs);
       if (isLost) return this.#lost.resolve({ kind: service.kind, exit });

@@ -6,6 +6,7 @@
 // - A common chunk is put off only so far, so that the hash can follow the transfer.
 // - A late chunk is also requested elsewhere. A peer that fails rests, twice as long each time.
 
+import { exponentialMs } from "../../lib/backoff.ts";
 import { limits } from "../../protocol/limits.ts";
 
 /** A master has every chunk too, but it does not choose, and it is asked last. */
@@ -35,8 +36,7 @@ interface Source {
 
 /** Each peer that has a chunk moves it back by this many places in the order of requests. */
 const placesPerHolder = 8;
-const restMsFirst = 100;
-const restMsMax = 5_000;
+const backoff = { firstMs: 100, maxMs: 5_000 };
 /** How many chunks a complete peer may choose from. It exceeds what is on its way in a large swarm. */
 const choicesMax = 512;
 
@@ -208,9 +208,9 @@ function judge(source: Source, how: AskEnd, now: number): void {
   if (how === "arrived") source.failures = 0;
   // Requests that fail together count once.
   if (source.restsUntil > now) return;
-  if (how === "busy") source.restsUntil = now + restMsFirst;
+  if (how === "busy") source.restsUntil = now + backoff.firstMs;
   if (how === "failed") {
-    source.restsUntil = now + Math.min(restMsMax, restMsFirst * 2 ** source.failures++);
+    source.restsUntil = now + exponentialMs(source.failures++, backoff);
   }
 }
 

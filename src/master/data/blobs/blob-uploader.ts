@@ -3,6 +3,7 @@
 // The uploader does not retry. replication.ts and scan.ts request a blob again, and a failed blob has a backoff
 // period.
 
+import { exponentialMs } from "../../../lib/backoff.ts";
 import type { LocationIndex } from "./location-index.ts";
 
 /** The backlog leaves most turns free for new results. */
@@ -103,7 +104,8 @@ export class BlobUploader {
         if (this.#failures.size === 0)
           log.warn("blob is waiting for the store", { hash, why: error.message });
         const times = (this.#failures.get(hash)?.times ?? 0) + 1;
-        const ms = Math.min(restMs.first * 2 ** (times - 1), restMs.most + size / restBytesPerMs);
+        const maxMs = restMs.most + size / restBytesPerMs;
+        const ms = exponentialMs(times - 1, { firstMs: restMs.first, maxMs });
         this.#failures.set(hash, { error, times, until: clock.now() + ms });
         // The turn rests too, or a long backlog would hammer a store that refuses at once.
         locations.after(Math.min(ms, restMs.most), next);

@@ -4,6 +4,7 @@
 
 import type { EncodedBatch } from "../../../journal/journal.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
+import { exponentialMs } from "../../../lib/backoff.ts";
 import type { LoopPorts } from "./loop-ports.ts";
 
 /** The result of an append. One event other than `unknown` ends it, unless the loop lets go first. */
@@ -75,7 +76,7 @@ export class Appender {
   /** Retries the identical batch if the index is empty, or the read if it failed. */
   #again(flight: Flight, found: Error | undefined): void {
     flight.events.unknown();
-    const waitMs = Math.min(againMsMax, 10 * 2 ** Math.min(flight.tries, 7));
+    const waitMs = exponentialMs(flight.tries, backoff);
     this.#ports.clock.after(waitMs, () => {
       if (this.#current !== flight) return;
       if (found === undefined) this.#append(flight);
@@ -96,4 +97,4 @@ interface Flight {
   unsure: boolean;
 }
 
-const againMsMax = 1_000;
+const backoff = { firstMs: 10, maxMs: 1_000 };

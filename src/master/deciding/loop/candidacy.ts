@@ -8,6 +8,7 @@
 
 import { decodeBatch } from "../../../journal/batch.ts";
 import type { AppendResult, EncodedBatch, StoredBatch } from "../../../journal/journal.ts";
+import { exponentialMs } from "../../../lib/backoff.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -28,7 +29,7 @@ export interface CandidacyPorts {
   won(batch: StoredBatch): void;
 }
 
-const againMs = { first: 10, max: 1_000 };
+const backoff = { firstMs: 10, maxMs: 1_000 };
 
 export class Candidacy {
   readonly #ports: CandidacyPorts;
@@ -105,7 +106,7 @@ export class Candidacy {
       // Follow the batch at that index. If there is none, retry.
       this.#onItsWay = true;
       this.#ports.look(() => {
-        const waitMs = Math.min(againMs.max, againMs.first * 2 ** Math.min(this.#tries, 7));
+        const waitMs = exponentialMs(this.#tries, backoff);
         this.#ports.clock.after(waitMs, () => {
           this.#onItsWay = false;
           this.go();

@@ -1,9 +1,10 @@
 // Schedules the loop's next turn: soon, by a deadline, after a delay, or after a back-off.
 
+import { exponentialMs } from "../../../lib/backoff.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 
 /** The longest back-off. A full journal is retried this often. */
-const backOffMsMax = 2_000;
+const backoff = { firstMs: 10, maxMs: 2_000 };
 /** The loop turns at least once a minute, because retirement and retention have no timers. */
 const sleepMsMax = 60_000;
 
@@ -68,7 +69,7 @@ export class TurnTimer {
   /** Suspends turns for a while. */
   backOff(): void {
     this.#backingOff = true;
-    const backOffMs = Math.min(backOffMsMax, 10 * 2 ** this.#backOffs++);
+    const backOffMs = exponentialMs(this.#backOffs++, backoff);
     this.#clock.after(backOffMs, () => {
       this.#backingOff = false;
       this.soon();

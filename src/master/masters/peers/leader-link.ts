@@ -9,6 +9,7 @@
 // - Silence closes the connection like a reset, but is not evidence.
 
 import type { Leader } from "../../../core/state.ts";
+import { exponentialMs } from "../../../lib/backoff.ts";
 import type { CancelTimer } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type {
@@ -34,8 +35,7 @@ interface Call {
 }
 
 /** The first redial often reaches a dying process whose port is still open, and the election waits for the second. */
-const delayMsMin = 5;
-const delayMsMax = 500;
+const backoff = { firstMs: 5, maxMs: 500 };
 const lookAgainMs = 10;
 /** An explicit refusal is unlikely to change soon. */
 const refusedDelayMs = 5_000;
@@ -166,7 +166,7 @@ export class LeaderLink {
     }
     this.#failures++;
     if (how === "refused") this.#refused(call.address);
-    this.#retry(delayMs ?? Math.min(delayMsMax, delayMsMin * 2 ** Math.min(this.#failures - 1, 8)));
+    this.#retry(delayMs ?? exponentialMs(this.#failures - 1, backoff));
   }
 
   #retry(delayMs: number): void {

@@ -15,6 +15,7 @@
 //   delay a failover.
 // - Every attempt ends, and a pause follows, so a repair that keeps failing cannot prevent an election.
 
+import { exponentialMs } from "../../../lib/backoff.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
@@ -67,7 +68,7 @@ interface Attempt {
 
 /** `skein status --wait` needs a longer period of calm, so it never ends between two surveys that differ. */
 const surveyMs = 2_000;
-const backoffMs = { first: 1_000, max: 600_000 };
+const backoff = { firstMs: 1_000, maxMs: 600_000 };
 
 export class ArchiveRepair {
   readonly #ports: RepairPorts;
@@ -244,7 +245,7 @@ export class ArchiveRepair {
   }
 
   #backOff(): void {
-    const waitMs = Math.min(backoffMs.max, backoffMs.first * 2 ** this.#tries++);
+    const waitMs = exponentialMs(this.#tries++, backoff);
     this.#retryAt = this.#ports.clock.now() + waitMs;
   }
 
