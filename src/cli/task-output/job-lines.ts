@@ -2,6 +2,7 @@
 
 import type { Client, LogLineView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
+import { dropOldest } from "../../lib/drop-oldest.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { plural, shortId } from "../../protocol/text.ts";
 import { writeOutput } from "../invocation/write-output.ts";
@@ -121,8 +122,7 @@ export class JobLines {
     if (this.#o.attempt !== undefined && attempt !== this.#o.attempt) return false;
     if (this.#known.has(id)) return false;
     this.#known.add(id);
-    const [oldest] = this.#known;
-    if (this.#known.size > knownMax && oldest !== undefined) this.#known.delete(oldest);
+    dropOldest(this.#known, knownMax);
     return true;
   }
 

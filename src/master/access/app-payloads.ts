@@ -5,6 +5,7 @@
 import { appOfJob } from "../../core/apps/scope.ts";
 import type { Request } from "../../core/machine.ts";
 import type { State } from "../../core/state.ts";
+import { dropOldest } from "../../lib/drop-oldest.ts";
 import type { AppScope } from "../../protocol/access/app-scope.ts";
 import { namedByBlock } from "../deciding/loop/admission.ts";
 
@@ -28,10 +29,7 @@ export class AppPayloads {
       this.#notes.delete(keyOf(scope, hash));
       this.#notes.add(keyOf(scope, hash));
     }
-    for (const oldest of this.#notes) {
-      if (this.#notes.size <= notesMax) break;
-      this.#notes.delete(oldest);
-    }
+    dropOldest(this.#notes, notesMax);
   }
 
   knows({ jobs, payloads }: State, scope: AppScope | undefined, hash: string): boolean {

@@ -8,6 +8,7 @@
 import { constants, createReadStream } from "node:fs";
 import { copyFile, link, mkdir, open, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { dropOldest } from "../../lib/drop-oldest.ts";
 import { unlessMissing } from "../../lib/files/missing.ts";
 import { writeAt } from "../../lib/files/write-at.ts";
 import { renameDurably, syncFolder } from "../../lib/files/whole-file.ts";
@@ -229,8 +230,7 @@ export class BlobStore {
   #remember(hash: string, sums: Buffer): void {
     this.#sums.delete(hash);
     this.#sums.set(hash, sums);
-    const [oldest = ""] = this.#sums.keys();
-    if (this.#sums.size > sumsKeptMax) this.#sums.delete(oldest);
+    dropOldest(this.#sums, sumsKeptMax);
   }
 
   /** Makes a checked, read-only copy at a new path. Returns false if the blob is missing or damaged. */

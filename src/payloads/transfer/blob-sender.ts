@@ -2,6 +2,7 @@
 
 import type { OutgoingHttpHeaders, ServerResponse } from "node:http";
 import { systemClock } from "../../lib/clock.ts";
+import { dropOldest } from "../../lib/drop-oldest.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { BlobStore } from "../blobs/blob-store.ts";
@@ -85,8 +86,8 @@ export class BlobSender {
     const bytes = chunkBytesOf(size);
     const sent = this.#sent.get(hash) ?? new Uint32Array(chunksOf(size));
     this.#sent.delete(hash);
-    const [oldest = ""] = this.#sent.set(hash, sent).keys();
-    if (this.#sent.size > countedMax) this.#sent.delete(oldest);
+    this.#sent.set(hash, sent);
+    dropOldest(this.#sent, countedMax);
     const range = parseRange(headers.range, size);
     if (typeof range === "object" && isChunk(range, size)) {
       leastSent(sent, [Math.floor(range.start / bytes)]);

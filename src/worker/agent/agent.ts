@@ -9,6 +9,7 @@
 // - The agent never kills or returns work just because the masters are unreachable.
 
 import type { Clock } from "../../lib/clock.ts";
+import { dropOldest } from "../../lib/drop-oldest.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type {
@@ -227,8 +228,7 @@ export class Agent {
     const isRepeated = id !== undefined && this.#warned.delete(id);
     if (id !== undefined) this.#warned.add(id);
     // No more troubles than this are open, so the id that was repeated least recently is of one that has ended.
-    const [oldest = ""] = this.#warned;
-    if (this.#warned.size > limits.troublesMax) this.#warned.delete(oldest);
+    dropOldest(this.#warned, limits.troublesMax);
     if (!isRepeated) this.#ports.log.warn(message);
   }
 

@@ -9,6 +9,7 @@
 // Every start message describes its jobs, so a job is forgotten with its last known attempt. Memory use is
 // therefore bounded by the attempts that the leader has sent but not recorded.
 
+import { dropOldest } from "../../lib/drop-oldest.ts";
 import { mayMix } from "../../protocol/compute/mixing.ts";
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
@@ -121,12 +122,7 @@ export class Jobs {
     if (measured) return measured;
     const profile = new Profile();
     this.#profiles.set(key, profile);
-    if (this.#profiles.size > profilesMax) {
-      for (const oldest of this.#profiles.keys()) {
-        this.#profiles.delete(oldest);
-        break;
-      }
-    }
+    dropOldest(this.#profiles, profilesMax);
     return profile;
   }
 }

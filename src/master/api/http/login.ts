@@ -22,6 +22,7 @@
 import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Clock } from "../../../lib/clock.ts";
+import { dropOldest } from "../../../lib/drop-oldest.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { sendRawProblem } from "./problems.ts";
@@ -71,9 +72,7 @@ export class Login {
   /** Takes the hash of the token that asks, unless that is the cluster's own. */
   newCode(hash?: string, isForProxy = false): string {
     this.#forgetOld();
-    const [oldest] = this.#codes.keys();
-    if (oldest !== undefined && this.#codes.size >= limits.loginCodesMax)
-      this.#codes.delete(oldest);
+    dropOldest(this.#codes, limits.loginCodesMax - 1);
     const code = randomBytes(24).toString("base64url");
     this.#codes.set(hashOf(code), {
       hash,

@@ -8,6 +8,7 @@
 import type { Effect } from "../../../core/effect.ts";
 import { noPhaseCounts } from "../../../core/jobs/phases.ts";
 import type { Job, Kind, State } from "../../../core/state.ts";
+import { dropOldest } from "../../../lib/drop-oldest.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
@@ -83,8 +84,7 @@ export class UsualDurations {
     const history = { durations: [], runs: 0 };
     if (code.kind === "app") this.#named.set(task, history);
     else this.#submitted.set(kind, history);
-    if (this.#named.size > limits.activeTasksMax)
-      this.#named.delete(this.#named.keys().next().value ?? "");
+    dropOldest(this.#named, limits.activeTasksMax);
     return history;
   }
 }

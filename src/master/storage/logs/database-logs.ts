@@ -17,6 +17,7 @@ import { crc32, gunzip, gzip } from "node:zlib";
 import type { LogRow, LogTable } from "../../../journal/postgres/logs.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { IdleBackoff, onNextTick } from "../../../lib/deadline.ts";
+import { dropOldest } from "../../../lib/drop-oldest.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
@@ -303,8 +304,8 @@ export class DatabaseLogs {
   }
 
   #see(hash: string): void {
-    const [oldest = ""] = this.#seen.add(hash);
-    if (this.#seen.size > seenMax) this.#seen.delete(oldest);
+    this.#seen.add(hash);
+    dropOldest(this.#seen, seenMax);
   }
 
   #forget(push: Push): void {

@@ -5,6 +5,7 @@
 // 2% of the time, and values once per second. A secret stays known after its variable is changed or deleted.
 
 import { performance } from "node:perf_hooks";
+import { dropOldest } from "../../../lib/drop-oldest.ts";
 import { type Secret, SecretMask } from "./secret-mask.ts";
 import { secretCharsMin, secretsIn } from "./secret-variables.ts";
 
@@ -55,7 +56,7 @@ export function readSecrets(env: NodeJS.ProcessEnv = process.env): void {
   if (current.every(([, value]) => known.has(value))) return;
   // Setting them again makes them the newest, so that only former secrets are forgotten.
   for (const [, value] of current) known.delete(value);
-  for (const value of known.keys()) if (known.size > secretsMax) known.delete(value);
+  dropOldest(known, secretsMax);
   for (const [name, value] of current) known.set(value, name);
   mask = new SecretMask(knownSecrets());
   report?.(knownSecrets());

@@ -5,6 +5,7 @@
 // other work in between. Old spans rarely change, so their counts are remembered, and a list that is asked for
 // again costs only the newest span.
 
+import { dropOldest } from "../../../../lib/drop-oldest.ts";
 import type { Term } from "../../../../protocol/filter.ts";
 import type { JobsQuery } from "../archive.ts";
 import type { FailedJob, JobCounts } from "../summary-reads.ts";
@@ -162,6 +163,5 @@ function within(span: Span, term: Term): Term {
 function remember({ counts: remembered }: Span, key: string, counts: Counts): void {
   remembered.delete(key);
   remembered.set(key, counts);
-  const [oldest = ""] = remembered.keys();
-  if (remembered.size > rememberedMax) remembered.delete(oldest);
+  dropOldest(remembered, rememberedMax);
 }
