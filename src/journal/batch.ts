@@ -19,6 +19,7 @@
 
 import { hash as digest, randomBytes, randomInt } from "node:crypto";
 import { crc32 } from "node:zlib";
+import { readU64, writeU64 } from "../lib/uint64.ts";
 import { JournalHalt } from "./halt.ts";
 import type { Batch, BatchHeader, EncodedBatch, StoredBatch } from "./journal.ts";
 
@@ -26,7 +27,6 @@ const magic = 0x4b;
 const headerVersion = 1;
 const fixedBytes = 89;
 const journalIdBytesMax = 64;
-const twoTo32 = 0x1_0000_0000;
 
 export function encodeBatch(batch: Batch): EncodedBatch {
   checkHeader(batch);
@@ -166,13 +166,4 @@ function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes)
     ? bytes
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-
-function writeU64(bytes: Buffer, value: number, at: number): void {
-  bytes.writeUInt32BE(Math.floor(value / twoTo32), at);
-  bytes.writeUInt32BE(value % twoTo32, at + 4);
-}
-
-function readU64(bytes: Buffer, at: number): number {
-  return bytes.readUInt32BE(at) * twoTo32 + bytes.readUInt32BE(at + 4);
 }

@@ -15,6 +15,7 @@ import { dirname, join } from "node:path";
 import { asError } from "../../lib/as-error.ts";
 import { unlessMissing } from "../../lib/files/missing.ts";
 import { isNoSpace } from "../../lib/files/no-space.ts";
+import { readAt } from "../../lib/files/positioned.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern } from "../../protocol/ids.ts";
 import { bufferBytes, BlockHasher, sumsLength, withBuffer, type Measured } from "./blocks.ts";
@@ -110,17 +111,6 @@ export function measureFile(handle: FileHandle): Promise<Measured> {
       if (bytes.length < buffer.length) return measurer.result();
     }
   });
-}
-
-/** Fills the buffer unless the file ends, and returns the filled part. */
-export async function readAt(handle: FileHandle, into: Buffer, position: number): Promise<Buffer> {
-  let filled = 0;
-  while (filled < into.length) {
-    const { bytesRead } = await handle.read(into, filled, into.length - filled, position + filled);
-    if (bytesRead === 0) break;
-    filled += bytesRead;
-  }
-  return into.subarray(0, filled);
 }
 
 /** Converts a file system error to a SkeinError, and throws it. */

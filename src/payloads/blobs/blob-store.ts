@@ -10,7 +10,7 @@ import { copyFile, link, mkdir, open, rename, rm, stat } from "node:fs/promises"
 import { basename, dirname, join } from "node:path";
 import { dropOldest } from "../../lib/drop-oldest.ts";
 import { unlessMissing } from "../../lib/files/missing.ts";
-import { writeAt } from "../../lib/files/write-at.ts";
+import { writeAt } from "../../lib/files/positioned.ts";
 import { renameDurably, syncFolder } from "../../lib/files/whole-file.ts";
 import { silentLog, type Log } from "../../lib/log.ts";
 import { isWindows } from "../../lib/platform.ts";

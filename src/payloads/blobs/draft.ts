@@ -1,7 +1,7 @@
 // A file in `incoming` that may become a blob.
 
 import { rm, type FileHandle } from "node:fs/promises";
-import { writeAt } from "../../lib/files/write-at.ts";
+import { writeAt } from "../../lib/files/positioned.ts";
 import { stamp, throwDiskError } from "./blob-files.ts";
 
 /** The disk works while more bytes arrive, so that the last fsync has little left to do. */

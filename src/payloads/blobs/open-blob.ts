@@ -2,8 +2,8 @@
 
 import type { FileHandle } from "node:fs/promises";
 import { systemCode } from "../../lib/files/no-space.ts";
+import { readAt } from "../../lib/files/positioned.ts";
 import type { PayloadRange } from "../payload-store.ts";
-import { readAt } from "./blob-files.ts";
 import { blockEnd, blockStart, sumsBetween, sumsOf, withBuffer } from "./blocks.ts";
 
 /** It stays readable if the blob is deleted meanwhile. */

@@ -4,7 +4,8 @@
 // - The hash follows the chunks that have no gap before them, so little is left to hash at the end.
 
 import { createHash } from "node:crypto";
-import { readAt, throwDiskError, type BlobId } from "./blob-files.ts";
+import { readAt } from "../../lib/files/positioned.ts";
+import { throwDiskError, type BlobId } from "./blob-files.ts";
 import { blockBytes, chunkBytesOf, sumsLength, withBuffer, type Measured } from "./blocks.ts";
 import type { Draft } from "./draft.ts";
 import type { OpenBlob } from "./open-blob.ts";

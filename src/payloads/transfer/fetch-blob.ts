@@ -6,7 +6,7 @@
 // A fetch never gives up on its peers, because they may come back. Its owner watches `idleMs` and cancels it.
 
 import { open, rm } from "node:fs/promises";
-import { writeAt } from "../../lib/files/write-at.ts";
+import { writeAt } from "../../lib/files/positioned.ts";
 import { limits } from "../../protocol/limits.ts";
 import { throwDiskError, type BlobId } from "../blobs/blob-files.ts";
 import type { BlobStore } from "../blobs/blob-store.ts";

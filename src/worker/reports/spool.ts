@@ -13,6 +13,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { type FileHandle, mkdir, open, readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { asError } from "../../lib/as-error.ts";
+import { writeAt } from "../../lib/files/positioned.ts";
 import type { Log } from "../../lib/log.ts";
 import { renameDurably } from "../../lib/files/whole-file.ts";
 import { isWindows } from "../../lib/platform.ts";
@@ -195,7 +196,7 @@ export class FileSpool implements Spool, AsyncDisposable {
     const bytes = Buffer.concat(records);
     if (this.#size + bytes.length > limits.spoolBytesMax) throw new Error("the spool is full");
     try {
-      await writeAll(file, bytes, this.#size);
+      await writeAt(file, bytes, this.#size);
       await file.datasync();
     } catch (error) {
       // Otherwise the partial write would later look like a torn tail.
@@ -250,7 +251,7 @@ export class FileSpool implements Spool, AsyncDisposable {
     const handle = await open(draft, "w+");
     try {
       const bytes = Buffer.concat([head, ...records]);
-      await writeAll(handle, bytes, 0);
+      await writeAt(handle, bytes, 0);
       await handle.sync();
       await this.#rename(draft, file);
       await this.#file?.close();
@@ -275,13 +276,6 @@ export class FileSpool implements Spool, AsyncDisposable {
       this.#file = await open(file, "r+");
       throw error;
     }
-  }
-}
-
-async function writeAll(file: FileHandle, bytes: Uint8Array, at: number): Promise<void> {
-  for (let done = 0; done < bytes.length;) {
-    const { bytesWritten } = await file.write(bytes, done, bytes.length - done, at + done);
-    done += bytesWritten;
   }
 }
 

@@ -14,7 +14,7 @@
 
 import { open, rm, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
-import { writeAt } from "../../../lib/files/write-at.ts";
+import { writeAt } from "../../../lib/files/positioned.ts";
 import { systemClock, type CancelTimer, type Clock } from "../../../lib/clock.ts";
 import { silentLog, type Log } from "../../../lib/log.ts";
 import { syncFolder } from "../../../lib/files/whole-file.ts";

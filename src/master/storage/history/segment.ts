@@ -11,7 +11,9 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { crc32, gunzip, gzip } from "node:zlib";
 import { asError } from "../../../lib/as-error.ts";
+import { readAt } from "../../../lib/files/positioned.ts";
 import { renameDurably, writeWhole } from "../../../lib/files/whole-file.ts";
+import { readU64, writeU64 } from "../../../lib/uint64.ts";
 import { StoreError } from "../store-error.ts";
 
 export interface HistoryRecord {
@@ -35,7 +37,6 @@ export interface Segment {
 type Span = Pick<Segment, "first" | "last" | "wallMin" | "wallMax">;
 
 export const headerBytes = 24;
-const twoTo32 = 0x1_0000_0000;
 const zip = promisify(gzip);
 const unzip = promisify(gunzip);
 /** zlib's output buffer. It takes fewer event loop turns than the default of 16 KiB. */
@@ -211,14 +212,7 @@ async function readSealed(segment: Segment): Promise<Buffer> {
 async function readPlain({ file, bytes }: Segment): Promise<Buffer> {
   const handle = await open(file, "r");
   try {
-    const raw = Buffer.allocUnsafeSlow(bytes);
-    let length = 0;
-    while (length < bytes) {
-      const { bytesRead } = await handle.read(raw, length, bytes - length, length);
-      if (bytesRead === 0) break;
-      length += bytesRead;
-    }
-    return raw.subarray(0, length);
+    return await readAt(handle, Buffer.allocUnsafeSlow(bytes), 0);
   } finally {
     await handle.close();
   }
@@ -235,13 +229,4 @@ function damaged({ file }: Segment, why: string, cause?: unknown): StoreError {
 
 export function padded(index: number): string {
   return String(index).padStart(16, "0");
-}
-
-function writeU64(bytes: Buffer, value: number, at: number): void {
-  bytes.writeUInt32BE(Math.floor(value / twoTo32), at);
-  bytes.writeUInt32BE(value % twoTo32, at + 4);
-}
-
-function readU64(bytes: Buffer, at: number): number {
-  return bytes.readUInt32BE(at) * twoTo32 + bytes.readUInt32BE(at + 4);
 }

@@ -6,7 +6,7 @@ import { fstatSync, read } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
-import { writeAt } from "../../../../lib/files/write-at.ts";
+import { writeAt } from "../../../../lib/files/positioned.ts";
 import { limits } from "../../../../protocol/limits.ts";
 import { checkRoom } from "../../free-space.ts";
 import { diskError, StoreError } from "../../store-error.ts";
