@@ -30,7 +30,12 @@ export const systemClock: Clock = {
   },
 };
 
-/** Formats a wall clock time as ISO 8601. The time 0 means "not yet" and becomes null. */
+/** Formats a wall clock time as ISO 8601. */
+export function isoTime(wall: number): string {
+  return new Date(wall).toISOString();
+}
+
+/** Like `isoTime`, but the time 0 means "not yet" and becomes null. */
 export function iso(wall: number): string | null {
-  return wall === 0 ? null : new Date(wall).toISOString();
+  return wall === 0 ? null : isoTime(wall);
 }

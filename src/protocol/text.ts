@@ -94,6 +94,15 @@ export function plural(n: number, one: string, many = `${one}s`): string {
   return `${count(n)} ${n === 1 ? one : many}`;
 }
 
+/** "2.5/s", "1,200/s". */
+export function perSecondText(rate: number): string {
+  return `${rate > 0 && rate < 10 ? rate.toFixed(1) : count(Math.round(rate))}/s`;
+}
+
+export function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
 /** Names the first `max` and counts the rest: "a, b", "a, b, c, d, e and 3 more". */
 export function listed(names: readonly string[], max = 5): string {
   const shown = names.slice(0, max).join(", ");

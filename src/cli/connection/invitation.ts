@@ -5,6 +5,7 @@ import { fixedServerName, hashOfSecret } from "../../lib/tls/certificate.ts";
 import { packagePath } from "../../protocol/access/package.ts";
 import type { TokenView, WhoamiView } from "../../protocol/access/token-views.ts";
 import { newToken, parseToken } from "../../protocol/access/token.ts";
+import { shellWord } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { shortAddress } from "../../sdk/address.ts";
 
@@ -86,9 +87,4 @@ export function hashOfToken(token: string): string {
   const parts = parseToken(token);
   if (!parts) throw new Error("only a well-formed token has a hash");
   return hashOfSecret(parts.secret);
-}
-
-/** Quotes a word if a shell would change it, as zsh does with the brackets of an IPv6 address. */
-export function shellWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

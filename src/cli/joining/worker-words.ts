@@ -2,9 +2,9 @@
 
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { shellWord } from "../../protocol/command-line.ts";
 import { writeJoined, type Joined } from "../../sdk/joined.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
-import { shellWord } from "../connection/invitation.ts";
 import { appDirWords } from "../daemon/app-flags.ts";
 import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../daemon/run-worker.ts";
 import type { Cli } from "../invocation/cli.ts";

@@ -6,7 +6,7 @@ import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { count, duration, shortId } from "../../protocol/text.ts";
+import { count, duration, perSecondText, shortId } from "../../protocol/text.ts";
 import { visibleLines } from "../../protocol/visible-text.ts";
 import { topFrame } from "../../protocol/stack-text.ts";
 import { type TaskAddress, waitingLine, whyAfterMs } from "../task-output/follow-task.ts";
@@ -201,7 +201,7 @@ export class MapWatch {
       known ? `${count(this.done)}/${count(this.total)}` : `${count(this.done)} done`,
       `run ${count(Math.min(this.#running, Math.max(0, left)))}`,
       bad > 0 ? style.red(`failed ${count(bad)}`) : "failed 0",
-      rate > 0 ? `${rate < 10 ? rate.toFixed(1) : count(Math.round(rate))}/s` : "",
+      rate > 0 ? perSecondText(rate) : "",
       known && rate > 0 && left > 0 ? `ETA ${duration((left / rate) * 1_000)}` : "",
     ];
     return parts.filter((part) => part !== "").join("  ");

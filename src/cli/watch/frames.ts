@@ -12,7 +12,7 @@ import { jobTitle } from "../../protocol/command-line.ts";
 import { servicesQueue } from "../../protocol/model/services.ts";
 import { replicasText, worstFirst } from "../../protocol/services/service-words.ts";
 import { serviceTable } from "../services/service-text.ts";
-import { between, count, duration, plural, shortId } from "../../protocol/text.ts";
+import { between, count, duration, perSecondText, plural, shortId } from "../../protocol/text.ts";
 import { bar, sparkline, truncate, truncateMiddle, state } from "../text/render.ts";
 import { widthOf, type Style } from "../text/style.ts";
 import { heldText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
@@ -30,10 +30,6 @@ const attentionMax = 4;
 const jobsMax = 8;
 /** The fewest lines of the jobs and the workers: each has a gap, a title and one row. */
 const belowServices = 6;
-
-function rateText(rate: number): string {
-  return rate > 0 && rate < 10 ? `${rate.toFixed(1)}/s` : `${count(Math.round(rate))}/s`;
-}
 
 function verdictLine(level: OverviewView["level"], verdict: string, style: Style): string {
   const { ok, warn, fail } = style.symbols;
@@ -83,9 +79,9 @@ function sparks(
   const others = phases ? countsText(countsIn(phases.tasks, notReadyPhases)) : "";
   const assigned = `${plural(tasks.assigned, "task")} assigned`;
   const wait = view.oldestWaitMs > 0 ? `, the oldest ${duration(view.oldestWaitMs)}` : "";
-  const failed = rates.failed > 0 ? style.red(`, ${rateText(rates.failed)} failed`) : "";
+  const failed = rates.failed > 0 ? style.red(`, ${perSecondText(rates.failed)} failed`) : "";
   const rows: readonly (readonly [string, readonly number[] | undefined, string])[] = [
-    ["done", series?.succeeded, `${rateText(rates.succeeded)}${failed}`],
+    ["done", series?.succeeded, `${perSecondText(rates.succeeded)}${failed}`],
     phases
       ? ["ready", series?.ready, `${count(phases.tasks.ready)}${wait}${others && `; ${others}`}`]
       : ["waiting", series?.waiting, `${count(tasks.waiting)}${wait}`],
@@ -268,7 +264,7 @@ export function jobFrame(
     `${bar(done / Math.max(1, job.tasks), wide, style)}  ${text}`,
     "",
     `${style.dim("tasks".padEnd(labelColumns))}${jobCountsText(job, style)}`,
-    `${style.dim("done".padEnd(labelColumns))}${sparkline(ended, Math.min(sparkMax, columns - 30), style)}  ${rateText(rate)}`,
+    `${style.dim("done".padEnd(labelColumns))}${sparkline(ended, Math.min(sparkMax, columns - 30), style)}  ${perSecondText(rate)}`,
     ...errorLines(job, errors, columns, style),
     ...(asking ? askingLines(asking, style) : []),
   ];

@@ -5,6 +5,7 @@ import { attemptOf } from "../columns.ts";
 import { pauseOf } from "../rates/key-pauses.ts";
 import type { Job, State } from "../state.ts";
 import type { Forecast } from "./forecast.ts";
+import { timeOfDay } from "./silence.ts";
 
 /** The sentence for a task in backoff, if its last attempt was told to retry later. */
 export function retryLaterText(job: Job, task: number, leftMs: number): string | undefined {
@@ -20,7 +21,9 @@ export function keyPauseText(
 ): string | undefined {
   const pause = pauseOf(state, job);
   if (!pause) return undefined;
-  const until = timeOfDay(wall + Math.max(0, pause.until - time));
+  // A pause lasts about a day at most, so it needs no date.
+  const untilWall = wall + Math.max(0, pause.until - time);
+  const until = timeOfDay(Math.ceil(untilWall / 1_000) * 1_000);
   return `Key ${JSON.stringify(job.spec.concurrency?.key)} is paused until ${until}, because job ${shortId(pause.by)} asked to be retried later.`;
 }
 
@@ -32,11 +35,4 @@ export function pauseForecast(state: State, job: Job, time: number, other: Forec
     ms,
     text: `It will start in ${lasting(ms)} at the earliest, when its key's pause ends.`,
   };
-}
-
-/** A pause lasts about a day at most, so it needs no date. The core knows no time zone. */
-function timeOfDay(wall: number): string {
-  const seconds = Math.ceil(wall / 1_000) % 86_400;
-  const parts = [seconds / 3_600, (seconds / 60) % 60, seconds % 60];
-  return `${parts.map((part) => String(Math.floor(part)).padStart(2, "0")).join(":")} UTC`;
 }

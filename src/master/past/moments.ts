@@ -4,6 +4,7 @@
 import type { State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { availableMemory } from "../../lib/capacity.ts";
+import { isoTime } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { AsOf, When } from "../../protocol/past/as-of.ts";
 import type { HistoryPoint } from "../storage/history/reach.ts";
@@ -102,7 +103,10 @@ export class Moments {
       throw inFuture(`Batch ${when.index}`, `the newest batch is ${present.index}`);
     }
     if (when.wall > present.wall + aheadMs) {
-      throw inFuture(iso(when.wall), `${this.#owner.master}'s clock shows ${iso(present.wall)}`);
+      throw inFuture(
+        isoTime(when.wall),
+        `${this.#owner.master}'s clock shows ${isoTime(present.wall)}`,
+      );
     }
     const index = await this.#files.indexAt(when.wall);
     if (index === undefined) throw await outOfReach(this.#sources, 0);
@@ -126,10 +130,11 @@ export class Moments {
     const silentUntil = next?.wall ?? present.wall;
     const differs = witness.last;
     const asOf: AsOf = {
-      time: iso(wall),
+      time: isoTime(wall),
       batch: state.index,
-      recorded: iso(state.wall),
-      ...(isSilent && silentUntil - state.wall > silenceMs && { silentUntil: iso(silentUntil) }),
+      recorded: isoTime(state.wall),
+      ...(isSilent &&
+        silentUntil - state.wall > silenceMs && { silentUntil: isoTime(silentUntil) }),
       ...(differs && {
         contradiction: `The history on ${this.#owner.master} contradicts the journal at batch ${differs.index}.`,
       }),
@@ -146,8 +151,4 @@ function inFuture(what: string, present: string): SkeinError {
   return new SkeinError("bad_request", `${what} is in the future: ${present}.`, {
     hint: "Specify an earlier time, or omit it to see the current state.",
   });
-}
-
-function iso(wall: number): string {
-  return new Date(wall).toISOString();
 }

@@ -1,6 +1,7 @@
 // Turns the warnings of a hosted worker's parts into sentences for the application. The worker prints nothing itself.
 
 import { type Log, type LogFields, silentLog } from "../../lib/log.ts";
+import { capitalized } from "../../protocol/text.ts";
 
 export function warningLog(onWarning: (text: string) => void, common: LogFields = {}): Log {
   const warn = (message: string, fields?: LogFields) => {
@@ -9,7 +10,7 @@ export function warningLog(onWarning: (text: string) => void, common: LogFields 
     const pairs = Object.entries(facts)
       .filter(([, value]) => value !== undefined)
       .map(([name, value]) => `${name}: ${textOf(value)}`);
-    const sentence = message.charAt(0).toUpperCase() + message.slice(1);
+    const sentence = capitalized(message);
     onWarning(pairs.length === 0 ? `${sentence}.` : `${sentence} (${pairs.join(", ")}).`);
   };
   return {

@@ -2,6 +2,7 @@
 
 import type { JobView } from "../../../../src/client/index.ts";
 import { adviceText, useLines as linesOf } from "../../../../src/protocol/compute/use-text.ts";
+import { capitalized } from "../../../../src/protocol/text.ts";
 import { useJobUse } from "../../api/queries.ts";
 import { Card, Command, Fact, Trouble } from "../../ui/parts.tsx";
 
@@ -22,10 +23,7 @@ export function JobUse({ job }: { readonly job: JobView }) {
     >
       <dl className="facts">
         {linesOf(data).map(([name, text]) => (
-          <Fact
-            key={name}
-            name={name === "cpu" ? "CPU" : name.charAt(0).toUpperCase() + name.slice(1)}
-          >
+          <Fact key={name} name={name === "cpu" ? "CPU" : capitalized(name)}>
             {text}
           </Fact>
         ))}

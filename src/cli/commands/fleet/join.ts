@@ -3,6 +3,7 @@
 import { dirname } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
 import { readJoinedMaster, type JoinedMaster } from "../../../lib/joined-master.ts";
+import { shellWord } from "../../../protocol/command-line.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { shortAddress, urlOfAddress } from "../../../sdk/address.ts";
 import {
@@ -14,7 +15,7 @@ import {
 } from "../../../sdk/joined.ts";
 import { defaultDataDir, hostOf } from "../../../sdk/locate.ts";
 import { findCluster } from "../../connection/connection.ts";
-import { hashOfToken, shellWord } from "../../connection/invitation.ts";
+import { hashOfToken } from "../../connection/invitation.ts";
 import { logsAsText, makeLog } from "../../daemon/daemon.ts";
 import {
   checkWorkerFlags,

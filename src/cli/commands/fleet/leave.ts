@@ -7,6 +7,7 @@ import type { Command } from "commander";
 import type { Client } from "../../../client/index.ts";
 import { delay } from "../../../lib/abort.ts";
 import { isPostgresUrl, readJournalUrl } from "../../../lib/journal-file.ts";
+import { shellWord } from "../../../protocol/command-line.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { shortAddress, urlOfAddress } from "../../../sdk/address.ts";
 import {
@@ -21,7 +22,6 @@ import {
 } from "../../../sdk/joined.ts";
 import { defaultDataDir } from "../../../sdk/locate.ts";
 import { parseDuration } from "../../../protocol/policy/units.ts";
-import { shellWord } from "../../connection/invitation.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
 import { hasLastCopies, lookAt, lookMs, soon } from "../../joining/last-copies.ts";

@@ -6,8 +6,9 @@ import { addresses } from "../../../client/paths.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
 import { newToken } from "../../../protocol/access/token.ts";
+import { shellWord } from "../../../protocol/command-line.ts";
 import { fromLeader, type ClusterOptions } from "../../connection/connection.ts";
-import { byFixedName, hashOfToken, shellWord } from "../../connection/invitation.ts";
+import { byFixedName, hashOfToken } from "../../connection/invitation.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import {
   clusterOptions,

@@ -5,6 +5,7 @@ import { z } from "zod";
 import { attemptOver, runningJob } from "../../../core/flows/children.ts";
 import { isHookJob } from "../../../core/hooks/fire.ts";
 import { present } from "../../../core/invariants.ts";
+import { isoTime } from "../../../lib/clock.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hash } from "../../../protocol/fields.ts";
@@ -124,13 +125,14 @@ function jobEvent(
   { type, wall, job: id, task }: JobSeen,
   facts: Partial<EndedJob>,
 ): HookEvent {
-  return { type, hook, timestamp: iso(wall), job: { id, task, ...facts } };
+  return { type, hook, timestamp: isoTime(wall), job: { id, task, ...facts } };
 }
 
 function troubleEvent(hook: string, { type, wall, trouble }: TroubleSeen) {
-  return { type, hook, timestamp: iso(wall), trouble: { ...trouble, since: iso(trouble.since) } };
-}
-
-function iso(time: number): string {
-  return new Date(time).toISOString();
+  return {
+    type,
+    hook,
+    timestamp: isoTime(wall),
+    trouble: { ...trouble, since: isoTime(trouble.since) },
+  };
 }

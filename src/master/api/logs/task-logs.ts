@@ -4,6 +4,7 @@
 import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskState } from "../../../protocol/model.ts";
+import { capitalized } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { notLeading } from "../http/not-leading.ts";
 import type { BodyStream } from "../http/body-stream.ts";
@@ -88,7 +89,7 @@ function cutUnless(body: BodyStream, whole: boolean): void {
 }
 
 function sentence(problem: string): string {
-  return `${problem.charAt(0).toUpperCase()}${problem.slice(1)}.`;
+  return `${capitalized(problem)}.`;
 }
 
 function notThere(

@@ -12,7 +12,7 @@ import { shellWord } from "../../../protocol/command-line.ts";
 import { toolWords } from "../../../protocol/compute/tools.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { endReasons, type Amounts, type Labels } from "../../../protocol/model.ts";
-import { plural, timeSpan } from "../../../protocol/text.ts";
+import { capitalized, plural, timeSpan } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { endsAttempt, succeededLate } from "../../storage/archive/ended-attempts.ts";
@@ -359,7 +359,7 @@ function attemptsOf(
 function finalAttemptText(outcome: Outcome): string {
   // Only a worker measures the run time, and the leader ends a cancelled task without its report.
   const ran = outcome.worker === "" ? "" : ` It ran for ${timeSpan(runMsOf(outcome))}.`;
-  return `${sentence(endText(outcome))}.${ran}`;
+  return `${capitalized(endText(outcome))}.${ran}`;
 }
 
 /** Describes the outcome, with the first line of its error. */
@@ -387,7 +387,7 @@ interface Tally {
 
 function attemptText(record: AttemptRecord, { failures, tries, mayAsk, isLast }: Tally): string {
   const { code, charged } = record;
-  const reason = sentence(withDetail(outcomeReason(code).text, errorMessage(record.error)));
+  const reason = capitalized(withDetail(outcomeReason(code).text, errorMessage(record.error)));
   if (code === endReasons.workerLost.code) {
     const mind = charged
       ? "It may have been running, so this counts against the task"
@@ -409,9 +409,5 @@ function attemptText(record: AttemptRecord, { failures, tries, mayAsk, isLast }:
 /** Failures are counted for the whole gang, so one member's attempts do not tell their number. */
 function memberText({ code, charged, error }: AttemptRecord): string {
   const counts = charged ? " This counts as one failure of its gang." : "";
-  return `${sentence(withDetail(outcomeReason(code).text, errorMessage(error)))}.${counts}`;
-}
-
-function sentence(text: string): string {
-  return `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
+  return `${capitalized(withDetail(outcomeReason(code).text, errorMessage(error)))}.${counts}`;
 }

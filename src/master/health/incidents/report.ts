@@ -1,6 +1,7 @@
 // Writes the report on an incident or a span. The first line says what the history shows, a conclusion begins
 // with "Probably", and what cannot be known is said to be unknown (X18).
 
+import { isoTime } from "../../../lib/clock.ts";
 import type { IncidentView, ReportView } from "../../../protocol/past/incident-routes.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { count, plural } from "../../../protocol/text.ts";
@@ -37,8 +38,8 @@ export function incidentView({ id, since, until, findings }: Incident): Incident
   const views = findings.slice(0, findingsMax).map(findingView);
   return {
     id,
-    since: iso(since),
-    until: until === null ? null : iso(until),
+    since: isoTime(since),
+    until: until === null ? null : isoTime(until),
     ...stoppedView(until, stopOf(findings)),
     text: views[0]?.text ?? "",
     findings: views,
@@ -68,15 +69,15 @@ export function reportOf(sources: ReportSources): ReportView {
   ];
   const isBlamed = facts && facts.blamed.errors.length > 0;
   return {
-    since: iso(since),
-    until: iso(until),
+    since: isoTime(since),
+    until: isoTime(until),
     text: findings[0]?.text ?? quietText(sources, facts),
     findings: findings.map(findingView),
     todo: withoutRepeats(todo),
     harm: harmOf(findings, facts),
     jobs: [facts?.blamed, facts?.others]
       .flatMap((failures) => failures?.jobs.slice(0, jobsNamed) ?? [])
-      .map(({ id, wall }) => ({ id, created: iso(wall) })),
+      .map(({ id, wall }) => ({ id, created: isoTime(wall) })),
     proof: proofOf(findings, comparisons(suspects, facts?.ends ?? [])),
     errors: [...((isBlamed ? facts.blamed : facts?.others)?.errors ?? [])],
     before: shown(before, findings),
@@ -101,7 +102,7 @@ function withRecovery(finding: Finding, facts: SpanFacts | undefined, { wall }: 
 }
 
 function stoppedView(until: number | null, stopped: number | undefined): { stopped?: string } {
-  return until === null && stopped !== undefined ? { stopped: iso(stopped) } : {};
+  return until === null && stopped !== undefined ? { stopped: isoTime(stopped) } : {};
 }
 
 function findingView({
@@ -116,8 +117,8 @@ function findingView({
     kind,
     about: [...about],
     text,
-    since: iso(since),
-    until: until === null ? null : iso(until),
+    since: isoTime(since),
+    until: until === null ? null : isoTime(until),
     ...stoppedView(until, stopped),
   };
 }
@@ -163,7 +164,7 @@ function shown(changes: readonly Change[], findings: readonly Finding[]): Report
   }));
   return [...more, ...lines]
     .toSorted((a, b) => a.wall - b.wall)
-    .map(({ wall, text }) => ({ at: iso(wall), text }));
+    .map(({ wall, text }) => ({ at: isoTime(wall), text }));
 }
 
 function missing({ since, facts, findings }: ReportSources): string[] {
@@ -186,8 +187,4 @@ function missing({ since, facts, findings }: ReportSources): string[] {
     );
   }
   return said;
-}
-
-function iso(wall: number): string {
-  return new Date(wall).toISOString();
 }

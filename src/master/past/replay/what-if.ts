@@ -3,6 +3,7 @@
 
 import { present } from "../../../core/invariants.ts";
 import { availableMemory } from "../../../lib/capacity.ts";
+import { isoTime } from "../../../lib/clock.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { When } from "../../../protocol/past/as-of.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
@@ -52,8 +53,8 @@ export async function whatIf(
   const { changed, refused, warnings = [] } = tryChange(span, change, replayed, budget);
   const { contradiction } = span.until.asOf;
   return {
-    since: iso(span.since.wall),
-    until: iso(span.until.wall),
+    since: isoTime(span.since.wall),
+    until: isoTime(span.until.wall),
     really: viewOf(span, really),
     replayed: viewOf(span, replayed.measured),
     changed: changed ? { ...viewOf(span, changed), text: change.text } : null,
@@ -98,7 +99,7 @@ async function readSpan(history: History, from: When, to: When, budget: Budget):
   const span = present(begun, "the start of the time range");
   const really = span.recorder.meter.result();
   if (really.tasks === 0) {
-    const message = `No task ran to completion between ${iso(span.since.wall)} and ${iso(until.wall)}, so there is nothing to replay.`;
+    const message = `No task ran to completion between ${isoTime(span.since.wall)} and ${isoTime(until.wall)}, so there is nothing to replay.`;
     throw new SkeinError("not_found", message, {
       hint: "Choose another time range with --since and --until.",
     });
@@ -158,15 +159,11 @@ function viewOf({ recorder, really }: Span, measured: Measured): WhatIfView["rea
   const queues = largest.slice(0, pastLimits.replayQueuesMax).flatMap(([name]) => {
     const own = measured.queues.get(name);
     if (!own) return [];
-    const ended = iso(recorder.wallOf(own.endedTime));
+    const ended = isoTime(recorder.wallOf(own.endedTime));
     return [{ name, tasks: own.tasks, ended, waitMedianMs: own.waitMedianMs }];
   });
   const wall = recorder.wallOf(endedTime);
   const lengthMs = Math.max(0, wall - recorder.wallOf(really.beganTime));
   const share = Math.round(cpuShare * 10_000) / 10_000;
-  return { tasks, ended: iso(wall), lengthMs, waitMedianMs, cpuShare: share, queues };
-}
-
-function iso(wall: number): string {
-  return new Date(wall).toISOString();
+  return { tasks, ended: isoTime(wall), lengthMs, waitMedianMs, cpuShare: share, queues };
 }

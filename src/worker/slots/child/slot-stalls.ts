@@ -6,6 +6,7 @@
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
 import { waitsRetryMs } from "../../../protocol/errors.ts";
+import { capitalized } from "../../../protocol/text.ts";
 import { stallNoticeMs, type Stall } from "../common/file-questions.ts";
 
 export interface StallsPorts {
@@ -104,7 +105,7 @@ export class AttemptStalls {
     this.#repeat = setTimeout(() => this.#tell(), waitsRetryMs).unref();
     if (cause === undefined || this.#hasLogged) return;
     this.#hasLogged = true;
-    this.#ports.log(`[skein] ${text.charAt(0).toUpperCase()}${text.slice(1)}.`);
+    this.#ports.log(`[skein] ${capitalized(text)}.`);
   }
 }
 

@@ -1,6 +1,7 @@
 // The timeline's rows about troubles.
 
 import type { TroubleNote } from "../../../../core/troubles/trouble.ts";
+import { isoTime } from "../../../../lib/clock.ts";
 import { subjectOf } from "../../../../protocol/past/troubles.ts";
 import { took } from "../../../../protocol/text.ts";
 import type { TimelineEvent } from "../archive.ts";
@@ -10,7 +11,7 @@ type EventText = Partial<TimelineEvent> & Pick<TimelineEvent, "level" | "text">;
 export function troubleWords({ trouble, until }: TroubleNote): EventText {
   const { name, about, level, text, hint, facts, since } = trouble;
   const subject = subjectOf(name);
-  const times = { since: isoOf(since), until: until === null ? null : isoOf(until) };
+  const times = { since: isoTime(since), until: until === null ? null : isoTime(until) };
   // No row of the timeline ends with a full stop.
   const said = text.replace(/\.$/, "");
   return {
@@ -21,8 +22,4 @@ export function troubleWords({ trouble, until }: TroubleNote): EventText {
     master: subject === "master" ? about : "",
     trouble: { name, about, text, hint, ...(facts && { facts }), ...times },
   };
-}
-
-function isoOf(wall: number): string {
-  return new Date(wall).toISOString();
 }
