@@ -3,7 +3,7 @@
 import { exponentialMs } from "../../../lib/backoff.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 
-/** The longest back-off. A full journal is retried this often. */
+/** A full journal is retried at the longest back-off. */
 const backoff = { firstMs: 10, maxMs: 2_000 };
 /** The loop turns at least once a minute, because retirement and retention have no timers. */
 const sleepMsMax = 60_000;
