@@ -8,7 +8,7 @@
 import { jittered } from "./retry.ts";
 
 /** The duplicates that may be open at an address that responds. */
-export const duplicatesMax = 32;
+const duplicatesMax = 32;
 /** Behind a router, a later duplicate may reach another master. */
 const backoffMsMax = 8_000;
 /** The backoff begins again once no duplicate was needed for this long. */

@@ -103,6 +103,18 @@ export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
+const entities: Readonly<Record<string, string>> = {
+  "&": "&amp;",
+  "<": "&lt;",
+  ">": "&gt;",
+  '"': "&quot;",
+  "'": "&#39;",
+};
+
+export function escapeHtml(text: string): string {
+  return text.replace(/[&<>"']/g, (mark) => entities[mark] ?? "");
+}
+
 /** Names the first `max` and counts the rest: "a, b", "a, b, c, d, e and 3 more". */
 export function listed(names: readonly string[], max = 5): string {
   const shown = names.slice(0, max).join(", ");

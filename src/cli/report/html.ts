@@ -3,6 +3,7 @@
 // - Every interpolated value is escaped, unless it came from `markup` itself.
 // - Control characters and bidirectional marks are replaced with visible symbols.
 
+import { escapeHtml } from "../../protocol/text.ts";
 import { unseen } from "../../protocol/visible-text.ts";
 
 /** Markup that needs no escaping. */
@@ -32,16 +33,8 @@ function textOf(value: Value): string {
   return escaped(String(value));
 }
 
-const entities: Readonly<Record<string, string>> = {
-  "&": "&amp;",
-  "<": "&lt;",
-  ">": "&gt;",
-  '"': "&quot;",
-  "'": "&#39;",
-};
-
 function escaped(text: string): string {
-  return visible(text).replace(/[&<>"']/g, (mark) => entities[mark] ?? "");
+  return escapeHtml(visible(text));
 }
 
 const unseenInPage = new RegExp(`(?![\\t\\n])${unseen.source}`, "gu");

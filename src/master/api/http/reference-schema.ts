@@ -1,5 +1,7 @@
 // Renders a JSON schema as nested lists of names and types, for the reference page.
 
+import { escapeHtml } from "../../../protocol/text.ts";
+
 export interface JsonSchema {
   readonly type?: string | readonly string[];
   readonly format?: string;
@@ -25,7 +27,7 @@ export function schemaHtml(schema: JsonSchema, depth = 0): string {
   const { description } = schema;
   const inner = innerOf(schema);
   const fields = Object.entries(inner.properties ?? {});
-  const text = `<p class="type">${escape(typeText(schema))}${description ? `: ${escape(description)}` : ""}</p>`;
+  const text = `<p class="type">${escapeHtml(typeText(schema))}${description ? `: ${escapeHtml(description)}` : ""}</p>`;
   const list = fields.map(([name, field]) => fieldHtml(name, field, inner, depth)).join("");
   const head = depth === 0 ? text : "";
   return fields.length === 0 || depth >= depthMax ? head : `${head}<ul class="schema">${list}</ul>`;
@@ -33,9 +35,9 @@ export function schemaHtml(schema: JsonSchema, depth = 0): string {
 
 function fieldHtml(name: string, field: JsonSchema, of: JsonSchema, depth: number): string {
   const optional = of.required?.includes(name) ? "" : " <em>optional</em>";
-  const text = field.description === undefined ? "" : ` ${escape(field.description)}`;
-  const type = `<span class="type">${escape(typeText(field))}</span>`;
-  return `<li><code>${escape(name)}</code> ${type}${optional}${text}${schemaHtml(field, depth + 1)}</li>`;
+  const text = field.description === undefined ? "" : ` ${escapeHtml(field.description)}`;
+  const type = `<span class="type">${escapeHtml(typeText(field))}</span>`;
+  return `<li><code>${escapeHtml(name)}</code> ${type}${optional}${text}${schemaHtml(field, depth + 1)}</li>`;
 }
 
 /** Finds the object schema with the fields: this schema, its items or values, or one of its alternatives. */
@@ -73,16 +75,4 @@ function rangeText({ minimum, maximum }: JsonSchema): string {
   if (from === undefined && to === undefined) return "";
   if (to === undefined) return ` ≥ ${from}`;
   return from === undefined ? ` ≤ ${to}` : ` ${from} to ${to}`;
-}
-
-const entities: Readonly<Record<string, string>> = {
-  "&": "&amp;",
-  "<": "&lt;",
-  ">": "&gt;",
-  '"': "&quot;",
-  "'": "&#39;",
-};
-
-export function escape(text: string): string {
-  return text.replace(/[&<>"']/g, (sign) => entities[sign] ?? "");
 }

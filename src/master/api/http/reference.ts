@@ -7,10 +7,11 @@ import { serviceRoutes } from "../../../protocol/services/service-routes.ts";
 import { errorCauses } from "../../../protocol/error-causes.ts";
 import { errorKinds, type ErrorCode } from "../../../protocol/errors.ts";
 import { filterFields, type FieldKind } from "../../../protocol/filter-fields.ts";
+import { escapeHtml } from "../../../protocol/text.ts";
 import { isUnchanged } from "./get-response.ts";
 import { answered, type Handler } from "./handler.ts";
 import { openApi } from "./openapi.ts";
-import { escape, schemaHtml, typeText, type JsonSchema } from "./reference-schema.ts";
+import { schemaHtml, typeText, type JsonSchema } from "./reference-schema.ts";
 import { referenceStyle } from "./reference-style.ts";
 
 interface Operation {
@@ -72,13 +73,13 @@ function referencePage(version: string): string {
   const groups = grouped(entries);
   const links = [...groups].map(
     ([title, all]) =>
-      `<li><a href="#g-${title}">${escape(title)}</a><ul>${all.map(linkTo).join("")}</ul></li>`,
+      `<li><a href="#g-${title}">${escapeHtml(title)}</a><ul>${all.map(linkTo).join("")}</ul></li>`,
   );
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
-<title>Skein API ${escape(version)}</title><style>${referenceStyle}</style></head>
+<title>Skein API ${escapeHtml(version)}</title><style>${referenceStyle}</style></head>
 <body><a class="skip" href="#main">Skip to the routes</a>
 <nav aria-label="Routes"><p class="brand">Skein API</p><ul>
 <li><a href="#s-about">About</a></li><li><a href="#s-filters">Filters</a></li>${links.join("")}
@@ -112,7 +113,7 @@ function grouped(entries: readonly Entry[]): ReadonlyMap<string, readonly Entry[
 }
 
 function linkTo({ method, path, operation }: Entry): string {
-  const short = escape(path.replace(/^\/v1/, ""));
+  const short = escapeHtml(path.replace(/^\/v1/, ""));
   return `<li><a href="#${operation.operationId}">${badge(method)} <span>${short}</span></a></li>`;
 }
 
@@ -123,7 +124,7 @@ function badge(method: string): string {
 function about(version: string): string {
   return `<h1>Skein API</h1><section id="s-about" aria-labelledby="s-about-title">
 <h2 id="s-about-title">About</h2>
-<p>Version ${escape(version)}. Every master serves every route; a standby responds to a write with
+<p>Version ${escapeHtml(version)}. Every master serves every route; a standby responds to a write with
 the leader's address. Machine-readable spec: <a href="/v1/openapi.json">openapi.json</a> (OpenAPI 3.1).</p>
 <p>Every request carries a token, and each route lists the roles that may use it. The cluster's own token is an admin.
 Response headers show how fresh the data is: <code>Skein-Term</code>,
@@ -161,7 +162,7 @@ function fieldText(name: string, kind: FieldKind): string {
 function errors(): string {
   const rows = Object.entries(errorKinds).map(
     ([code, { status, title, hint, retryable }]) =>
-      `<tr><th scope="row"><code>${code}</code></th><td>${status}</td><td>${escape(title)}. ${escape(errorCauses[code as ErrorCode])} ${escape(hint)}</td>` +
+      `<tr><th scope="row"><code>${code}</code></th><td>${status}</td><td>${escapeHtml(title)}. ${escapeHtml(errorCauses[code as ErrorCode])} ${escapeHtml(hint)}</td>` +
       `<td>${retryable ? "yes" : "no"}</td></tr>`,
   );
   return `<section id="s-errors" aria-labelledby="s-errors-title"><h2 id="s-errors-title">Errors</h2>
@@ -173,26 +174,27 @@ and <code>errors</code> which fields are invalid. <code>instance</code> is the r
 }
 
 function section([title, entries]: readonly [string, readonly Entry[]]): string {
-  return `<section aria-labelledby="g-${title}"><h2 id="g-${title}">${escape(title)}</h2>
+  return `<section aria-labelledby="g-${title}"><h2 id="g-${title}">${escapeHtml(title)}</h2>
 ${entries.map(article).join("\n")}</section>`;
 }
 
 function article({ method, path, operation }: Entry): string {
   const { operationId, summary, description, parameters, requestBody, responses } = operation;
-  const shown = escape(path).replace(/\{(\w+)\}/g, "<i>{$1}</i>");
+  const shown = escapeHtml(path).replace(/\{(\w+)\}/g, "<i>{$1}</i>");
   const bodies = Object.entries(requestBody?.content ?? {}).map(
-    ([type, { schema }]) => `<h4>Body: ${escape(type)}</h4>${schemaHtml(schema)}`,
+    ([type, { schema }]) => `<h4>Body: ${escapeHtml(type)}</h4>${schemaHtml(schema)}`,
   );
   const answers = Object.entries(responses)
     .filter(([status]) => status !== "default")
     .flatMap(([status, { content = {} }]) =>
       Object.entries(content).map(
-        ([type, { schema }]) => `<h4>Response ${status}: ${escape(type)}</h4>${schemaHtml(schema)}`,
+        ([type, { schema }]) =>
+          `<h4>Response ${status}: ${escapeHtml(type)}</h4>${schemaHtml(schema)}`,
       ),
     );
   return `<article id="${operationId}" aria-labelledby="${operationId}-title">
-<h3 id="${operationId}-title">${badge(method)} <code>${shown}</code></h3><p>${escape(summary)}.</p>
-<p>${escape(description)}</p>
+<h3 id="${operationId}-title">${badge(method)} <code>${shown}</code></h3><p>${escapeHtml(summary)}.</p>
+<p>${escapeHtml(description)}</p>
 ${parameterTable(parameters)}${bodies.join("")}${answers.join("")}</article>`;
 }
 
@@ -204,8 +206,8 @@ function parameterTable(all: readonly Parameter[]): string {
   if (parameters.length === 0) return "";
   const rows = parameters.map(
     ({ name, in: place, required, description = "", schema }) =>
-      `<tr><th scope="row"><code>${escape(name)}</code></th><td>${place}${required ? ", required" : ""}</td>` +
-      `<td>${escape(typeText(schema))}</td><td>${escape(description)}</td></tr>`,
+      `<tr><th scope="row"><code>${escapeHtml(name)}</code></th><td>${place}${required ? ", required" : ""}</td>` +
+      `<td>${escapeHtml(typeText(schema))}</td><td>${escapeHtml(description)}</td></tr>`,
   );
   return `<div class="wide"><table><thead><tr><th scope="col">parameter</th><th scope="col">in</th>
 <th scope="col">type</th><th scope="col"></th></tr></thead><tbody>${rows.join("")}</tbody></table></div>`;

@@ -50,7 +50,7 @@ export function blockingStalls(state: State, time: number, watch: ProgressWatch)
 }
 
 /** The name by which commands take the task that is to blame. */
-export function blamedName({ job, attempt }: WorkStall): string {
+function blamedName({ job, attempt }: WorkStall): string {
   return attempt && job.tasks.count > 1 ? `${shortId(job.id)}/${attempt.task}` : shortId(job.id);
 }
 
