@@ -17,7 +17,7 @@ packages.sort((a, b) => a.name.localeCompare(b.name, "en") || a.version.localeCo
 const page = `# Third-party notices
 
 Skein's package contains code from the packages below. \`npm run build\` generates this page from what the bundlers included.
-The dependencies that npm installs separately come with their own licenses.
+It omits the helper functions that they generate. The dependencies that npm installs separately come with their own licenses.
 
 | package | version | license | bundled in |
 | --- | --- | --- | --- |
