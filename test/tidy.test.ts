@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 
 import { checkCitedDocuments, checkRuleNumbers } from "./tidy/citations.ts";
+import { checkCodeBlocks } from "./tidy/code-blocks.ts";
 import { checkCoreWords } from "./tidy/core-words.ts";
 import {
   checkCommands,
@@ -50,6 +51,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["the source and the documents use the field's terms", checkWordList],
   ["the lock names no registry", checkLock],
   ["every document has one title", checkTitles],
+  ["code blocks in the README and the manual name their language", checkCodeBlocks],
   ["links between documents lead somewhere", checkLinks],
   ["paths that documents name exist", checkQuotedPaths],
   ["commands that documents name exist", checkCommands],

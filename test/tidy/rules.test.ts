@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 
 import { checkCitedDocuments, checkRuleNumbers } from "./citations.ts";
+import { checkCodeBlocks } from "./code-blocks.ts";
 import { checkCoreWords } from "./core-words.ts";
 import {
   checkCommands,
@@ -215,6 +216,16 @@ describe("rules about documents", () => {
   it("ask for exactly one title", () => {
     expect(found(checkTitles, { "a.md": "# A\n\n# B\n", "b.md": "## B\n" })).toHaveLength(2);
     expect(found(checkTitles, { "a.md": "# A\n\n```sh\n# not a title\n```\n" })).toEqual([]);
+  });
+  it("ask for the language of every code block in the manual", () => {
+    const places = (path: string, text: string) =>
+      found(checkCodeBlocks, { [path]: text }).map((finding) => finding.split(" ")[0]);
+    const bad = "```\na\n```\n\n    b\n    c\n\n1. Item\n\n       d\n";
+    const good =
+      "```ts\n\n    a;\n```\n\n1. Item\n   - Inner\n\n     Text\n\n     ```sh\n     b\n     ```\n";
+    expect(places("docs/a.md", bad)).toEqual(["docs/a.md:1", "docs/a.md:5", "docs/a.md:10"]);
+    expect(places("docs/internals/a.md", bad)).toEqual([]);
+    expect(places("README.md", good)).toEqual([]);
   });
   it("find dead links and dead anchors", () => {
     const text = "# A title\n[a](b.md) [b](#a-title) [c](#gone) [d](https://x.y) [e](docs/)";
