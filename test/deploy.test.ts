@@ -5,28 +5,17 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { HandClock } from "../src/lib/hand-clock.fixture.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
-import { Metrics } from "../src/master/health/metrics/metrics.ts";
-import type { MetricInfo } from "../src/master/health/metrics/registry.ts";
-import { addStateGauges, type GaugeSources } from "../src/master/api/cluster/state-gauges.ts";
 import { limits } from "../src/protocol/limits.ts";
 import { pastLimits } from "../src/protocol/limits/past.ts";
 import { isTroubleName, troubleSubjects } from "../src/protocol/past/troubles.ts";
+import { allMetrics } from "./reference/metrics.ts";
 import { findTool, howToGet } from "./tools/find-tool.ts";
 
 const fileOf = (path: string) => fileURLToPath(new URL(`../${path}`, import.meta.url));
 const read = (path: string) => readFileSync(fileOf(path), "utf8");
 const alertsPath = "deploy/prometheus/alerts.yml";
 const promtool = { name: "promtool", debian: "prometheus" };
-
-function allMetrics(): readonly MetricInfo[] {
-  const metrics = new Metrics(new HandClock());
-  metrics.stop();
-  // The sources are read only during a scrape.
-  addStateGauges(metrics, {} as GaugeSources);
-  return metrics.registry.all;
-}
 
 const all = allMetrics();
 const series = new Set(
@@ -114,36 +103,6 @@ test("a trouble has the threshold of the alert with its name (X14)", () => {
     TokenEnding: pastLimits.tokenEndingMs / 1_000,
   });
 });
-
-test("docs/reference/metrics.md has every metric as the registry has it", () => {
-  const rows = [...read("docs/reference/metrics.md").matchAll(/^\| `(\w+)` .*$/gm)].map(([row]) =>
-    row
-      .split(/(?<!\\)\|/)
-      .slice(1, -1)
-      .map((cell) => cell.trim()),
-  );
-  const expected = all.map(({ name, type, labels: own, help }) => [
-    `\`${name}\``,
-    type,
-    own.map((label) => `\`${label}\``).join(", "),
-    ...helpCells(help),
-  ]);
-  expect(rows).toEqual(expected);
-});
-
-/** The page explains the sentences that many metrics share once, and names them in a column. */
-function helpCells(help: string): readonly [masters: string, description: string] {
-  const shared = Object.entries({
-    " Counted by the leader: sum over all masters.": "sum",
-    " Identical on all up-to-date masters; aggregate with max.": "max",
-    " Not reported by a standby.": "leader",
-    " Reported only by the leader.": "leader",
-    " Reported by the leader, from the start of its term.": "term",
-  });
-  const [sentence, masters] = shared.find(([one]) => help.includes(one)) ?? ["", ""];
-  const labelLimit = / At most (100 queues|200 tasks) are named; the rest are counted as "other"\./;
-  return [masters, help.replace(sentence, "").replace(labelLimit, "")];
-}
 
 test("names follow the conventions: units in full, counters end in _total", () => {
   for (const { name, type } of all) {

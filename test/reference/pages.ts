@@ -6,6 +6,7 @@ import { readResults } from "../../bench/results.ts";
 import { cliPage } from "./cli.ts";
 import { errorsPage } from "./errors.ts";
 import { allLimitsPage, limitsPage, readLimits } from "./limits.ts";
+import { withMetrics } from "./metrics.ts";
 import { sdkPage } from "./sdk.ts";
 
 export const folder = new URL("../../docs/", import.meta.url);
@@ -18,6 +19,7 @@ export const pages: Readonly<Record<string, () => string | Promise<string>>> = {
   "reference/errors.md": errorsPage,
   "reference/limits.md": () => limitsPage(readLimits()),
   "reference/all-limits.md": () => allLimitsPage(readLimits()),
+  "reference/metrics.md": () => withMetrics(read("reference/metrics.md")),
   "performance.md": () => withFigures(read("performance.md"), readResults()),
   "../README.md": () => withSpeed(read("../README.md"), readResults()),
 };
