@@ -282,10 +282,10 @@ describe("a task that is submitted with its code", () => {
     await expect.poll(() => jobs().map(({ ended }) => ended)).toEqual(["cancelled"]);
   });
 
-  test("keeps the order of concurrent submits with one held key", async () => {
-    const held = defineCommand<Post>({ name: "post", argv: ["cat"], ...keys });
+  test("keeps the order of concurrent submits with one ordered key", async () => {
+    const ordered = defineCommand<Post>({ name: "post", argv: ["cat"], ...keys });
     const sent = await Promise.all(
-      [stored(), { ...input, account: "7" }].map((one) => skein.submit(held, one)),
+      [stored(), { ...input, account: "7" }].map((one) => skein.submit(ordered, one)),
     );
     expect(jobs().map(({ id }) => id)).toEqual(sent.map(({ id }) => id));
   });

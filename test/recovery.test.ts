@@ -183,7 +183,7 @@ describe("a recovery", () => {
     expect((await recovery).jobs).toMatchObject([{ id: order, ok: true }]);
   });
 
-  test("retries an undo whose held key has passed on only if that was chosen", async () => {
+  test("retries an undo whose ordered key has passed on only if that was chosen", async () => {
     const concurrency = { key: "account", hold: true };
     const order = await owing({ concurrency });
     await succeed(world, await enqueue("order", { concurrency }));

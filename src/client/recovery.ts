@@ -2,7 +2,7 @@
 //
 // 1. A dry run turns the selection into a plan. Only the jobs in that plan are changed.
 // 2. Each failed undo that these jobs need is retried once, and all their undos are awaited.
-// 3. The jobs are retried, oldest first. None starts earlier, because it could take a held key ahead of an undo.
+// 3. The jobs are retried, oldest first. None starts earlier, because it could take an ordered key ahead of an undo.
 //
 // The master checks each retry when it is made, and skips a job that has one. So nothing here needs to be remembered,
 // and a recovery that was interrupted is simply run again.

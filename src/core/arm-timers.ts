@@ -4,7 +4,7 @@ import { taskState } from "../protocol/model.ts";
 import { isParked } from "./columns.ts";
 import { freeAt } from "./data/payload-uses.ts";
 import { armBuilds } from "./environments/pauses.ts";
-import { isAsking } from "./flows/asks.ts";
+import { isHeld } from "./flows/held.ts";
 import { armProbation } from "./hosted/suspects.ts";
 import { isPacked } from "./packing/scanned.ts";
 import { armPauses } from "./rates/key-pauses.ts";
@@ -17,7 +17,7 @@ import { isSuspended } from "./steps/steps.ts";
 import { hasOutgrown } from "./memory/outgrown.ts";
 import { armForgetting } from "./workers/forget-worker.ts";
 import { isAway } from "./workers/worker.ts";
-import { keyBlockerOf } from "./settling/held-keys.ts";
+import { keyBlockerOf } from "./settling/ordered-keys.ts";
 
 /** A heap smaller than this is never rebuilt. */
 const staleMin = 10_000;
@@ -91,8 +91,8 @@ function armJob(state: State, job: Job): void {
   armTasks(state, job);
   armWallWaits(state, job);
   armSteps(state, job);
-  if (job.flow?.asking)
-    addTimer(timers, { at: job.flow.askUntil, kind: "asks", job: job.number, first: 0 });
+  if (job.flow?.held)
+    addTimer(timers, { at: job.flow.heldUntil, kind: "held", job: job.number, first: 0 });
   const { queuedMs } = job.spec.timeouts;
   if (queuedMs === 0) return;
   for (const { createdTime, first, count } of job.parts) {
@@ -105,7 +105,7 @@ function armTasks(state: State, job: Job): void {
   const { run } = job.tasks;
   if (run === null || (job.tasks.counts[taskState.backoff] ?? 0) === 0) return;
   for (let task = 0; task < job.tasks.count; task++) {
-    if (job.tasks.state[task] !== taskState.backoff || isAsking(job, task)) continue;
+    if (job.tasks.state[task] !== taskState.backoff || isHeld(job, task)) continue;
     if (isSuspended(job, task) || hasOutgrown(job, task)) continue;
     const at = job.createdTime + (run.since[task] ?? 0);
     addTimer(state.timers, { at, kind: "backoff", job: job.number, task });

@@ -6,7 +6,7 @@ import type { Effect } from "./effect.ts";
 import type { Asked } from "./entry.ts";
 import type { State } from "./state.ts";
 import { emit, type Turn } from "./turn.ts";
-import type { AnswerRequest } from "./flows/asking.ts";
+import type { RetryHeldRequest } from "./flows/holding.ts";
 import type { ForgetWorkerRequest } from "./workers/forget-worker.ts";
 import type { SetQueueRequest } from "./jobs/queue.ts";
 import type { CancelJobRequest, CancelTaskRequest } from "./jobs/stop.ts";
@@ -28,7 +28,7 @@ export interface Actor {
 }
 
 type Audited =
-  | AnswerRequest
+  | RetryHeldRequest
   | CancelJobRequest
   | ChangeJobRequest
   | CancelTaskRequest
@@ -84,7 +84,7 @@ function actionOf(
     return { what: request.kind, on: `${job.id}/${request.task}` };
   if (request.kind === "cancelJob") return { what: "cancelJob", on: job.id };
   if (request.kind === "changeJob") return { what: "changeJob", on: job.id };
-  if (request.kind === "answer") {
+  if (request.kind === "retryHeld") {
     return { what: "answer", on: request.count === 1 ? `${job.id}/${request.first}` : job.id };
   }
   // Closing one's own job is part of submitting it.

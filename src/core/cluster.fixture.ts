@@ -18,7 +18,7 @@ import type { AttemptWaits } from "./placement/attempt-waits.ts";
 import { place } from "./placement/place.ts";
 import type { Recall } from "./placement/recall.ts";
 import { assert, present } from "./invariants.ts";
-import { tend } from "./services/tend.ts";
+import { reconcileServices } from "./services/reconcile.ts";
 import { createState, type Job, type State, type Worker } from "./state.ts";
 import { expire } from "./timeouts.ts";
 import type { RegisterRequest } from "./workers/register.ts";
@@ -76,7 +76,8 @@ export class Cluster {
     }
     const { resting, attemptWaits: waits } = this;
     const options = { tasksMax: 20_000, recalling: new Set<number>(), resting, waits };
-    for (let i = 0; tend(turn, options) <= turn.time; i++) assert(i < 100, "services never settle");
+    for (let i = 0; reconcileServices(turn, options) <= turn.time; i++)
+      assert(i < 100, "services never settle");
     let placed = place(turn, options);
     for (let i = 0; placed.more && i < 1_000; i++) placed = place(turn, options);
     this.recalls = placed.recalls;
@@ -188,7 +189,7 @@ export class Cluster {
     return explain(this.state, job, task, this.time).verdict;
   }
 
-  /** The states of a job's tasks, a letter each: w r b a S F C; an upper-case X is ended but held. */
+  /** The states of a job's tasks, a letter each: w r b a S F C; an upper-case X is terminating. */
   letters(job: Job): string {
     return [...job.tasks.state.subarray(0, job.tasks.count)]
       .map((byte) => (byte & 0x80 ? "X" : ("wrbaSFC"[byte] ?? "?")))

@@ -81,7 +81,7 @@ export function createColumns(shared = false): Columns {
     run: null,
     readyFrom: 0,
     counts: new Int32Array(7),
-    held: 0,
+    terminating: 0,
     shared,
   };
 }
@@ -143,7 +143,7 @@ export function ownColumns(job: Job): Columns {
     run: run && growRun(run, count),
     readyFrom: 0,
     counts: ownCounts,
-    held: 0,
+    terminating: 0,
     shared: false,
   };
   return job.tasks;
@@ -186,13 +186,14 @@ function growRun(old: RunColumns | null, capacity: number): RunColumns {
   return run;
 }
 
-/** The task's state byte without the `held` bit. */
+/** The task's state byte without the `terminating` bit. */
 export function stateOf(columns: Columns, task: number): number {
   return (columns.state[task] ?? 0) & 0x7f;
 }
 
-export function isHeld(columns: Columns, task: number): boolean {
-  return ((columns.state[task] ?? 0) & taskState.held) !== 0;
+/** Whether the task has ended, but its attempt still holds its amounts (K6). */
+export function isTerminating(columns: Columns, task: number): boolean {
+  return ((columns.state[task] ?? 0) & taskState.terminating) !== 0;
 }
 
 export function isEnded(columns: Columns, task: number): boolean {

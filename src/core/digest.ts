@@ -165,7 +165,7 @@ function hashJob(job: Job): readonly [number, number] {
   // prettier-ignore
   const numbers = [
     job.number, job.kind.number, job.createdTime, job.startedWall, job.endedTime, Number(job.open),
-    endStates.findIndex((one) => one === job.ended), job.dependents.size, tasks.count, tasks.held,
+    endStates.findIndex((one) => one === job.ended), job.dependents.size, tasks.count, tasks.terminating,
     job.sumA, job.sumB, job.parts.length, job.payloads.size, job.otherA, job.otherB, job.attempts,
     job.attemptsLost, job.runMicros, job.runCount,
   ];
@@ -217,7 +217,7 @@ function describeJob(job: Job): string {
     job.dependents.size,
     tasks.count,
     [...tasks.counts],
-    tasks.held,
+    tasks.terminating,
     job.sumA,
     job.sumB,
     job.parts.length,
@@ -241,7 +241,7 @@ function describeJob(job: Job): string {
     ...(job.callerId === "" ? [] : [describeEnqueued(job)]),
     ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),
     ...(job.data === null ? [] : [job.data.namesBlobs, job.data.lastBlob]),
-    ...(flow ? [flow.children, flow.families.size, flow.hasSlept, flow.asking, flow.askUntil] : []),
+    ...(flow ? [flow.children, flow.families.size, flow.hasSlept, flow.held, flow.heldUntil] : []),
   ]);
 }
 

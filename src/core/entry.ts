@@ -436,7 +436,7 @@ export interface Asked {
     | "markTask"
     | "closeJob"
     | "changeJob"
-    | "answer"
+    | "answer" // a retry of held tasks
     | "setQueue"
     | "pauseQueue"
     | "resumeQueue"

@@ -109,7 +109,7 @@ function bytesAsObjects(state: State): number {
   let timers = state.timers.heap.length + state.overdue.length;
   for (const { heap } of state.overdueDelays.values()) timers += heap.length;
   const entries = state.keyPaces.size + state.keyPauses.size + state.unique.size + state.kept.size;
-  const settling = state.outstanding.size + state.predecessors.size + state.heldKeys.size;
+  const settling = state.outstanding.size + state.predecessors.size + state.orderedKeys.size;
   return (
     state.bytes +
     state.footprint.extra +

@@ -33,7 +33,7 @@ import type {
   KeepLongerRequest,
 } from "./data/payloads.ts";
 import { setQueue, type SetQueueRequest } from "./jobs/queue.ts";
-import { settleHeld, type SettleHeldRequest } from "./workers/reconcile.ts";
+import { releaseForgotten, type ReleaseForgottenRequest } from "./workers/reconcile.ts";
 import { register, type RegisterRequest } from "./workers/register.ts";
 import { report, type ReportRequest } from "./jobs/report.ts";
 import { markTask, type MarkTaskRequest } from "./jobs/mark.ts";
@@ -46,7 +46,7 @@ import { endTokens, join, makeToken } from "./tokens/tokens.ts";
 import type { EndTokensRequest, JoinRequest, MakeTokenRequest } from "./tokens/tokens.ts";
 import { drain, workerNews, type DrainRequest, type WorkerNewsRequest } from "./workers/worker.ts";
 import { noBlobs } from "./data/blob-facts.ts";
-import { answer, type AnswerRequest } from "./flows/asking.ts";
+import { retryHeld, type RetryHeldRequest } from "./flows/holding.ts";
 import {
   beginDrill,
   endDrill,
@@ -106,7 +106,7 @@ type Command =
   | PassRequest
   | ProgressRequest
   | ResultsWaitRequest
-  | AnswerRequest
+  | RetryHeldRequest
   | CancelJobRequest
   | CancelTaskRequest
   | MarkTaskRequest
@@ -122,7 +122,7 @@ type Command =
   | ForgetWorkerRequest
   | DeclareTasksRequest
   | RemoveAppRequest
-  | SettleHeldRequest
+  | ReleaseForgottenRequest
   | JoinMasterRequest
   | ForgetMasterRequest
   | NoteSnapshotRequest
@@ -183,7 +183,7 @@ export interface Answers {
   readonly part: ReturnType<typeof part>;
   readonly close: Answer;
   readonly wait: ReturnType<typeof wait>;
-  readonly answer: ReturnType<typeof answer>;
+  readonly retryHeld: ReturnType<typeof retryHeld>;
   readonly save: Answer;
   readonly recordSteps: ReturnType<typeof recordSteps>;
   readonly sendEvent: ReturnType<typeof sendEvent>;
@@ -214,7 +214,7 @@ export interface Answers {
   readonly freeResults: ReturnType<typeof freeResults>;
   readonly freeInputs: ReturnType<typeof freeInputs>;
   readonly freeOldResults: ReturnType<typeof freeOldResults>;
-  readonly settleHeld: Answer;
+  readonly releaseForgotten: Answer;
   readonly joinMaster: Answer;
   readonly forgetMaster: Answer;
   readonly noteSnapshot: Answer;
@@ -270,8 +270,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return pass(turn, request);
     case "progress":
       return addProgress(turn, request);
-    case "answer":
-      return audited(turn, request, answer);
+    case "retryHeld":
+      return audited(turn, request, retryHeld);
     case "cancelJob":
       return audited(turn, request, cancelJob);
     case "markTask":
@@ -302,8 +302,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return declareTasks(turn, request);
     case "removeApp":
       return removeApp(turn, request);
-    case "settleHeld":
-      return settleHeld(turn, request);
+    case "releaseForgotten":
+      return releaseForgotten(turn, request);
     case "joinMaster":
       return joinMaster(turn, request);
     case "forgetMaster":

@@ -5,7 +5,7 @@
 import { taskState } from "../protocol/model.ts";
 import { isDrillWorker } from "../protocol/model/drills.ts";
 import type { JobNumber } from "../protocol/ids.ts";
-import { isHeld, stateOf, workerOf } from "./columns.ts";
+import { isTerminating, stateOf, workerOf } from "./columns.ts";
 import type { Columns, Job, State, TaskRange, Worker } from "./state.ts";
 
 /** The number of stale tasks that is always tolerated before compacting. */
@@ -27,8 +27,8 @@ export function clearTasksOn(worker: Worker): void {
 
 /** Rebuilds the index from the job's columns after a snapshot is loaded. */
 export function deriveTasksOn(state: State, job: Job): void {
-  const { counts, held, count } = job.tasks;
-  if ((counts[taskState.assigned] ?? 0) + held === 0) return;
+  const { counts, terminating, count } = job.tasks;
+  if ((counts[taskState.assigned] ?? 0) + terminating === 0) return;
   for (let task = 0; task < count; task++) {
     if (!isOnAny(job.tasks, task)) continue;
     const worker = state.workers.get(workerOf(job.tasks, task));
@@ -38,7 +38,7 @@ export function deriveTasksOn(state: State, job: Job): void {
   }
 }
 
-/** The tasks assigned to or held by the worker, sorted by job and task, without duplicates. */
+/** The worker's assigned and terminating tasks, sorted by job and task, without duplicates. */
 export function tasksOn(state: State, worker: Worker): TaskRange[] {
   const exact: TaskRange[] = [];
   let number = 0;
@@ -59,7 +59,7 @@ export function tasksOn(state: State, worker: Worker): TaskRange[] {
 }
 
 export function isOnAny(tasks: Columns, task: number): boolean {
-  return stateOf(tasks, task) === taskState.assigned || isHeld(tasks, task);
+  return stateOf(tasks, task) === taskState.assigned || isTerminating(tasks, task);
 }
 
 function byPlace(a: TaskRange, b: TaskRange): number {

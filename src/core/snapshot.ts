@@ -200,7 +200,7 @@ function withoutDerived(state: State) {
     failingUndos: _failingUndos,
     outstanding: _outstanding,
     predecessors: _predecessors,
-    heldKeys: _heldKeys,
+    orderedKeys: _orderedKeys,
     unique: _unique,
     readers: _readers,
     callerIds: _callerIds,
@@ -237,7 +237,7 @@ function encodeQueues(state: State) {
     ([
       name,
       {
-        held: _held,
+        terminating: _terminating,
         pace: _pace,
         asleep: _sleeping,
         suspended: _suspended,
@@ -341,7 +341,7 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): Sta
   fill(state.masters, loose["masters"], (item) => ({ levels: [1, 1], process: null, ...item })); // defaults for older snapshots
   fill(state.queues, loose["queues"], (queue) => ({
     ...queue,
-    held: 0,
+    terminating: 0,
     asleep: 0,
     suspended: 0,
     parked: 0,
@@ -507,7 +507,7 @@ function decodeKinds(state: State, { next, keys, unused }: Loose): void {
 /** Rebuilds the job's share of the derived state: its class, and any pending sweep or check. */
 function derive(state: State, job: Job): void {
   const queue = state.queues.get(job.spec.queue);
-  if (queue) queue.held += job.tasks.held;
+  if (queue) queue.terminating += job.tasks.terminating;
   const ready = job.tasks.counts[taskState.ready] ?? 0;
   if (ready > 0) readyChanged(state, job, ready, ready);
   if (job.ended === "" || owesUndo(job)) addReader(state, job);

@@ -115,7 +115,7 @@ export interface State {
   copiesWanted: number;
   /** Derived: jobs whose waiting tasks may now be able to start or end → the next task to check. */
   readonly wakeChecks: Map<JobNumber, number>;
-  /** Derived: unfinished jobs that are open or have run columns. No other job runs, backs off or asks. */
+  /** Derived: unfinished jobs that are open or have run columns. No other job runs, backs off or has held tasks. */
   readonly underway: Set<Job>;
   /** Derived: the unfinished jobs that have `outgrown`. */
   readonly outgrown: Set<Job>;
@@ -149,8 +149,8 @@ export interface State {
   readonly outstanding: Map<string, Set<Job>>;
   /** Derived: the unsuccessful jobs that are outstanding, by each name that a successor may share. */
   readonly predecessors: Map<string, Set<Job>>;
-  /** Derived: the line of each held key, and by a holder's number that of its descendants (see settling/held-keys.ts). */
-  readonly heldKeys: Map<string | number, HeldKey>;
+  /** Derived: the line of each ordered key, and by a holder's number that of its descendants (see settling/ordered-keys.ts). */
+  readonly orderedKeys: Map<string | number, OrderedKey>;
   /** Derived: the unfinished jobs of each unique name (see flows/unique.ts). */
   readonly unique: Map<string, Set<Job>>;
   /** Derived: the tasks of all kept versions of apps, by their names. */
@@ -302,7 +302,7 @@ export interface Job {
   overtakenBy?: string;
   /** For an unfinished undo: the cluster time of its first failure since it last made progress (Q20). */
   failingSince?: number;
-  /** Its turn with its held key has begun, and it is not settled yet (F13). */
+  /** Its turn with its ordered key has begun, and it is not settled yet (F13). */
   holdsKey?: true | undefined;
   readonly classKey: string;
   /** Derived: equal for jobs whose attempts can share a slot. It is empty without `perSlot`. */
@@ -326,7 +326,7 @@ export interface Job {
   stopping: null | (Stopped & { next: number });
   /** Jobs that must end before any task starts: those in mode `all`, and its predecessors. */
   waitsFor: ReadonlySet<JobNumber>;
-  /** Derived: it has `waitsFor` or a held key, and neither blocks it anymore. */
+  /** Derived: it has `waitsFor` or an ordered key, and neither blocks it anymore. */
   hasUpstreamEnded?: true | undefined;
   /** Jobs whose task with the same number must succeed before a task starts (mode `each`). */
   pairedWith: readonly JobNumber[];
@@ -488,7 +488,7 @@ export interface Columns {
   readyFrom: number;
   readonly counts: Int32Array; // by taskState 0…6
   /** The number of ended tasks whose attempt still holds its amounts. */
-  held: number;
+  terminating: number;
   /** Other jobs have the same object, so a write needs `ownColumns` first. */
   readonly shared: boolean;
 }
@@ -542,8 +542,8 @@ export interface KeyLine extends JobLine {
   shown: Job | undefined;
 }
 
-/** The unsettled jobs with one held key, oldest first. */
-export interface HeldKey extends JobLine {
+/** The unsettled jobs with one ordered key, oldest first. */
+export interface OrderedKey extends JobLine {
   holder: Job | undefined;
 }
 
@@ -562,7 +562,7 @@ export interface Queue {
   readonly used: Map<string, number>;
   assigned: number;
   /** Derived: attempts of ended tasks that still hold their amounts. They count toward `runningMax`. */
-  held: number;
+  terminating: number;
   /** Derived: assigned tasks that sleep. They do not count toward `runningMax`. */
   asleep: number;
   /** Derived: waiting tasks that are suspended, and so do not count toward `queuedMax`. Most of them are parked. */
@@ -856,7 +856,7 @@ function createDerived() {
     failingUndos: new Map(),
     outstanding: new Map(),
     predecessors: new Map(),
-    heldKeys: new Map(),
+    orderedKeys: new Map(),
     unique: new Map(),
     definitions: new Map(),
     readers: new Map(),

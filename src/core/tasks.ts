@@ -1,7 +1,7 @@
 // The state transitions of a task. Every change to a column goes through this file, so that counts, classes,
 // queues, accounting, and the digest always agree with the columns.
 //
-//   waiting ─▶ ready ─▶ assigned ─▶ succeeded | failed | cancelled (held until the attempt is over)
+//   waiting ─▶ ready ─▶ assigned ─▶ succeeded | failed | cancelled (terminating until the attempt is over)
 //                ▲  ◀──── backoff ◀──┘
 
 import { taskState } from "../protocol/model.ts";
@@ -13,7 +13,7 @@ import {
   attemptOf,
   sinceOf,
   growColumns,
-  isHeld,
+  isTerminating,
   runColumns,
   stateOf,
   sumTask,
@@ -23,7 +23,7 @@ import {
   ownColumns,
 } from "./columns.ts";
 import { assert, broken, present } from "./invariants.ts";
-import { isAsking } from "./flows/asks.ts";
+import { isHeld } from "./flows/held.ts";
 import { flowOf } from "./flows/families.ts";
 import { dropInput, partOf } from "./parts.ts";
 import { setSaves } from "./saves/replace.ts";
@@ -81,26 +81,26 @@ export function wake(state: State, job: Job, first: number, count: number): numb
 }
 
 /** A task that does not run goes into backoff without a date, and keeps the reason that it failed for (F9). */
-export function startAsking(state: State, job: Job, task: number, reason: number): void {
+export function startHold(state: State, job: Job, task: number, reason: number): void {
   const before = stateOf(job.tasks, task);
   if (before >= taskState.assigned) broken(`task ${job.id}/${task} cannot be held`);
-  if (!isAsking(job, task)) countAsking(job, 1);
+  if (!isHeld(job, task)) countHeld(job, 1);
   setReason(state, job, task, reason);
   move(job, task, before, taskState.backoff);
   if (before === taskState.ready)
     readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
 }
 
-/** A task that asks becomes ready. */
-export function stopAsking(state: State, job: Job, task: number): void {
-  countAsking(job, -1);
+/** A held task becomes ready. */
+export function endHold(state: State, job: Job, task: number): void {
+  countHeld(job, -1);
   setReason(state, job, task, 0);
   wake(state, job, task, 1);
 }
 
-function countAsking(job: Job, change: 1 | -1): void {
+function countHeld(job: Job, change: 1 | -1): void {
   countPhase(job, -1);
-  flowOf(job).asking += change;
+  flowOf(job).held += change;
   countPhase(job, 1);
 }
 
@@ -272,10 +272,10 @@ export function endTask(
 ): void {
   const before = stateOf(job.tasks, task);
   if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has already ended`);
-  const held = before === taskState.assigned && !end.attemptOver;
+  const terminating = before === taskState.assigned && !end.attemptOver;
   const isUndone = end.state !== taskState.succeeded && markUndoDue(state, job, task);
   if (isUndone && !isUnstartedEnd(end.reason)) pinByAttempt(state, job, task, end.reason);
-  if (job.steps) endSteps(state, job, task, held);
+  if (job.steps) endSteps(state, job, task, terminating);
   if (job.flow !== null) leaveFlow(state, job, task);
   endBackoff(job, task);
   if (job.retries) forgetRetry(state, job, task);
@@ -286,14 +286,14 @@ export function endTask(
   if (before === taskState.assigned && end.attemptOver) useKey(state, job, -1);
   const run = end.reason === 0 ? job.tasks.run : runOf(state, job);
   sumTask(job, task, -1);
-  ownColumns(job).state[task] = held ? end.state | taskState.held : end.state;
+  ownColumns(job).state[task] = terminating ? end.state | taskState.terminating : end.state;
   if (run !== null) run.reason[task] = end.reason;
   sumTask(job, task, 1);
   count(job, before, -1);
   count(job, end.state, 1);
-  if (held) {
-    job.tasks.held++;
-    queue.held++;
+  if (terminating) {
+    job.tasks.terminating++;
+    queue.terminating++;
   }
   if (before === taskState.ready)
     readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
@@ -306,24 +306,24 @@ export function endTask(
   state.touched.jobs.add(job.number);
 }
 
-/** Called just before a task ends. It sleeps and asks no more, and its children become orphans (F3). */
+/** Called just before a task ends. It is no longer asleep or held, and its children become orphans (F3). */
 function leaveFlow(state: State, job: Job, task: number): void {
   const flow = flowOf(job);
   stopWaiting(state, job, task);
-  if (isAsking(job, task)) countAsking(job, -1);
+  if (isHeld(job, task)) countHeld(job, -1);
   const family = flow.families.get(task);
   if (family) state.orphans.add(family);
 }
 
 /** Frees the amounts held by the attempt of an ended task. */
 export function release(state: State, job: Job, task: number, worker: Worker): void {
-  assert(isHeld(job.tasks, task), `task ${job.id}/${task} holds nothing`);
+  assert(isTerminating(job.tasks, task), `task ${job.id}/${task} holds nothing`);
   if (job.steps) dropSteps(state, job, task);
   sumTask(job, task, -1);
   job.tasks.state[task] = stateOf(job.tasks, task);
   sumTask(job, task, 1);
-  job.tasks.held--;
-  present(state.queues.get(job.spec.queue), "queue").held--;
+  job.tasks.terminating--;
+  present(state.queues.get(job.spec.queue), "queue").terminating--;
   useKey(state, job, -1);
   unbook(state, worker, job, 1);
   if (job.steps) noteUndoReady(state, job, task);
@@ -362,9 +362,14 @@ export function isCurrent(job: Job, task: number, attempt: number, worker: Worke
 }
 
 /** Whether the task has ended and this exact attempt still holds its amounts. */
-export function isHolding(job: Job, task: number, attempt: number, worker: WorkerNumber): boolean {
+export function isTerminatingAttempt(
+  job: Job,
+  task: number,
+  attempt: number,
+  worker: WorkerNumber,
+): boolean {
   return (
-    isHeld(job.tasks, task) &&
+    isTerminating(job.tasks, task) &&
     attemptOf(job.tasks, task) === attempt &&
     workerOf(job.tasks, task) === worker
   );

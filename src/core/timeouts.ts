@@ -6,7 +6,7 @@ import { resumeBuilds } from "./environments/pauses.ts";
 import { outboxClient } from "./ids/outbox.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
-import { endUnanswered, giveUp } from "./flows/asking.ts";
+import { expireHeld, giveUp } from "./flows/holding.ts";
 import { wakeOrEnd, sweepSlice } from "./jobs/stop.ts";
 import { partOf } from "./parts.ts";
 import { forgetHosted, forgetWorkers } from "./workers/forget-worker.ts";
@@ -16,7 +16,7 @@ import { freePayloads } from "./data/payloads.ts";
 import { sinceOf, isParked, stateOf } from "./columns.ts";
 import { noteHolders } from "./data/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
-import { isAsking } from "./flows/asks.ts";
+import { isHeld } from "./flows/held.ts";
 import { resumeKey } from "./rates/key-pauses.ts";
 import { fireRate } from "./rates/rates.ts";
 import { endRound } from "./gangs/verdict.ts";
@@ -89,14 +89,14 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   if (timer.kind === "backoff") {
     const job = state.jobs.get(timer.job);
     if (!job || stateOf(job.tasks, timer.task) !== taskState.backoff) return;
-    if (isAsking(job, timer.task) || isSuspended(job, timer.task)) return;
+    if (isHeld(job, timer.task) || isSuspended(job, timer.task)) return;
     if (hasOutgrown(job, timer.task)) return;
     if (sinceOf(job, timer.task) <= turn.time) {
       emit(turn, { kind: "woken", v: 1, job: timer.job, ...wholeIfGang(job, timer.task, 1) });
     }
   } else if (timer.kind === "wake") endDelayAt(turn, timer);
   else if (timer.kind === "queued") endOverdue(turn, timer, slice);
-  else if (timer.kind === "asks") slice.ends -= endUnanswered(turn, timer);
+  else if (timer.kind === "held") slice.ends -= expireHeld(turn, timer);
   else if (timer.kind === "payload")
     freePayloads(turn, { kind: "freePayloads", hashes: freeable(turn, timer.hash) });
   else if (timer.kind === "key") forgetUserKey(turn, timer.key);
@@ -190,7 +190,7 @@ function queueDue(turn: Turn, job: Job, part: Part, task: number): number {
   const { run } = job.tasks;
   if ((run?.attempt[task] ?? 0) > 0) return never;
   const state = stateOf(job.tasks, task);
-  if (state === taskState.waiting || isAsking(job, task)) return recheckTime(turn, job);
+  if (state === taskState.waiting || isHeld(job, task)) return recheckTime(turn, job);
   if (state !== taskState.ready) return never;
   return Math.max(part.createdTime, job.createdTime + (run?.since[task] ?? 0)) + queuedMs;
 }

@@ -6,7 +6,7 @@ import type { RateTimer } from "./rates/pace-state.ts";
 export type Timer =
   | { readonly at: number; readonly kind: "backoff"; readonly job: number; readonly task: number }
   | QueuedTimer
-  | AsksTimer
+  | HeldTimer
   | StepTimer
   | RateTimer
   | WakeTimer
@@ -37,10 +37,10 @@ export interface QueuedTimer {
   readonly count: number;
 }
 
-/** The end of a job's time for answers. The tasks before `first` have been looked at. */
-export interface AsksTimer {
+/** The time at which a job's held tasks fail. The tasks before `first` have been looked at. */
+export interface HeldTimer {
   readonly at: number;
-  readonly kind: "asks";
+  readonly kind: "held";
   readonly job: number;
   readonly first: number;
 }

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, expect, test, vi } from "vitest";
-import { featureLevels, lowestHold } from "../core/masters/feature-level.ts";
+import { featureLevels, lowestLevelCap } from "../core/masters/feature-level.ts";
 import { decodeBatch, encodeBatch } from "../journal/batch.ts";
 import { openJournal } from "../journal/engines.ts";
 import { systemClock } from "../lib/clock.ts";
@@ -20,11 +20,11 @@ beforeEach(() => {
   return () => rmSync(dataDir, { recursive: true });
 });
 
-const startHeld = (id: string) =>
-  startMaster({ dataDir, id, port: 0, log: silentLog, featureLevel: lowestHold });
+const startCapped = (id: string) =>
+  startMaster({ dataDir, id, port: 0, log: silentLog, featureLevel: lowestLevelCap });
 
 async function startLeader() {
-  const master = await startHeld("m1");
+  const master = await startCapped("m1");
   await expect.poll(async () => (await fetch(`${master.url}/leaderz`)).status).toBe(200);
   return master;
 }
@@ -42,15 +42,15 @@ async function raiseTo(level: number): Promise<boolean> {
 
 test.each([
   ["its version", featureLevels[1] + 1, "too old for the journal"],
-  ["its hold", featureLevels[1], `cannot be held at ${lowestHold}`],
+  ["its cap", featureLevels[1], `cannot be held at ${lowestLevelCap}`],
 ])("a master stops when the level passes %s, and does not start again", async (_, level, why) => {
   {
     await using leader = await startLeader();
-    await using standby = await startHeld("m2");
+    await using standby = await startCapped("m2");
     await expect.poll(() => raiseTo(level)).toBe(true);
     for (const master of [leader, standby]) expect(await master.closed).toContain(why);
   }
-  await expect(startHeld("m2")).rejects.toThrow(why);
+  await expect(startCapped("m2")).rejects.toThrow(why);
 });
 
 test("a master that cannot load the journal leaves no timer behind", async () => {
@@ -69,11 +69,11 @@ test("a master that cannot load the journal leaves no timer behind", async () =>
       cancel();
     };
   });
-  await expect(startHeld("m1")).rejects.toThrow("too old for the journal");
+  await expect(startCapped("m1")).rejects.toThrow("too old for the journal");
   expect(pending.size).toBe(0);
 });
 
-test("a move of the journal does not raise a held level", async () => {
+test("a move of the journal does not raise a capped level", async () => {
   await (await startLeader()).stop();
   const last = await prepareLastBatch({ dataDir, url, ids: ["m1"], log: silentLog });
   const { bytes, format } = decodeBatch(last.bytes);

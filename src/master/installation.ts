@@ -6,7 +6,7 @@ import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { featureLevels, lowestHold, releaseOf } from "../core/masters/feature-level.ts";
+import { featureLevels, lowestLevelCap, releaseOf } from "../core/masters/feature-level.ts";
 import { stampOf, type StampedFiles } from "../lib/files/file-stamp.ts";
 import { systemCode } from "../lib/files/no-space.ts";
 
@@ -27,8 +27,12 @@ export interface OwnCode {
   hasChanged(): boolean;
 }
 
-/** The feature levels that this installation can hold, and the release that reads the lowest. */
-export const holdable = { min: lowestHold, max: featureLevels[1], release: releaseOf(lowestHold) };
+/** The feature levels at which this installation can be capped, and the release that reads the lowest. */
+export const levelCaps = {
+  min: lowestLevelCap,
+  max: featureLevels[1],
+  release: releaseOf(lowestLevelCap),
+};
 
 /** It has the hash of every file of the build (scripts/list-package.mjs), so it changes whenever one does. */
 export const listing = "dist/package-contents.json";

@@ -16,7 +16,7 @@ import { databaseOf } from "../journal/postgres/database.ts";
 import { delay } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
 import { bytesUnpacked } from "../core/footprint.ts";
-import { checkHold, levelsWith } from "../core/masters/feature-level.ts";
+import { checkLevelCap, levelsWith } from "../core/masters/feature-level.ts";
 import { regularWorkers } from "../core/on-worker.ts";
 import type { State } from "../core/state.ts";
 import { Closer } from "../lib/closer.ts";
@@ -173,7 +173,7 @@ export async function leadUnserved<T>(
 ): Promise<T> {
   await using opening = new Closer();
   const { master, dir, stopped } = await loadFolder(options, opening);
-  // This election must not raise the feature level, which the cluster's own masters may want to hold.
+  // This election must not raise the feature level, which the cluster's own masters may want to cap.
   const levels = [master.identity.levels[0], master.loop.peek((state) => state.featureLevel)];
   Object.assign(master.identity, { levels });
   await tryBucket(master);
@@ -218,7 +218,7 @@ async function loadFolder(options: MasterOptions, opening: Closer) {
     stopped.say(disk ?? why.message);
   };
   const master = await createMaster(options, dir, stores, halt, opening);
-  const tooLate = master.loop.peek((state) => checkHold(state, master.identity.levels));
+  const tooLate = master.loop.peek((state) => checkLevelCap(state, master.identity.levels));
   if (tooLate) throw toError(tooLate);
   const database = databaseOf(master.journal);
   const check = async () => {

@@ -370,7 +370,7 @@ export const shownTaskStates = [...queuedStates, "assigned", "running", ...endSt
 
 export const attemptStates = ["assigned", "running", ...endStates, "lost", "given_back"] as const;
 
-/** The values of the state column. The `held` bit marks an ended task whose attempt still holds its amounts. */
+/** The values of the state column. The `terminating` bit marks an ended task whose attempt still holds its amounts. */
 export const taskState = {
   waiting: 0,
   ready: 1,
@@ -379,7 +379,7 @@ export const taskState = {
   succeeded: 4,
   failed: 5,
   cancelled: 6,
-  held: 0x80,
+  terminating: 0x80,
 } as const;
 
 /**

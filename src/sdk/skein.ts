@@ -45,7 +45,7 @@ import { eachOutput, warnIfPartial } from "./submit/each-output.ts";
 import { checkInputList, feed, watchPromises, type InputFeed } from "./submit/feed.ts";
 import { noInputFor, PartBuilder, type InputRules } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
-import { heldKeyFor, KeyOrder } from "./submit/key-order.ts";
+import { orderedKeyFor, KeyOrder } from "./submit/key-order.ts";
 import { inherited, traced } from "./submit/trace-submit.ts";
 import { Uploads } from "./submit/uploads.ts";
 import { wholeIds } from "./submit/whole-ids.ts";
@@ -156,7 +156,7 @@ export class Skein implements AsyncDisposable {
       traced(task.name, given.queue, (traceparent) =>
         this.#map(task, items, given, { traceparent, rejected }),
       );
-    const key = heldKeyFor(task.policy, given, Array.isArray(items) ? items[0] : undefined);
+    const key = orderedKeyFor(task.policy, given, Array.isArray(items) ? items[0] : undefined);
     return this.#tracked(this.#keyOrder.send(key, given.signal, send));
   }
 
@@ -433,9 +433,9 @@ export class Skein implements AsyncDisposable {
   }
 
   #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions<Cores>, waitMs?: number) {
-    const key = heldKeyFor(task.policy, options, input);
+    const key = orderedKeyFor(task.policy, options, input);
     if (key !== undefined) input = capture(input);
-    // Under a held key, a response that waited for the job's end would delay the next submit.
+    // Under an ordered key, a response that waited for the job's end would delay the next submit.
     const send = () => this.#sendOne(task, input, options, key === undefined ? waitMs : undefined);
     return this.#tracked(this.#keyOrder.send(key, options.signal, send));
   }

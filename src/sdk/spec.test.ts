@@ -125,7 +125,7 @@ describe("an option of the wrong shape, from a program without types,", () => {
   });
 });
 
-it("an override keeps the hold and the rate of a held definition, unless it has hold: false", () => {
+it("an override keeps `hold` and the rate of a definition with an ordered key, unless it has hold: false", () => {
   const concurrency = { key: "a", hold: true, rate: "1/1s" };
   const task = defineTask({ name: "deposit", concurrency, run() {} });
   const withOwn = (own: SubmitOptions["concurrency"]) =>

@@ -162,7 +162,7 @@ describe("the options of flows", () => {
     expect(await hook.result()).toBe(9);
   });
 
-  test("tasks that ask run again in their own job, one or all", async () => {
+  test("held tasks run again in their own job, one or all", async () => {
     const job = await skein.map(tasks.shy, [1, 2, 3]);
     await expect.poll(async () => (await job.view()).asks?.tasks).toBe(3);
     await job.retryTask(1);

@@ -6,7 +6,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import { tooManyInputs, unlessGiven } from "../protocol/model/concurrency.ts";
 import { keysFromOf, policySpec } from "../protocol/policy/policy-spec.ts";
 import type { SubmitOptions } from "../sdk/spec.ts";
-import { heldKeyFor } from "../sdk/submit/key-order.ts";
+import { orderedKeyFor } from "../sdk/submit/key-order.ts";
 import type { Task } from "../sdk/task.ts";
 import type { Invocation } from "../worker/slots/steps/step-port.ts";
 
@@ -17,12 +17,12 @@ export function withCheckedKeys(task: AnyTask, invocation: Invocation): Invocati
   const { policy } = task;
   // `policySpec` checks the options, and `invokedTask` has checked the list.
   const options = (invocation.options ?? {}) as SubmitOptions;
-  if (!keysFromOf(policy) && heldKeyFor(policy, options, null) === undefined) return invocation;
+  if (!keysFromOf(policy) && orderedKeyFor(policy, options, null) === undefined) return invocation;
   const { gang } = policySpec(policy, options);
   const { isMany, input } = invocation;
   const inputs = isMany ? [...(input as Iterable<unknown>)] : [input];
   checkInputKeys(task, options, inputs);
-  const key = heldKeyFor(policy, options, inputs[0]);
+  const key = orderedKeyFor(policy, options, inputs[0]);
   if (key === undefined || gang || inputs.length <= 1)
     return isMany ? { ...invocation, input: inputs } : invocation;
   const { message, hint } = tooManyInputs(key);

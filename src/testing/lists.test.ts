@@ -44,7 +44,7 @@ test("enqueueMany refuses an async iterator", async () => {
   await expect(runTask(all, null)).rejects.toThrow(refusal);
 });
 
-test("as in a cluster, invokeAll gives a job with a held key only one input", async () => {
+test("as in a cluster, invokeAll gives a job with an ordered key only one input", async () => {
   const put = defineTask({ name: "put", concurrency: { key: "a", hold: true }, run: () => 1 });
   const run = (inputs: unknown[], options = {}) =>
     runTask(

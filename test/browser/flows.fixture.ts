@@ -1,4 +1,4 @@
-// A flow that is stuck: its parent sleeps, one child has succeeded, and tasks of the other one ask.
+// A flow that is stuck: its parent sleeps, one child has succeeded, and tasks of the other one are held.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,8 +7,8 @@ import type { Dashboard } from "./dashboard.fixture.ts";
 
 export interface StuckFlow {
   readonly parent: string;
-  /** It has 12 tasks, of which 3, 7 and 11 ask. */
-  readonly asking: string;
+  /** It has 12 tasks, of which 3, 7 and 11 are held. */
+  readonly held: string;
   /** Lets those tasks succeed from now on. */
   readonly mend: () => void;
 }
@@ -39,11 +39,11 @@ export async function openStuckFlow({ client, cluster }: Dashboard): Promise<Stu
   writeFileSync(release, releaseScript(children));
   const spec = { task: "release", code: command(process.execPath, release), unique: "film/main" };
   const { id: parent } = await client.submit({ spec, inputs: [0] });
-  let asking = "";
+  let held = "";
   await until(async () => {
     const [job] = (await client.jobs({ filter: `parent:${parent} asks:true` })).items;
-    asking = job?.id ?? "";
+    held = job?.id ?? "";
     return job?.asks?.tasks === 3 && job.counts.succeeded === 9;
   });
-  return { parent, asking, mend: () => writeFileSync(mended, "") };
+  return { parent, held, mend: () => writeFileSync(mended, "") };
 }

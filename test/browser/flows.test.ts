@@ -1,4 +1,4 @@
-// Flows in the dashboard: children, a parent that sleeps, and tasks that ask.
+// Flows in the dashboard: children, a parent that sleeps, and held tasks.
 
 import type { Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -36,9 +36,9 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     for (const [path, shown] of [
       ["/jobs", "and 2 children"],
       [`/jobs/${flow.parent}?tab=children`, "upload"],
-      [`/jobs/${flow.asking}`, "Task 11"],
-      [`/jobs/${flow.asking}?tab=graph`, "release"],
-      [`/jobs/${flow.asking}?tab=tasks`, "Attempt"],
+      [`/jobs/${flow.held}`, "Task 11"],
+      [`/jobs/${flow.held}?tab=graph`, "release"],
+      [`/jobs/${flow.held}?tab=tasks`, "Attempt"],
     ] as const) {
       await go(page, path);
       await page.getByText(shown, { exact: true }).first().waitFor();
@@ -62,26 +62,26 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     await page.locator(".head-line").getByText("sleeping").waitFor();
   });
 
-  test("the grid calls the tasks that ask so, and not retrying", async () => {
+  test("the grid shows held tasks as held, and not as retrying", async () => {
     const page = await dashboard.page();
-    await go(page, `/jobs/${flow.asking}?tab=grid`);
+    await go(page, `/jobs/${flow.held}?tab=grid`);
     expect(await page.locator("canvas").getAttribute("aria-label")).toBe(
       "12 tasks: 9 succeeded, 3 held",
     );
     expect(await page.locator(".grid .legend li").allInnerTexts()).toEqual(["held", "succeeded"]);
   });
 
-  test("a viewer sees which tasks ask, and cannot answer", async () => {
+  test("a viewer sees which tasks are held, and cannot retry them", async () => {
     const page = await dashboard.pageOf(await dashboard.token("vic", "viewer"));
-    await go(page, `/jobs/${flow.asking}?tab=tasks`);
+    await go(page, `/jobs/${flow.held}?tab=tasks`);
     await rowsOf(page).filter({ hasText: "held" }).nth(2).waitFor();
     expect(await page.getByRole("checkbox").count()).toBe(0);
     expect(await page.getByRole("button", { name: /^Retry/ }).count()).toBe(0);
   });
 
-  test("tasks that ask come first, and can be retried and cancelled until the flow goes on", async () => {
+  test("held tasks come first, and can be retried and cancelled until the flow goes on", async () => {
     const page = await dashboard.page();
-    await go(page, `/jobs/${flow.asking}?tab=tasks`);
+    await go(page, `/jobs/${flow.held}?tab=tasks`);
     const order = async () => (await rowsOf(page).getByRole("link").allInnerTexts()).slice(0, 4);
     await expect.poll(order, patiently).toEqual(["3", "7", "11", "0"]);
     flow.mend();
@@ -93,7 +93,7 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     await page.getByRole("dialog").getByRole("button", { name: "Cancel 1 task" }).click();
     await click(page, "Retry 1 task");
     await dashboard.ended(flow.parent);
-    const { counts } = await dashboard.client.job(flow.asking);
+    const { counts } = await dashboard.client.job(flow.held);
     expect(counts).toMatchObject({ succeeded: 11, cancelled: 1 });
   });
 });

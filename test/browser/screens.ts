@@ -65,10 +65,10 @@ const ofServices: readonly Screen[] = [
   ["service", "/services/gallery", "is being deployed"],
 ];
 
-const ofFlow = (parent: string, asking: string): readonly Screen[] => [
+const ofFlow = (parent: string, held: string): readonly Screen[] => [
   ["flow-parent", `/jobs/${parent}`, "lends"],
   ["flow-children", `/jobs/${parent}?tab=children`, "held"],
-  ["flow-tasks", `/jobs/${asking}?tab=tasks`, "Attempt"],
+  ["flow-tasks", `/jobs/${held}?tab=tasks`, "Attempt"],
 ];
 
 const ofPast = ({ at, waiting, incident }: Night): readonly Screen[] => [
@@ -126,8 +126,8 @@ async function takeApp(wanted: readonly string[]): Promise<void> {
 
 async function takeFlow(wanted: readonly string[]): Promise<void> {
   await using dashboard = await Dashboard.open({ workers: 1 });
-  const { parent, asking } = await openStuckFlow(dashboard);
-  await take(dashboard, ofFlow(parent, asking), wanted);
+  const { parent, held } = await openStuckFlow(dashboard);
+  await take(dashboard, ofFlow(parent, held), wanted);
 }
 
 async function takePast(wanted: readonly string[]): Promise<void> {

@@ -4,7 +4,7 @@
 // - "erased": a deletion does not run `undo`, and takes the job's children with it.
 // - "repeated": `--from-start`, `--again` and `--later repeat` rerun steps with new keys.
 // - "revived": a retry by id runs the job that it names, even if that is stale.
-// - "retried": a retry is a new job, so it waits for a held key behind later orders.
+// - "retried": a retry is a new job, so it waits for an ordered key behind later orders.
 // - "resent": a bulk retry with `--from-start` has restarted a submitted child itself.
 // - "discarded": `--from` discards the children of its steps, and what the order has noted about others.
 // - "rewound": a restore forgets what happened after the backup. Only the keys of steps stay the same.
@@ -31,9 +31,9 @@ export function* audit(desk: Desk, ledger: readonly Entry[]): Findings {
   }
   if (has(customer, "undo")) yield* checkRefunds(desk, ledger);
   // Otherwise the customer's orders are independent, and each has its own seat.
-  if (supersedes(customer) || has(customer, "heldKey")) yield* checkSeat(desk, ledger);
+  if (supersedes(customer) || has(customer, "orderedKey")) yield* checkSeat(desk, ledger);
   if (supersedes(customer)) yield* checkLastUpdateWins(desk, ledger);
-  if (has(customer, "heldKey")) yield* checkHeldKey(desk, ledger);
+  if (has(customer, "orderedKey")) yield* checkOrderedKey(desk, ledger);
   if (has(customer, "inputKeys")) yield* checkKeys(desk);
   if (customer.posting) yield* checkPosts(desk, ledger);
   if (customer.screening) yield* checkTries(desk, customer.screening, ledger);
@@ -124,7 +124,7 @@ function* checkSeat(desk: Desk, ledger: readonly Entry[]): Findings {
 
 function* checkLastUpdateWins(desk: Desk, ledger: readonly Entry[]): Findings {
   // Without an undo or a key, a cancelled attempt may still be running beside its successor.
-  const mayOverlap = !has(desk.customer, "undo", "key", "heldKey");
+  const mayOverlap = !has(desk.customer, "undo", "key", "orderedKey");
   const updates = ledger.filter(
     ({ kind, order }) =>
       (kind === "hold" || kind === "ship") && !desk.was(order, "revived", "rewound", "erased"),
@@ -136,7 +136,7 @@ function* checkLastUpdateWins(desk: Desk, ledger: readonly Entry[]): Findings {
 }
 
 /** All effects of an order, including those of its children and its undo, precede those of the next. */
-function* checkHeldKey(desk: Desk, ledger: readonly Entry[]): Findings {
+function* checkOrderedKey(desk: Desk, ledger: readonly Entry[]): Findings {
   const effects = ledger.filter(
     ({ kind, order }) =>
       !["deposit", "wish", "mark"].includes(kind) && !desk.was(order, "retried", "rewound"),
@@ -148,7 +148,7 @@ function* checkHeldKey(desk: Desk, ledger: readonly Entry[]): Findings {
 /** However an order's job was created, it has the keys that its task takes from the input. */
 function* checkKeys(desk: Desk): Findings {
   const { customer } = desk;
-  const key = has(customer, "key", "heldKey") ? keyOf(customer) : undefined;
+  const key = has(customer, "key", "orderedKey") ? keyOf(customer) : undefined;
   for (const job of desk.seen.values()) {
     if (job.task !== taskOf(customer)) continue;
     if (job.tenant !== customer.name || job.concurrencyKey !== key)

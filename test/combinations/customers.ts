@@ -79,7 +79,7 @@ export function drawCustomer(name: string, random: Random, without: readonly str
     [[], ["steps"], ["steps", "events"], ["steps", "children"], ["steps", "events", "children"]],
     [[], ["undo"], ["undo"]],
     [[], ["unique"], ["reuseId"], ["unique", "reuseId"], ["schedule"]],
-    [[], ["key"], ["heldKey"]],
+    [[], ["key"], ["orderedKey"]],
   ];
   const customer: Customer = {
     name,
@@ -157,7 +157,7 @@ function withOptions(customer: Customer, random: Random, without: readonly strin
     ["stepTimeout", hasSteps ? 0.45 : 0],
     ["once", hasSteps ? 0.7 : 0],
     ["backoffList", hasSteps ? 0.4 : 0],
-    ["inputKeys", has(customer, "key", "heldKey") ? 0.7 : 0.2],
+    ["inputKeys", has(customer, "key", "orderedKey") ? 0.7 : 0.2],
     ["longestWait", has(customer, "unique") && !has(customer, "reuseId") ? 0.9 : 0],
   ];
   const chosen = chances.flatMap(([feature, chance]) =>
@@ -227,7 +227,7 @@ export function keyOf(customer: Customer): string {
 
 export function concurrencyOf<Key>(customer: Customer, key: Key) {
   if (has(customer, "key")) return { concurrency: { key, limit: 1 } };
-  return has(customer, "heldKey") ? { concurrency: { key, hold: true } } : undefined;
+  return has(customer, "orderedKey") ? { concurrency: { key, hold: true } } : undefined;
 }
 
 /** Identifies an order by the labels of one of its jobs. */

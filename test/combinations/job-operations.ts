@@ -129,7 +129,7 @@ export async function recoverAll(world: World, desk: Desk): Promise<void> {
   const { customer } = desk;
   const failed = (await desk.listOrders()).filter(({ state }) => state === "failed");
   // Without superseding orders, each has its own seat, so a late undo is harmless.
-  const overtakenUndos = !supersedes(customer) && !has(customer, "heldKey");
+  const overtakenUndos = !supersedes(customer) && !has(customer, "orderedKey");
   await recoverWith(world, desk, { restartUndone: true, overtakenUndos, timeout: "5m" });
   if (!overtakenUndos) return;
   for (const job of await desk.listOrders()) {

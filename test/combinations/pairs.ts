@@ -8,7 +8,7 @@ export const features = [
   "unique",
   "reuseId",
   "key",
-  "heldKey",
+  "orderedKey",
   "schedule",
   "drawnInput",
   "submits",

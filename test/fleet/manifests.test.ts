@@ -124,7 +124,7 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
     expect(env).toContainEqual({ name: "SKEIN_CLUSTER", value: "production" });
   });
 
-  test("holds the feature level with a variable, which an older image ignores", async () => {
+  test("caps the feature level with a variable, which an older image ignores", async () => {
     const { env } = (await renderChart(["masters.featureLevel=9"])).container("master");
     expect(env).toContainEqual({ name: "SKEIN_FEATURE_LEVEL", value: "9" });
   });

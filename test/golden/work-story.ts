@@ -39,7 +39,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfSteps(cluster);
   tellOfSuspensions(cluster);
   tellOfUndos(cluster);
-  tellOfHeldKeys(cluster);
+  tellOfOrderedKeys(cluster);
   tellOfUndoRetries(cluster);
   tellOfSchedules(cluster);
 }
@@ -50,7 +50,7 @@ function tellOfFlows(cluster: GangCluster): void {
   cluster.child(parent, { spec: here, body: "parts", open: true });
   cluster.end(parent, error);
   const key = { kind: "user", key: "answer", fingerprint: "1" } as const;
-  cluster.ask({ kind: "answer", job: parent.number, first: 0, count: 1, key });
+  cluster.ask({ kind: "retryHeld", job: parent.number, first: 0, count: 1, key });
   const { number: job } = cluster.child(parent, { spec: here, body: "parts", open: true });
   cluster.ask({ kind: "close", job, parts: 0 });
   const from = { job: parent.number, task: 0, attempt: 2 };
@@ -132,8 +132,8 @@ function tellOfUndos(cluster: GangCluster): void {
   cluster.end(doomed, endReasons.cancelled.code);
 }
 
-/** It leaves a held key whose line has a retried undo, and a successor that waits for that again. */
-function tellOfHeldKeys(cluster: GangCluster): void {
+/** It leaves an ordered key whose line has a retried undo, and a successor that waits for that again. */
+function tellOfOrderedKeys(cluster: GangCluster): void {
   const concurrency = { key: "seat", limit: 1, hold: true };
   const spec = { ...here, task: "trip", undo: true, unique: "seat", concurrency };
   const job = cluster.submit({ spec });
@@ -187,7 +187,7 @@ function tellOfSharing(cluster: GangCluster): void {
   cluster.end(job, 0, 1);
 }
 
-/** It leaves a sleeping parent, a task that asks, a rate and a schedule in the state. */
+/** It leaves a sleeping parent, a held task, a rate and a schedule in the state. */
 function tellOfSchedules(cluster: GangCluster): void {
   const timing = { kind: "every", everyMs: 60_000 } as const;
   const run = { spec: { ...plainSpec, ...here }, input: lines(1), fingerprint: "1" };

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { createWorker } from "skein/worker";
 import { afterAll, expect, test } from "vitest";
-import { lowestHold } from "../../src/core/masters/feature-level.ts";
+import { lowestLevelCap } from "../../src/core/masters/feature-level.ts";
 import { Closer } from "../../src/lib/closer.ts";
 import { cli, ProcessCluster } from "../processes/process-cluster.ts";
 import { linkSkein } from "../tools/frameworks.ts";
@@ -46,8 +46,8 @@ test("today's versions honor every option", async () => {
 test.for([
   ["0.9.0", "hosted"],
   ["0.9.0", "submitted"],
-  ["held", "hosted"],
-  ["held", "submitted"],
+  ["capped", "hosted"],
+  ["capped", "submitted"],
 ] as const)(
   "under a master that is %s, a %s task has every option refused",
   async ([master, way]) => {
@@ -133,10 +133,10 @@ test("a job whose once step has begun, its retry and its undo all wait for a wor
   await expect.poll(lines, patient).toEqual(effects);
 });
 
-async function siteOf(master: "today" | "held" | "0.9.0") {
+async function siteOf(master: "today" | "capped" | "0.9.0") {
   await using opening = new Closer();
   let program = master === "0.9.0" ? old.cli : cli;
-  const env = () => ({ SKEIN_FEATURE_LEVEL: master === "held" ? String(lowestHold) : "" });
+  const env = () => ({ SKEIN_FEATURE_LEVEL: master === "capped" ? String(lowestLevelCap) : "" });
   const options = { workers: 0, cpus: 8, cli: () => program, env };
   const cluster = opening.use(await ProcessCluster.start(options));
   const skein = opening.use(await cluster.connect());

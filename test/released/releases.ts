@@ -18,7 +18,7 @@ import { openJournal, type StoredBatch } from "skein/journal";
 export const releases = ["0.1.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"] as const;
 export type Release = (typeof releases)[number];
 
-/** The release to which a cluster that holds its feature level can be rolled back. */
+/** The release to which a cluster that caps its feature level can be rolled back. */
 export const previousRelease: Release = "0.9.0";
 
 export const earlierReleases = releases.filter((release) => release !== previousRelease);

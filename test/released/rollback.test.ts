@@ -1,11 +1,11 @@
-// An upgrade that holds the feature level is rolled back to the real package of the previous release, and repeated.
+// An upgrade that caps the feature level is rolled back to the real package of the previous release, and repeated.
 
 import { execFile } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, expect, test } from "vitest";
-import { lowestHold } from "../../src/core/masters/feature-level.ts";
+import { lowestLevelCap } from "../../src/core/masters/feature-level.ts";
 import { version } from "../../src/lib/version.ts";
 import { cli, ProcessCluster } from "../processes/process-cluster.ts";
 import { projectOf } from "../tools/document-programs.ts";
@@ -15,11 +15,11 @@ import { installRelease, previousRelease } from "./releases.ts";
 const old = installRelease(previousRelease);
 afterAll(() => old[Symbol.dispose]());
 
-const hold = String(lowestHold);
-const previous = { version: previousRelease, cli: old.cli, hold, featureLevel: lowestHold };
-const held = { ...previous, version, cli };
-const raised = { ...held, hold: "", featureLevel: lowestHold + 1 };
-type Stage = typeof held;
+const cap = String(lowestLevelCap);
+const previous = { version: previousRelease, cli: old.cli, cap, featureLevel: lowestLevelCap };
+const capped = { ...previous, version, cli };
+const raised = { ...capped, cap: "", featureLevel: lowestLevelCap + 1 };
+type Stage = typeof capped;
 
 /** An input of this size is stored outside the journal. */
 const inputBytes = 1_000_000;
@@ -28,17 +28,17 @@ const patient = { timeout: 60_000 };
 test("an application with `data` is upgraded, rolled back and upgraded again in one folder", async () => {
   await using project = await projectOf(new Map());
   const [data, ledger] = [join(project.folder, "data"), join(project.folder, "ledger")];
-  const stages = [previous, held, previous, raised];
+  const stages = [previous, capped, previous, raised];
   try {
     for (const [n, stage] of stages.entries()) {
-      await deploy(n + 1, stage, { DATA: data, LEDGER: ledger, SKEIN_FEATURE_LEVEL: stage.hold });
+      await deploy(n + 1, stage, { DATA: data, LEDGER: ledger, SKEIN_FEATURE_LEVEL: stage.cap });
       const status: unknown = JSON.parse(await node([cli, "status", "--json", "--data", data]));
       expect(status).toMatchObject(statusOf(stage));
-      if (stage !== held) continue;
+      if (stage !== capped) continue;
       // An operator's shell lacks the variable.
       await node([cli, "master", "stop", "--data", data]);
       await node([cli, "master", "--ensure", "--data", data]);
-      expect(await node([cli, "status", "--data", data])).toContain(`held at ${hold} by m1`);
+      expect(await node([cli, "status", "--data", data])).toContain(`held at ${cap} by m1`);
       // An application replaces only an older master.
       await node([old.cli, "master", "stop", "--data", data]);
     }
@@ -49,7 +49,7 @@ test("an application with `data` is upgraded, rolled back and upgraded again in 
 });
 
 test.for(["SQLite", "PostgreSQL (needs PostgreSQL)"])(
-  "the previous release continues from the snapshots of a held master on %s",
+  "the previous release continues from the snapshots of a capped master on %s",
   async (engine, { skip }) => {
     skip(engine !== "SQLite" && !hasPostgres());
     await using postgres = engine !== "SQLite" ? await Postgres.start() : undefined;
@@ -59,7 +59,7 @@ test.for(["SQLite", "PostgreSQL (needs PostgreSQL)"])(
       workers: 0,
       ...(journal && { journal }),
       cli: () => stage.cli,
-      env: () => ({ SKEIN_FEATURE_LEVEL: stage.hold, SKEIN_SNAPSHOT_BATCHES: "20" }),
+      env: () => ({ SKEIN_FEATURE_LEVEL: stage.cap, SKEIN_SNAPSHOT_BATCHES: "20" }),
     });
     await using skein = await cluster.connect();
     const ledger = join(cluster.dir, "ledger");
@@ -68,8 +68,8 @@ test.for(["SQLite", "PostgreSQL (needs PostgreSQL)"])(
     const enqueue = (bytes: number, id: string) =>
       postgres?.query(`select skein.enqueue('measure', to_json(repeat('x', ${bytes})), '${id}')`);
 
-    const masters = [previous, held, held, previous, raised];
-    const apps = [previous, previous, held, previous, raised];
+    const masters = [previous, capped, capped, previous, raised];
+    const apps = [previous, previous, capped, previous, raised];
     for (const [n, next] of masters.entries()) {
       if (next !== stage) {
         await cluster.stopMaster();
@@ -81,7 +81,7 @@ test.for(["SQLite", "PostgreSQL (needs PostgreSQL)"])(
       expect(status).toMatchObject(statusOf(stage));
       // Each version must also accept the tokens that the other has derived from the database.
       const derived = journal && n > 0 && { LEDGER: ledger, DATABASE_URL: journal };
-      if (derived && stage === held)
+      if (derived && stage === capped)
         expect(await node([cli, "status", "--database"], derived)).toContain("held at");
       await deploy(n + 1, apps[n] ?? stage, derived || env);
       // The next master then depends on a snapshot or a cluster checkpoint that this one has written.
@@ -99,9 +99,9 @@ test.for(["SQLite", "PostgreSQL (needs PostgreSQL)"])(
   },
 );
 
-test("two masters are upgraded and rolled back one at a time, and the level rises with the last hold", async () => {
+test("two masters are upgraded and rolled back one at a time, and the level rises with the last cap", async () => {
   let stage: Stage = previous;
-  const env = () => ({ SKEIN_FEATURE_LEVEL: stage.hold });
+  const env = () => ({ SKEIN_FEATURE_LEVEL: stage.cap });
   const options = { workers: 0, masters: 2, cli: () => stage.cli, env };
   await using cluster = await ProcessCluster.start(options);
   const status = async () => (await cluster.leader()).status();
@@ -114,15 +114,15 @@ test("two masters are upgraded and rolled back one at a time, and the level rise
     await master?.answers();
     return expect.poll(() => master?.status(), patient);
   };
-  // The leader that records this hold runs the previous release.
-  await (await restart(1, held)).toMatchObject({ levelHold: { masters: ["m2"] } });
-  await (await restart(0, held)).toMatchObject({ levelHold: { masters: ["m1", "m2"] } });
+  // The leader that records this cap runs the previous release.
+  await (await restart(1, capped)).toMatchObject({ levelHold: { masters: ["m2"] } });
+  await (await restart(0, capped)).toMatchObject({ levelHold: { masters: ["m1", "m2"] } });
   await (await restart(0, previous)).toMatchObject(statusOf(previous));
-  await (await restart(1, held)).toMatchObject({ leader: { id: "m1" } });
-  await (await restart(0, raised)).toMatchObject(statusOf(held));
+  await (await restart(1, capped)).toMatchObject({ leader: { id: "m1" } });
+  await (await restart(0, raised)).toMatchObject(statusOf(capped));
   await (await restart(1, raised)).toMatchObject(statusOf(raised));
   expect(cluster.errors).toEqual([]);
-  await expect(restart(1, held)).rejects.toThrow(`cannot be held at ${hold}`);
+  await expect(restart(1, capped)).rejects.toThrow(`cannot be held at ${cap}`);
 });
 
 function statusOf({ version, featureLevel }: Stage) {

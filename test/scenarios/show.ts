@@ -427,7 +427,8 @@ function jobLines(state: State, names: Names): string[] {
       const count = job.tasks.counts[taskState[name]] ?? 0;
       return count === 0 ? [] : [`${count} ${name}`];
     });
-    if (job.tasks.held > 0) counts.push(`${job.tasks.held} held`);
+    // The golden files of released versions call a terminating task "held".
+    if (job.tasks.terminating > 0) counts.push(`${job.tasks.terminating} held`);
     const is = job.ended !== "" ? job.ended : job.open ? "open" : "closed";
     return `job ${names.job(job.number)} ${is}: ${counts.join(", ") || "no tasks"}`;
   });

@@ -209,7 +209,7 @@ function settleRegistration(
   held: readonly HeldRange[],
 ): void {
   const { incarnation } = info;
-  ask(world, { kind: "settleHeld", worker: number, incarnation, held }, () => {
+  ask(world, { kind: "releaseForgotten", worker: number, incarnation, held }, () => {
     world.loop.read((state) => {
       const worker = state.workers.get(number);
       if (!worker) return;

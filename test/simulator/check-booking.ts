@@ -90,7 +90,9 @@ function checkAmounts(state: State, worker: Worker, name: string): void {
   // An attempt whose result has waited is awake only between its cancellation and its report.
   const mayHaveWoken = () =>
     worker.loans !== undefined ||
-    [...state.jobs.values()].some(({ flow, tasks }) => flow && (flow.hasSlept || tasks.held > 0));
+    [...state.jobs.values()].some(
+      ({ flow, tasks }) => flow && (flow.hasSlept || tasks.terminating > 0),
+    );
   holds(slots <= worker.slotsMax || mayHaveWoken(), `capacity: ${name} uses ${slots} slots`);
   same(worker.activeCount, active, `${name} activeCount`);
   checkAhead(state, worker, name);
@@ -140,14 +142,14 @@ export function checkQueue(state: State, queue: Queue, counted: Counted): void {
     jobs: 0,
     waiting: 0,
     assigned: 0,
-    held: 0,
+    terminating: 0,
     asleep: 0,
   };
   const name = `queue ${queue.name}`;
   same(queue.jobs, own.jobs, `${name} jobs`);
   same(queue.waiting, own.waiting, `${name} waiting`);
   same(queue.assigned, own.assigned, `${name} assigned`);
-  same(queue.held, own.held, `${name} held`);
+  same(queue.terminating, own.terminating, `${name} terminating`);
   same(queue.asleep, own.asleep, `${name} asleep`);
   const used = new Map<string, number>();
   for (const worker of state.workers.values()) {

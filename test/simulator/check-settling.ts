@@ -1,4 +1,4 @@
-// Recounts which jobs are settled, from their tasks and undos alone, and checks the indexes and held keys against that.
+// Recounts which jobs are settled, from their tasks and undos alone, and checks the indexes and ordered keys against that.
 
 import { jobsIn } from "../../src/core/job-line.ts";
 import type { Job, State } from "../../src/core/state.ts";
@@ -9,7 +9,7 @@ import { holds, same } from "./counted.ts";
 /** The numbers of jobs. */
 export interface Settling {
   readonly outstanding: ReadonlySet<number>;
-  /** They have a reason to wait: a held key, or an unsettled predecessor. */
+  /** They have a reason to wait: an ordered key, or an unsettled predecessor. */
   readonly blocked: ReadonlySet<number>;
 }
 
@@ -33,9 +33,9 @@ export function recountSettling(state: State): Settling {
   const indexed = new Set([...state.predecessors.values()].flatMap((named) => [...named]));
   sameJobs(indexed, predecessors, "predecessors");
   const isOwner = (job: Job) =>
-    isHeld(job) && !(job.spec.undoOf && lineOf(job).slice(1).some(isHeld));
+    hasOrderedKey(job) && !(job.spec.undoOf && lineOf(job).slice(1).some(hasOrderedKey));
   const ownersOf = (job: Job) => lineOf(job).filter(isOwner);
-  const blocked = checkHeldKeys(
+  const blocked = checkOrderedKeys(
     state,
     jobs.filter(({ number }) => unsettled.has(number)),
     ownersOf,
@@ -48,16 +48,16 @@ export function recountSettling(state: State): Settling {
 }
 
 /** Returns the jobs that wait for their turn. */
-function checkHeldKeys(
-  { heldKeys }: State,
+function checkOrderedKeys(
+  { orderedKeys }: State,
   unsettled: readonly Job[],
   ownersOf: (job: Job) => Job[],
 ): Set<number> {
   const owners = unsettled.filter((job) => ownersOf(job)[0] === job);
   const lineNameOf = (job: Job) => ownersOf(job)[1]?.number ?? keyOf(job);
-  same(heldKeys.size, new Set(owners.map(lineNameOf)).size, "heldKeys");
+  same(orderedKeys.size, new Set(owners.map(lineNameOf)).size, "orderedKeys");
   const turns = new Set<Job | undefined>();
-  for (const [key, line] of heldKeys) {
+  for (const [key, line] of orderedKeys) {
     const own = owners.filter((job) => lineNameOf(job) === key);
     sameJobs(jobsIn(line), own, `the line of key ${key}`);
     const holders = own.filter(({ holdsKey }) => holdsKey);
@@ -72,8 +72,9 @@ function checkHeldKeys(
     const waiting = ownersOf(job).filter(({ holdsKey }) => !holdsKey);
     const [owner] = waiting;
     if (!owner) continue;
-    const { counts, held } = job.tasks;
-    const isActive = held > 0 || counts.slice(taskState.ready, taskState.succeeded).some(Boolean);
+    const { counts, terminating } = job.tasks;
+    const isActive =
+      terminating > 0 || counts.slice(taskState.ready, taskState.succeeded).some(Boolean);
     holds(!isActive, `F13: job ${job.number} runs without holding the key ${keyOf(owner)}`);
     const awaitsPaired = unsettled.some((one) => !one.ended && job.pairedWith.includes(one.number));
     if (waiting.some((one) => !turns.has(one)) || awaitsPaired) blocked.add(job.number);
@@ -81,16 +82,18 @@ function checkHeldKeys(
   return blocked;
 }
 
-function isHeld({ spec }: Job): boolean {
+function hasOrderedKey({ spec }: Job): boolean {
   return spec.concurrency?.hold === true;
 }
 
 function hasAttempts({ tasks }: Job): boolean {
-  return tasks.held > 0 || (tasks.counts[taskState.assigned] ?? 0) > 0;
+  return tasks.terminating > 0 || (tasks.counts[taskState.assigned] ?? 0) > 0;
 }
 
 function isBusy(job: Job): boolean {
-  return job.ended === "" || job.tasks.held > 0 || undosOf(job).some((kind) => kind !== "failed");
+  return (
+    job.ended === "" || job.tasks.terminating > 0 || undosOf(job).some((kind) => kind !== "failed")
+  );
 }
 
 function undosOf(job: Job): string[] {

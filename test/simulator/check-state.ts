@@ -5,7 +5,7 @@ import { keyOfClass, restrictedKey } from "../../src/core/classes.ts";
 import { hasEnoughAsleep, parentKeyOf } from "../../src/core/flows/crowds.ts";
 import {
   stateOf,
-  isHeld,
+  isTerminating,
   isParked,
   sumTask,
   workerOf,
@@ -26,7 +26,7 @@ import {
   bytesPerPayload,
   bytesPerUse,
 } from "../../src/core/columns.ts";
-import { isAsking } from "../../src/core/flows/asks.ts";
+import { isHeld } from "../../src/core/flows/held.ts";
 import { bytesOfEnd } from "../../src/core/gangs/ends.ts";
 import { footprintOf } from "../../src/core/footprint.ts";
 import { recomputeSums } from "../../src/core/sums.ts";
@@ -79,14 +79,14 @@ function checkJob(state: State, job: Job, counted: Counted): void {
   const { tasks } = job;
   const name = `job ${job.number}`;
   const counts = [0, 0, 0, 0, 0, 0, 0];
-  let held = 0;
+  let terminating = 0;
   const copy = { ...job, sumA: 0, sumB: 0 };
   for (let task = 0; task < tasks.count; task++) {
     const byte = stateOf(tasks, task);
     counts[byte] = (counts[byte] ?? 0) + 1;
     sumTask(copy, task, 1);
-    const isOn = byte === taskState.assigned || isHeld(tasks, task);
-    if (isHeld(tasks, task)) held++;
+    const isOn = byte === taskState.assigned || isTerminating(tasks, task);
+    if (isTerminating(tasks, task)) terminating++;
     if (isOn) countAttempt(state, job, task, counted);
     else if (byte < taskState.assigned) {
       same(workerOf(tasks, task), 0, `${name}/${task} is on no worker`);
@@ -96,7 +96,7 @@ function checkJob(state: State, job: Job, counted: Counted): void {
   for (const [byte, count] of counts.entries()) {
     same(tasks.counts[byte] ?? 0, count, `${name} counts[${byte}]`);
   }
-  same(tasks.held, held, `${name} held`);
+  same(tasks.terminating, terminating, `${name} terminating`);
   same(job.sumA, copy.sumA, `${name} sumA`);
   same(job.sumB, copy.sumB, `${name} sumB`);
   recomputeSums(copy);
@@ -105,7 +105,7 @@ function checkJob(state: State, job: Job, counted: Counted): void {
   checkParts(job, counted);
   checkGang(job, counted);
   checkEnd(state, job, counts);
-  countJob(job, counts, held, counted);
+  countJob(job, counts, terminating, counted);
 }
 
 function countAttempt(state: State, job: Job, task: number, counted: Counted): void {
@@ -195,7 +195,12 @@ function hasFamily(state: State, { flow, spec, number }: Job): boolean {
   return (flow?.families.size ?? 0) > 0 || family?.children.has(number) === true;
 }
 
-function countJob(job: Job, counts: readonly number[], held: number, counted: Counted): void {
+function countJob(
+  job: Job,
+  counts: readonly number[],
+  terminating: number,
+  counted: Counted,
+): void {
   const { spec } = job;
   counted.bytes += bytesOfJob(job) + bytesOfColumns(job) + bytesOfRetries(job.retries);
   for (const { children, inherited } of job.flow?.families.values() ?? []) {
@@ -205,14 +210,14 @@ function countJob(job: Job, counts: readonly number[], held: number, counted: Co
     jobs: 0,
     waiting: 0,
     assigned: 0,
-    held: 0,
+    terminating: 0,
     asleep: 0,
   };
   counted.queues.set(spec.queue, queue);
   if (job.ended === "") queue.jobs++;
   queue.waiting += (counts[0] ?? 0) + (counts[1] ?? 0) + (counts[2] ?? 0);
   queue.assigned += counts[3] ?? 0;
-  queue.held += held;
+  queue.terminating += terminating;
   queue.asleep += sleepersOf(job).length;
   const ready = counts[1] ?? 0;
   if (ready > 0) {
@@ -224,7 +229,7 @@ function countJob(job: Job, counts: readonly number[], held: number, counted: Co
   if (spec.concurrency !== null) {
     const use = counted.keys.get(spec.concurrency.key) ?? { active: 0, jobs: 0 };
     counted.keys.set(spec.concurrency.key, use);
-    use.active += (counts[3] ?? 0) + held;
+    use.active += (counts[3] ?? 0) + terminating;
     if (job.ended === "") use.jobs++;
   }
   for (const [hash, uses] of job.payloads) {
@@ -245,10 +250,10 @@ function checkClasses(state: State, counted: Counted): void {
     same(open.join(), openOf(state, going).join(), `class ${key} open jobs`);
     // A parent that must wait for sleepers would hold back the other tasks of its class (F8).
     for (const job of jobs.flatMap((number) => state.jobs.get(number) ?? [])) {
-      const isHeld = [...state.workers.values()].some((one) => hasEnoughAsleep(state, job, one));
+      const mustWait = [...state.workers.values()].some((one) => hasEnoughAsleep(state, job, one));
       const isRestricted = waitsAsSuspect(job) || own.splitFrom === parentKeyOf(job);
       const isApart = key === parentKeyOf(job) || isRestricted;
-      holds(!isHeld || isApart, `job ${job.number} is not set apart`);
+      holds(!mustWait || isApart, `job ${job.number} is not set apart`);
       same(restrictedKey(state, job) ?? "", isRestricted ? key : "", `job ${job.number} class`);
     }
     holds(own.headSince >= 0, `class ${key} waits since never`);
@@ -294,7 +299,9 @@ function openOf(state: State, jobs: readonly number[]): number[] {
     if (!use || state.keyPauses.has(key) || state.keyPaces.get(key)?.waits) return false;
     if (use.isExclusive) return hold;
     if (hold) return use.active === 0;
-    return use.active < use.limit && number < (state.heldKeys.get(key)?.holder?.number ?? Infinity);
+    return (
+      use.active < use.limit && number < (state.orderedKeys.get(key)?.holder?.number ?? Infinity)
+    );
   });
 }
 
@@ -410,9 +417,9 @@ function checkProgress(state: State, job: Job, timers: readonly Timer[], isBlock
   for (let task = 0; task < job.tasks.count; task++) {
     if (stateOf(job.tasks, task) !== taskState.backoff || isSuspended(job, task)) continue;
     if (job.outgrown?.tasks.has(task) && state.outgrown.has(job)) continue;
-    if (isAsking(job, task)) {
-      const isArmed = timers.some((timer) => timer.kind === "asks" && timer.job === job.number);
-      holds(isArmed, `task ${job.number}/${task} asks without a timer`);
+    if (isHeld(job, task)) {
+      const isArmed = timers.some((timer) => timer.kind === "held" && timer.job === job.number);
+      holds(isArmed, `task ${job.number}/${task} is held without a timer`);
       continue;
     }
     const due = job.createdTime + (job.tasks.run?.since[task] ?? 0);

@@ -237,9 +237,9 @@ export class Checker {
     for (const dependency of job.spec.after) this.#dependency(key, dependency, task);
   }
 
-  /** Each answer to a task that asks gives it one more attempt. */
+  /** Each manual retry of a held task gives it one more attempt. */
   #triesOf(job: Job | undefined, key: string): number {
-    return (job?.spec.retry.attempts ?? 0) + (this.#world.work?.checker.answersOf(key) ?? 0);
+    return (job?.spec.retry.attempts ?? 0) + (this.#world.work?.checker.manualRetriesOf(key) ?? 0);
   }
 
   #dependency(key: string, { job: id, mode, on }: Dependency, task: number): void {
@@ -258,7 +258,7 @@ export class Checker {
     const failures = (this.#failures.get(key) ?? 0) + 1;
     this.#failures.set(key, failures);
     const retry = job?.spec.retry;
-    // The last failure of a task that asks is recorded like the others.
+    // The last failure of a held task is recorded like the others.
     const tries = this.#triesOf(job, key) + (job?.spec.onFailure === "ask" ? 1 : 0);
     this.#check(failures < tries, `retries: ${key} tries again after ${failures}`);
     const wait = entry.until - this.shadow.time;
@@ -297,8 +297,8 @@ export class Checker {
       const running = queue ? runningOf(queue) : 0;
       this.#check(most === 0 || running <= most, "limits: a queue runs too many");
       const use = shadow.concurrency.get(job?.spec.concurrency?.key ?? "");
-      const isHeld = job?.spec.concurrency?.hold === true;
-      this.#check(!use || isHeld || use.active <= use.limit, "limits: a key runs too many");
+      const hasOrderedKey = job?.spec.concurrency?.hold === true;
+      this.#check(!use || hasOrderedKey || use.active <= use.limit, "limits: a key runs too many");
     } else if (entry.kind === "workerLost") {
       this.#world.timeline.trace(`worker ${entry.worker} is lost: ${entry.reason}`);
     } else if (entry.kind === "elected") {
@@ -370,8 +370,8 @@ export class Checker {
       reason.state !== "cancelled" || (spec?.gang === true && reason === endReasons.stopped);
     this.#check(own, `K3: ${key} is called ${reason.name} by a worker, nobody ended it`);
     const stopped = this.shadow.jobs.get(number)?.stopping;
-    const asks = code !== 0 && spec?.onFailure === "ask" && !stopped;
-    this.#check(!asks, `F9: ${key} fails for good without asking`);
+    const mustBeHeld = code !== 0 && spec?.onFailure === "ask" && !stopped;
+    this.#check(!mustBeHeld, `F9: ${key} fails for good without being held`);
     if (code === 0 || !reason.charged || !reason.retry) return;
     const failures = (this.#failures.get(key) ?? 0) + 1;
     const spent = failures >= (spec?.retry.attempts ?? 1) || stopped;

@@ -5,12 +5,12 @@ import { timerIn, type Timer } from "../../src/core/timers.ts";
 
 /** Where attempts are, counted from the columns. */
 export interface Counted {
-  /** worker → job → attempts assigned or held. */
+  /** worker → job → attempts assigned or terminating. */
   readonly onWorkers: Map<number, Map<number, number>>;
   readonly keys: Map<string, { active: number; jobs: number }>;
   readonly queues: Map<
     string,
-    { jobs: number; waiting: number; assigned: number; held: number; asleep: number }
+    { jobs: number; waiting: number; assigned: number; terminating: number; asleep: number }
   >;
   readonly classes: Map<string, { ready: number; jobs: number[] }>;
   readonly payloads: Map<string, number>;

@@ -1,6 +1,6 @@
 // The end of a run: checks that everything has settled and that clients find what they were promised.
 
-import { attemptOf, isHeld, stateOf, unended, workerOf } from "../../src/core/columns.ts";
+import { attemptOf, isTerminating, stateOf, unended, workerOf } from "../../src/core/columns.ts";
 import { explain } from "../../src/core/explain/explain.ts";
 import { taskState } from "../../src/protocol/model.ts";
 import { stateOfCode, type SimArchive } from "./archive.ts";
@@ -23,7 +23,8 @@ export function unsettledText(world: World): string {
   if (!world.operator.idle) left.push("the operator waits");
   for (const job of shadow.jobs.values()) {
     if (job.ended === "") left.push(`job ${job.number} has ${unended(job)} unended tasks`);
-    else if (job.tasks.held > 0) left.push(`job ${job.number} holds ${job.tasks.held} attempts`);
+    else if (job.tasks.terminating > 0)
+      left.push(`job ${job.number} holds ${job.tasks.terminating} attempts`);
   }
   for (const worker of world.workers) {
     const { life, plan } = worker;
@@ -54,7 +55,8 @@ export function stuckText(world: World): string {
   const lines: string[] = [];
   for (const job of shadow.jobs.values()) {
     for (let task = 0; task < job.tasks.count; task++) {
-      if (stateOf(job.tasks, task) >= taskState.succeeded && !isHeld(job.tasks, task)) continue;
+      if (stateOf(job.tasks, task) >= taskState.succeeded && !isTerminating(job.tasks, task))
+        continue;
       const { state, verdict } = explain(shadow, job, task, shadow.time);
       const at = `attempt ${attemptOf(job.tasks, task)} on ${workerOf(job.tasks, task)}`;
       lines.push(`  ${job.number}/${task} (${job.spec.task}) ${state}, ${at}: ${verdict}`);

@@ -21,7 +21,7 @@ const names: Record<Exclude<ListedMutant["workload"], "combinations">, string> =
   apps: "enqueue: an id whose job has retired is taken for new",
   "reused ids": "reuseId: a resend after the job's end creates a second job",
   undos: "undo: it starts before the attempt is released",
-  "held keys": "held key: it is released when its job ends",
+  "ordered keys": "ordered key: it is released when its job ends",
   "the store": "a payload that the store lacks is admitted",
   "hosted workers": "the leader keeps a hosted worker's first limits",
   steps: "a drain holds no step",

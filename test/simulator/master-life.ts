@@ -43,7 +43,7 @@ export class MasterLife {
     const by = `${id} ${incarnation}`;
     this.journal = new SimJournal(world, master.engine, this.process, by);
     const named = processOf(master.boots, life);
-    const levels = levelsWith(world.heldLevel);
+    const levels = levelsWith(world.levelCap);
     this.identity = { id, incarnation, addresses: [address], levels, ...named };
     timeline.trace(`${name} starts`);
   }

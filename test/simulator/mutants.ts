@@ -55,8 +55,8 @@ export const mutants: readonly Mutant[] = [
   one(
     "amounts of a cancelled attempt are never given back",
     "src/core/jobs/report.ts",
-    'if (isHolding(job, task, attempt, worker.number)) return "release";',
-    'if (isHolding(job, task, attempt, worker.number)) return "nothing";',
+    'if (isTerminatingAttempt(job, task, attempt, worker.number)) return "release";',
+    'if (isTerminatingAttempt(job, task, attempt, worker.number)) return "nothing";',
     1,
   ),
   one(

@@ -1,7 +1,7 @@
 // The simulator's workloads. The range in which a seed lies selects its workload (see world.ts).
 
 import { present } from "../../src/core/invariants.ts";
-import { firstAppSeed, firstHeldKeySeed, firstReuseSeed, firstUndoSeed } from "./apps/knobs.ts";
+import { firstAppSeed, firstOrderedKeySeed, firstReuseSeed, firstUndoSeed } from "./apps/knobs.ts";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import { firstHostedSeed } from "./hosted/knobs.ts";
 import { firstObjectSeed } from "./objects/knobs.ts";
@@ -30,7 +30,7 @@ export const firstSeeds = {
   apps: firstAppSeed,
   "reused ids": firstReuseSeed,
   undos: firstUndoSeed,
-  "held keys": firstHeldKeySeed,
+  "ordered keys": firstOrderedKeySeed,
   "the store": firstObjectSeed,
   "hosted workers": firstHostedSeed,
 };

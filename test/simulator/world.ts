@@ -8,7 +8,7 @@ import type { Log, LogFields } from "../../src/lib/log.ts";
 import { SimApps } from "./apps/apps.ts";
 import {
   firstAppSeed,
-  firstHeldKeySeed,
+  firstOrderedKeySeed,
   firstReuseSeed,
   firstUndoSeed,
   withApps,
@@ -112,8 +112,8 @@ export class World {
   readonly operator: Operator;
   readonly tokens = new Tokens(this);
   readonly packer = new Packer(this);
-  /** A test may set this before the run, to make all masters hold the feature level. */
-  heldLevel: number | undefined;
+  /** A test may set this before the run, to make all masters cap the feature level. */
+  levelCap: number | undefined;
   /** Set in the seeds that have blobs. */
   readonly data: SimData | undefined;
   /** Set in the seeds that have services. */
@@ -201,8 +201,9 @@ export class World {
     const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed;
     this.apps = hasApp ? new SimApps(this, hasUndos) : undefined;
     if (this.apps) {
-      this.apps.holdsKeys = seed >= firstHeldKeySeed && seed < firstObjectSeed;
-      this.apps.reusesIds = this.apps.holdsKeys || (seed >= firstReuseSeed && seed < firstUndoSeed);
+      this.apps.usesOrderedKeys = seed >= firstOrderedKeySeed && seed < firstObjectSeed;
+      this.apps.reusesIds =
+        this.apps.usesOrderedKeys || (seed >= firstReuseSeed && seed < firstUndoSeed);
     }
     this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     this.objects = hasObjects ? new SimObjects(this) : undefined;

@@ -166,7 +166,7 @@ export class Leader {
 
   /** Whether every attempt of an ended job is over, so that the job can be retried. */
   get isReleased(): boolean {
-    return [...this.cluster.state.jobs.values()].every(({ tasks }) => tasks.held === 0);
+    return [...this.cluster.state.jobs.values()].every(({ tasks }) => tasks.terminating === 0);
   }
 
   report(more: Partial<Pick<ReportRequest, "blocks" | "followUps">>): void {

@@ -18,10 +18,10 @@ test("neither the holder of a key nor an undo can wait for a job behind it", asy
     const result = jobs.job("trip", id).result();
     ends[id] = await result.catch(({ code }: SkeinError) => code);
   };
-  const held = (key: string) => ({ concurrency: { key, hold: true } });
+  const ordered = (key: string) => ({ concurrency: { key, hold: true } });
   const hold = defineTask({
     name: "hold",
-    run: (way: Way, { skein }) => awaitNew(way, skein, `key-${way}`, held(way)),
+    run: (way: Way, { skein }) => awaitNew(way, skein, `key-${way}`, ordered(way)),
   });
   const trip = defineTask({
     name: "trip",
@@ -34,7 +34,7 @@ test("neither the holder of a key nor an undo can wait for a job behind it", asy
   });
   await using cluster = await startHosted([hold, trip]);
   for (const way of ways) {
-    await cluster.worker.jobs.enqueue("hold", way, held(way));
+    await cluster.worker.jobs.enqueue("hold", way, ordered(way));
     await cluster.worker.jobs.enqueue("trip", way, { id: `undo-${way}` });
   }
   const ids = ways.flatMap((way) => [`key-${way}`, `undo-${way}`]);
@@ -44,14 +44,14 @@ test("neither the holder of a key nor an undo can wait for a job behind it", asy
 });
 
 test("of two holders that wait behind each other's key, one is refused and the other finishes", async () => {
-  const held = (key: string) => ({ concurrency: { key, hold: true } });
+  const ordered = (key: string) => ({ concurrency: { key, hold: true } });
   const credit = defineTask({ name: "credit", run: () => "credited" });
   const transfer = defineTask({
     name: "transfer",
     async run({ way, to }: { way: string; to: string }, { skein }): Promise<unknown> {
       const own = cluster.worker.jobs;
       const jobs = (way === "pass" ? skein : own) as typeof own;
-      await jobs.enqueue("credit", null, { id: to, ...held(to) });
+      await jobs.enqueue("credit", null, { id: to, ...ordered(to) });
       const job = jobs.job("credit", to);
       const waiting =
         way === "stream"
@@ -68,7 +68,12 @@ test("of two holders that wait behind each other's key, one is refused and the o
   const pairs = ["pass", "worker", "stream"].map(async (way) => {
     const ids = [`${way}-a`, `${way}-b`];
     await jobs.enqueueMany(
-      ids.map((id, i) => ({ task: "transfer", input: { way, to: ids[1 - i] }, id, ...held(id) })),
+      ids.map((id, i) => ({
+        task: "transfer",
+        input: { way, to: ids[1 - i] },
+        id,
+        ...ordered(id),
+      })),
     );
     return new Set(await Promise.all(ids.map((id) => jobs.job("transfer", id).result())));
   });

@@ -20,7 +20,7 @@ import {
 import { SkeinError } from "../../protocol/errors.ts";
 import { discardedAdvice } from "../submit/out-advice.ts";
 import { fieldList, state, type PageField } from "../text/render.ts";
-import { askingSteps, heldText, failedSteps, hasEnded, jobCountsText } from "../text/job-text.ts";
+import { heldJobSteps, heldText, failedSteps, hasEnded, jobCountsText } from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-steps.ts";
 import { adviceText, useLines } from "../../protocol/compute/use-text.ts";
@@ -201,7 +201,7 @@ function steps(job: JobView, from: string | undefined): readonly Suggestion[] {
   }
   const why: Suggestion = ["why", `skein why ${id}`];
   if (hasEnded(job)) return [why, ...failedSteps(job, from)];
-  return [why, ...(job.asks ? askingSteps(job) : []), ["cancel", `skein job cancel ${id}`]];
+  return [why, ...(job.asks ? heldJobSteps(job) : []), ["cancel", `skein job cancel ${id}`]];
 }
 
 function childSteps({ id, children }: JobView): readonly Suggestion[] {

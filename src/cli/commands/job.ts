@@ -93,12 +93,12 @@ async function waitForJob(
   const { parseDuration } = await import("../../protocol/data/duration.ts");
   const end = performance.now() + (wait === true ? Infinity : parseDuration(wait, "--wait"));
   let job = await client.job(id, { signal });
-  const { askingIn, askingNotice } = await import("../task-output/say-asking.ts");
-  const notice = askingNotice(cli);
+  const { findHeldJob, heldNotice } = await import("../task-output/held-notice.ts");
+  const notice = heldNotice(cli);
   while (!hasEnded(job)) {
     const leftMs = Math.ceil(end - performance.now());
     if (leftMs <= 0) break;
-    notice(await askingIn(client, job, signal));
+    notice(await findHeldJob(client, job, signal));
     cli.progress(
       `waiting: job ${shortId(job.id)} is ${shownState(job)}, ${doneTasks(job)}/${job.tasks}`,
     );

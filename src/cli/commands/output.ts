@@ -15,7 +15,7 @@ import { clusterOptions, described, outputFlags } from "../invocation/options.ts
 import { exitCodes } from "../process/exit-codes.ts";
 import { JobOutput, outputStep, type OutputFlags } from "../submit/job-output.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
-import { noticeAsking } from "../task-output/say-asking.ts";
+import { noticeHeld } from "../task-output/held-notice.ts";
 import { hasEnded, incompleteText } from "../text/job-text.ts";
 
 interface OutputOptions extends ClusterOptions, OutputFlags {
@@ -56,7 +56,7 @@ async function printJob(skein: Skein, job: JobView, options: OutputOptions, cli:
   const follow = options.follow === true || hasEnded(job);
   const over = new AbortController();
   const signal = AbortSignal.any([cli.io.signal, over.signal]);
-  const noticing = noticeAsking(client, job.id, cli, signal);
+  const noticing = noticeHeld(client, job.id, cli, signal);
   try {
     const outcomes = latestOutcomes(client, lineage, { follow, signal }, cli);
     await output.follow(skein.job(job.id), signal, outcomes);

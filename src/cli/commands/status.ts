@@ -96,7 +96,7 @@ function statusPage(view: Status, errors: readonly string[], cli: Cli): string {
       ["leader", leaderText(view, cli)],
       ["masters", mastersText(view, cli)],
       ["version", master && `${master.version} (node ${master.node}, pid ${master.pid})`],
-      ["level", holdText(view)],
+      ["level", levelCapText(view)],
       ["journal", [journal.engine, batches, size, snapshot].filter(Boolean).join(", ")],
       ...storeFields(view, cli),
       ["ids", idsText(view)],
@@ -119,7 +119,7 @@ function statusPage(view: Status, errors: readonly string[], cli: Cli): string {
   return `${style.bold(verdict)}\n\n${page}\n${cli.steps(steps)}`;
 }
 
-function holdText({ levelHold }: Status): string | undefined {
+function levelCapText({ levelHold }: Status): string | undefined {
   if (!levelHold) return undefined;
   const { level, masters, release } = levelHold;
   return `held at ${level} by ${listed(masters)}, for a rollback to ${release}. ${raiseLevelAdvice}`;

@@ -28,7 +28,7 @@ import { oneTask } from "../invocation/pick-task.ts";
 import { failureAdvice } from "../submit/unsent-files.ts";
 import { truncate, fieldList, state, table } from "../text/render.ts";
 import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts";
-import { answerSteps, hasEnded } from "../text/job-text.ts";
+import { heldTaskSteps, hasEnded } from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { usageError } from "../text/errors.ts";
 import { cpuText, peakText } from "../../protocol/compute/use-text.ts";
@@ -275,7 +275,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
   const steps: readonly Suggestion[] = [
     ["why", `skein why ${name}`],
     ["logs", `skein logs ${name}${follow}`],
-    ...(task.asks ? answerSteps(task) : []),
+    ...(task.asks ? heldTaskSteps(task) : []),
   ];
   const advice = failureAdvice(task, cli);
   return `${head}${tried}\n${advice && `${advice}\n`}${cli.steps(steps)}`;

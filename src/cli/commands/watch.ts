@@ -10,7 +10,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { duration } from "../../protocol/text.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { askingIn, askingNotice } from "../task-output/say-asking.ts";
+import { findHeldJob, heldNotice } from "../task-output/held-notice.ts";
 import { doneTasks, hasEnded } from "../text/job-text.ts";
 import { clusterFrame, clusterLine, gridRowsMax, jobFrame, jobLine } from "../watch/frames.ts";
 import type { JobSeen } from "../watch/frames.ts";
@@ -64,7 +64,7 @@ interface WatchSnapshot {
   /** A one-line summary, also used to detect changes. */
   readonly line: string;
   readonly document: object;
-  readonly asking?: JobView | undefined;
+  readonly heldJob?: JobView | undefined;
   readonly frame: (size: ScreenSize) => string[];
   /** The exit code, once the job has ended. */
   readonly end?: number | undefined;
@@ -84,7 +84,7 @@ async function follow(
   const live = io.stdout.isTTY && io.env["TERM"] !== "dumb" && !json;
   if (live && io.onKey) stops.push(io.onKey((key) => key === "q" && quit()));
   using screen = new Screen(io.stdout, cli.out);
-  const notice = askingNotice(cli);
+  const notice = heldNotice(cli);
   const show = (seen: WatchSnapshot, trouble: string | undefined) => {
     if (live) {
       const lines = seen.frame(sizeOf(io.stdout));
@@ -97,7 +97,7 @@ async function follow(
   try {
     await poll(source, signal, hint, (seen, trouble, changed) => {
       if (live || changed) show(seen, trouble);
-      if (!live) notice(seen.asking);
+      if (!live) notice(seen.heldJob);
       cli.exitCode = seen.end ?? exitCodes.ok;
     });
   } catch (error) {
@@ -191,8 +191,8 @@ function ofJob(client: Client, id: string, cli: Cli): Source {
       const turn = asks++;
       const over = hasEnded(job);
       const cells = sizeOf(cli.io.stdout).columns * gridRowsMax;
-      const [asking, grid, errors] = await Promise.all([
-        over ? undefined : askingIn(client, job, signal),
+      const [heldJob, grid, errors] = await Promise.all([
+        over ? undefined : findHeldJob(client, job, signal),
         over || turn % pictureEvery === 0 ? client.grid(job.id, { cells }, { signal }) : last?.grid,
         job.counts.failed > 0 && (over || turn % errorsEvery === 0)
           ? client.errors(job.id, { signal })
@@ -205,13 +205,13 @@ function ofJob(client: Client, id: string, cli: Cli): Source {
         : undefined;
       before = { done, at };
       const ended = [...(last?.ended ?? []), ...(rate === undefined ? [] : [rate])];
-      const seen: JobSeen = { job, asking, grid, errors, ended: ended.slice(-secondsKept) };
+      const seen: JobSeen = { job, heldJob, grid, errors, ended: ended.slice(-secondsKept) };
       last = seen;
       const code = job.state === "succeeded" ? exitCodes.ok : exitCodes.failed;
       return {
         line: jobLine(job),
         document: { job },
-        asking,
+        heldJob,
         frame: (size) => jobFrame(seen, size, cli.io.now(), cli.out),
         end: over ? code : undefined,
       };

@@ -105,8 +105,8 @@ function envForMasters(env: Environment, dataDir: string, options: UpOptions): E
 function wordsForMasters(options: UpOptions, { io }: Cli): string[] {
   const hosts = (options.allowHost ?? []).flatMap((name) => ["--allow-host", name]);
   const level = featureLevelOf(options, io.env);
-  const hold = level === undefined ? [] : ["--feature-level", String(level)];
-  return [...spaceWords(options), ...storeWords(options), ...hosts, ...hold];
+  const cap = level === undefined ? [] : ["--feature-level", String(level)];
+  return [...spaceWords(options), ...storeWords(options), ...hosts, ...cap];
 }
 
 function wordsForWorkers(options: UpOptions): string[] {

@@ -364,8 +364,8 @@ describe("this machine", () => {
     const found = await machine.placeOf(far);
     expect(found).toMatchObject({ dir: far, there: dir, exists: false, writable: true });
     expect(found.freeBytes).toBeGreaterThan(0);
-    expect(await machine.syncTime(dir)).toBeGreaterThanOrEqual(0);
-    expect(await machine.syncTime(far)).toBeUndefined();
+    expect(await machine.measureFsyncMs(dir)).toBeGreaterThanOrEqual(0);
+    expect(await machine.measureFsyncMs(far)).toBeUndefined();
     expect(await newestBackup(dir, Date.now())).toBe("none");
     expect(await machine.loopbackTrouble()).toBeUndefined();
   });

@@ -107,7 +107,7 @@ async function examineHere(
     ...joinedFiles(dir, env),
   ]);
   const capacity = machine.capacity();
-  const syncMs = place.writable ? await machine.syncTime(place.there) : undefined;
+  const syncMs = place.writable ? await machine.measureFsyncMs(place.there) : undefined;
   const modes = [
     // A machine that has joined keeps its token in another file.
     ...(token.mode === undefined && secrets.length > 0 ? [] : [local.checkToken(token)]),
@@ -270,7 +270,7 @@ function checkSeen(
     reported.checkMasterClocks(view),
     cluster.checkOwnClock(reached),
     cluster.checkVersions({ own, cluster: server, masters: view.items, workers }),
-    ...reported.checkLevelHold(status),
+    ...reported.checkCappedLevel(status),
     ...schedules,
     reported.checkWorkers(workers, status),
     cluster.checkWorkerReach(workers, refused),

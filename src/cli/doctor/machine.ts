@@ -16,7 +16,7 @@ export { capacity, firstProgram, openFilesLimit };
 /** The measurements as an interface, so that tests can supply a fake machine. */
 export interface MachineProbe {
   readonly placeOf: typeof placeOf;
-  readonly syncTime: typeof syncTime;
+  readonly measureFsyncMs: typeof measureFsyncMs;
   readonly tokenFile: typeof tokenFile;
   readonly openFilesLimit: typeof openFilesLimit;
   readonly capacity: typeof capacity;
@@ -53,7 +53,7 @@ async function isThere(path: string): Promise<boolean> {
 }
 
 /** The median of a few fsyncs of a small file, in ms. */
-export async function syncTime(dir: string): Promise<number | undefined> {
+export async function measureFsyncMs(dir: string): Promise<number | undefined> {
   const path = join(dir, `.skein-doctor-${process.pid}`);
   try {
     await using file = await open(path, "wx", 0o600);

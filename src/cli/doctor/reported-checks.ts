@@ -84,8 +84,8 @@ export function checkAttention({ attention }: Pick<OverviewView, "attention">): 
   return level("cluster", what, "", hints.join("\n") || "skein status");
 }
 
-/** A hold is deliberate, but should not be forgotten. */
-export function checkLevelHold({ levelHold }: Pick<StatusView, "levelHold">): Finding[] {
+/** A level cap is deliberate, but should not be forgotten. */
+export function checkCappedLevel({ levelHold }: Pick<StatusView, "levelHold">): Finding[] {
   if (!levelHold) return [];
   const { level, masters, release } = levelHold;
   const why = `The cluster can be rolled back to ${release}, but lacks the features and fixes of later levels.`;

@@ -36,7 +36,7 @@ const upload = fakeJob({
 
 const open = { reason: null, attempt: 1 } as const;
 const sleeping = fakeTask({ ...open, job: build.id, task: 0, state: "assigned", asleep: true });
-const asking = fakeTask({
+const held = fakeTask({
   ...open,
   job: upload.id,
   task: 1,
@@ -44,8 +44,8 @@ const asking = fakeTask({
   phase: "held",
   asks: true,
 });
-const askingTask: TaskDetailView = {
-  ...asking,
+const heldTask: TaskDetailView = {
+  ...held,
   input: "b.tgz",
   attempts: [
     {
@@ -74,15 +74,15 @@ const lists: Readonly<Record<string, object>> = {
 export function withFlows(world: FakeRoutes): FakeRoutes {
   const ofJob = ({ id }: JobView, path: string, answer: object) =>
     [id, id.slice(0, 4)].map((name) => [`GET /v1/jobs/${name}${path}`, () => answer] as const);
-  const answered: JobView = { ...upload, phase: "ready", asks: undefined };
+  const retried: JobView = { ...upload, phase: "ready", asks: undefined };
   return {
     ...world,
     ...Object.fromEntries([
       ...ofJob(build, "", build),
       ...ofJob(build, "/tasks", page([{ ...sleeping, worker: "laptop" }])),
       ...ofJob(upload, "", upload),
-      ...ofJob(upload, "/tasks", page([{ ...asking, message: "the registry is down" }])),
-      ...ofJob(upload, "/tasks/1", askingTask),
+      ...ofJob(upload, "/tasks", page([{ ...held, message: "the registry is down" }])),
+      ...ofJob(upload, "/tasks/1", heldTask),
       ...ofJob(upload, "/grid", { tasks: 3, perCell: 1, states: btoa("\x05\x02\x05") }),
     ]),
     "GET /v1/jobs": (request) =>
@@ -92,11 +92,11 @@ export function withFlows(world: FakeRoutes): FakeRoutes {
         ? { ...build, isNew: false, skipped: true }
         : (world["POST /v1/jobs"]?.(request) ?? {}),
     "POST /v1/jobs/a5c5/tasks/1/retry": () => ({
-      ...asking,
+      ...held,
       state: "ready",
       phase: undefined,
       asks: undefined,
     }),
-    [`POST /v1/jobs/${upload.id}/retry`]: () => answered,
+    [`POST /v1/jobs/${upload.id}/retry`]: () => retried,
   };
 }

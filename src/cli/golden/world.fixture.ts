@@ -490,7 +490,7 @@ export const machine: MachineProbe = {
     const fileSystem = { kind: "disk" } as const;
     return { dir, there: dir, exists: true, writable: true, fileSystem, ...size };
   },
-  syncTime: async () => 0.4,
+  measureFsyncMs: async () => 0.4,
   tokenFile: async () => ({ path: "~/token", mode: 0o100600, inEnvironment: true }),
   openFilesLimit: () => 1_024,
   capacity: () => {

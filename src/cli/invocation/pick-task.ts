@@ -28,7 +28,7 @@ export async function oneTask(
 }
 
 /**
- * Picks the most informative task: one that asks, a failed one, then a waiting one, then any. `like` counts the tasks in its
+ * Picks the most informative task: a held one, a failed one, then a waiting one, then any. `like` counts the tasks in its
  * state.
  */
 export async function mostRelevantTask(

@@ -16,7 +16,7 @@ import { engineName, isPostgresUrl, readJournalUrl, readMovedTo } from "../../li
 import { leftAddresses } from "../../lib/master-addresses.ts";
 import { version } from "../../lib/version.ts";
 import { httpTransport } from "../../link/http-transport.ts";
-import { holdable } from "../../master/installation.ts";
+import { levelCaps } from "../../master/installation.ts";
 import { plainAppName } from "../../protocol/access/app-scope.ts";
 import { newToken, parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -57,19 +57,19 @@ const diskErrors: readonly string[] = ["data_unusable", "unreachable"];
 export async function ensureRunning(options: EnsureOptions): Promise<Ensured> {
   const { dataDir } = options;
   const memoryBytes = memoryIn(options.env);
-  const hold = featureLevelOf({}, options.env);
+  const cap = featureLevelOf({}, options.env);
   prepareFolder(dataDir);
   try {
     using _lock = await lockLauncher(dataDir);
     checkNotMoved(dataDir);
-    // Only the application ends its hold by omitting the variable, which an operator's shell usually lacks.
-    const kept = hold === undefined && options.app === undefined ? lastHold(dataDir) : undefined;
+    // Only the application ends its level cap by omitting the variable, which an operator's shell usually lacks.
+    const kept = cap === undefined && options.app === undefined ? lastLevelCap(dataDir) : undefined;
     const env = { ...options.env, ...(kept && { SKEIN_FEATURE_LEVEL: String(kept) }) };
     const found = runningLaunched(dataDir);
     const outdated = found && (await stopIfOutdated(found, { ...options, env }));
     const access = await findOrStart({ ...options, env });
     const ignored =
-      ignoredHold(dataDir, hold) ?? ignoredMemory(dataDir, memoryBytes) ?? keptHoldText(kept);
+      ignoredCap(dataDir, cap) ?? ignoredMemory(dataDir, memoryBytes) ?? keptCapText(kept);
     return { ...access, outdated, ignored };
   } catch (error) {
     // SQLite has several errors for a full disk, and most of them have other causes too.
@@ -87,25 +87,27 @@ function ignoredMemory(dataDir: string, bytes: number | undefined): string | und
   return `SKEIN_MASTER_MEMORY is ${sizeText(bytes)}, but the master in ${dataDir} was started with ${limit}. Run \`skein master stop\`, and the application restarts it with the new limit.`;
 }
 
-function lastHold(dataDir: string): number | undefined {
+function lastLevelCap(dataDir: string): number | undefined {
   const last = readLaunched(dataDir);
-  return last?.version === version && last.code?.level === holdable.min ? holdable.min : undefined;
+  return last?.version === version && last.code?.level === levelCaps.min
+    ? levelCaps.min
+    : undefined;
 }
 
-function keptHoldText(level: number | undefined): string | undefined {
+function keptCapText(level: number | undefined): string | undefined {
   if (level === undefined) return undefined;
   return `The feature level stays held at ${level}, until the application starts the master without SKEIN_FEATURE_LEVEL.`;
 }
 
-function ignoredHold(dataDir: string, hold: number | undefined): string | undefined {
-  if (hold === undefined) return undefined;
-  const level = runningLaunched(dataDir)?.code?.level ?? hold;
-  if (level === hold) return undefined;
+function ignoredCap(dataDir: string, cap: number | undefined): string | undefined {
+  if (cap === undefined) return undefined;
+  const level = runningLaunched(dataDir)?.code?.level ?? cap;
+  if (level === cap) return undefined;
   const todo =
-    level < hold
+    level < cap
       ? "Run `skein master stop`, and the application restarts it with the new level."
       : "A level never drops, so remove the variable, or the next master will not start.";
-  return `SKEIN_FEATURE_LEVEL is ${hold}, but the master in ${dataDir} was started with level ${level}. ${todo}`;
+  return `SKEIN_FEATURE_LEVEL is ${cap}, but the master in ${dataDir} was started with level ${level}. ${todo}`;
 }
 
 async function findOrStart(options: EnsureOptions): Promise<Ensured> {

@@ -64,9 +64,9 @@ export function isOlder(one: string, other: string): boolean {
 async function obstacleTo(own: Installation, master: Launched, options: StartOptions) {
   const { code } = master;
   if (code && code.level > own.level) return `it cannot read feature level ${code.level}.`;
-  const hold = featureLevelOf({}, options.env) ?? own.level;
-  if (code && code.level > hold)
-    return `SKEIN_FEATURE_LEVEL is ${hold}, and the feature level is already ${code.level}.`;
+  const cap = featureLevelOf({}, options.env) ?? own.level;
+  if (code && code.level > cap)
+    return `SKEIN_FEATURE_LEVEL is ${cap}, and the feature level is already ${code.level}.`;
   // A bundler's trace may omit the list. That must not block an upgrade forever, so the trial alone decides then.
   const isUpgrade = isOlder(master.version, version);
   if (!isUpgrade && listedFiles(own.root).length === 0) return `${listing} is missing.`;

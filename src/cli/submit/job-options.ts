@@ -50,7 +50,7 @@ export interface JobOptions extends PlainOptions, EnvironmentFlags {
 const group = "Job options:";
 const option = (flags: string, text: string) => new Option(flags, text).helpGroup(group);
 
-/** A held key is for a job of one task. With `manyTasks` its flag is hidden, but still parsed so that the error says why. */
+/** An ordered key is for a job of one task. With `manyTasks` its flag is hidden, but still parsed so that the error says why. */
 export function jobOptions(command: Command, { manyTasks = false } = {}): Command {
   command
     .addOption(option("--queue <name>", 'queue to submit to (default: "default")'))

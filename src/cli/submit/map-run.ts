@@ -8,7 +8,7 @@ import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
-import { noticeAsking } from "../task-output/say-asking.ts";
+import { noticeHeld } from "../task-output/held-notice.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { cacheText, count, shortId } from "../../protocol/text.ts";
@@ -149,7 +149,7 @@ export class MapRun {
 
   async #follow(job: JobHandle<unknown>, output: JobOutput, signal: AbortSignal): Promise<void> {
     const over = new AbortController();
-    const noticing = noticeAsking(this.#skein.client, job.id, this.#cli, over.signal);
+    const noticing = noticeHeld(this.#skein.client, job.id, this.#cli, over.signal);
     using _warning = warnIfStuckLater(this.#skein.client, job.id, this.#cli);
     const out = this.#out;
     const both = AbortSignal.any([signal, over.signal]);

@@ -8,7 +8,7 @@ import { describeTaskError, taskError } from "../text/task-error.ts";
 import type { Delivered } from "./cut-output.ts";
 import { followAttemptBriefly, sayWhy, type TaskAddress, writeRecord } from "./follow-task.ts";
 import { RankLines } from "./rank-lines.ts";
-import { askingNotice } from "./say-asking.ts";
+import { heldNotice } from "./held-notice.ts";
 
 const lookMsFirst = 10;
 const lookMsMax = 250;
@@ -22,7 +22,7 @@ export async function followGang(
   cli: Cli,
   signal: AbortSignal,
 ): Promise<Delivered[]> {
-  const noticeAsking = askingNotice(cli);
+  const noticeHeld = heldNotice(cli);
   let delivered: Delivered[] = [];
   let shown = 0;
   let lookMs = lookMsFirst;
@@ -43,7 +43,7 @@ export async function followGang(
     }
     if (view.ended !== null || view.asks) cli.progress("");
     if (view.ended !== null) return delivered;
-    noticeAsking(view.asks && view);
+    noticeHeld(view.asks && view);
     if (!view.asks && performance.now() >= whyAt) {
       await sayWhy(client, { job, task: 0 }, cli, signal);
       whyAt = performance.now() + whyEveryMs;

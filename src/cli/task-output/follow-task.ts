@@ -11,7 +11,7 @@ import { truncate } from "../text/render.ts";
 import { hasEnded } from "../text/job-text.ts";
 import { BuildOutput } from "./build-output.ts";
 import type { Delivered } from "./cut-output.ts";
-import { sayTaskAsks } from "./say-asking.ts";
+import { sayTaskHeld } from "./held-notice.ts";
 import { writeOutput } from "../invocation/write-output.ts";
 
 export interface TaskAddress {
@@ -27,8 +27,8 @@ interface OutputRecord {
 
 const lookMsFirst = 10;
 const lookMsMax = 250;
-/** A task that asks may wait for days. */
-const lookMsAsking = 1_000;
+/** A held task may wait for days. */
+const heldLookMs = 1_000;
 const missingTries = 4;
 const missingMs = 50;
 /** A log that is missing this long after its attempt will not come, and a job may have thousands of them. */
@@ -78,7 +78,7 @@ export async function* startedAttempts(
   signal: AbortSignal,
 ): AsyncGenerator<AttemptView> {
   let shown = 0;
-  let askedAfter: number | undefined;
+  let heldAfter: number | undefined;
   let lookMs = lookMsFirst;
   let whyAt = performance.now() + whyAfterMs;
   for (;;) {
@@ -94,9 +94,9 @@ export async function* startedAttempts(
     if (hasEnded(view)) return;
     if (view.asks) {
       cli.progress("");
-      if (askedAfter !== view.attempt) sayTaskAsks(view, cli);
-      askedAfter = view.attempt;
-      lookMs = lookMsAsking;
+      if (heldAfter !== view.attempt) sayTaskHeld(view, cli);
+      heldAfter = view.attempt;
+      lookMs = heldLookMs;
     } else if (performance.now() >= whyAt) {
       await sayWhy(client, view, cli, signal);
       whyAt = performance.now() + whyEveryMs;

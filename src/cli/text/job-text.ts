@@ -93,8 +93,8 @@ export function heldText(tasks: number): string {
   return `${plural(tasks, "task is", "tasks are")} held for a manual retry`;
 }
 
-/** Suggests commands for a job whose tasks ask. */
-export function askingSteps(job: Pick<JobView, "id" | "tasks">): readonly Suggestion[] {
+/** Suggests commands for a job with held tasks. */
+export function heldJobSteps(job: Pick<JobView, "id" | "tasks">): readonly Suggestion[] {
   const id = shortId(job.id);
   const look: Suggestion =
     job.tasks === 1
@@ -103,8 +103,11 @@ export function askingSteps(job: Pick<JobView, "id" | "tasks">): readonly Sugges
   return [look, ["retry", `skein job retry ${id}`]];
 }
 
-/** Suggests the two answers to a task that asks. */
-export function answerSteps({ job, task }: Pick<TaskView, "job" | "task">): readonly Suggestion[] {
+/** Suggests retrying or cancelling a held task. */
+export function heldTaskSteps({
+  job,
+  task,
+}: Pick<TaskView, "job" | "task">): readonly Suggestion[] {
   const name = `${shortId(job)}/${task}`;
   return [
     ["retry", `skein task retry ${name}`],

@@ -11,7 +11,7 @@ export function taskError(value: unknown): TaskError | undefined {
   return value as TaskError;
 }
 
-/** A task that asks has no outcome yet, so its last attempt tells what went wrong. */
+/** A held task has no outcome yet, so its last attempt tells what went wrong. */
 export function failureOf(task: AnyView<"task">) {
   const { error, reason } = (task.asks && task.attempts?.at(-1)) ?? task;
   return { error: taskError(error), reason };

@@ -233,8 +233,8 @@ export function clusterLine(
 
 export interface JobSeen {
   readonly job: JobView;
-  /** This job, or one below it, whose tasks ask. */
-  readonly asking?: JobView | undefined;
+  /** This job, or one below it, that has held tasks. */
+  readonly heldJob?: JobView | undefined;
   readonly grid?: GridView | undefined;
   readonly errors?: ErrorGroupsView | undefined;
   /** Tasks that ended in each second that was watched. */
@@ -245,7 +245,7 @@ const rateSeconds = 5;
 const groupsMax = 3;
 
 export function jobFrame(
-  { job, asking, grid, errors, ended }: JobSeen,
+  { job, heldJob, grid, errors, ended }: JobSeen,
   { columns, rows }: ScreenSize,
   now: number,
   style: Style,
@@ -266,7 +266,7 @@ export function jobFrame(
     `${style.dim("tasks".padEnd(labelColumns))}${jobCountsText(job, style)}`,
     `${style.dim("done".padEnd(labelColumns))}${sparkline(ended, Math.min(sparkMax, columns - 30), style)}  ${perSecondText(rate)}`,
     ...errorLines(job, errors, columns, style),
-    ...(asking ? askingLines(asking, style) : []),
+    ...(heldJob ? heldLines(heldJob, style) : []),
   ];
   const steps = ["", style.dim(stepsOf(job))];
   const room = rows - 1 - lines.length - steps.length - 2;
@@ -297,7 +297,7 @@ function errorLines(
   });
 }
 
-function askingLines({ id, task, asks }: JobView, style: Style): string[] {
+function heldLines({ id, task, asks }: JobView, style: Style): string[] {
   if (!asks) return [];
   const text = `${task}: ${heldText(asks.tasks)}.   retry: skein job retry ${shortId(id)}`;
   return ["", `${style.symbols.warn} ${text}`];

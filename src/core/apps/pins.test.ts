@@ -244,7 +244,7 @@ it("a lost order is not sent again to a worker that has loaded an older version"
   const job = shop.waiting(v2);
   shop.resume(job);
   shop.start("v1", { id: "w2" });
-  shop.ask({ kind: "settleHeld", worker: v2, incarnation: "w2-1", held: [] });
+  shop.ask({ kind: "releaseForgotten", worker: v2, incarnation: "w2-1", held: [] });
   expect(shop.letters(job)).toBe("r");
 });
 

@@ -6,7 +6,7 @@ import { asciiJson } from "../ascii-json.ts";
 import { stateOf } from "../columns.ts";
 import type { CheckedItem } from "../data/absent.ts";
 import { roomEver } from "../explain/gangs.ts";
-import { mayAsk } from "../flows/asking.ts";
+import { mayHold } from "../flows/holding.ts";
 import { stopJob, sweep } from "../jobs/stop.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import { lastWords } from "../services/replica-ends.ts";
@@ -80,7 +80,7 @@ export function failJobsAlike(
 /** Gangs, services and jobs that hold their failed tasks have their own rules for a failure. */
 function awaitsFirstRun(state: State, job: Job): boolean {
   if (job.ended !== "" || job.stopping || hasRun(job) || job.tasks.count === 0) return false;
-  if (job.gang || job.spec.serves || mayAsk(job)) return false;
+  if (job.gang || job.spec.serves || mayHold(job)) return false;
   return stateOf(job.tasks, 0) === taskState.ready && !state.queues.get(job.spec.queue)?.paused;
 }
 

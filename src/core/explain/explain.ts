@@ -14,12 +14,12 @@ import { classFor } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
-import { isAsking } from "../flows/asks.ts";
+import { isHeld } from "../flows/held.ts";
 import { loanOf } from "../flows/loans.ts";
 import { isOnSameSide, isSuitable, workerFilters } from "../placement/filters.ts";
 import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
-import { askText, sleepText } from "./flows.ts";
+import { heldText, sleepText } from "./flows.ts";
 import { allowanceTexts, brokenText, heldBackText, memberText } from "./gangs.ts";
 import { pauseText, roomText } from "./gangs.ts";
 import { awaitsRaise, raiseText } from "./memory.ts";
@@ -35,7 +35,7 @@ import { isSuspended } from "../steps/steps.ts";
 import { waitTexts, type WaitWords } from "./steps.ts";
 import { isSuspect, waitsAsSuspect } from "../hosted/suspects.ts";
 import { suspectText } from "./hosted.ts";
-import { heldKeyText, predecessorTexts, sharedKeyText } from "./settling.ts";
+import { orderedKeyText, predecessorTexts, sharedKeyText } from "./settling.ts";
 import { retryOf } from "../retries/groups.ts";
 
 export interface Explanation {
@@ -102,7 +102,7 @@ function reasonsFor(
   if (job.stopping !== null) {
     return [reason("stopping", `The job is being stopped: ${stoppedText(job.stopping)}.`)];
   }
-  if (isAsking(job, task)) return [reason("asks", askText(job, task, time))];
+  if (isHeld(job, task)) return [reason("asks", heldText(job, task, time))];
   if (isSuspended(job, task))
     return waitTexts(state, job, task, said).map((text) => reason("suspended", text));
   if (awaitsRaise(job, task)) return [reason("memory", raiseText(state, job, task))];
@@ -279,8 +279,8 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
     else reasons.push(reason("unique", `${text}, because they share a unique name.`));
   }
   for (const text of predecessorTexts(state, job)) reasons.push(reason("predecessor", text));
-  const held = heldKeyText(state, job);
-  if (held !== undefined) reasons.push(reason("heldKey", held));
+  const behindKey = orderedKeyText(state, job);
+  if (behindKey !== undefined) reasons.push(reason("heldKey", behindKey));
   for (const number of job.pairedWith) {
     const upstream = state.jobs.get(number);
     const done = upstream && stateOf(upstream.tasks, task) >= taskState.succeeded;
@@ -317,8 +317,9 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
     reasons.push(reason("queue", `Queue "${queue.name}" is paused${why}.`));
   } else if (queueLimitRoom(queue) === 0) {
     const { runningMax } = queue.settings;
-    const held = queue.held > 0 ? ` (${queue.held} of them still being stopped)` : "";
-    const text = `Queue "${queue.name}" has reached its concurrency limit of ${plural(runningMax, "task")}${held}.`;
+    const stopping =
+      queue.terminating > 0 ? ` (${queue.terminating} of them still being stopped)` : "";
+    const text = `Queue "${queue.name}" has reached its concurrency limit of ${plural(runningMax, "task")}${stopping}.`;
     reasons.push(reason("queue", text));
   }
   const { concurrency } = job.spec;

@@ -1,4 +1,4 @@
-// The sentences about tasks that sleep or ask.
+// The sentences about tasks that sleep or are held.
 
 import { endReason } from "../../protocol/model.ts";
 import { isLendable } from "../accounting.ts";
@@ -21,12 +21,12 @@ export function sleepText(state: State, job: Job, task: number): string | undefi
   return `It is waiting for ${whom}${lends}. ${which} runs ${child.spec.task}: skein why ${child.id}`;
 }
 
-export function askText({ id, tasks, flow }: Job, task: number, time: number): string {
+export function heldText({ id, tasks, flow }: Job, task: number, time: number): string {
   const failures = tasks.run?.failures[task] ?? 0;
   const how = endReason(tasks.run?.reason[task] ?? 0).text;
   const failed =
     failures > 1 ? `It failed ${failures} times, most recently because` : "It failed because";
-  const left = timeText((flow?.askUntil ?? 0) - time);
+  const left = timeText((flow?.heldUntil ?? 0) - time);
   return `${failed} ${how}, and is held for a manual retry: skein task retry ${id}/${task}. Otherwise it fails permanently in ${left}.`;
 }
 

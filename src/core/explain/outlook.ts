@@ -4,7 +4,7 @@
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { present } from "../invariants.ts";
-import { isAsking } from "../flows/asks.ts";
+import { isHeld } from "../flows/held.ts";
 import { barOf, isSuitable } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
 import { smallestChange, type Change } from "./change.ts";
@@ -17,7 +17,7 @@ import { waitLeft } from "./wait-left.ts";
 import { pauseForecast } from "./retry-later.ts";
 import { isSuspended } from "../steps/steps.ts";
 import { awaitsRaise } from "./memory.ts";
-import { keyBlockerOf } from "../settling/held-keys.ts";
+import { keyBlockerOf } from "../settling/ordered-keys.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */
@@ -38,7 +38,7 @@ export function outlook(
   { ailing = new Map(), wall }: WorkerFacts = {},
 ): Outlook {
   const byte = stateOf(job.tasks, task);
-  if (job.stopping !== null || isAsking(job, task) || isSuspended(job, task)) return nothing;
+  if (job.stopping !== null || isHeld(job, task) || isSuspended(job, task)) return nothing;
   if (awaitsRaise(job, task) || keyBlockerOf(state, job)) return nothing;
   if (byte === taskState.backoff || (byte === taskState.waiting && job.waitsFor.size === 0)) {
     const left = waitLeft(state, job, task, { time, wall });

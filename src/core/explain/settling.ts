@@ -1,9 +1,9 @@
-// The sentences about jobs that wait for a predecessor's undo, or for a held key.
+// The sentences about jobs that wait for a predecessor's undo, or for an ordered key.
 
 import { shortId } from "../../protocol/text.ts";
 import { jobNumbered } from "../invariants.ts";
 import { phaseOf } from "../jobs/phases.ts";
-import { heldKeyOf, keyBlockerOf } from "../settling/held-keys.ts";
+import { orderedKeyOf, keyBlockerOf } from "../settling/ordered-keys.ts";
 import { holderAheadOf } from "../settling/key-sharing.ts";
 import { isSettled, outstandingBelow } from "../settling/settled.ts";
 import { awaitedUndoIn } from "../settling/successors.ts";
@@ -19,11 +19,11 @@ export function predecessorTexts(state: State, job: Job): string[] {
   });
 }
 
-export function heldKeyText(state: State, job: Job): string | undefined {
+export function orderedKeyText(state: State, job: Job): string | undefined {
   const blocker = keyBlockerOf(state, job) ?? holderAheadOf(state, job);
   if (!blocker) return undefined;
   const has = blocker.holdsKey ? "is held by" : "goes first to";
-  const text = `It is waiting for the key ${JSON.stringify(heldKeyOf(blocker.spec))}, which ${has} ${nameOf(blocker)}.`;
+  const text = `It is waiting for the key ${JSON.stringify(orderedKeyOf(blocker.spec))}, which ${has} ${nameOf(blocker)}.`;
   const cause = causeIn(state, blocker);
   const doing = phaseOf(cause) ?? "still stopping";
   if (cause === blocker) return `${text} That job is ${doing}: ${whyOf(cause)}`;
@@ -32,8 +32,8 @@ export function heldKeyText(state: State, job: Job): string | undefined {
 
 /** Says why a ready job has no room under its key, if the cause is that only some of the key's jobs hold it. */
 export function sharedKeyText(state: State, job: Job): string | undefined {
-  const key = heldKeyOf(job.spec);
-  if (key === undefined) return heldKeyText(state, job);
+  const key = orderedKeyOf(job.spec);
+  if (key === undefined) return orderedKeyText(state, job);
   return `It is waiting for the running tasks that use the key ${JSON.stringify(key)} without \`hold\`.`;
 }
 

@@ -1,13 +1,13 @@
 // The sentences about a task's undo that is due.
 
-import { isHeld, workerOf } from "../columns.ts";
+import { isTerminating, workerOf } from "../columns.ts";
 import { jobNumbered } from "../invariants.ts";
 import type { Job, State } from "../state.ts";
 import { allSteps } from "../steps/steps.ts";
 
 /** Completes "The undo waits for …". It names one obstacle, and follows a child down to what holds that up. */
 export function undoWaitText(state: State, job: Job, task: number): string {
-  if (isHeld(job.tasks, task)) {
+  if (isTerminating(job.tasks, task)) {
     const worker = state.workers.get(workerOf(job.tasks, task))?.info.id;
     return `the task's last attempt to stop on worker ${worker}`;
   }
@@ -18,7 +18,7 @@ export function undoWaitText(state: State, job: Job, task: number): string {
 
 function childText(state: State, child: Job): string {
   const name = `the child ${child.id} (${child.spec.task})`;
-  if (child.ended === "" || child.tasks.held > 0) return `${name} to stop`;
+  if (child.ended === "" || child.tasks.terminating > 0) return `${name} to stop`;
   for (const { children } of child.flow?.families.values() ?? []) {
     for (const below of children.keys()) return childText(state, jobNumbered(state, below));
   }

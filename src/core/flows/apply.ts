@@ -8,14 +8,14 @@ import { noteRetirable } from "../jobs/end-job.ts";
 import { rememberKey } from "../jobs/keys.ts";
 import type { Effect } from "../effect.ts";
 import { jobNumbered, present } from "../invariants.ts";
-import { isAsking } from "./asks.ts";
+import { isHeld } from "./held.ts";
 import { updateChild } from "./fold-records.ts";
 import { familyOf, flowOf, setChild } from "./families.ts";
 import { startWaiting } from "./sleep.ts";
 import type { Job, State } from "../state.ts";
-import { noteReady, startAsking, stopAsking } from "../tasks.ts";
+import { noteReady, startHold, endHold } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
-import type { Answered, Asking, ChildAdded, ChildrenLeft } from "./entries.ts";
+import type { HeldRetried, Held, ChildAdded, ChildrenLeft } from "./entries.ts";
 import type { FlowEntry } from "./entries.ts";
 import type { Family } from "./flow.ts";
 import { noteUndoReady } from "../undos/due.ts";
@@ -24,8 +24,8 @@ export function applyFlow(state: State, entry: FlowEntry, effects: Effect[]): vo
   if (entry.kind === "keyNoted") return rememberKey(state, entry.key, entry.job, entry.skipped);
   const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
   state.touched.jobs.add(job.number);
-  if (entry.kind === "asking") return applyAsking(state, job, entry);
-  if (entry.kind === "answered") return applyAnswered(state, job, entry);
+  if (entry.kind === "asking") return applyHeld(state, job, entry);
+  if (entry.kind === "answered") return applyHeldRetried(state, job, entry);
   const family = familyOf(job, entry.task);
   switch (entry.kind) {
     case "childAdded":
@@ -82,25 +82,25 @@ function applyChildrenLeft(state: State, job: Job, family: Family, entry: Childr
   noteRetirable(state, job);
 }
 
-function applyAsking(state: State, job: Job, { first, count, reason }: Asking): void {
+function applyHeld(state: State, job: Job, { first, count, reason }: Held): void {
   const flow = flowOf(job);
-  if (flow.asking === 0) {
-    flow.askUntil = state.time + limits.askMs;
-    flow.askUntilWall = state.wall + limits.askMs;
-    addTimer(state.timers, { at: flow.askUntil, kind: "asks", job: job.number, first: 0 });
+  if (flow.held === 0) {
+    flow.heldUntil = state.time + limits.heldTaskMs;
+    flow.heldUntilWall = state.wall + limits.heldTaskMs;
+    addTimer(state.timers, { at: flow.heldUntil, kind: "held", job: job.number, first: 0 });
   }
-  for (let task = first; task < first + count; task++) startAsking(state, job, task, reason);
+  for (let task = first; task < first + count; task++) startHold(state, job, task, reason);
 }
 
-function applyAnswered(state: State, job: Job, { first, count }: Answered): void {
+function applyHeldRetried(state: State, job: Job, { first, count }: HeldRetried): void {
   const { queuedMs } = job.spec.timeouts;
   for (let task = first; task < first + count; task++) {
-    if (!isAsking(job, task)) continue;
-    stopAsking(state, job, task);
+    if (!isHeld(job, task)) continue;
+    endHold(state, job, task);
     if (queuedMs > 0) noteReady(state, job, task, 1);
   }
   if (queuedMs === 0) return;
-  // A task that asks because of its queue timeout has used up its timer.
+  // A task that is held because of its queue timeout has used up its timer.
   for (const part of job.parts) {
     const from = Math.max(first, part.first);
     const over = Math.min(first + count, part.first + part.count);

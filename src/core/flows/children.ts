@@ -13,7 +13,7 @@ import { labelsOf } from "../jobs/kinds.ts";
 import type { Job, JobSettings, State } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 import type { AttemptName, Family, Parent } from "./flow.ts";
-import { childConcurrency } from "../settling/held-keys.ts";
+import { childConcurrency } from "../settling/ordered-keys.ts";
 import { checkChildKey } from "../settling/key-checks.ts";
 import { jobAbove } from "../settling/settled.ts";
 
@@ -134,7 +134,7 @@ function keeperAbove(state: State, job: Job): string | undefined {
   return keeperOf(state, above, childOf.task);
 }
 
-/** A held key is not kept from descendants, because they run under it (F13). */
+/** An ordered key is not kept from descendants, because they run under it (F13). */
 function keptBy(spec: JobSettings): string | undefined {
   return unlendable(spec.concurrency?.hold ? { concurrency: null, needs: spec.needs } : spec);
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
-import { asksOf } from "./asks.ts";
+import { heldTasksOf } from "./held.ts";
 import type { Job } from "../state.ts";
 import { attempts, FlowCluster } from "./flows.fixture.ts";
 
@@ -43,14 +43,20 @@ describe("hooks", () => {
   });
 });
 
-describe("asking", () => {
-  const ask = { onFailure: "ask" } as const;
+describe("held tasks", () => {
+  const hold = { onFailure: "ask" } as const;
   const retry = (cluster: FlowCluster, job: Job, used: typeof key | null = null) =>
-    cluster.ask({ kind: "answer", job: job.number, first: 0, count: job.tasks.count, key: used });
+    cluster.ask({
+      kind: "retryHeld",
+      job: job.number,
+      first: 0,
+      count: job.tasks.count,
+      key: used,
+    });
 
   test("a task that has failed for good waits, and after a retry the rest goes on", () => {
     const cluster = withWorker();
-    const job = cluster.submit({ tasks: 2, spec: { ...ask, ...attempts(2) } });
+    const job = cluster.submit({ tasks: 2, spec: { ...hold, ...attempts(2) } });
     const next = cluster.submit({ spec: { after: [{ job: job.id, mode: "all" }] } });
     cluster.end(job, 0, 0);
     cluster.end(job, error, 1);
@@ -61,43 +67,50 @@ describe("asking", () => {
     );
     expect(retry(cluster, job)).toEqual({ ok: true, retried: 1 });
     cluster.end(job, 0, 1);
-    expect([job.ended, cluster.letters(next), asksOf(job)]).toEqual(["succeeded", "a", undefined]);
+    expect([job.ended, cluster.letters(next), heldTasksOf(job)]).toEqual([
+      "succeeded",
+      "a",
+      undefined,
+    ]);
   });
 
-  test("a late repeat of an answer does not start the task once more", () => {
+  test("a late repeat of a retry does not start the task once more", () => {
     const cluster = withWorker();
-    const job = cluster.submit({ spec: ask });
+    const job = cluster.submit({ spec: hold });
     cluster.end(job, error);
     retry(cluster, job, key);
     cluster.end(job, error);
-    expect([retry(cluster, job, key), asksOf(job)?.tasks]).toEqual([{ ok: true, retried: 0 }, 1]);
+    expect([retry(cluster, job, key), heldTasksOf(job)?.tasks]).toEqual([
+      { ok: true, retried: 0 },
+      1,
+    ]);
   });
 
-  test("the children of a parent that asks are kept for its next attempt", () => {
+  test("the children of a held parent are kept for its next attempt", () => {
     const cluster = withWorker();
-    const parent = cluster.submit({ spec: ask });
+    const parent = cluster.submit({ spec: hold });
     const child = cluster.child(parent);
     cluster.end(parent, error);
     retry(cluster, parent);
     expect([cluster.child(parent), child.ended]).toEqual([child, ""]);
   });
 
-  test("poison asks, and a cancel ends it", () => {
+  test("poison is held, and a cancel ends it", () => {
     const cluster = new FlowCluster();
-    const job = cluster.submit({ spec: ask });
+    const job = cluster.submit({ spec: hold });
     for (const id of ["w1", "w2", "w3"]) cluster.lose(cluster.join(id));
     expect(cluster.why(job)).toContain("workers died while running it, and is held");
     cluster.ask({ kind: "cancelTask", job: job.number, task: 0 });
-    expect([job.ended, asksOf(job)]).toEqual(["cancelled", undefined]);
+    expect([job.ended, heldTasksOf(job)]).toEqual(["cancelled", undefined]);
   });
 
-  test("without an answer, a million tasks end as they would have, a slice at a time", () => {
+  test("without a retry, a million tasks end as they would have, a slice at a time", () => {
     const cluster = new FlowCluster();
     const timeouts = { queuedMs: 1_000, runMs: 0, silenceMs: 0 };
-    const job = cluster.submit({ tasks: 1_000_000, spec: { ...ask, timeouts } });
+    const job = cluster.submit({ tasks: 1_000_000, spec: { ...hold, timeouts } });
     cluster.wait(1_000);
-    expect(asksOf(job)?.tasks).toBe(1_000_000);
-    cluster.wait(limits.askMs);
+    expect(heldTasksOf(job)?.tasks).toBe(1_000_000);
+    cluster.wait(limits.heldTaskMs);
     const sizes = cluster.entries.map((entry) => (entry.kind === "swept" ? entry.count : 0));
     expect(Math.max(...sizes)).toBe(limits.sliceTasksMax);
     expect([job.ended, cluster.why(job, 999_999)]).toEqual([

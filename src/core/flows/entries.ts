@@ -1,4 +1,4 @@
-// The entries for children, sleeping tasks, tasks that ask, unique names and successors.
+// The entries for children, sleeping tasks, held tasks, unique names and successors.
 
 import type { JobId, JobNumber, WorkerNumber } from "../../protocol/ids.ts";
 import type { AttemptName } from "./flow.ts";
@@ -40,17 +40,17 @@ export interface ChildrenLeft {
   readonly children: readonly JobNumber[];
 }
 /** These tasks have failed permanently, and wait for a person. None of them is assigned (F9). */
-export interface Asking {
-  readonly kind: "asking";
+export interface Held {
+  readonly kind: "asking"; // the stored name
   readonly v: 1;
   readonly job: JobNumber;
   readonly first: number;
   readonly count: number;
   readonly reason: number;
 }
-/** The tasks in the range that ask become ready. */
-export interface Answered {
-  readonly kind: "answered";
+/** The held tasks in the range become ready. */
+export interface HeldRetried {
+  readonly kind: "answered"; // the stored name
   readonly v: 1;
   readonly job: JobNumber;
   readonly first: number;
@@ -88,6 +88,6 @@ export type FlowEntry =
   | Lent
   | StartedOver
   | ChildrenLeft
-  | Asking
-  | Answered
+  | Held
+  | HeldRetried
   | KeyNoted;

@@ -14,9 +14,9 @@ export function flowOf(job: Job): JobFlow {
     children: 0,
     families: new Map(),
     hasSlept: false,
-    asking: 0,
-    askUntil: 0,
-    askUntilWall: 0,
+    held: 0,
+    heldUntil: 0,
+    heldUntilWall: 0,
     asleepOn: new Map(),
   };
   return job.flow;

@@ -1,21 +1,21 @@
-// What the state knows about children, sleeping tasks, and tasks that ask.
+// What the state knows about children, sleeping tasks, and held tasks.
 
 import type { JobId, JobNumber, WorkerNumber } from "../../protocol/ids.ts";
 
 /** Stands for a child in `waits` while the attempt's result waits for the store (O15). No job has this number. */
 export const ownResult: JobNumber = 0;
 
-/** A job gets this when one of its tasks first submits a child, sleeps or asks. */
+/** A job gets this when one of its tasks first submits a child, sleeps or is held. */
 export interface JobFlow {
   /** The number of children that its tasks have ever submitted. */
   children: number;
   readonly families: Map<number, Family>;
   /** One of its tasks has waited for a child, so none is sent ahead anymore (F8). */
   hasSlept: boolean;
-  /** The number of tasks that ask, and when they end as failed, in cluster time and on the wall clock (F9). */
-  asking: number;
-  askUntil: number;
-  askUntilWall: number;
+  /** The number of held tasks, and when they end as failed, in cluster time and on the wall clock (F9). */
+  held: number;
+  heldUntil: number;
+  heldUntilWall: number;
   /** Derived: worker → the number of the job's attempts that sleep there. */
   readonly asleepOn: Map<WorkerNumber, number>;
 }

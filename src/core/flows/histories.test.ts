@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState, type JobSpec } from "../../protocol/model.ts";
 import { isLendable } from "../accounting.ts";
-import { attemptOf, isHeld, stateOf, workerOf } from "../columns.ts";
+import { attemptOf, isTerminating, stateOf, workerOf } from "../columns.ts";
 import { digest, renewDigestMemory } from "../digest.ts";
 import { isAsleep } from "./families.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
@@ -52,7 +52,8 @@ class History {
   get attempts(): (readonly [Job, number])[] {
     return [...this.cluster.state.jobs.values()].flatMap((job) =>
       Array.from({ length: job.tasks.count }, (_, task) => [job, task] as const).filter(
-        ([, task]) => stateOf(job.tasks, task) === taskState.assigned || isHeld(job.tasks, task),
+        ([, task]) =>
+          stateOf(job.tasks, task) === taskState.assigned || isTerminating(job.tasks, task),
       ),
     );
   }
@@ -63,7 +64,7 @@ class History {
     const [job, task] = awake[this.below(awake.length || 1)] ?? [];
     if (!job || task === undefined) return false;
     const name = `${job.number}/${task}/${attemptOf(job.tasks, task)}`;
-    if (isHeld(job.tasks, task) || this.#begun.has(name) || job.spec.childOf?.depth === 3) {
+    if (isTerminating(job.tasks, task) || this.#begun.has(name) || job.spec.childOf?.depth === 3) {
       this.cluster.end(job, this.below(8) === 0 ? endReasons.error.code : 0, task);
       return true;
     }

@@ -144,14 +144,14 @@ class History extends GangCluster {
       () => this.trySubmit({ tasks: oneOf([1, 2, 2, 20]), spec: this.spec() }),
       () => this.trySubmit({ tasks: 2, spec: this.spec() }),
       () => this.wait(oneOf([100, 2_000, 61_000])),
-      () => this.wait(oneOf([1_000, 1_000, 1_000, limits.finishedMs, limits.askMs])),
+      () => this.wait(oneOf([1_000, 1_000, 1_000, limits.finishedMs, limits.heldTaskMs])),
       () => this.machine(`w${below(3)}`, `${this.state.index}`),
       () => worker && below(2) === 0 && this.lose(worker.number),
       () => worker && this.ask({ ...drain, worker: worker.number }),
       () => worker && job && this.report(worker.number, job, [{ task: 0, attempt: below(3) }]),
       () => job && below(2) === 0 && this.cancel(job),
       () => job && below(2) === 0 && this.ask({ kind: "cancelTask", job: job.number, task: 0 }),
-      () => job && this.ask({ kind: "answer", job: job.number, first: 0, count: 9, key: null }),
+      () => job && this.ask({ kind: "retryHeld", job: job.number, first: 0, count: 9, key: null }),
       () => job && this.ask({ kind: "freeResults", job: job.number, id: job.id }),
       () => this.setQueue({ runningMax: oneOf([0, 3, 4]), rate }, below(6) === 0),
       () => (this.state = copyOf(this.state)),
@@ -176,7 +176,7 @@ class History extends GangCluster {
         const hasRun = job.flow?.families.get(task)?.waits.has(ownResult);
         if (hasRun || !isAsleep(job, task)) this.end(job, 0, task);
       }
-      this.wait(i % 10 === 9 ? limits.askMs : 30_000);
+      this.wait(i % 10 === 9 ? limits.heldTaskMs : 30_000);
     }
   }
 }

@@ -6,7 +6,11 @@ import type { Child, Family, JobFlow } from "./flow.ts";
 import { countAsleep } from "./sleep.ts";
 import { addUnique } from "./unique.ts";
 
-type Stored = Omit<JobFlow, "families" | "asleepOn"> & {
+type Stored = Omit<JobFlow, "families" | "asleepOn" | "held" | "heldUntil" | "heldUntilWall"> & {
+  /** The stored names of `held`, `heldUntil` and `heldUntilWall`. */
+  readonly asking: number;
+  readonly askUntil: number;
+  readonly askUntilWall: number;
   readonly families: readonly (Omit<Family, "children" | "inherited" | "waits"> & {
     readonly inherited?: readonly [string, Child][];
     readonly children: readonly [number, Child][];
@@ -14,12 +18,19 @@ type Stored = Omit<JobFlow, "families" | "asleepOn"> & {
   })[];
 };
 
-export function encodeFlow({ asleepOn: _derived, families, ...rest }: JobFlow): unknown {
-  return { ...rest, families: [...families.values()] };
+export function encodeFlow(flow: JobFlow): unknown {
+  const { asleepOn: _derived, families, held, heldUntil, heldUntilWall, ...rest } = flow;
+  return {
+    ...rest,
+    asking: held,
+    askUntil: heldUntil,
+    askUntilWall: heldUntilWall,
+    families: [...families.values()],
+  };
 }
 
 export function decodeFlow(stored: unknown): JobFlow {
-  const { families, ...rest } = stored as Stored;
+  const { families, asking, askUntil, askUntilWall, ...rest } = stored as Stored;
   const pairs = families.map(({ inherited, ...one }): [number, Family] => [
     one.task,
     {
@@ -29,7 +40,14 @@ export function decodeFlow(stored: unknown): JobFlow {
       ...(inherited && { inherited: new Map(inherited) }),
     },
   ]);
-  return { ...rest, families: new Map(pairs), asleepOn: new Map() };
+  return {
+    ...rest,
+    held: asking,
+    heldUntil: askUntil,
+    heldUntilWall: askUntilWall,
+    families: new Map(pairs),
+    asleepOn: new Map(),
+  };
 }
 
 export function deriveFlow(state: State, job: Job): void {

@@ -101,7 +101,7 @@ function act(cluster: WatchedCluster, random: Random, step: number): void {
     },
     () => cluster.setQueue({ runningMax: oneOf([0, 4, 8]) }, below(6) === 0),
     () =>
-      other && cluster.ask({ kind: "answer", job: other.number, first: 1, count: 1, key: null }),
+      other && cluster.ask({ kind: "retryHeld", job: other.number, first: 1, count: 1, key: null }),
     () => cluster.wait(oneOf([100, 2_000, 61_000])),
     () => (cluster.state = decodeState(encodeState(cluster.state))),
     ...Array.from({ length: 6 }, () => finish),
@@ -114,7 +114,7 @@ function leaveAlone(cluster: WatchedCluster): void {
   cluster.host("large", 12);
   for (let i = 0; i < 200 && cluster.state.finished.size < cluster.state.jobs.size; i++) {
     for (const { job, task } of cluster.attempts()) cluster.end(job, 0, task);
-    cluster.wait(i % 10 === 9 ? limits.askMs : 30_000);
+    cluster.wait(i % 10 === 9 ? limits.heldTaskMs : 30_000);
   }
 }
 

@@ -5,7 +5,7 @@ import { endReasons } from "../../protocol/model.ts";
 import { encodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import { reconcile } from "../workers/reconcile.ts";
 import { attempts } from "../flows/flows.fixture.ts";
-import { isAsking } from "../flows/asks.ts";
+import { isHeld } from "../flows/held.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { GangCluster, json } from "./gangs.fixture.ts";
 
@@ -206,14 +206,20 @@ describe("after its last attempt", () => {
     expect(cluster.letters(job)).toBe("CFC");
   });
 
-  test("all tasks ask, a retry of one retries all, and all end if nobody answers", () => {
+  test("all tasks are held, a retry of one retries all, and all end if nobody retries them", () => {
     const { cluster, job } = running({ onFailure: "ask" });
     cluster.endAll(job, error.code);
-    expect([0, 1, 2].map((task) => isAsking(job, task))).toEqual([true, true, true]);
-    const answer = cluster.ask({ kind: "answer", job: job.number, first: 1, count: 1, key: null });
+    expect([0, 1, 2].map((task) => isHeld(job, task))).toEqual([true, true, true]);
+    const answer = cluster.ask({
+      kind: "retryHeld",
+      job: job.number,
+      first: 1,
+      count: 1,
+      key: null,
+    });
     expect([answer, cluster.letters(job)]).toEqual([{ ok: true, retried: 3 }, "aaa"]);
     cluster.endAll(job, error.code);
-    cluster.wait(limits.askMs);
+    cluster.wait(limits.heldTaskMs);
     expect(job.ended).toBe("failed");
   });
 });
@@ -254,7 +260,7 @@ describe("a new leader", () => {
       resend: [],
     });
     expect(reconcile(state, cluster.workerOf(3), [])).toEqual({ kill: [], resend: [] });
-    cluster.ask({ kind: "settleHeld", worker: 3, incarnation: "w3-1", held: [] });
+    cluster.ask({ kind: "releaseForgotten", worker: 3, incarnation: "w3-1", held: [] });
     cluster.end(job, endReasons.superseded.code, 1);
     const reasons = cluster.seen("attempt").map(({ reason }) => reason);
     expect(reasons).toEqual([workerLost.code, roundOver.code, roundOver.code]);

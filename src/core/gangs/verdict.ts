@@ -4,7 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { endReason, endReasons } from "../../protocol/model.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
-import { askTasks, mayAsk } from "../flows/asking.ts";
+import { holdTasks, mayHold } from "../flows/holding.ts";
 import { backoff } from "../jobs/report.ts";
 import { lastWords, parseError } from "../services/replica-ends.ts";
 import { inputDelay } from "../data/absent.ts";
@@ -21,10 +21,10 @@ export function endRound(turn: Turn, job: Job): void {
   if (job.stopping !== null) return;
   const verdict = judge(turn, job);
   const entry = { kind: "roundEnded", v: 1, job: job.number } as const;
-  if (verdict.kind !== "failed" || !mayAsk(job)) return emit(turn, { ...entry, verdict });
+  if (verdict.kind !== "failed" || !mayHold(job)) return emit(turn, { ...entry, verdict });
   const blamed = endReason(verdict.reason).charged ? verdict.rank : null;
   emit(turn, { ...entry, verdict: { kind: "again", until: turn.time, blamed, setbacks: 0 } });
-  askTasks(turn, job, 0, job.tasks.count, verdict.reason);
+  holdTasks(turn, job, 0, job.tasks.count, verdict.reason);
 }
 
 function judge(turn: Turn, job: Job): RoundVerdict {

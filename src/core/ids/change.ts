@@ -4,7 +4,7 @@ import { taskState } from "../../protocol/model.ts";
 import { readyChanged } from "../classes.ts";
 import { stateOf } from "../columns.ts";
 import type { RequestKey } from "../entry.ts";
-import { isAsking } from "../flows/asks.ts";
+import { isHeld } from "../flows/held.ts";
 import { jobNumbered } from "../invariants.ts";
 import { findKey, rememberKey } from "../jobs/keys.ts";
 import {
@@ -60,7 +60,7 @@ function checkChange({ id, spec, tasks }: Job): Refusal | undefined {
     return refuse("conflict", `Job ${id} is not a named job, so it cannot be changed.`, { hint });
   }
   // What a worker holds is booked by the job's kind.
-  if ((tasks.counts[taskState.assigned] ?? 0) + tasks.held === 0) return undefined;
+  if ((tasks.counts[taskState.assigned] ?? 0) + tasks.terminating === 0) return undefined;
   const hint = "Wait for its attempt to end, or cancel it.";
   return refuse("conflict", `Job ${id} is running, so it cannot be changed.`, { hint });
 }
@@ -73,7 +73,7 @@ function checkTime(job: Job): Refusal | undefined {
   }
   if (isSuspended(job, 0))
     return only("is suspended", "A wait that has already started keeps its deadline.");
-  if (isAsking(job, 0)) return only("is held after a failure", "Retry it to run it now.");
+  if (isHeld(job, 0)) return only("is held after a failure", "Retry it to run it now.");
   return undefined;
 }
 

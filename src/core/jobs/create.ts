@@ -41,8 +41,8 @@ import { addRecords } from "../steps/record.ts";
 import { awaitsInputs } from "../flows/children.ts";
 import { checkRetry } from "../undos/retries.ts";
 import { onlyWaitsForTime } from "../wall-waits.ts";
-import { keyBlockerOf, takeKey } from "../settling/held-keys.ts";
-import { checkHeldSize } from "../settling/key-checks.ts";
+import { keyBlockerOf, takeKey } from "../settling/ordered-keys.ts";
+import { checkOrderedKeySize } from "../settling/key-checks.ts";
 import { blockSuccessors } from "../settling/retried-undos.ts";
 import { idAbove } from "../settling/settled.ts";
 import { undoingPredecessorsOf } from "../settling/successors.ts";
@@ -163,7 +163,7 @@ function recordUndo(turn: Turn, { job, task }: NonNullable<JobSpec["undoOf"]>, i
 
 function checkSize({ spec, parts, open }: SubmitRequest): Refusal | undefined {
   const size = parts.reduce((sum, { count }) => sum + count, 0);
-  return spec.gang ? checkGangSize(spec, size, open) : checkHeldSize(spec, size);
+  return spec.gang ? checkGangSize(spec, size, open) : checkOrderedKeySize(spec, size);
 }
 
 /** A job that turns out too large or too small can never be completed, so it does not stay open. */
@@ -172,7 +172,7 @@ function refuseSize(turn: Turn, job: Job, size: number, isOpen: boolean): Refusa
   return stopIf(
     turn,
     job,
-    job.gang ? checkGangSize(spec, size, isOpen) : checkHeldSize(spec, size),
+    job.gang ? checkGangSize(spec, size, isOpen) : checkOrderedKeySize(spec, size),
   );
 }
 
@@ -385,7 +385,7 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   const perTask = stateBytesPerTask + (job.tasks.run === null ? 0 : runBytesPerTask);
   state.bytes += bytesOfPart(made) + entry.count * perTask;
   countInputs(state, made, 1);
-  // A job behind a held key is checked when its turn comes.
+  // A job behind an ordered key is checked when its turn comes.
   const awaitsKey = keyBlockerOf(state, job) !== undefined;
   const areReady = !awaitsKey && isFree(state, job);
   addTasks(state, job, entry.count, areReady);

@@ -134,7 +134,7 @@ function dropKeyIfUnused(state: State, job: Job): void {
 
 /** A finished job can be retired once it holds no amounts, no unfinished job depends on it, and it is in no family. */
 function isRetirable(state: State, job: Job): boolean {
-  if (job.ended === "" || job.tasks.held > 0 || job.dependents.size > 0) return false;
+  if (job.ended === "" || job.tasks.terminating > 0 || job.dependents.size > 0) return false;
   // An undo that has not succeeded needs both jobs, so that it can be retried (Q19).
   if (owesUndo(job) || originalOf(state, job)) return false;
   return !job.flow?.families.size && familyAbove(state, job) === undefined;

@@ -2,13 +2,13 @@
 
 import { endReasons } from "../../protocol/model.ts";
 import { unbookUnstarted } from "../accounting.ts";
-import { attemptOf, isHeld } from "../columns.ts";
+import { attemptOf, isTerminating } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { Unassigned } from "../entry.ts";
 import { memberLeft } from "../gangs/reports.ts";
 import { jobNumbered, present } from "../invariants.ts";
 import type { Job, State, Worker } from "../state.ts";
-import { isCurrent, isHolding, touch, unassignRange } from "../tasks.ts";
+import { isCurrent, isTerminatingAttempt, touch, unassignRange } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { noteUnstarted } from "../undos/due.ts";
 import { owesUndo } from "../undos/status.ts";
@@ -27,7 +27,10 @@ export function giveBack(turn: Turn, worker: Worker, range: Returned): void {
   const released: number[] = [];
   const over = Math.min(range.first + range.count, job.tasks.count);
   for (let task = range.first; task < over; task++) {
-    if (isHeld(job.tasks, task) && isHolding(job, task, range.attempt, worker.number)) {
+    if (
+      isTerminating(job.tasks, task) &&
+      isTerminatingAttempt(job, task, range.attempt, worker.number)
+    ) {
       released.push(task);
       continue;
     }

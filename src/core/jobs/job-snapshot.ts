@@ -11,7 +11,7 @@ import type { Columns, Job, Part, State } from "../state.ts";
 import { keyByMemory, kindNumbered, takeApart } from "./kind-table.ts";
 import { rareOf, wholeSpec } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
-import { newJob, type HeldSpec } from "./new-job.ts";
+import { newJob, type SplitSpec } from "./new-job.ts";
 import { encodeSteps, restoreSteps } from "../steps/snapshot.ts";
 import { restoreRetries } from "../retries/history.ts";
 
@@ -128,12 +128,12 @@ function parkingOf({ tasks: { run } }: Job): [attempt: number, failures: number]
   return [run?.attempt[0] ?? 0, run?.failures[0] ?? 0];
 }
 
-function encodeColumns({ count, state, counts, held, readyFrom, run }: Columns) {
+function encodeColumns({ count, state, counts, terminating, readyFrom, run }: Columns) {
   return {
     count,
     state: state.subarray(0, count),
     counts: [...counts],
-    held,
+    held: terminating, // the stored name
     readyFrom,
     run: run && {
       attempt: run.attempt.subarray(0, count),
@@ -189,7 +189,7 @@ function decodeWhole(state: State, item: Loose): Job {
   const split =
     of === 0
       ? takeApart(state, spec as JobSpec)
-      : ({ kind: kindNumbered(state, of as number), labels, delayMs, rare } as HeldSpec);
+      : ({ kind: kindNumbered(state, of as number), labels, delayMs, rare } as SplitSpec);
   const job = newJob(0, "", split, state);
   const { data, saves, flow, pairedWith, outgrown } = item as Record<string, Loose | undefined>;
   const [payloads, deaths] = [pairs<string, number>(item["payloads"]), pairs(item["deaths"])];
@@ -248,7 +248,7 @@ function decodeColumns({ count, state, run, readyFrom, counts, held }: Loose): C
     },
     readyFrom,
     counts: Int32Array.from(counts as number[]),
-    held,
+    terminating: held,
     shared: false,
   } as Columns;
 }

@@ -33,7 +33,7 @@ test("a held task can be marked as succeeded", () => {
   const job = cluster.submit({ spec: { onFailure: "ask" } });
   cluster.report(worker, job, [{ task: 0, code: endReasons.error.code }]);
   mark(job, "succeeded");
-  expect([job.ended, job.flow?.asking, job.tasks.run?.reason[0]]).toEqual(["succeeded", 0, 0]);
+  expect([job.ended, job.flow?.held, job.tasks.run?.reason[0]]).toEqual(["succeeded", 0, 0]);
 });
 
 test("a task that is marked as failed stops its job if that says so, and stays failed", () => {

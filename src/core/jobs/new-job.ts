@@ -32,7 +32,7 @@ import { trackNew } from "../settling/track.ts";
 import { pin } from "../apps/pins.ts";
 
 /** A spec as the state holds it. */
-export interface HeldSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
+export interface SplitSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
   readonly callerId?: string | undefined;
   readonly rare: RareFields | null;
 }
@@ -56,7 +56,7 @@ export function spelledOut(state: State, entry: Entry): Entry {
   return { kind: "jobCreated", v: 1, job, id, spec, open: true, waitsFor, pairedWith, key };
 }
 
-function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, effects: Effect[]) {
+function addJob(state: State, entry: JobAdded | JobCreated, split: SplitSpec, effects: Effect[]) {
   const job = newJob(entry.job, entry.id, split, state);
   const { spec } = job;
   if (entry.kind === "jobCreated") job.open = entry.open;
@@ -92,7 +92,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, eff
 export function newJob(
   number: number,
   id: string,
-  { kind, labels, delayMs, rare, callerId = "" }: HeldSpec,
+  { kind, labels, delayMs, rare, callerId = "" }: SplitSpec,
   { time, wall }: Pick<State, "time" | "wall">,
 ): Job {
   const spec = withRare(kind.spec, rare);

@@ -7,12 +7,12 @@
 
 import { jobPhases, taskState, type JobPhase, type PhaseCounts } from "../../protocol/model.ts";
 import { isParked, stateOf } from "../columns.ts";
-import { isAsking } from "../flows/asks.ts";
+import { isHeld } from "../flows/held.ts";
 import { isChild, isPacked } from "../packing/scanned.ts";
 import type { Job, JobSettings, Kind, Kinds, ScannedJob, State, Tally } from "../state.ts";
 import { isSuspended, suspendedIn } from "../steps/steps.ts";
 import { setOf } from "../lean.ts";
-import { keyBlockerOf } from "../settling/held-keys.ts";
+import { keyBlockerOf } from "../settling/ordered-keys.ts";
 import { awaitedUndoIn } from "../settling/successors.ts";
 
 /** Unfinished jobs and their unfinished tasks. A running task is any that is assigned to a worker. */
@@ -77,7 +77,7 @@ export function phaseOfTask(job: ScannedJob, task: number): JobPhase | undefined
   const state = stateOf(job.tasks, task);
   if (state === taskState.waiting) return isBlocked(job) ? "blocked" : "delayed";
   if (state !== taskState.backoff) return undefined;
-  if (isAsking(job, task)) return "held";
+  if (isHeld(job, task)) return "held";
   return isSuspended(job, task) ? "suspended" : "retrying";
 }
 
@@ -87,7 +87,7 @@ function placeOf(job: ScannedJob): number {
   const { counts } = job.tasks;
   if ((counts[taskState.assigned] ?? 0) > 0) return running;
   if ((counts[taskState.ready] ?? 0) > 0) return ready;
-  if ((job.flow?.asking ?? 0) > 0) return held;
+  if ((job.flow?.held ?? 0) > 0) return held;
   if (suspendedIn(job) > 0) return suspended;
   if ((counts[taskState.backoff] ?? 0) > 0) return retrying;
   // The waiting tasks of a service's version are unused.
@@ -159,7 +159,7 @@ function countTasks(tasks: number[], job: ScannedJob, sign: 1 | -1): void {
   if (waiting > 0) add(tasks, isBlocked(job) ? blocked : delayed, sign * waiting);
   const backoff = counts[taskState.backoff] ?? 0;
   if (backoff === 0) return;
-  const heldTasks = job.flow?.asking ?? 0;
+  const heldTasks = job.flow?.held ?? 0;
   const suspendedTasks = suspendedIn(job);
   add(tasks, held, sign * heldTasks);
   add(tasks, suspended, sign * suspendedTasks);

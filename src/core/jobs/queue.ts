@@ -106,7 +106,7 @@ export function applyQueueSet(state: State, entry: QueueSet, effects: Effect[]):
     pausedReason: entry.pausedReason,
     used: new Map(),
     assigned: 0,
-    held: 0,
+    terminating: 0,
     asleep: 0,
     suspended: 0,
     parked: 0,

@@ -1,6 +1,6 @@
 // Handles a worker's report of finished attempts. Each item is checked against the state:
 //
-//   latest attempt, assigned to this worker → it becomes the outcome, or the task is retried or asks (K4)
+//   latest attempt, assigned to this worker → it becomes the outcome, or the task is retried or held (K4)
 //   ended task that still holds amounts     → the amounts are released (K6)
 //   success of an older attempt, unfenced   → the first recorded success wins (K5)
 //   anything else                           → already recorded or superseded, and ignored
@@ -43,14 +43,14 @@ import {
   chargeFailure,
   endTask,
   isCurrent,
-  isHolding,
+  isTerminatingAttempt,
   release,
   suspend,
   touch,
   unassign,
 } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
-import { askTasks, mayAsk } from "../flows/asking.ts";
+import { holdTasks, mayHold } from "../flows/holding.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "../data/blobs.ts";
 import { dropIfUnused, endJobIfDone } from "./end-job.ts";
 import { noteRuns } from "./kinds.ts";
@@ -78,7 +78,7 @@ import { mayReportOn } from "../apps/scope.ts";
 import { pinByAttempt } from "../apps/pins.ts";
 import { noteAttemptEnd } from "../retries/history.ts";
 import { mayLoadElsewhere } from "../retries/load-errors.ts";
-import { keyOwnersOf } from "../settling/held-keys.ts";
+import { keyOwnersOf } from "../settling/ordered-keys.ts";
 import { affectsStreaks, noteOutcome } from "../retries/streaks.ts";
 import { noteUndoAttempt, noteUndoProgress } from "../undos/failing.ts";
 
@@ -262,9 +262,9 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
     else if (verdict === "startsOver") tryAgain(turn, worker, job, startingOver(item));
     else if (verdict === "retry") tryAgain(turn, worker, job, item);
     else if (verdict === "elsewhere") tryAgain(turn, worker, job, item, true);
-    else if (verdict === "ask") {
+    else if (verdict === "hold") {
       tryAgain(turn, worker, job, item);
-      askTasks(turn, job, item.task, 1, item.code & ~storedBit);
+      holdTasks(turn, job, item.task, 1, item.code & ~storedBit);
     } else if (job.stopping && code === endReasons.suspended.code) {
       // A suspension is no outcome. The sweep has not reached this task yet, and would have given it this one.
       sweep(turn, job, task, 1, job.stopping.reason);
@@ -307,10 +307,10 @@ function judge(
   job: Job,
   worker: Worker,
   item: CheckedItem,
-): "final" | "retry" | "elsewhere" | "startsOver" | "ask" | "release" | "nothing" {
+): "final" | "retry" | "elsewhere" | "startsOver" | "hold" | "release" | "nothing" {
   const { task, attempt } = item;
   const reason = endReason(item.code & ~storedBit);
-  if (isHolding(job, task, attempt, worker.number)) return "release";
+  if (isTerminatingAttempt(job, task, attempt, worker.number)) return "release";
   if (isCurrent(job, task, attempt, worker.number)) {
     if (mustStartOver(job, task, attempt)) return "startsOver";
     if (reason.state === "succeeded") return "final";
@@ -318,7 +318,7 @@ function judge(
     if (item.hasTriesLeft && !job.stopping) return "retry";
     if (mayRetry(turn, job, task, reason)) return "retry";
     if (mayLoadElsewhere(turn, job, item, worker)) return "elsewhere";
-    return reason.state === "failed" && mayAsk(job) ? "ask" : "final";
+    return reason.state === "failed" && mayHold(job) ? "hold" : "final";
   }
   // This attempt runs on another worker. The state does not say who ran the earlier ones.
   if (isCurrent(job, task, attempt, workerOf(job.tasks, task))) return "nothing";
@@ -326,7 +326,7 @@ function judge(
   // A parent that lost its pass could not read its children's results, and may have caught that error.
   const isFenced =
     job.spec.fenced || job.flow?.families.has(task) === true || stepsOf(job, task) !== undefined;
-  // Under a held key, a newer attempt may have begun to overwrite this one's work, and must be allowed to finish.
+  // Under an ordered key, a newer attempt may have begun to overwrite this one's work, and must be allowed to finish.
   if (attempt < attemptOf(job.tasks, task) && keyOwnersOf(turn.state, job).length > 0)
     return "nothing";
   const wins =

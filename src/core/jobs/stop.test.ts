@@ -59,7 +59,7 @@ describe("a cancelled job", () => {
     const job = cluster.submit();
     cluster.ask({ kind: "cancelJob", job: job.number, reason: "cancelled" });
     cluster.lose(worker);
-    expect([cluster.letters(job), job.tasks.held]).toEqual(["C", 0]);
+    expect([cluster.letters(job), job.tasks.terminating]).toEqual(["C", 0]);
   });
 });
 

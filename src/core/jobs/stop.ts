@@ -23,7 +23,7 @@ import { noteUnderway } from "./underway.ts";
 import { blockerOf, setWaitsFor } from "./phases.ts";
 import { ninthLevel } from "../masters/feature-level.ts";
 import { mayWrite } from "../masters/level-table.ts";
-import { awaitsPairedEnd, takeKey } from "../settling/held-keys.ts";
+import { awaitsPairedEnd, takeKey } from "../settling/ordered-keys.ts";
 import { whyNotReplace } from "../settling/replacements.ts";
 
 const noValue = new Uint8Array(0);
@@ -251,7 +251,7 @@ function wakeGang(turn: Turn, job: Job): void {
     emit(turn, { kind: "woken", v: 1, job: job.number, first: 0, count });
 }
 
-/** The combined status of the job's dependencies in mode `all`, its predecessors and its held key. */
+/** The combined status of the job's dependencies in mode `all`, its predecessors and its ordered key. */
 function waitsForJobs(state: State, job: Job): "free" | "waits" | "failed" {
   let waits = false;
   for (const number of job.waitsFor) {
@@ -290,7 +290,7 @@ export function applyWoken(state: State, entry: Woken): void {
   inheritData(state, job);
   wake(state, job, entry.first, entry.count);
   if (job.spec.timeouts.queuedMs > 0) noteReady(state, job, entry.first, entry.count);
-  if (state.heldKeys.size > 0) takeKey(state, job);
+  if (state.orderedKeys.size > 0) takeKey(state, job);
   if (job.waitsFor.size > 0 && mayWrite(state, "jobBlocked")) forgetPredecessors(state, job);
 }
 

@@ -63,7 +63,7 @@ export function submit(
 /** A submit of a running task. */
 function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
   // Scripts submitted jobs before there were children, and they must keep working (F7).
-  // No such script used a held key, with which its wait could deadlock.
+  // No such script used an ordered key, with which its wait could deadlock.
   const isCommand = job.spec.code.kind === "command" && !mayAwaitKey(turn.state, request);
   if (parent.outlive) {
     return parent.waits && !isCommand

@@ -19,7 +19,7 @@ test("an election raises the level only if no other master is old", () => {
   expect([raised({ m1: 1, m2: 2, m3: 1 }), raised({ m1: 1, m2: 2, m3: 3 })]).toEqual([[], [2]]);
 });
 
-test("one master's hold caps the level, and a refusal names the hold instead of a version", () => {
+test("one master's cap limits the level, and a refusal names the cap instead of a version", () => {
   const state = { ...createState("test"), featureLevel: 7 };
   const levels = levelsWith(8);
   state.masters.set("m2", { id: "m2", incarnation: "1", addresses: [], levels, process: null });

@@ -1,8 +1,8 @@
 // The feature level says what may be written to the journal: only what every master can read (L11). It rises
 // when a master is elected, says hello, or is forgotten, and it never drops. level-table.ts says what needs which level.
 //
-// A master holds the level by announcing a lower one than it supports, just as the previous release would. So a hold
-// needs no entry of its own, and a leader of that release obeys it.
+// A master caps the level by announcing a lower one than it supports, just as the previous release would. So a cap
+// needs no entry of its own, and a leader of that release obeys it. Messages say that the level is held.
 
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -23,7 +23,7 @@ export const dataLevel = 3;
 /** The level that has services, and tokens for gateways. */
 export const servicesLevel = 4;
 
-/** The level that has children, tasks that ask, unique names, rates, schedules, gangs and saves. */
+/** The level that has children, held tasks, unique names, rates, schedules, gangs and saves. */
 export const workLevel = 5;
 
 /** The level that has troubles and drills. */
@@ -45,7 +45,7 @@ export const tenthLevel = 10;
 export const featureLevels = [1, tenthLevel] as const;
 
 /** Only the previous release is tested on the data that this version writes (test/released/rollback.test.ts). */
-export const lowestHold = featureLevels[1] - 1;
+export const lowestLevelCap = featureLevels[1] - 1;
 
 /** The release that introduced each level. The state records only a master's levels, but messages name its version. */
 const releases: Record<number, string> & Record<(typeof featureLevels)[1], string> = {
@@ -66,28 +66,28 @@ export function releaseOf(level: number): string {
 }
 
 /** The levels that a master announces. */
-export function levelsWith(hold: number | undefined): FeatureLevels {
+export function levelsWith(cap: number | undefined): FeatureLevels {
   const [min, newest] = featureLevels;
-  return hold === undefined || hold >= newest ? featureLevels : [min, hold, newest];
+  return cap === undefined || cap >= newest ? featureLevels : [min, cap, newest];
 }
 
-/** Describes the hold, if any master keeps the level from rising. */
-export function holdOf({ masters }: State) {
-  const holders = [...masters.values()].filter(({ levels }) => levels[2] !== undefined);
-  if (holders.length === 0) return undefined;
-  const level = Math.min(...holders.map(({ levels }) => levels[1]));
-  return { level, release: releaseOf(level), masters: holders.map(({ id }) => id) };
+/** Describes the cap, if any master keeps the level from rising. */
+export function levelCapOf({ masters }: State) {
+  const capping = [...masters.values()].filter(({ levels }) => levels[2] !== undefined);
+  if (capping.length === 0) return undefined;
+  const level = Math.min(...capping.map(({ levels }) => levels[1]));
+  return { level, release: releaseOf(level), masters: capping.map(({ id }) => id) };
 }
 
-/** A master must not run with a hold that came too late, because its operator would count on a rollback. */
-export function checkHold(
+/** A master must not run with a cap that came too late, because its operator would count on a rollback. */
+export function checkLevelCap(
   { featureLevel }: State,
-  [, hold, supports]: FeatureLevels,
+  [, cap, supports]: FeatureLevels,
 ): Refusal | undefined {
-  if (supports === undefined || featureLevel <= hold) return undefined;
-  const message = `The feature level cannot be held at ${hold}, because the cluster is already at ${featureLevel}.`;
+  if (supports === undefined || featureLevel <= cap) return undefined;
+  const message = `The feature level cannot be held at ${cap}, because the cluster is already at ${featureLevel}.`;
   return refuse("conflict", message, {
-    hint: `Remove SKEIN_FEATURE_LEVEL and --feature-level. To return to ${releaseOf(hold)}, restore a backup from before the level rose.`,
+    hint: `Remove SKEIN_FEATURE_LEVEL and --feature-level. To return to ${releaseOf(cap)}, restore a backup from before the level rose.`,
   });
 }
 
@@ -133,11 +133,11 @@ export function checkNameLevel(state: State, what: string, name: string): Refusa
 /** Refuses what needs this level until it is reached. `what` completes "which cannot read …". */
 export function checkLevel(state: State, level: number, what: string): Refusal | undefined {
   if (state.featureLevel >= level) return undefined;
-  const hold = holdOf(state);
-  if (hold && hold.level < level) {
-    const message = `The feature level is held at ${hold.level} by ${hold.masters.join(", ")}, but level ${level} is required for ${what}.`;
+  const cap = levelCapOf(state);
+  if (cap && cap.level < level) {
+    const message = `The feature level is held at ${cap.level} by ${cap.masters.join(", ")}, but level ${level} is required for ${what}.`;
     return refuse("not_yet", message, {
-      hint: `${raiseLevelAdvice} After that, the cluster cannot be rolled back to ${hold.release}.`,
+      hint: `${raiseLevelAdvice} After that, the cluster cannot be rolled back to ${cap.release}.`,
     });
   }
   const old = [...state.masters.values()].filter(({ levels }) => levels[1] < level);

@@ -57,9 +57,9 @@ export function outgrow(state: State, job: Job, task: number): void {
 }
 
 /** How many of the job's tasks must end before its memory can be raised. */
-export function tasksBeforeRaise({ tasks: { counts, held }, outgrown }: Job): number {
+export function tasksBeforeRaise({ tasks: { counts, terminating }, outgrown }: Job): number {
   const ready = outgrown?.halts ? 0 : (counts[taskState.ready] ?? 0);
-  return ready + (counts[taskState.assigned] ?? 0) + held;
+  return ready + (counts[taskState.assigned] ?? 0) + terminating;
 }
 
 /** Emits the raises that are due. A job whose waiting tasks have all ended continues with the memory that it has. */
@@ -78,14 +78,17 @@ export function raiseMemory(turn: Turn): void {
 
 export function applyMemoryRaised(state: State, { job: number, amount }: MemoryRaised): void {
   const job = jobNumbered(state, number);
-  const { counts, held } = job.tasks;
+  const { counts, terminating } = job.tasks;
   const ready = counts[taskState.ready] ?? 0;
   const waiting = job.outgrown?.tasks ?? [];
   readyChanged(state, job, -ready, 0);
   delete job.outgrown;
   state.outgrown.delete(job);
   if (amount !== memoryOf(job)) {
-    assert(counts[taskState.assigned] === 0 && held === 0, `job ${job.id} still holds memory`);
+    assert(
+      counts[taskState.assigned] === 0 && terminating === 0,
+      `job ${job.id} still holds memory`,
+    );
     job.raisedMemory = amount;
     keyByMemory(job);
   }

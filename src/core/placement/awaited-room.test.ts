@@ -65,8 +65,8 @@ test("only a short sleep lingers", () => {
 });
 
 test("no sleep lingers under a rate, on an older worker, or while an older master may lead", () => {
-  const held = running();
-  held.cluster.state.featureLevel = 9;
-  const lingering = [running(paced), running({}, 6), held].map(({ lingers }) => lingers());
+  const capped = running();
+  capped.cluster.state.featureLevel = 9;
+  const lingering = [running(paced), running({}, 6), capped].map(({ lingers }) => lingers());
   expect(lingering).toEqual([false, false, false]);
 });

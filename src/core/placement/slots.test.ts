@@ -90,6 +90,6 @@ test("why names the limit on open files, if nested parents have taken every proc
   expect(cluster.why(job)).toContain("limit on open files (ulimit -n), which sleeping tasks");
 });
 
-test("a cluster that is held at level 9 does not store the number of processes", () => {
+test("a cluster that is capped at level 9 does not store the number of processes", () => {
   expect(shortOfFiles(tenthLevel - 1).workerOf(1).info).not.toHaveProperty("processesMax");
 });

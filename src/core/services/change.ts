@@ -1,4 +1,4 @@
-// Decides what people and the scaling policy ask of a service. It changes only the record: tend.ts does the rest.
+// Decides what people and the scaling policy ask of a service. It changes only the record: reconcile.ts does the rest.
 
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
@@ -17,7 +17,7 @@ import type { Service, ServiceChange, ServiceRecord } from "./service.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { functionConflict, routeConflict, unknownService } from "./names.ts";
-import { replicaInputs } from "./numbers.ts";
+import { replicaInputs } from "./scale.ts";
 import { jobOf, targetOf, versionOf } from "./replicas.ts";
 import { renameHint } from "./status.ts";
 import {

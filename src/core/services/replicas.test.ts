@@ -93,7 +93,7 @@ describe("a replica that leaves", () => {
     ]);
     const without = [{ ...held, count: 1 }];
     expect(reconcile(cluster.state, worker, without).resend).toEqual([]);
-    cluster.ask({ kind: "settleHeld", worker: 1, incarnation: "a-1", held: without });
+    cluster.ask({ kind: "releaseForgotten", worker: 1, incarnation: "a-1", held: without });
     expect(cluster.picture()).toBe("v1/0 ready a");
   });
 

@@ -6,7 +6,7 @@ import type { Service } from "./service.ts";
 import type { Job, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { fitsWithout, hasRoomSoon } from "./fit.ts";
-import { choose, dismiss } from "./numbers.ts";
+import { choose, dismiss } from "./scale.ts";
 import { isHealthy, isLeaving, jobOf, needsRoom, replicasOf } from "./replicas.ts";
 import { stays, takesCalls, targetOf, versionOf, type Replica } from "./replicas.ts";
 import { Spread } from "./spread.ts";

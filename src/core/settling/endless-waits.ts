@@ -7,7 +7,7 @@ import { unended } from "../columns.ts";
 import { labelsOf } from "../jobs/kinds.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
-import { heldKeyOf, keyBlockerOf, keyOwnersOf } from "./held-keys.ts";
+import { orderedKeyOf, keyBlockerOf, keyOwnersOf } from "./ordered-keys.ts";
 import { holderAheadOf } from "./key-sharing.ts";
 import { isLeftRunning, jobsAbove, outstandingBelow } from "./settled.ts";
 import { awaitedUndoIn } from "./successors.ts";
@@ -20,7 +20,7 @@ export function checkEndlessWait(state: State, waiter: Job, awaited: Job): Refus
   }
   const holder = keyBlockerOf(state, awaited) ?? holderAheadOf(state, awaited);
   if (!holder || !keyOwnersOf(state, waiter).includes(holder)) return undefined;
-  const message = `Job ${awaited.id} needs the key ${JSON.stringify(heldKeyOf(holder.spec))}, which is held until this task has ended, so the wait would never end.`;
+  const message = `Job ${awaited.id} needs the key ${JSON.stringify(orderedKeyOf(holder.spec))}, which is held until this task has ended, so the wait would never end.`;
   return refuse("cannot_wait", message, {
     hint: "Run it as a child with `ctx.invoke`, or do not wait for it.",
   });
@@ -40,7 +40,7 @@ function isBehindUndo(state: State, waiter: Job, awaited: Job): boolean {
   return false;
 }
 
-/** Whether the job runs under a held key or in an undo, or waits for a holder. */
+/** Whether the job runs under an ordered key or in an undo, or waits for a holder. */
 export function involvesKeyOrUndo(state: State, job: Job): boolean {
   const chain = [job, ...jobsAbove(state, job.spec)];
   if (chain.some(({ spec }) => spec.concurrency?.hold || spec.undoOf)) return true;

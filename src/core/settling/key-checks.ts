@@ -1,4 +1,4 @@
-// Refuses the uses of a held key that could deadlock, or that would not run one at a time (F14).
+// Refuses the uses of an ordered key that could deadlock, or that would not run one at a time (F14).
 //
 // A new job waits only for older ones: its dependencies, its predecessors, and those ahead of it in its key's line.
 // That alone cannot form a cycle. The exception is a child, which an older job waits for, so children are checked.
@@ -7,22 +7,22 @@ import { tooManyInputs } from "../../protocol/model/concurrency.ts";
 import { jobNumbered } from "../invariants.ts";
 import { lastToFirst } from "../job-line.ts";
 import { refuse, type Refusal } from "../refusal.ts";
-import type { HeldKey, Job, JobSettings, State } from "../state.ts";
-import { heldKeyOf, keyOwnersOf, lineOf } from "./held-keys.ts";
+import type { OrderedKey, Job, JobSettings, State } from "../state.ts";
+import { orderedKeyOf, keyOwnersOf, lineOf } from "./ordered-keys.ts";
 import { jobAbove, jobsAbove } from "./settled.ts";
 
 /** The key for whose holder a new job may have to wait. */
 export function awaitedKeyOf(
-  { heldKeys }: State,
+  { orderedKeys }: State,
   { concurrency }: JobSettings,
 ): string | undefined {
   if (concurrency === null) return undefined;
-  return concurrency.hold || heldKeys.has(concurrency.key) ? concurrency.key : undefined;
+  return concurrency.hold || orderedKeys.has(concurrency.key) ? concurrency.key : undefined;
 }
 
 /** A line orders jobs, not their tasks. The members of a gang are meant to run together. */
-export function checkHeldSize(spec: JobSettings, tasks: number): Refusal | undefined {
-  const key = heldKeyOf(spec);
+export function checkOrderedKeySize(spec: JobSettings, tasks: number): Refusal | undefined {
+  const key = orderedKeyOf(spec);
   if (key === undefined || tasks <= 1 || spec.gang) return undefined;
   const { message, hint } = tooManyInputs(key);
   return refuse("invalid", message, { hint });
@@ -32,14 +32,14 @@ export function checkChildKey(state: State, child: JobSettings, parent: Job): Re
   const key = awaitedKeyOf(state, child);
   if (key === undefined) return undefined;
   const [owner] = keyOwnersOf(state, parent);
-  const held = owner && heldKeyOf(owner.spec);
-  if (owner && held !== key) {
-    const message = `Job ${owner.id} holds the key ${JSON.stringify(held)} until its children have finished, and this child needs the held key ${JSON.stringify(key)}. Two such jobs could wait for each other forever.`;
+  const ownerKey = owner && orderedKeyOf(owner.spec);
+  if (owner && ownerKey !== key) {
+    const message = `Job ${owner.id} holds the key ${JSON.stringify(ownerKey)} until its children have finished, and this child needs the held key ${JSON.stringify(key)}. Two such jobs could wait for each other forever.`;
     return refuse("cannot_wait", message, {
       hint: "Use one key for both, or enqueue the job and do not wait for it.",
     });
   }
-  const line = child.concurrency?.hold ? state.heldKeys.get(owner?.number ?? key) : undefined;
+  const line = child.concurrency?.hold ? state.orderedKeys.get(owner?.number ?? key) : undefined;
   const waiter = line && waiterIn(state, line, parent);
   if (!waiter) return undefined;
   const message = `This child would wait for the held key ${JSON.stringify(key)} behind job ${waiter.id}, which is waiting for job ${parent.id}.`;
@@ -52,10 +52,10 @@ export function checkChildKey(state: State, child: JobSettings, parent: Job): Re
 }
 
 /** Finds a job in the line that waits for `start`, directly or through others. */
-function waiterIn(state: State, wanted: HeldKey, start: Job): Job | undefined {
+function waiterIn(state: State, wanted: OrderedKey, start: Job): Job | undefined {
   const waiters = new Set([start]);
   /** For each other line, the oldest job whose followers have been added. */
-  const reached = new Map<HeldKey, number>();
+  const reached = new Map<OrderedKey, number>();
   // The loop also visits the jobs that it adds.
   for (const job of waiters) {
     const line = lineOf(state, job);

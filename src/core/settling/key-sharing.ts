@@ -8,7 +8,7 @@ import { sumKey } from "../sums.ts";
 
 /** How many more attempts of this job its key allows. */
 export function roomUnderKey(state: State, job: Job, use: KeyUse): number {
-  // A held key limits jobs instead of attempts, so that a parent and its child can both run under it.
+  // An ordered key limits jobs instead of attempts, so that a parent and its child can both run under it.
   if (job.spec.concurrency?.hold)
     return use.isExclusive || use.active === 0 ? Number.MAX_SAFE_INTEGER : 0;
   return holderAheadOf(state, job) ? 0 : Math.max(0, use.limit - use.active);
@@ -16,9 +16,9 @@ export function roomUnderKey(state: State, job: Job, use: KeyUse): number {
 
 /** Returns the holder that a plain job must wait for: one that is older, or has started. */
 export function holderAheadOf(state: State, { spec, number }: Job): Job | undefined {
-  if (state.heldKeys.size === 0 || !spec.concurrency || spec.concurrency.hold) return undefined;
+  if (state.orderedKeys.size === 0 || !spec.concurrency || spec.concurrency.hold) return undefined;
   const { key } = spec.concurrency;
-  const holder = state.heldKeys.get(key)?.holder;
+  const holder = state.orderedKeys.get(key)?.holder;
   if (!holder) return undefined;
   return holder.number < number || state.concurrency.get(key)?.isExclusive ? holder : undefined;
 }

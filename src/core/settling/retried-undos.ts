@@ -16,7 +16,7 @@ import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, JobSettings, State } from "../state.ts";
 import { freeTask } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
-import { lineOf, releaseKey } from "./held-keys.ts";
+import { lineOf, releaseKey } from "./ordered-keys.ts";
 import { jobsAbove } from "./settled.ts";
 import { sharesName } from "./successors.ts";
 import { changeLine } from "./track.ts";

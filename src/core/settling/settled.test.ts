@@ -7,7 +7,7 @@ import { appWorker, manifestOf } from "../apps/apps.fixture.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 import { undoable } from "../undos/undos.fixture.ts";
 import { checkEndlessWait } from "./endless-waits.ts";
-import { held, SettlingCluster } from "./settling.fixture.ts";
+import { ordered, SettlingCluster } from "./settling.fixture.ts";
 import { assertState } from "../../../test/simulator/check-state.ts";
 import { attempts } from "../flows/flows.fixture.ts";
 
@@ -20,7 +20,7 @@ const ways = {
   replace: (more = {}) => submit({ ...undoable, unique: "u", overlap: "replace", ...more }),
   skip: (more = {}) => submit({ ...undoable, unique: "u", overlap: "skip", ...more }),
   reuseId: (more = {}) => cluster.reuse({ ...undoable, ...more }),
-  "a held key": (more = {}) => submit({ ...undoable, ...held(), ...more }),
+  "an ordered key": (more = {}) => submit({ ...undoable, ...ordered(), ...more }),
 };
 
 describe.each(Object.entries(ways))("a successor by %s", (_, next) => {
@@ -260,9 +260,9 @@ describe("the replacement of a failed child", () => {
     expect(cluster.phases(second)).toBe("running");
   });
 
-  test("is not confused with a sibling that only shares the held key", () => {
+  test("is not confused with a sibling that only shares the ordered key", () => {
     const parent = submit();
-    const spec = { ...undoable, ...held() };
+    const spec = { ...undoable, ...ordered() };
     const first = cluster.child(parent, { ...charge, spec });
     cluster.fail(first);
     cluster.fail(cluster.undoOf(first));

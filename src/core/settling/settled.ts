@@ -1,5 +1,5 @@
 // Defines when a job is settled: it has ended, its attempts have stopped, and all of its children and undos are
-// settled (F11). Successors, retries, held keys, cleanup and retention all ask this file. track.ts maintains the index.
+// settled (F11). Successors, retries, ordered keys, cleanup and retention all ask this file. track.ts maintains the index.
 //
 // A failed undo has ended, so it blocks no other job. But its work is still owed, and a retry of it makes its
 // original unsettled again. A job that is unsettled, or has a failed undo in or below it, is called outstanding.
@@ -11,14 +11,14 @@ import { nothing, undosIn } from "../steps/steps.ts";
 import { hasPendingUndo, hasUndo, owesUndo } from "../undos/status.ts";
 
 export function isSettled(state: State, job: Job): boolean {
-  if (job.ended === "" || job.tasks.held > 0 || hasPendingUndo(job)) return false;
+  if (job.ended === "" || job.tasks.terminating > 0 || hasPendingUndo(job)) return false;
   for (const below of outstandingBelow(state, job)) if (!isSettled(state, below)) return false;
   return true;
 }
 
 /** An outstanding job stays in the state, so the archive cannot prune it. */
 export function isOutstanding({ outstanding }: State, job: Job): boolean {
-  if (job.ended === "" || job.tasks.held > 0 || owesUndo(job)) return true;
+  if (job.ended === "" || job.tasks.terminating > 0 || owesUndo(job)) return true;
   return outstanding.size > 0 && outstanding.has(job.id);
 }
 

@@ -14,7 +14,7 @@ import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job, State } from "../state.ts";
 import { UndoCluster } from "../undos/undos.fixture.ts";
 
-export function held(key = "k"): Pick<JobSpec, "concurrency"> {
+export function ordered(key = "k"): Pick<JobSpec, "concurrency"> {
   return { concurrency: { key, limit: 1, hold: true } };
 }
 

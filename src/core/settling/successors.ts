@@ -10,7 +10,7 @@ import { ninthLevel } from "../masters/feature-level.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import type { Job, State } from "../state.ts";
 import { nothing } from "../steps/steps.ts";
-import { lineNameOf } from "./held-keys.ts";
+import { lineNameOf } from "./ordered-keys.ts";
 import { isOutstanding, isSettled, undoingIn } from "./settled.ts";
 
 type Named = Pick<Job, "id" | "spec" | "callerId">;

@@ -4,7 +4,7 @@ import { noteUpstream } from "../jobs/phases.ts";
 import { setMember } from "../lean.ts";
 import { jobNumbered } from "../invariants.ts";
 import type { Job, State } from "../state.ts";
-import { lineOf, turnOf, updateLine } from "./held-keys.ts";
+import { lineOf, turnOf, updateLine } from "./ordered-keys.ts";
 import { idAbove, isOutstanding, outstandingBelow } from "./settled.ts";
 import { dropPredecessor, indexPredecessor, isPredecessor } from "./successors.ts";
 

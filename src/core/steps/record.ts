@@ -28,7 +28,7 @@ import { endOf, isCounted, isFinished } from "./append.ts";
 import { noSteps } from "./hold.ts";
 import { stepsOf, type StepsAdded, type TaskSteps } from "./steps.ts";
 import { workerOf } from "../columns.ts";
-import { isCurrent, isHolding } from "../tasks.ts";
+import { isCurrent, isTerminatingAttempt } from "../tasks.ts";
 import { isAwaited } from "../undos/status.ts";
 import { checkMemoryOfTask } from "../memory-limits.ts";
 import { withoutSurplusTries } from "../undos/failing.ts";
@@ -101,7 +101,7 @@ function abortedJob(state: State, request: RecordStepsRequest): Job | undefined 
     return undefined;
   const worker = workerOf(job.tasks, task);
   const isAborted = job.stopping !== null && isCurrent(job, task, attempt, worker);
-  return isAborted || isHolding(job, task, attempt, worker) ? job : undefined;
+  return isAborted || isTerminatingAttempt(job, task, attempt, worker) ? job : undefined;
 }
 
 /** Such a record may be sent along with another one. */

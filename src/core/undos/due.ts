@@ -2,7 +2,7 @@
 // it has not started, so having had an attempt is not enough. But in doubt, an attempt counts as started.
 
 import { endReasons } from "../../protocol/model.ts";
-import { attemptOf, isEnded, isHeld } from "../columns.ts";
+import { attemptOf, isEnded, isTerminating } from "../columns.ts";
 import { dropReader } from "../deletion/readers.ts";
 import { dropInput } from "../parts.ts";
 import type { Job, State } from "../state.ts";
@@ -59,7 +59,7 @@ export function noteUnstarted(state: State, job: Job, task: number): void {
 /** Call this whenever an ended task's attempt is released, or its last child has left. */
 export function noteUndoReady(state: State, job: Job, task: number): void {
   const steps = stepsOf(job, task);
-  if (steps?.undo?.kind !== "due" || isHeld(job.tasks, task)) return;
+  if (steps?.undo?.kind !== "due" || isTerminating(job.tasks, task)) return;
   if (!job.flow?.families.has(task)) state.undosReady.set(steps, job);
 }
 
@@ -67,6 +67,6 @@ export function noteUndoReady(state: State, job: Job, task: number): void {
 export function forgetUndo(state: State, job: Job, task: number): void {
   if (stepsOf(job, task)?.undo?.kind === "due") dropInput(state, job, task);
   setUndo(state, job, task, undefined);
-  if (!isHeld(job.tasks, task)) dropSteps(state, job, task);
+  if (!isTerminating(job.tasks, task)) dropSteps(state, job, task);
   if (job.ended !== "" && !owesUndo(job)) dropReader(state, job);
 }

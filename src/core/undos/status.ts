@@ -44,7 +44,7 @@ export function isAwaited(state: State, child: Job): boolean {
 /** Whether the job has ended or is being stopped, but its attempts, children or undos may still have effects. */
 export function isUnwinding(job: Job): boolean {
   if (job.ended === "") return job.stopping !== null;
-  if (job.tasks.held > 0 || job.flow?.families.size) return true;
+  if (job.tasks.terminating > 0 || job.flow?.families.size) return true;
   return hasPendingUndo(job);
 }
 

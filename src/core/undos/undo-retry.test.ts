@@ -6,7 +6,7 @@ import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
 import { attemptOf, workerOf } from "../columns.ts";
 import { ninthLevel, tenthLevel } from "../masters/feature-level.ts";
-import { held, SettlingCluster } from "../settling/settling.fixture.ts";
+import { ordered, SettlingCluster } from "../settling/settling.fixture.ts";
 import { encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
@@ -71,10 +71,10 @@ test("the undo of an invoked child has the child's policy, and the parent's undo
 });
 
 describe("an undo with unlimited attempts", () => {
-  test("outlasts the most attempts that a task can have, and keeps its held key", () => {
+  test("outlasts the most attempts that a task can have, and keeps its ordered key", () => {
     cluster = withoutRecounts();
-    const undo = undoOfFailed(held());
-    const next = cluster.submit({ spec: held() });
+    const undo = undoOfFailed(ordered());
+    const next = cluster.submit({ spec: ordered() });
     failTimes(undo, 1_001);
     cluster.reload();
     cluster.fail(undo);
@@ -135,8 +135,8 @@ describe("an undo with unlimited attempts", () => {
   });
 
   test.each(["a final error", "a cancel"])("ends at %s, and its retry is unlimited", (how) => {
-    const undo = undoOfFailed(held());
-    const next = cluster.submit({ spec: held() });
+    const undo = undoOfFailed(ordered());
+    const next = cluster.submit({ spec: ordered() });
     failTimes(undo, 20);
     if (how === "a cancel") cluster.cancel(undo);
     cluster.end(undo, endReasons.finalError.code);
@@ -290,7 +290,7 @@ describe("an undo that waits for a child", () => {
 
 test("below level 10, the policy is refused and failing undos leave nothing in a snapshot", () => {
   cluster.state.featureLevel = ninthLevel;
-  const manifest = manifestOf([{ name: "trip", undo: true, undoRetry: times(2), ...held() }]);
+  const manifest = manifestOf([{ name: "trip", undo: true, undoRetry: times(2), ...ordered() }]);
   const refusal = { code: "not_yet", message: expect.stringContaining("undoRetry") };
   expect(cluster.register({ id: "app", protocol: 5 }, { manifest })).toMatchObject(refusal);
   expect(cluster.trySubmit({ spec: { ...undoable, undoRetry: times(2) } })).toMatchObject(refusal);

@@ -79,10 +79,10 @@ describe("which tasks get an undo", () => {
       cluster.cancel(job);
       cluster.lose(worker);
     },
-    "is held until nobody has answered"(cluster, job) {
+    "is held and never retried"(cluster, job) {
       cluster.end(job, error.code);
       expect(cluster.undosOf(job)).toEqual([]);
-      cluster.wait(limits.askMs);
+      cluster.wait(limits.heldTaskMs);
     },
     "is marked as failed"(cluster, job) {
       const value = new Uint8Array(0);

@@ -6,7 +6,7 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
 import type { LossCause } from "../../protocol/model/workers.ts";
 import { awakeOn, unbookAll } from "../accounting.ts";
-import { assignedWall, attemptOf, isHeld, stateOf, workerOf } from "../columns.ts";
+import { assignedWall, attemptOf, isTerminating, stateOf, workerOf } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { WorkerLost } from "../entry.ts";
 import { present } from "../invariants.ts";
@@ -21,7 +21,7 @@ import type { Answer } from "../refusal.ts";
 import type { Job, State, TaskRange, Worker } from "../state.ts";
 import { release, touch, unassign, unassignRange } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
-import { giveUp } from "../flows/asking.ts";
+import { giveUp } from "../flows/holding.ts";
 import { holdsBrake, isMassSilence } from "./brake.ts";
 import { dropIfUnused } from "../jobs/end-job.ts";
 import { noteWorkerLoss, runsAlone } from "../jobs/suspects.ts";
@@ -130,7 +130,7 @@ function chargedDeaths(
     const job = present(state.jobs.get(number), `job ${number}`);
     let more = left.get(number) ?? mayHaveStarted(worker, job) - (counted.get(number)?.size ?? 0);
     for (let task = first; task < first + count && more > 0; task++) {
-      if (isHeld(job.tasks, task) || isAsleep(job, task) || counted.get(number)?.has(task))
+      if (isTerminating(job.tasks, task) || isAsleep(job, task) || counted.get(number)?.has(task))
         continue;
       charged.push([number, task]);
       more--;
@@ -199,7 +199,7 @@ function requeue(
   for (let task = range.first; task < over; task++)
     pinByAttempt(state, job, task, endReasons.workerLost.code);
   for (let task = range.first; task < over; task++) {
-    if (isHeld(job.tasks, task)) {
+    if (isTerminating(job.tasks, task)) {
       release(state, job, task, worker);
       continue;
     }
@@ -210,7 +210,8 @@ function requeue(
     const first = task;
     // Any task on a hosted worker may be a suspect, so each is handled separately.
     const end = worker.hosted ? task + 1 : over;
-    while (task < end && !isHeld(job.tasks, task)) effects.push(lostAttempt(job, worker, task++));
+    while (task < end && !isTerminating(job.tasks, task))
+      effects.push(lostAttempt(job, worker, task++));
     const count = task-- - first;
     if (worker.hosted)
       unassign(state, job, first, state.time + delayAfterLoss(job, first, hasNewSuspects));

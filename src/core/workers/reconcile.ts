@@ -3,7 +3,7 @@
 // amounts are released. A replica that is stopping counts as ended, although its task continues (V6).
 // So does a member of a gang whose round is broken (R6).
 
-import { attemptOf, isHeld } from "../columns.ts";
+import { attemptOf, isTerminating } from "../columns.ts";
 import { jobNumbered, present } from "../invariants.ts";
 import { isBroken } from "../gangs/ends.ts";
 import { memberLeft } from "../gangs/reports.ts";
@@ -59,7 +59,7 @@ export function reconcile(
 function mustStop(state: State, job: Job, task: number): boolean {
   const service = serviceOf(state, job);
   if (service) return runningRecord(service, job, task)?.state === "stopping";
-  return isHeld(job.tasks, task) || isBroken(job);
+  return isTerminating(job.tasks, task) || isBroken(job);
 }
 
 function missing(
@@ -99,15 +99,15 @@ function missingOf(
   }
 }
 
-export interface SettleHeldRequest {
-  readonly kind: "settleHeld";
+export interface ReleaseForgottenRequest {
+  readonly kind: "releaseForgotten";
   readonly worker: number;
   readonly incarnation: string;
   readonly held: readonly HeldRange[];
 }
 
 /** Releases the attempts of ended tasks that the worker no longer holds. */
-export function settleHeld(turn: Turn, request: SettleHeldRequest): Answer {
+export function releaseForgotten(turn: Turn, request: ReleaseForgottenRequest): Answer {
   const { state } = turn;
   const worker = state.workers.get(request.worker);
   if (!worker || worker.info.incarnation !== request.incarnation) return { ok: true };
@@ -116,7 +116,7 @@ export function settleHeld(turn: Turn, request: SettleHeldRequest): Answer {
     const tasks = over.get(job);
     const found = present(state.jobs.get(job), `job ${job}`);
     if (isBroken(found)) memberLeft(turn, found, task, "roundOver");
-    else if (!isHeld(found.tasks, task))
+    else if (!isTerminating(found.tasks, task))
       replicaStopped(turn, worker.number, found, { task, attempt });
     else if (tasks) tasks.push(task);
     else over.set(job, [task]);
@@ -146,7 +146,7 @@ export function forgotten(
   const found: { job: number; task: number; attempt: number }[] = [];
   for (const { job: number, first, count } of tasksOn(state, worker)) {
     const job = state.jobs.get(number);
-    if (!job || (job.tasks.held === 0 && !job.spec.serves && !isBroken(job))) continue;
+    if (!job || (job.tasks.terminating === 0 && !job.spec.serves && !isBroken(job))) continue;
     for (let task = first; task < first + count; task++) {
       if (!mustStop(state, job, task)) continue;
       found.push({ job: number, task, attempt: attemptOf(job.tasks, task) });

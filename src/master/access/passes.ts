@@ -12,7 +12,7 @@ import { workerOf } from "../../core/columns.ts";
 import { workLevel } from "../../core/masters/feature-level.ts";
 import { actingName, checkToken, vouchesFor } from "../../core/tokens/token-table.ts";
 import type { Job, State, Token, Worker } from "../../core/state.ts";
-import { isCurrent, isHolding } from "../../core/tasks.ts";
+import { isCurrent, isTerminatingAttempt } from "../../core/tasks.ts";
 import { workerKey } from "../../payloads/transfer/grants.ts";
 import { appPassOf, passSecret } from "../../payloads/transfer/passes.ts";
 import { parseToken, type PassAttempt, type TokenParts } from "../../protocol/access/token.ts";
@@ -27,7 +27,7 @@ import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { isOfApp } from "../../core/flows/families.ts";
 
 interface PassesPorts extends BearersPorts {
-  readonly held: { hold(state: State, pass: PassAttempt, error: SkeinError): SkeinError };
+  readonly blocked: { block(state: State, pass: PassAttempt, error: SkeinError): SkeinError };
   /** Without one, the outbox's name can only be that of a person. */
   readonly hasOutbox: boolean;
 }
@@ -110,7 +110,7 @@ export class Passes {
     if (!this.#isVouchedFor(state, running.job))
       return running.isAborted
         ? attemptOver()
-        : this.#ports.held.hold(state, pass, personGone(name));
+        : this.#ports.blocked.block(state, pass, personGone(name));
     return { hash: undefined, pass, isAborted, name, party: "pass" };
   }
 
@@ -176,7 +176,7 @@ function runningAttempt(
   const worker = workers.get(workerOf(job.tasks, task));
   if (!worker) return undefined;
   if (isCurrent(job, task, attempt, worker.number)) return { job, worker, isAborted: false };
-  return isHolding(job, task, attempt, worker.number)
+  return isTerminatingAttempt(job, task, attempt, worker.number)
     ? { job, worker, isAborted: true }
     : undefined;
 }

@@ -1,4 +1,4 @@
-// Tells the holder of a token why it opens nothing.
+// Explains why a token was rejected.
 
 import { generationOf, tokenStatus } from "../../core/tokens/token-table.ts";
 import type { Token, TokenEnd } from "../../core/state.ts";

@@ -89,7 +89,10 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const journalEnd = new JournalEnd(master, clock);
   const derived = new DerivedTokens(token);
   const bearers = authenticatorOf(master, derived, journalEnd);
-  const owners = { held: master.troubles.held, hasOutbox: master.journal.engine === "postgres" };
+  const owners = {
+    blocked: master.troubles.blocked,
+    hasOutbox: master.journal.engine === "postgres",
+  };
   const passes = new Passes(token, { loop, clock, journalEnd, ...owners });
   const { allowedHosts } = settings;
   const auth = { token, allowedHosts, newId, login, bearers, passes, refusals, others };

@@ -3,7 +3,7 @@
 
 import { keepsAudit } from "../../core/audit.ts";
 import type { Effect } from "../../core/effect.ts";
-import { isAsking } from "../../core/flows/asks.ts";
+import { isHeld } from "../../core/flows/held.ts";
 import type { Note } from "../../core/note.ts";
 import type { State } from "../../core/state.ts";
 import { endReasons } from "../../protocol/model.ts";
@@ -83,7 +83,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
         micros,
         logBytes,
         error: error ?? lossOf(state, effect),
-        ...(found && isAsking(found, task) && { asks: true }),
+        ...(found && isHeld(found, task) && { isHeld: true }),
       };
     }
     case "steps":

@@ -142,7 +142,7 @@ describe("on a hosted worker", () => {
       ],
     ],
     ["a worker of 0.9.0", () => cluster.host({}, { protocol: loansProtocol - 1 })],
-    ["a held feature level", () => cluster.host({}, { level: ninthLevel })],
+    ["a capped feature level", () => cluster.host({}, { level: ninthLevel })],
   ])("an awaited job does not borrow past %s", (_, setUp) => {
     setUp();
     const [waiter, , awaited] = named("mail", "scan", "scan");

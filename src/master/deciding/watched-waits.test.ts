@@ -1,7 +1,7 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { assertState } from "../../../test/simulator/check-state.ts";
 import { attempts } from "../../core/flows/flows.fixture.ts";
-import { held, SettlingCluster } from "../../core/settling/settling.fixture.ts";
+import { ordered, SettlingCluster } from "../../core/settling/settling.fixture.ts";
 import type { Job } from "../../core/state.ts";
 import { undoable } from "../../core/undos/undos.fixture.ts";
 import type { JobSpec } from "../../protocol/model.ts";
@@ -18,7 +18,7 @@ beforeEach(() => {
 
 type Wait = readonly [Job, Job];
 const submit = (spec: Partial<JobSpec> = {}) => cluster.submit({ spec });
-const keyed = (key: string) => submit(held(key));
+const keyed = (key: string) => submit(ordered(key));
 
 function report([from, to]: Wait): string | undefined {
   const verdict = waits.report({ job: from.number }, to.number);
@@ -85,7 +85,7 @@ test("an abandoned wait closes no cycle, until it is resumed", () => {
   expect([first, second].map(report)).toEqual(["watched", "cannot_wait"]);
 });
 
-test("a wait that involves no held key is not watched", () => {
+test("a wait that involves no ordered key is not watched", () => {
   keyed("a");
   expect(report([submit(), submit()])).toBeUndefined();
 });
@@ -107,7 +107,7 @@ test("a check does not follow a long chain to its end, and still finds a cycle b
 });
 
 test("a wait that was repeated and then abandoned does not fail the other job's next attempt", () => {
-  const [a, b] = [keyed("a"), submit({ ...held("b"), ...attempts(2) })];
+  const [a, b] = [keyed("a"), submit({ ...ordered("b"), ...attempts(2) })];
   const first: Wait = [a, keyed("b")];
   const second: Wait = [b, keyed("a")];
   for (const wait of [first, second, first]) report(wait);

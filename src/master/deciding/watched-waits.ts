@@ -1,5 +1,5 @@
 // Remembers which jobs each running attempt is waiting for, apart from its children. Placement lends the attempt's
-// place to them (F15). This file also refuses the wait that closes a cycle through a held key or an undo (F14).
+// place to them (F15). This file also refuses the wait that closes a cycle through an ordered key or an undo (F14).
 //
 // - The waits are only in this master's memory. Their clients repeat them, so a new leader soon learns them again.
 // - A wait ends with its attempt or its job, or when its client withdraws it.
@@ -178,7 +178,7 @@ export class WatchedWaits implements AttemptWaits {
   #watch(wait: KnownWait): Refusal | "watched" | undefined {
     const { waiter: waiting, to } = wait;
     const state = this.#state();
-    if (state.heldKeys.size === 0 && state.predecessors.size === 0) return undefined;
+    if (state.orderedKeys.size === 0 && state.predecessors.size === 0) return undefined;
     const [waiter, awaited] = [state.jobs.get(waiting.job), state.jobs.get(to)];
     if (!waiter || !awaited) return undefined;
     const now = this.#checks;

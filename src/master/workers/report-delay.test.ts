@@ -133,7 +133,7 @@ test("a failure, a job with a unique name and a submitted job are committed imme
 });
 
 test.each([false, true])(
-  "an outcome is committed immediately if a job waits for its concurrency key (held: %s)",
+  "an outcome is committed immediately if a job waits for its concurrency key (hold: %s)",
   async (hold) => {
     const concurrency = { key: "account", limit: 1, hold };
     const job = await enqueue({ concurrency });

@@ -6,7 +6,7 @@
 
 import type { ReportedBlock, ReportRequest } from "../../core/jobs/report.ts";
 import { isRoomAwaited } from "../../core/placement/awaited-room.ts";
-import { lineOf } from "../../core/settling/held-keys.ts";
+import { lineOf } from "../../core/settling/ordered-keys.ts";
 import type { Job, State, Worker } from "../../core/state.ts";
 import { hasOnlyInlineSuccesses } from "../../protocol/outcome-block.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";

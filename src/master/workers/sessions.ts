@@ -442,7 +442,7 @@ export class WorkerSessions {
   #settle(session: WorkerSession, message: WorkerRegister): void {
     const { blobs, loop } = this.#ports;
     const { worker, incarnation } = session;
-    const request = { kind: "settleHeld", worker, incarnation, held: message.held } as const;
+    const request = { kind: "releaseForgotten", worker, incarnation, held: message.held } as const;
     loop.request(request, 64, (answer) => {
       // After a refusal, the worker's next registration repeats the information.
       if (!answer.ok) {

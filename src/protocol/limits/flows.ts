@@ -39,7 +39,7 @@ export const flowLimits = {
    * @reached All of the job's held tasks fail.
    * @user
    */
-  askMs: 7 * 86_400_000,
+  heldTaskMs: 7 * 86_400_000,
   /**
    * Maximum number of steps and waits per task. Every attempt reads all of them.
    * @reached The task fails with `too_large` and is not retried. Continue the work in a new job.

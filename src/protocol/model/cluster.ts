@@ -68,7 +68,7 @@ export function appOfOwner(owner: string): string | undefined {
 export type Facts = Readonly<Record<string, string | number | boolean>>;
 
 /**
- * The feature levels that a master accepts. One that holds the level has a lower `max` than it `supports`. That is a
+ * The feature levels that a master accepts. One that caps the level has a lower `max` than it `supports`. That is a
  * third element instead of a field, because masters of 0.8.0 journal the array unchanged.
  */
 export type FeatureLevels = readonly [min: number, max: number, supports?: number];

@@ -6,7 +6,7 @@ import type { Concurrency, KeysFrom } from "../model.ts";
 export const anyNumber = 1_000_000;
 
 /**
- * A task that is defined with a held key relies on it, so an override keeps `hold` and the rate unless it has
+ * A task that is defined with an ordered key relies on it, so an override keeps `hold` and the rate unless it has
  * `hold: false`. Any other concurrency is replaced entirely, which released programs expect.
  */
 export function overrideConcurrency(
@@ -37,7 +37,7 @@ export function unlessGiven(
   };
 }
 
-/** The refusal of a job that has a held key and several inputs. */
+/** The refusal of a job that has an ordered key and several inputs. */
 export function tooManyInputs(key: string): { readonly message: string; readonly hint: string } {
   return {
     message: `A job with the held key ${JSON.stringify(key)} can have only one input, because the tasks of one job run concurrently.`,

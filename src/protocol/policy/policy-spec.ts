@@ -215,8 +215,8 @@ export function checkObject(what: string, given: unknown, example: string): void
 function concurrencyOf(policy: Policy, options: Options): Concurrency | null | undefined {
   const given = options.concurrency ?? policy.concurrency;
   if (given === undefined || given === null) return given;
-  const held = policy.concurrency?.hold ? toConcurrency(policy.concurrency) : null;
-  const concurrency = overrideConcurrency(held, toConcurrency(given));
+  const ordered = policy.concurrency?.hold ? toConcurrency(policy.concurrency) : null;
+  const concurrency = overrideConcurrency(ordered, toConcurrency(given));
   if ("key" in concurrency) return concurrency;
   throw new SkeinError("invalid", concurrency.message, { hint: concurrency.hint });
 }
@@ -225,12 +225,17 @@ function concurrencyOf(policy: Policy, options: Options): Concurrency | null | u
 function toConcurrency(concurrency: TaskConcurrency): Concurrency {
   checkNames("concurrency.", concurrency, ["key", "limit", "rate", "hold"]);
   const { key, limit, rate, hold } = concurrency;
-  if ((hold ?? false) !== false) return toHeldKey(concurrency);
-  const unheld = hold === false && { hold };
+  if ((hold ?? false) !== false) return toOrderedKey(concurrency);
+  const unordered = hold === false && { hold };
   if (rate !== undefined) {
-    return { key, limit: limit ?? anyNumber, rate: parseRate(rate, "concurrency.rate"), ...unheld };
+    return {
+      key,
+      limit: limit ?? anyNumber,
+      rate: parseRate(rate, "concurrency.rate"),
+      ...unordered,
+    };
   }
-  if (limit !== undefined) return { key, limit, ...unheld };
+  if (limit !== undefined) return { key, limit, ...unordered };
   throw new SkeinError(
     "invalid",
     `The concurrency key ${JSON.stringify(key)} has neither a limit nor a rate.`,
@@ -240,7 +245,7 @@ function toConcurrency(concurrency: TaskConcurrency): Concurrency {
   );
 }
 
-function toHeldKey({ key, limit, rate, hold }: TaskConcurrency): Concurrency {
+function toOrderedKey({ key, limit, rate, hold }: TaskConcurrency): Concurrency {
   if (hold !== true) {
     throw new SkeinError("invalid", "concurrency.hold must be true or false.", {
       hint: 'For example: { key: "account-7", hold: true }.',

@@ -1,4 +1,4 @@
-// Sends the submits of one held key one after another. A job gets its place in the key's line when it reaches the
+// Sends the submits of one ordered key one after another. A job gets its place in the key's line when it reaches the
 // leader, so a small input would otherwise overtake one that must be uploaded first.
 
 import { unlessAborted } from "../../lib/abort.ts";
@@ -8,7 +8,11 @@ import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 type Keyed = Pick<TaskPolicy, "concurrency">;
 
 /** The leader decides on a key that comes from the input. This only tells which submits must keep their order. */
-export function heldKeyFor(definition: Keyed, options: Keyed, input: unknown): string | undefined {
+export function orderedKeyFor(
+  definition: Keyed,
+  options: Keyed,
+  input: unknown,
+): string | undefined {
   const concurrency = options.concurrency ?? definition.concurrency;
   if (!(concurrency?.hold ?? definition.concurrency?.hold)) return undefined;
   const source = options.concurrency ? undefined : keysFromOf(definition)?.key;

@@ -12,7 +12,7 @@ import type { SlotSupport } from "../slots/parent/slot-support.ts";
 import type { BuildFailure } from "./build-slot.ts";
 import type { Waiter } from "./builds.ts";
 
-export interface SlotMeans {
+export interface SlotDependencies {
   readonly support: SlotSupport;
   readonly isPrepared: boolean;
   /** Whether the folders still exist. Somebody may delete them by hand under a warm slot. */
@@ -27,7 +27,7 @@ const drainCheckMs = 500;
 export class EnvironmentSlot implements Slot {
   readonly id: number;
   readonly #handlers: SlotHandlers;
-  readonly #means: SlotMeans;
+  readonly #dependencies: SlotDependencies;
   /** The attempts that the real slot does not have yet, each with the function that ends its wait. */
   readonly #held = new Map<SlotAttempt, (() => void) | undefined>();
   readonly #logBytes = new Map<SlotAttempt, number>();
@@ -38,11 +38,11 @@ export class EnvironmentSlot implements Slot {
   #attempts = 0;
   #drainCheck: CancelTimer | undefined;
 
-  constructor(id: number, handlers: SlotHandlers, means: SlotMeans) {
+  constructor(id: number, handlers: SlotHandlers, dependencies: SlotDependencies) {
     this.id = id;
     this.#handlers = handlers;
-    this.#means = means;
-    if (means.isPrepared) this.#start();
+    this.#dependencies = dependencies;
+    if (dependencies.isPrepared) this.#start();
     else queueMicrotask(() => void (this.#isStopping || handlers.onReady()));
   }
 
@@ -59,7 +59,7 @@ export class EnvironmentSlot implements Slot {
   }
 
   give(attempts: readonly SlotAttempt[]): void {
-    if (this.#isRealReady && this.isIdle && !this.#means.isIntact()) this.stop(false);
+    if (this.#isRealReady && this.isIdle && !this.#dependencies.isIntact()) this.stop(false);
     this.#attempts += attempts.length;
     if (this.#isRealReady) return this.#real?.give(attempts);
     if (this.#isStopping) return queueMicrotask(() => this.#dropped(attempts));
@@ -75,7 +75,7 @@ export class EnvironmentSlot implements Slot {
       const { code, message, ...more } = failure;
       this.#end(endOutcome(given, code, message, more));
     };
-    const leave = this.#means.awaitLayer({
+    const leave = this.#dependencies.awaitLayer({
       given,
       done,
       print: (bytes) => this.#print(given, bytes),
@@ -88,13 +88,13 @@ export class EnvironmentSlot implements Slot {
   #print(given: SlotAttempt, bytes: Uint8Array): void {
     const { job, task, attempt } = given;
     const address = { job: job.id, task, attempt, ...(job.serves && { rolls: true as const }) };
-    const kept = this.#means.support.logs.appendTo(address, { stream: "stderr", bytes });
+    const kept = this.#dependencies.support.logs.appendTo(address, { stream: "stderr", bytes });
     this.#logBytes.set(given, (this.#logBytes.get(given) ?? 0) + kept);
   }
 
   /** The agent takes these attempts for running, but a drain should not wait for a build. */
   #checkDrainLater(): void {
-    const { clock, isLeaving } = this.#means.support;
+    const { clock, isLeaving } = this.#dependencies.support;
     this.#drainCheck ??= clock.after(drainCheckMs, () => {
       this.#drainCheck = undefined;
       if (this.#held.size === 0) return;
@@ -105,13 +105,13 @@ export class EnvironmentSlot implements Slot {
 
   #start(): void {
     const handlers = this.#handlers;
-    if (!this.#means.isPrepared) handlers.onPreparing?.(false);
-    this.#real = this.#means.start({
+    if (!this.#dependencies.isPrepared) handlers.onPreparing?.(false);
+    this.#real = this.#dependencies.start({
       ...handlers,
       onReady: () => {
         this.#isRealReady = true;
         if (this.#held.size > 0) this.#real?.give(this.#take());
-        if (this.#means.isPrepared) handlers.onReady();
+        if (this.#dependencies.isPrepared) handlers.onReady();
       },
       onOutcomes: (outcomes) => this.#report(outcomes),
       onDropped: (attempts) => this.#dropped(attempts),
@@ -150,7 +150,7 @@ export class EnvironmentSlot implements Slot {
   /** Returns how much of the attempt's log comes from builds. */
   #endLog(given: SlotAttempt): number {
     const bytes = this.#logBytes.get(given) ?? 0;
-    const { logs } = this.#means.support;
+    const { logs } = this.#dependencies.support;
     if (this.#logBytes.delete(given)) logs.ended(given.job.id, given.task, given.attempt);
     return bytes;
   }
@@ -187,7 +187,7 @@ export class EnvironmentSlot implements Slot {
   retire(): Promise<void> {
     this.stop(false);
     return new Promise((resolve) => {
-      const cancelTimer = this.#means.support.clock.after(limits.deviceExitMs, resolve);
+      const cancelTimer = this.#dependencies.support.clock.after(limits.deviceExitMs, resolve);
       this.#onExit.push(cancelTimer, resolve);
     });
   }

@@ -8,7 +8,7 @@ export const bottlenecks = [
   "places",
   "task limit",
   "key",
-  "held key",
+  "ordered key",
   "dependency",
   "nothing",
 ] as const;
@@ -101,7 +101,7 @@ function bottlenecksFor(cause: Cause): readonly Plan["bottleneck"][] {
 function optionsFor(bottleneck: Plan["bottleneck"], limit: number, cause: Cause): Options {
   if (cause === "rate") return { queue, concurrency: { key: "account", rate: `${limit}/80s` } };
   if (bottleneck === "key") return { queue, concurrency: { key: "account", limit } };
-  if (bottleneck === "held key") return { queue, concurrency: { key: "account", hold: true } };
+  if (bottleneck === "ordered key") return { queue, concurrency: { key: "account", hold: true } };
   return { queue };
 }
 

@@ -1,7 +1,7 @@
 import { cpSync, existsSync, mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { lowestHold } from "../../../src/core/masters/feature-level.ts";
+import { lowestLevelCap } from "../../../src/core/masters/feature-level.ts";
 import { openJournal } from "../../../src/journal/index.ts";
 import { silentLog as log } from "../../../src/lib/log.ts";
 import { moveBack } from "../../../src/master/storage/moving/move-back.ts";
@@ -108,12 +108,12 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await expectResult(restored);
   });
 
-  test("the start command that a move suggests keeps a held feature level", async () => {
-    await using held = await start({ env: () => ({ SKEIN_FEATURE_LEVEL: `${lowestHold}` }) });
-    await held.killAll();
+  test("the start command that a move suggests keeps a capped feature level", async () => {
+    await using capped = await start({ env: () => ({ SKEIN_FEATURE_LEVEL: `${lowestLevelCap}` }) });
+    await capped.killAll();
     const env = { DATABASE_URL: postgres.journalUrl() };
-    const { stderr } = await skein(["journal", "move", "--database", "--data", held.dir], env);
-    expect(stderr).toContain(`skein master --database --feature-level ${lowestHold}`);
+    const { stderr } = await skein(["journal", "move", "--database", "--data", capped.dir], env);
+    expect(stderr).toContain(`skein master --database --feature-level ${lowestLevelCap}`);
   });
 
   test.skipIf(!weed.path)(

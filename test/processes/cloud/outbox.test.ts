@@ -137,7 +137,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await runsOf("again")).toBe(2);
   });
 
-  test("rows with a held key line up in their order, and one without hold is accepted too", async () => {
+  test("rows with an ordered key line up in their order, and one without hold is accepted too", async () => {
     const concurrency = { key: "7", hold: true };
     await run(jobs.sql("echo", 0, { id: "front", concurrency, delay: "1h" }));
     await call(
@@ -149,7 +149,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await resultOf("behind")).toBe(1);
   });
 
-  test("rows with a held key stay behind a refused row with that key, and are retried with it", async () => {
+  test("rows with an ordered key stay behind a refused row with that key, and are retried with it", async () => {
     const concurrency = { key: 'a"}\\é', hold: true };
     await settled();
     const client = await session();
@@ -171,7 +171,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await resultOf("k3")).toBe(3);
   });
 
-  test("a row stays behind a refused row whose input gives the same held key, and behind no other", async () => {
+  test("a row stays behind a refused row whose input gives the same ordered key, and behind no other", async () => {
     const account = String.raw`"a\/u\\u\u00e9"`;
     const add = (task: string, id: string, input: string) =>
       db.query('select "user".enqueue($1, $2, $3)', [task, input, id]);
@@ -209,7 +209,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(searches).toBe(0);
   });
 
-  test("a job with a held key cannot wait for a job that it has enqueued with that key", async () => {
+  test("a job with an ordered key cannot wait for a job that it has enqueued with that key", async () => {
     const options = { concurrency: { key: "8", hold: true } };
     const id = await run(jobs.sql("awaitEcho", options, options));
     expect(await resultOf(id, "awaitEcho")).toBe("cannot_wait");

@@ -140,7 +140,7 @@ describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => 
 });
 
 describe.skipIf(!hasPostgres())("0.9.0 on PostgreSQL (needs PostgreSQL)", () => {
-  test("an application with only the database's URL continues its held keys, large input and undo", async () => {
+  test("an application with only the database's URL continues its ordered keys, large input and undo", async () => {
     await using server = await Postgres.start();
     await server.restore(storedFile("0.9.0", "postgres.sql").toString());
     await server.query(`select skein.enqueue('stamp', '7', id => 'row')`);

@@ -99,13 +99,13 @@ test("a task that is handled but never enqueued stays free for another app, even
   await expect(watched(bank).worker.handle(pay).start()).resolves.toBeUndefined();
 });
 
-test("under a held feature level, and with a producer's token, known tasks are still enqueued", async () => {
-  const held = await Stage.start({ journalUrl: "memory:", featureLevel: 8 });
-  onTestFinished(() => held[Symbol.asyncDispose]());
-  const access = await held.newApp();
+test("under a capped feature level, and with a producer's token, known tasks are still enqueued", async () => {
+  const capped = await Stage.start({ journalUrl: "memory:", featureLevel: 8 });
+  onTestFinished(() => capped[Symbol.asyncDispose]());
+  const access = await capped.newApp();
   const known = defineTask({ name: "known", run: () => {} });
   await watched(access).worker.handle(known).start();
-  const producer = await held.admin.createToken({ name: "web", role: "producer" });
+  const producer = await capped.admin.createToken({ name: "web", role: "producer" });
   for (const [why, { token }] of Object.entries({ level: access, producer })) {
     const { worker, jobs } = watched({ ...access, token });
     worker.handle(known).handle(defineTask({ name: "new", run: () => {} }));

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from "vitest";
 import { countSituations, seedRange, unmet } from "../situations.ts";
-import { firstAppSeed, firstHeldKeySeed, firstReuseSeed, firstUndoSeed } from "./knobs.ts";
+import { firstAppSeed, firstOrderedKeySeed, firstReuseSeed, firstUndoSeed } from "./knobs.ts";
 
 /** This seed alone meets them all. */
 const first = firstAppSeed + 4;
@@ -23,7 +23,7 @@ describe("the simulator with an app", () => {
   it.each([
     ["undos", firstUndoSeed, ["undos", "undosAfterUndos", "retriedUndos", "retriedOriginals"]],
     ["reused ids", firstReuseSeed, ofReuse],
-    ["held keys", firstHeldKeySeed, ["keysAfterUndos", "idsAfterUndos"]],
+    ["ordered keys", firstOrderedKeySeed, ["keysAfterUndos", "idsAfterUndos"]],
   ])(
     "finds nothing wrong in as many seeds with %s as it takes to meet their situations",
     async (_, from, situations) => {

@@ -44,7 +44,7 @@ export class SimApps {
   };
   /** Only the seeds with `reuseId` draw for it, so the others keep their course. */
   reusesIds = false;
-  holdsKeys = false;
+  usesOrderedKeys = false;
   readonly versions: readonly Manifest[];
   readonly undos: SimUndos | undefined;
   readonly #producers: readonly SimProducer[];

@@ -148,7 +148,7 @@ export const appMutants: readonly Mutant[] = [
   one(
     "undo: it starts before the attempt is released",
     "src/core/undos/due.ts",
-    " || isHeld(job.tasks, task)) return;",
+    " || isTerminating(job.tasks, task)) return;",
     ") return;",
     6_500_002,
   ),
@@ -182,8 +182,8 @@ export const appMutants: readonly Mutant[] = [
     6_500_001,
   ),
   one(
-    "held key: it is released when its job ends",
-    "src/core/settling/held-keys.ts",
+    "ordered key: it is released when its job ends",
+    "src/core/settling/ordered-keys.ts",
     "const belongs = !isSettled(state, job);",
     'const belongs = job.ended === "";',
     6_600_001,

@@ -74,14 +74,14 @@ export class SimProducer {
   }
 
   #drawMembers() {
-    const { random, tenants, reusesIds, holdsKeys } = this.#apps;
+    const { random, tenants, reusesIds, usesOrderedKeys } = this.#apps;
     return Array.from({ length: random.pick([1, 1, 4]) }, () => ({
       ...this.#drawRef(),
       input: { n: ++this.#n, run: 0, flow: random.hex(8) },
       tenant: random.pick(tenants) || null,
       delay: random.pick([null, null, 3_000]),
       priority: random.pick([null, null, 1]),
-      ...(holdsKeys &&
+      ...(usesOrderedKeys &&
         random.chance(0.6) && { concurrency: { key: random.pick(["a", "b", "c"]), hold: true } }),
       ...(reusesIds &&
         random.chance(0.8) && { reuseId: true, callKey: `${this.#name}-${this.#n}` }),

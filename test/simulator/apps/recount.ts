@@ -1,6 +1,6 @@
 // Recounts what apps add to a state: steps, suspensions, phases, callers' ids and the tickets of tenants.
 
-import { isHeld, isParked, stateOf } from "../../../src/core/columns.ts";
+import { isTerminating, isParked, stateOf } from "../../../src/core/columns.ts";
 import { jobsInPhase, noPhaseCounts, phaseOf, phaseOfTask } from "../../../src/core/jobs/phases.ts";
 import { workInQueue, workOfNamedTask, type Work } from "../../../src/core/jobs/phases.ts";
 import { callerKey } from "../../../src/core/packing/job-index.ts";
@@ -86,7 +86,7 @@ function checkSteps({ timers, jobs }: State, job: Job): number {
     const { task, waits, isSuspended } = steps;
     const name = `task ${job.number}/${task}`;
     bytes += bytesOfSteps(steps);
-    const isNeeded = isHeld(job.tasks, task) || steps.undo !== undefined;
+    const isNeeded = isTerminating(job.tasks, task) || steps.undo !== undefined;
     holds(
       stateOf(job.tasks, task) < taskState.succeeded || isNeeded,
       `${name} has ended and keeps steps`,

@@ -86,10 +86,11 @@ export class StepChecker {
     else if (entry.kind === "stepsAdded" && entry.attempt > 0) {
       const flow = this.#flowOf(entry.job);
       // A cancelled attempt records the values of running steps until it is released (Q12).
-      const isHeld = this.#apps.world.checker.shadow.jobs.get(entry.job)?.tasks.held === 1;
+      const isTerminating =
+        this.#apps.world.checker.shadow.jobs.get(entry.job)?.tasks.terminating === 1;
       // The beginning of a concurrent step, and an input's defaults, are sent along with the next record.
       const late = ["value", "began", "defaults"];
-      const isLate = isHeld && entry.records.every(({ type }) => late.includes(type));
+      const isLate = isTerminating && entry.records.every(({ type }) => late.includes(type));
       const isCurrent = (flow.isRunning || isLate) && flow.attempts === entry.attempt;
       this.#check(
         isCurrent,

@@ -1,4 +1,4 @@
-// Checks who gets an undo and when (Q16 to Q19), and that successors and held keys wait for it (F12, F13), by its own
+// Checks who gets an undo and when (Q16 to Q19), and that successors and ordered keys wait for it (F12, F13), by its own
 // record of starts, ends and families. Named jobs have one task here.
 
 import type { AppSet, AppVersion } from "../../../src/core/apps/app.ts";
@@ -37,7 +37,7 @@ export class UndoChecker {
   };
   readonly #apps: SimApps;
   readonly #jobs = new Map<string, Seen>();
-  /** The jobs of each held key and of each caller's id, oldest first. */
+  /** The jobs of each ordered key and of each caller's id, oldest first. */
   readonly #lines = new Map<string, Seen[]>();
   /** The app's versions after its last change, and those that it has dropped. A job may owe the undo of any. */
   #kept: AppVersion[] = [];
@@ -109,7 +109,7 @@ export class UndoChecker {
     const { key, id } = linesOf(job);
     for (const one of earlier(key)) {
       const isSettled = treeOf(one).every(
-        (part) => part.ended !== "" && !this.#isHeld(part) && !this.#isOwed(part),
+        (part) => part.ended !== "" && !this.#isTerminating(part) && !this.#isOwed(part),
       );
       this.#check(isSettled, `F13: job ${job.number} starts before job ${one.number} is settled`);
       if (one.undos.length > 0) this.counts.keysAfterUndos++;
@@ -161,12 +161,12 @@ export class UndoChecker {
       `Q16: ${job} gets an undo, and never started`,
     );
     this.#check(
-      !this.#isHeld(original),
+      !this.#isTerminating(original),
       `Q18: ${job} gets its undo before its attempt is released`,
     );
     for (const child of children) {
       const isUndone = child.undos[0] ? child.undos[0].ended !== "" : !this.#isOwed(child);
-      const isAtRest = child.ended !== "" && !this.#isHeld(child) && isUndone;
+      const isAtRest = child.ended !== "" && !this.#isTerminating(child) && isUndone;
       this.#check(
         isAtRest,
         `Q18: ${job} gets its undo before its child ${child.number} is at rest`,
@@ -182,8 +182,8 @@ export class UndoChecker {
     return !this.#apps.checker.ids.isDoomed(number);
   }
 
-  #isHeld({ number }: Seen): boolean {
-    return (this.#apps.world.checker.shadow.jobs.get(number)?.tasks.held ?? 0) > 0;
+  #isTerminating({ number }: Seen): boolean {
+    return (this.#apps.world.checker.shadow.jobs.get(number)?.tasks.terminating ?? 0) > 0;
   }
 
   unsettled(): string[] {

@@ -1,7 +1,7 @@
-// Checks what a seed with work adds to the journal: tasks that ask (F9), unique names (F10), hooks, and the room
+// Checks what a seed with work adds to the journal: held tasks (F9), unique names (F10), hooks, and the room
 // of tasks that start. Children, rates, gangs and schedules have checkers of their own.
 
-import type { Answered, Asking } from "../../../src/core/flows/entries.ts";
+import type { HeldRetried, Held } from "../../../src/core/flows/entries.ts";
 import type { Assigned, Entry, JobStopping, Swept } from "../../../src/core/entry.ts";
 import type { Job } from "../../../src/core/state.ts";
 import { limits } from "../../../src/protocol/limits.ts";
@@ -14,11 +14,11 @@ export class WorkChecker {
   readonly flows: FlowChecker;
   readonly #rates: RateChecker;
   readonly #work: SimWork;
-  /** By "job/task": the tasks that ask, and how many answers each has had. */
-  readonly #asking = new Set<string>();
-  readonly #answers = new Map<string, number>();
-  /** By job: when a task began to ask while no other did. */
-  readonly #askingSince = new Map<number, number>();
+  /** By "job/task": the held tasks, and how many manual retries each has had. */
+  readonly #held = new Set<string>();
+  readonly #manualRetries = new Map<string, number>();
+  /** By job: when a task was held while no other was. */
+  readonly #heldSince = new Map<number, number>();
   readonly #begun = new Set<number>();
   #activeBefore = 0;
   #slotsBefore = 0;
@@ -33,8 +33,8 @@ export class WorkChecker {
     return this.#work.world.checker.shadow;
   }
 
-  answersOf(task: string): number {
-    return this.#answers.get(task) ?? 0;
+  manualRetriesOf(task: string): number {
+    return this.#manualRetries.get(task) ?? 0;
   }
 
   before(entry: Entry, batch: readonly Entry[]): void {
@@ -43,8 +43,8 @@ export class WorkChecker {
     this.#work.gangs.before(entry, batch);
     this.#work.schedules.before(entry, batch);
     if (entry.kind === "assigned") this.#beforeAssigned(entry);
-    else if (entry.kind === "asking") this.#ask(entry);
-    else if (entry.kind === "answered") this.#answer(entry);
+    else if (entry.kind === "asking") this.#hold(entry);
+    else if (entry.kind === "answered") this.#retry(entry);
     else if (entry.kind === "swept") this.#beforeSwept(entry);
     else if (entry.kind === "jobStopping") this.#beforeStopping(entry, batch);
   }
@@ -52,7 +52,7 @@ export class WorkChecker {
   #beforeAssigned(entry: Assigned): void {
     const { world, counts } = this.#work;
     for (const task of tasksOf(entry)) {
-      world.check(!this.#asking.has(task), `F9: ${task} asks, and starts without an answer`);
+      world.check(!this.#held.has(task), `F9: ${task} is held, and starts without a retry`);
     }
     const job = this.#job(entry.job);
     const other = this.#namesakesOf(job).find((one) => one !== job && this.#begun.has(one.number));
@@ -80,27 +80,27 @@ export class WorkChecker {
     }
   }
 
-  #ask(entry: Asking): void {
+  #hold(entry: Held): void {
     const { world, counts } = this.#work;
     const { spec, tasks } = this.#job(entry.job);
-    world.check(spec.onFailure === "ask", `F9: job ${entry.job} asks without being told to`);
+    world.check(spec.onFailure === "ask", `F9: job ${entry.job} holds tasks without being told to`);
     const others = tasksOf({ job: entry.job, first: 0, count: tasks.count });
-    if (!others.some((task) => this.#asks(task)))
-      this.#askingSince.set(entry.job, this.#shadow.time);
-    for (const task of tasksOf(entry)) this.#asking.add(task);
-    counts.asks++;
+    if (!others.some((task) => this.#isHeld(task)))
+      this.#heldSince.set(entry.job, this.#shadow.time);
+    for (const task of tasksOf(entry)) this.#held.add(task);
+    counts.holds++;
   }
 
-  #asks(name: string): boolean {
+  #isHeld(name: string): boolean {
     const [job = 0, task = 0] = name.split("/").map(Number);
-    return this.#asking.has(name) && !this.#work.world.checker.jobs.get(job)?.outcomes.has(task);
+    return this.#held.has(name) && !this.#work.world.checker.jobs.get(job)?.outcomes.has(task);
   }
 
-  #answer(entry: Answered): void {
+  #retry(entry: HeldRetried): void {
     for (const task of tasksOf(entry)) {
-      if (this.#asking.delete(task)) this.#answers.set(task, this.answersOf(task) + 1);
+      if (this.#held.delete(task)) this.#manualRetries.set(task, this.manualRetriesOf(task) + 1);
     }
-    this.#work.counts.answers++;
+    this.#work.counts.manualRetries++;
   }
 
   #beforeSwept(entry: Swept): void {
@@ -110,11 +110,14 @@ export class WorkChecker {
       const isHook = spec.after.every(({ on, mode }) => on === "ended" && mode === "all");
       world.check(!isHook, `hooks: job ${entry.job} ends because another has not succeeded`);
     }
-    const isAsking = tasksOf(entry).some((task) => this.#asks(task));
-    if (!isAsking || stopping !== null || endReason(entry.reason).state !== "failed") return;
-    const waitedMs = this.#shadow.time - (this.#askingSince.get(entry.job) ?? 0);
-    world.check(waitedMs >= limits.askMs, `F9: job ${entry.job} gives up after ${waitedMs} ms`);
-    counts.unanswered++;
+    const isHeld = tasksOf(entry).some((task) => this.#isHeld(task));
+    if (!isHeld || stopping !== null || endReason(entry.reason).state !== "failed") return;
+    const waitedMs = this.#shadow.time - (this.#heldSince.get(entry.job) ?? 0);
+    world.check(
+      waitedMs >= limits.heldTaskMs,
+      `F9: job ${entry.job} gives up after ${waitedMs} ms`,
+    );
+    counts.expiredHolds++;
   }
 
   /** The newest job of a name is never lost, and only `replace` stops one that has begun. */

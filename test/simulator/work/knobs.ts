@@ -11,7 +11,7 @@ export const firstWorkSeed = 3_000_001;
 export interface WorkKnobs {
   /** The shares of the clients' jobs that have each feature. */
   readonly parentShare: number;
-  readonly askShare: number;
+  readonly holdShare: number;
   readonly uniqueShare: number;
   readonly rateShare: number;
   readonly gangShare: number;
@@ -28,7 +28,7 @@ export interface WorkKnobs {
 export function drawWorkKnobs(random: Random): WorkKnobs {
   return {
     parentShare: random.pick([0.2, 0.5, 0.8]),
-    askShare: random.pick([0, 0.2, 0.6]),
+    holdShare: random.pick([0, 0.2, 0.6]),
     uniqueShare: random.pick([0, 0.2, 0.7]),
     rateShare: random.pick([0, 0.2, 0.6]),
     gangShare: random.pick([0, 0.2, 0.6]),
@@ -55,7 +55,7 @@ export function withWork(knobs: Knobs, { isNarrow }: WorkKnobs, random: Random):
       asleepMax: random.pick([1, 2, 32]),
       childDepthMax: random.pick([2, 16, 16]),
       childrenMax: random.pick([3, 10_000, 10_000]),
-      askMs: random.pick([10_000, 40_000]),
+      heldTaskMs: random.pick([10_000, 40_000]),
     },
   };
 }

@@ -51,14 +51,14 @@ function asGang<Plan extends JobPlan>(plan: Plan, { isNarrow }: WorkKnobs, rando
 
 function asFlow(plan: JobPlan, knobs: WorkKnobs, random: Random, isParent: boolean): JobPlan {
   const isUnique = random.chance(knobs.uniqueShare);
-  const asks = !isUnique && random.chance(knobs.askShare);
+  const holds = !isUnique && random.chance(knobs.holdShare);
   const { spec } = plan;
   const keeping = isParent ? drawKeeping(spec, knobs, random) : withRate(spec, knobs, random);
   const change = (input: SimInput): SimInput => ({
     ...input,
     run: Math.min(input.run, 15_000),
     ...(isParent && input.n < 4 && { tree: random.hex(8) }),
-    ...((isParent || asks) && random.chance(0.3) && { fail: random.between(1, 2) }),
+    ...((isParent || holds) && random.chance(0.3) && { fail: random.between(1, 2) }),
   });
   return {
     ...plan,
@@ -70,7 +70,7 @@ function asFlow(plan: JobPlan, knobs: WorkKnobs, random: Random, isParent: boole
         unique: random.pick(["main", "main", "docs"]),
         overlap: random.pick(overlaps),
       }),
-      ...(asks && { onFailure: "ask" }),
+      ...(holds && { onFailure: "ask" }),
     },
     parts: plan.parts.map((part) => part.map(change)),
   };
@@ -133,7 +133,7 @@ function drawChild(random: Random, name: string, attempt: number, knobs: WorkKno
     queue: random.pick(queueNames),
     needs: { ...plainSpec.needs, amounts },
     retry: { ...plainSpec.retry, attempts: random.between(1, 3) },
-    onFailure: random.chance(knobs.askShare / 3) ? "ask" : "continue",
+    onFailure: random.chance(knobs.holdShare / 3) ? "ask" : "continue",
     delayMs: random.chance(0.1) ? 3_000 : 0,
   };
   const spec = drawKeeping(isParent ? plain : withRate(plain, knobs, random), knobs, random);

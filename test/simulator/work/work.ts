@@ -1,4 +1,4 @@
-// What a seed with work adds to its world: parents, gangs, schedules, a user who answers and sets rates, and
+// What a seed with work adds to its world: parents, gangs, schedules, a user who retries held tasks and sets rates, and
 // the conditions for the end.
 
 import type { QueueChange } from "../../../src/core/jobs/queue.ts";
@@ -27,7 +27,7 @@ export class SimWork {
   /** How often each situation arose. A test fails if one never does. */
   readonly counts = {
     ...{ children: 0, claims: 0, sleeps: 0, orphans: 0, startedOver: 0, cannotWait: 0 },
-    ...{ lateRequests: 0, asks: 0, answers: 0, unanswered: 0, replaced: 0, skipped: 0 },
+    ...{ lateRequests: 0, holds: 0, manualRetries: 0, expiredHolds: 0, replaced: 0, skipped: 0 },
     ...{ hooks: 0, ratedStarts: 0, runs: 0, skippedRuns: 0, missedRuns: 0 },
     ...{ firstRounds: 0, laterRounds: 0, excusedRounds: 0, gangReservations: 0 },
   };
@@ -37,7 +37,7 @@ export class SimWork {
   readonly #waiting = new Map<number, ((end: string) => void)[]>();
   /** When each thing that `#watch` finds was first seen. */
   #wrongSince = new Map<string, number>();
-  #answers = 0;
+  #manualRetries = 0;
 
   constructor(world: World, knobs: WorkKnobs) {
     this.world = world;
@@ -74,7 +74,7 @@ export class SimWork {
     const { world, random, knobs } = this;
     world.timeline.after(2 * knobs.userMs * random.float(), "user", () => {
       if (world.calm) this.#openQueues();
-      else if (random.chance(0.7)) this.#answer();
+      else if (random.chance(0.7)) this.#retryHeld();
       else if (random.chance(knobs.rateShare)) {
         this.#setQueue(random.pick(queueNames), {
           rate: random.chance(0.8) ? drawRate(random) : null,
@@ -96,15 +96,15 @@ export class SimWork {
     this.#api.call(() => ({ kind: "setQueue", name, settings, ...more }), ignore, ignore);
   }
 
-  #answer(): void {
+  #retryHeld(): void {
     const { world, random } = this;
-    const jobs = [...world.checker.shadow.jobs.values()].filter(({ flow }) => flow?.asking);
+    const jobs = [...world.checker.shadow.jobs.values()].filter(({ flow }) => flow?.held);
     if (jobs.length === 0) return;
     const { number: job, tasks } = random.pick(jobs);
     const first = random.chance(0.5) ? 0 : random.between(0, tasks.count - 1);
     const count = random.pick([1, tasks.count]);
-    const key = { kind: "user", key: `answer ${++this.#answers}`, fingerprint: "" } as const;
-    this.#api.insist(() => ({ kind: "answer", job, first, count, key }), ignore, ignore);
+    const key = { kind: "user", key: `answer ${++this.#manualRetries}`, fingerprint: "" } as const;
+    this.#api.insist(() => ({ kind: "retryHeld", job, first, count, key }), ignore, ignore);
   }
 
   // ── what must not last ─────────────────────────────────────────────────────────────────

@@ -126,7 +126,7 @@ function drawCells({ context }: Canvas, states: States, size: number, across: nu
   if (size >= 9) drawSigns({ context, width: 0, height: 0 }, states, size, across);
 }
 
-/** Marks failed cells with a cross and asking ones with a question mark, so that color is not the only cue. */
+/** Marks failed cells with a cross and held ones with a question mark, so that color is not the only cue. */
 function drawSigns({ context }: Canvas, states: States, size: number, across: number): void {
   context.strokeStyle = context.fillStyle = themeColour("paper");
   context.font = `bold ${size - 3}px sans-serif`;

@@ -10,7 +10,7 @@ import { percent } from "../../ui/format.ts";
 import { Ago, Card, Empty, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
 import { SendEvent, useEventsToSend } from "../actions/send-event.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
-import { AskingCard } from "./asking.tsx";
+import { HeldCard } from "./held-card.tsx";
 import { ContactSheet } from "./contact-sheet.tsx";
 import { Rounds } from "./job-rounds.tsx";
 import { Stream } from "./job-stream.tsx";
@@ -30,7 +30,7 @@ export function Summary({ job }: { readonly job: JobView }) {
   if (versionOfJob(job)) return stream;
   return (
     <div className="stack">
-      {job.asks ? <AskingCard job={job.id} asks={job.asks} /> : null}
+      {job.asks ? <HeldCard job={job.id} held={job.asks} /> : null}
       <JobWhy job={job} />
       <ContactSheet job={job} />
       {job.gang ? <Rounds key={job.id} job={job} /> : null}
@@ -59,7 +59,7 @@ export function Summary({ job }: { readonly job: JobView }) {
 export function PastSummary({ job }: { readonly job: JobView }) {
   return (
     <div className="stack">
-      {job.asks ? <AskingCard job={job.id} asks={job.asks} /> : null}
+      {job.asks ? <HeldCard job={job.id} held={job.asks} /> : null}
       {versionOfJob(job) ? null : <JobWhy job={job} />}
       <OnlyNow what="Errors, attempts, the grid, the graph and logs" />
     </div>

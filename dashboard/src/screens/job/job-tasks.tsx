@@ -1,4 +1,4 @@
-// The Tasks tab: a job's tasks as a table that can be filtered by state. Tasks that ask can be chosen.
+// The Tasks tab: a job's tasks as a table that can be filtered by state. Held tasks can be chosen.
 
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
@@ -17,7 +17,7 @@ import { percent } from "../../ui/format.ts";
 import { Empty, Loading, Name, Refused, Trouble } from "../../ui/parts.tsx";
 import { shownState, State, TaskState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
-import { Answers } from "../task/answers.tsx";
+import { HeldActions } from "../task/held-actions.tsx";
 import { shownCounts, waitingWord } from "../../../../src/protocol/states/shown-states.ts";
 
 type TaskView = AnyItem<"tasks">;
@@ -35,8 +35,8 @@ export function Tasks({ job }: { readonly job: JobView }) {
     if (!next.delete(keyOf(row))) next.add(keyOf(row));
     setPicked(next);
   };
-  const mayAnswer = useAccess().mayChange(job) && job.asks !== undefined;
-  const choice = { chosen: new Set(chosen.map(keyOf)), onChoose: flip, mayChoose: isAsking };
+  const mayChangeHeld = useAccess().mayChange(job) && job.asks !== undefined;
+  const choice = { chosen: new Set(chosen.map(keyOf)), onChoose: flip, mayChoose: isHeld };
   const clear = () => setPicked(new Set());
   return (
     <>
@@ -62,14 +62,14 @@ export function Tasks({ job }: { readonly job: JobView }) {
           }
           more={more}
           total={total}
-          {...(mayAnswer && choice)}
+          {...(mayChangeHeld && choice)}
         />
       ) : null}
       {chosen.length === 0 ? null : (
         <div className="bulk" role="region" aria-label="Selected tasks">
           <b>{plural(chosen.length, "task")} selected</b>
           <span className="grow" />
-          <Answers job={job.id} tasks={chosen.map(({ task }) => task)} onDone={clear} />
+          <HeldActions job={job.id} tasks={chosen.map(({ task }) => task)} onDone={clear} />
           <button type="button" className="plain" onClick={clear}>
             Clear
           </button>
@@ -79,15 +79,15 @@ export function Tasks({ job }: { readonly job: JobView }) {
   );
 }
 
-const isAsking = ({ asks }: TaskView): boolean => asks === true;
+const isHeld = ({ asks }: TaskView): boolean => asks === true;
 
-/** Without a filter, the tasks that ask come first. The others follow once those are all loaded. */
+/** Without a filter, the held tasks come first. The others follow once those are all loaded. */
 function useRows({ id, asks }: JobView, filter: string) {
   const splits = asks !== undefined && filter === "";
-  const asking = useTasks(id, "asks:true", splits);
+  const held = useTasks(id, "asks:true", splits);
   const tasks = useTasks(id, splits ? "asks:false" : filter);
-  const [first, rest] = [usePages(asking, keyOf), usePages(tasks, keyOf)];
-  const isCut = asking.hasNextPage;
+  const [first, rest] = [usePages(held, keyOf), usePages(tasks, keyOf)];
+  const isCut = held.hasNextPage;
   const both = useMemo(() => {
     // The two lists are read at different moments, so a task may be in both.
     const known = new Set(first.rows.map(keyOf));
@@ -95,7 +95,7 @@ function useRows({ id, asks }: JobView, filter: string) {
   }, [first.rows, rest.rows, isCut]);
   if (!splits) return { tasks, ...rest };
   const more = isCut ? first.more : rest.more;
-  return { tasks: asking.data ? tasks : asking, rows: both, total: first.total + rest.total, more };
+  return { tasks: held.data ? tasks : held, rows: both, total: first.total + rest.total, more };
 }
 
 const filterValues: Readonly<Record<string, string>> = { running: "assigned", unused: "waiting" };

@@ -7,7 +7,7 @@ import { isMounted } from "../../api/mount.ts";
 import { useTask } from "../../api/queries.ts";
 import { Card, Loading, Trouble } from "../../ui/parts.tsx";
 import { TaskDetails, TaskProgress } from "../task/task.tsx";
-import { AskingCard } from "./asking.tsx";
+import { HeldCard } from "./held-card.tsx";
 import { ContactSheet } from "./contact-sheet.tsx";
 import { Reason } from "./job-summary.tsx";
 import { JobUse } from "./job-use.tsx";
@@ -23,7 +23,7 @@ export function SingleTask({ job }: { readonly job: JobView }) {
   return (
     <div className="stack">
       <TaskProgress task={task} />
-      {job.asks ? <AskingCard job={job.id} asks={job.asks} /> : null}
+      {job.asks ? <HeldCard job={job.id} held={job.asks} /> : null}
       {waits ? (
         <Card title="Why it is waiting" wide>
           <Reason job={job.id} task={0} />

@@ -20,7 +20,7 @@ import { Card, Command, Copy, Fact, Loading, Name, OnlyNow, Trouble } from "../.
 import { lookOf, shownState, State, TaskState } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
 import { WorkerLink } from "../../ui/worker-link.tsx";
-import { Answers } from "./answers.tsx";
+import { HeldActions } from "./held-actions.tsx";
 import { saysMore, Why } from "./task-why.tsx";
 import { Waited } from "./waited.tsx";
 import { TaskFiles } from "./task-files.tsx";
@@ -201,7 +201,7 @@ function Head(props: {
         {task.asks && view ? (
           <Allowed job={view}>
             <span className="grow" />
-            <Answers job={job} tasks={[task.task]} />
+            <HeldActions job={job} tasks={[task.task]} />
           </Allowed>
         ) : null}
       </div>

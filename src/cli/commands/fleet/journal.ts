@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { readJoinedMaster } from "../../../lib/joined-master.ts";
 import { engineName, isPostgresUrl, shownUrl, withoutMajority } from "../../../lib/journal-file.ts";
-import { holdable } from "../../../master/installation.ts";
+import { levelCaps } from "../../../master/installation.ts";
 import type { MoveBackStep } from "../../../master/storage/moving/move-back.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -122,7 +122,7 @@ async function runCompleteMove(url: string, flags: MoveFlags, cli: Cli): Promise
       throw explained(error, url);
     },
   );
-  const hold = warnOfHold(level, cli);
+  const cap = warnOfLevelCap(level, cli);
   if (flags.json) return cli.json({ data: dataDir, url: shownUrl(url), ...moved });
   const { ok, warn } = cli.err.symbols;
   const place = homePath(dataDir, env["HOME"]);
@@ -136,7 +136,7 @@ async function runCompleteMove(url: string, flags: MoveFlags, cli: Cli): Promise
       : "Then delete the directory, which has the cluster's secrets.";
   cli.sayNext(
     `In createWorker, replace \`data\` with \`database: process.env.DATABASE_URL\`. ${cleanUp}`,
-    ["start", `skein master --database${hold}`],
+    ["start", `skein master --database${cap}`],
   );
 }
 
@@ -151,7 +151,7 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
   const moved = await moveBack({ dataDir, force, log, onStep, onLevel }).catch((error: unknown) => {
     throw explained(error, "etcd://", ` ${withoutMajority}`);
   });
-  const hold = warnOfHold(level, cli);
+  const cap = warnOfLevelCap(level, cli);
   const { master, watched, blobsElsewhere } = moved;
   if (json) return cli.json({ data: dataDir, url: "sqlite", ...moved, wasDone: master === null });
   const { ok, warn } = cli.err.symbols;
@@ -177,7 +177,7 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
   const where = data === undefined ? "" : ` --data ${shellWord(data)}`;
   cli.sayNext(
     "etcd is no longer needed. If this disk fails, the cluster is lost.",
-    ["start", `skein ${start}${where}${start === "join" ? "" : hold}`],
+    ["start", `skein ${start}${where}${start === "join" ? "" : cap}`],
     ["back up", "skein backup FILE"],
   );
 }
@@ -201,7 +201,7 @@ async function runMove(url: string, { data, json }: MoveFlags, cli: Cli): Promis
   }
   let level = 0;
   const moved = await moveOutOfSqlite(dataDir, url, cli, (found) => (level = found));
-  const hold = warnOfHold(level, cli);
+  const cap = warnOfLevelCap(level, cli);
   if (json) return cli.json({ data: dataDir, url: shownUrl(url), ...moved });
   if (moved.wasDone)
     return cli.say(
@@ -211,18 +211,18 @@ async function runMove(url: string, { data, json }: MoveFlags, cli: Cli): Promis
   const what = moved.isNew ? `${place} had no cluster. A new journal` : `The journal for ${place}`;
   cli.say(`${cli.err.symbols.ok} ${what} is now in ${engineName(url)}: ${shownUrl(url)}`);
   const where = data === undefined ? "" : ` --data ${data}`;
-  if (isPostgresUrl(url)) return cli.sayNext(keepFolder, ["start", `skein up${where}${hold}`]);
+  if (isPostgresUrl(url)) return cli.sayNext(keepFolder, ["start", `skein up${where}${cap}`]);
   cli.sayNext(
     "The snapshot is on this machine only, until other masters have joined.",
-    ["start", `skein up --listen${where}${hold}`],
+    ["start", `skein up --listen${where}${cap}`],
     ["invite", `skein invite --role master --uses 2${where}`],
   );
 }
 
-/** A hold is a setting of each master, so it does not move with the journal. Returns the option that keeps it. */
-function warnOfHold(level: number, cli: Cli): string {
-  if (level !== holdable.min) return "";
-  const what = `The feature level is ${level}, which allows a rollback to Skein ${holdable.release}.`;
+/** A level cap is a setting of each master, so it does not move with the journal. Returns the option that keeps it. */
+function warnOfLevelCap(level: number, cli: Cli): string {
+  if (level !== levelCaps.min) return "";
+  const what = `The feature level is ${level}, which allows a rollback to Skein ${levelCaps.release}.`;
   const todo = `To hold it, start every master with SKEIN_FEATURE_LEVEL=${level} or --feature-level ${level}.`;
   cli.say(`${cli.err.symbols.warn} ${what} ${todo} Otherwise it rises permanently.`);
   return ` --feature-level ${level}`;

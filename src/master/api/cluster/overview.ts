@@ -3,7 +3,7 @@
 import { unended } from "../../../core/columns.ts";
 import { shownState } from "../../../core/workers/worker.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
-import { asksOf } from "../../../core/flows/asks.ts";
+import { heldTasksOf } from "../../../core/flows/held.ts";
 import { isPacked } from "../../../core/packing/scanned.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -190,6 +190,6 @@ function failedIn({ counts }: Job["tasks"]): number {
 function etaOf(job: Job, wall: number): number | null {
   const rest = unended(job);
   const done = job.tasks.count - rest;
-  if (job.open || done === 0 || asksOf(job)) return null;
+  if (job.open || done === 0 || heldTasksOf(job)) return null;
   return Math.round(((wall - job.startedWall) * rest) / done);
 }

@@ -20,7 +20,7 @@ import { addDataMetrics } from "../data/gauges.ts";
 import { addScheduleMetrics } from "../schedules/metrics.ts";
 import { addServiceMetrics } from "../services/metrics.ts";
 import { blockingStalls } from "../../health/troubles/of-progress.ts";
-import { askingTasks } from "../../health/troubles/of-asking.ts";
+import { heldTasks } from "../../health/troubles/of-held-tasks.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import { addHookMetrics } from "../hooks/get.ts";
 import { addTaskGauges } from "../apps/activity.ts";
@@ -186,7 +186,7 @@ function addFlows({ registry }: Metrics, see: ReadState): void {
       name: "skein_tasks_asking",
       help: `Tasks that have failed and are held for a manual retry. They also count as waiting. ${sameOnAll}`,
     },
-    () => see((state) => [[askingTasks(state)?.tasks ?? 0]]),
+    () => see((state) => [[heldTasks(state)?.tasks ?? 0]]),
   );
   registry.gauge(
     {

@@ -2,7 +2,7 @@
 
 import { awakeOn } from "../../../core/accounting.ts";
 import { memoryUse } from "../../../core/footprint.ts";
-import { holdOf } from "../../../core/masters/feature-level.ts";
+import { levelCapOf } from "../../../core/masters/feature-level.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State, Worker } from "../../../core/state.ts";
@@ -26,7 +26,7 @@ import {
   sleepingTasks,
 } from "../../health/metrics/series.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
-import { askingTasks } from "../../health/troubles/of-asking.ts";
+import { heldTasks } from "../../health/troubles/of-held-tasks.ts";
 import { problemsOf } from "../../health/troubles/cluster-problems.ts";
 import { mastersIn } from "./masters.ts";
 import { storeStatus } from "./store-status.ts";
@@ -73,8 +73,8 @@ function statusView(master: Master, state: State, time: number): StatusView {
 /** What the state says about the cluster. */
 export function recordedStatus(state: State): Omit<StateView<"status">, "verdict"> {
   const workers = regularWorkers(state);
-  const asks = askingTasks(state);
-  const levelHold = holdOf(state);
+  const held = heldTasks(state);
+  const levelHold = levelCapOf(state);
   return {
     journal: { id: state.journalId, index: state.index, trimmed: Math.max(0, state.trimIndex - 1) },
     leader: leaderView(state),
@@ -91,7 +91,7 @@ export function recordedStatus(state: State): Omit<StateView<"status">, "verdict
     jobs: jobCounts(state),
     tasks: countTasks(state),
     phases: clusterWork(state),
-    ...(asks && { asks }),
+    ...(held && { asks: held }),
     ...(state.services.size > 0 && { services: serviceCounts(state) }),
     stateBytes: state.bytes,
     snapshot: state.snapshotIndex > 0 ? { index: state.snapshotIndex } : null,

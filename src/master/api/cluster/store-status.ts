@@ -1,4 +1,4 @@
-// Says what the database and the bucket hold, and what only machines do (O20). The status, its sentence about what
+// Reports which data is in the store, and which is only on local disks (O20). The status, its sentence about what
 // survives, and the metrics all come from here.
 
 import { databaseOf } from "../../../journal/postgres/database.ts";

@@ -80,7 +80,7 @@ export function explainFailure(master: Master, error: unknown, request: BareRequ
     master.refusals.request(request.raw, refused, bearerOf(request.raw).name);
   }
   const failure = known
-    ? withEngineAdvice(master, heldIfFull(master, request, known))
+    ? withEngineAdvice(master, blockedIfFull(master, request, known))
     : new SkeinError("internal", "The master failed to process the request.");
   const told = withCodeAdvice(master, failure);
   // The client of a proxy cannot reach the leader's own address.
@@ -95,7 +95,7 @@ export function ambiguousForApp(): SkeinError {
 }
 
 /** A running task is told to wait for room (D12). */
-export function heldIfFull(
+export function blockedIfFull(
   { loop, troubles, memory }: Pick<Master, "loop" | "troubles" | "memory">,
   request: BareRequest,
   error: SkeinError,
@@ -106,7 +106,7 @@ export function heldIfFull(
     isFull(error) || (error.code === "overloaded" && isCongested)
       ? bearerOf(request.raw).pass
       : undefined;
-  return pass ? loop.peek((state) => troubles.held.hold(state, pass, error)) : error;
+  return pass ? loop.peek((state) => troubles.blocked.block(state, pass, error)) : error;
 }
 
 const ofJournal: ReadonlySet<ErrorCode> = new Set(["stalled", "not_leading", "outcome_unknown"]);

@@ -9,7 +9,7 @@ import { pulseHeader, pulseMs } from "../../../protocol/headers/own-headers.ts";
 import { holdsLease } from "../../masters/leading/known-leader.ts";
 import { BodyStream, ReaderGone } from "./body-stream.ts";
 import { answered, type ApiContext } from "./handler.ts";
-import { heldIfFull, sendRawProblem } from "./problems.ts";
+import { blockedIfFull, sendRawProblem } from "./problems.ts";
 import { isPublic } from "./proxied.ts";
 
 export interface StreamResponseOptions {
@@ -50,7 +50,11 @@ export async function streamResponse(
   } catch (error) {
     // If nothing has been sent yet, the error can still be the response.
     if (error instanceof SkeinError && !response.headersSent && !body.over) {
-      sendRawProblem(response, heldIfFull(context.master, reply.request, error), reply.request.id);
+      sendRawProblem(
+        response,
+        blockedIfFull(context.master, reply.request, error),
+        reply.request.id,
+      );
     } else if (!isReaderGone(error)) {
       const { id: requestId, url } = reply.request;
       context.master.log.error("stream failed", { requestId, url, error });

@@ -240,7 +240,7 @@ test("a skipped submit names the earlier job, and a retry does not replace a new
   expect(await jobsThat(world, "unique:ci/main state:unfinished")).toEqual([newer]);
 });
 
-test("the retry of a parent that still runs points to the step that asks, not to a cancel", async () => {
+test("the retry of a parent that still runs points to the held child, not to a cancel", async () => {
   const { id, pass } = await parent();
   const step = await submitAs(world, pass, withSpec({ onFailure: "ask" }));
   await fail(world, step);

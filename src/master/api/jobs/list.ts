@@ -5,7 +5,7 @@ import { labelsOf } from "../../../core/jobs/kinds.ts";
 import { jobsInPhase, noPhaseCounts, phaseOf } from "../../../core/jobs/phases.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
-import { asksOf } from "../../../core/flows/asks.ts";
+import { heldTasksOf } from "../../../core/flows/held.ts";
 import { isBeyond, type ScanOrder } from "../../../core/packing/job-table.ts";
 import { isChild, isPacked, mayHaveLabel, mayHaveValue } from "../../../core/packing/scanned.ts";
 import { mayMention, wholeJob, type JobTest } from "../../../core/packing/scanned.ts";
@@ -455,7 +455,7 @@ function valueOf(job: ScannedJob, field: string): FieldValue {
   if (field === "search") return searchWords(job, labelsOf(job));
   if (field === "phase") return phaseOf(job);
   if (field === "retried" || field === "replaced") return String(job.retriedBy !== undefined);
-  if (field === "asks") return String(asksOf(job) !== undefined);
+  if (field === "asks") return String(heldTasksOf(job) !== undefined);
   if (field.startsWith(labelPrefix)) return labelOf(labelsOf(job), field);
   return { created: job.createdWall, ended: job.ended === "" ? null : job.endedWall }[field];
 }

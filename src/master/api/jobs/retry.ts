@@ -1,5 +1,5 @@
 // POST /v1/jobs/:job/retry: creates a new job from the inputs of the tasks that did not succeed (K3). A repeated
-// request with the same key resumes the same job. If the job has not ended, its tasks that ask are retried in
+// request with the same key resumes the same job. If the job has not ended, its held tasks are retried in
 // place instead (F9).
 
 import { findKey } from "../../../core/jobs/keys.ts";
@@ -20,7 +20,7 @@ import type { Lineage } from "../../lineage/lineage.ts";
 import { verdict } from "../../lineage/verdict.ts";
 import type { JobJson } from "../../storage/archive/job-json.ts";
 import { withScheduled } from "../../workers/orders.ts";
-import { retryAsking } from "./retry-asking.ts";
+import { retryHeldTasks } from "./retry-held.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { fromCommand, onceCondition, replayedBy } from "../records/replay-advice.ts";
 import { resolveAfter } from "./dependencies.ts";
@@ -91,7 +91,7 @@ export async function retry(
     throw new SkeinError("conflict", message, { hint });
   }
   const key = request.keyOf(`${source.spec.namespace} retry`, Buffer.from(`retry ${source.id}`));
-  if (await retryAsking(master, { job: number, key, actor: request.actor })) {
+  if (await retryHeldTasks(master, { job: number, key, actor: request.actor })) {
     return seeJob(context, number, jobView, viewOfRow);
   }
   if (!source.ended) {

@@ -2,7 +2,7 @@
 
 import { readyLimitOf } from "../../../core/explain/ready-limit.ts";
 import { waitLeft } from "../../../core/explain/wait-left.ts";
-import { asksOf } from "../../../core/flows/asks.ts";
+import { heldTasksOf } from "../../../core/flows/held.ts";
 import { blockerOf, phaseOf } from "../../../core/jobs/phases.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { shortCommandLine } from "../../../protocol/command-line.ts";
@@ -47,10 +47,10 @@ export function currentView(state: State, job: Job): JobView {
 
 export function waitingOf(job: Job): Pick<JobView, "asks" | "asleep"> | undefined {
   if (job.flow === null) return undefined;
-  const asks = asksOf(job);
+  const held = heldTasksOf(job);
   const asleep = [...job.flow.asleepOn.values()].reduce((sum, count) => sum + count, 0);
   return {
-    ...(asks && { asks: { tasks: asks.tasks, until: new Date(asks.untilWall).toISOString() } }),
+    ...(held && { asks: { tasks: held.tasks, until: new Date(held.untilWall).toISOString() } }),
     ...(asleep > 0 && { asleep }),
   };
 }

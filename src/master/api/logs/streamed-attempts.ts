@@ -1,6 +1,6 @@
 // Finds the attempts whose logs make up the stream of a task, and tells when they change.
 
-import { attemptOf, isEnded, isHeld, stateOf, workerOf } from "../../../core/columns.ts";
+import { attemptOf, isEnded, isTerminating, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { StreamEnd } from "../../../protocol/data/stream-items.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
@@ -88,7 +88,7 @@ function presentOf(state: State, job: Job, task: number): Present {
   const { id, tasks } = job;
   if (task >= tasks.count) throw noSuchTask(id, task);
   const worker = state.workers.get(workerOf(tasks, task))?.info.id ?? "";
-  if (stateOf(tasks, task) === taskState.assigned || isHeld(tasks, task)) {
+  if (stateOf(tasks, task) === taskState.assigned || isTerminating(tasks, task)) {
     const latest = { attempt: attemptOf(tasks, task), worker, end: undefined };
     return { id, latest, worker, isOver: false };
   }

@@ -23,7 +23,7 @@ import { toError } from "../../deciding/loop/propose.ts";
 import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
 import type { ApiContext, LinkedCall, RouteResponse } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
-import { heldIfFull } from "../http/problems.ts";
+import { blockedIfFull } from "../http/problems.ts";
 import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
 import { storedFieldsOf } from "../jobs/stored-fields.ts";
 import { isOfCluster } from "../jobs/submit-group.ts";
@@ -92,7 +92,7 @@ export async function handleEnqueue(
   const [first] = answers;
   const isRefused = answers.every((one) => one instanceof SkeinError && isOfCluster(one));
   if (isRefused && first instanceof SkeinError) throw first;
-  const problemOf = (error: SkeinError) => toProblem(heldIfFull(master, call.request, error));
+  const problemOf = (error: SkeinError) => toProblem(blockedIfFull(master, call.request, error));
   return {
     items: answers.map((one) => (one instanceof SkeinError ? { problem: problemOf(one) } : one)),
   };

@@ -11,7 +11,7 @@ import { isOfCluster } from "../jobs/submit-group.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { enqueueMembers } from "./enqueue.ts";
 import { readRow } from "./members.ts";
-import { inKeyOrder, keyFieldsByTask, lastHeldPlace } from "./row-order.ts";
+import { inKeyOrder, keyFieldsByTask, lastOrderedPlace } from "./row-order.ts";
 
 /** Only a journal on PostgreSQL has an outbox. */
 export function drainOutbox(context: ApiContext): OutboxDrain | undefined {
@@ -44,7 +44,7 @@ async function enqueueRows(
     const wall = Math.floor(clock.wall()) - row.ageMs;
     return { row, member: readRow(row, { wall, policies }, context.memory) };
   });
-  const lastPlace = master.loop.peek((state) => lastHeldPlace(state, read));
+  const lastPlace = master.loop.peek((state) => lastOrderedPlace(state, read));
   const ids = rows.map(({ row }) => row);
   const began = clock.now();
   const groups =

@@ -90,7 +90,9 @@ export async function findNamedWaits(
   const isConfirmed = await confirmForWaits(context, bearer, waits);
   const all = await findVisible(context, bearer, waits);
   return (stream) => {
-    const mayBlock = master.loop.peek((state) => state.heldKeys.size + state.outstanding.size > 0);
+    const mayBlock = master.loop.peek(
+      (state) => state.orderedKeys.size + state.outstanding.size > 0,
+    );
     for (const [i, job] of waits.entries()) {
       const found = all[i];
       // The route for one job reports a refusal. Nothing is recorded, because the attempts of a slot share a stream.

@@ -1,4 +1,4 @@
-// Keeps an outbox row with a held key behind the refused rows with that key (I9). Their transactions have committed,
+// Keeps an outbox row with an ordered key behind the refused rows with that key (I9). Their transactions have committed,
 // so no caller could notice that they were overtaken.
 
 import { namedSpec } from "../../../core/apps/named-spec.ts";
@@ -16,12 +16,12 @@ interface ReadRow {
 }
 
 /** The place of the youngest row that may have to wait, or 0. Only the refused rows before it matter. */
-export function lastHeldPlace(state: State, round: readonly ReadRow[]): number {
-  const held = round.filter((one) => asksForHeldKey(state, one) && isValid(state, one));
-  return Math.max(0, ...held.map(({ row }) => row.place));
+export function lastOrderedPlace(state: State, round: readonly ReadRow[]): number {
+  const ordered = round.filter((one) => wantsOrderedKey(state, one) && isValid(state, one));
+  return Math.max(0, ...ordered.map(({ row }) => row.place));
 }
 
-function asksForHeldKey({ definitions }: State, { member }: ReadRow): boolean {
+function wantsOrderedKey({ definitions }: State, { member }: ReadRow): boolean {
   if (member instanceof SkeinError) return false;
   const defined = definitions.get(member.task)?.task.concurrency;
   return member.own?.concurrency?.hold ?? defined?.hold ?? false;
@@ -50,7 +50,7 @@ export function inKeyOrder(
       refusedNow.add(key);
       return one;
     }
-    if (!asksForHeldKey(state, one)) return one;
+    if (!wantsOrderedKey(state, one)) return one;
     const ahead = oldest.get(key);
     if (ahead && ahead.firstPlace < row.place) behind.set(row.row, ahead.lastRow);
     else if (!refusedNow.has(key)) return one;

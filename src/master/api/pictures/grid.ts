@@ -2,7 +2,7 @@
 // shows the most urgent state.
 
 import { stateOf } from "../../../core/columns.ts";
-import { asksOf, isAsking } from "../../../core/flows/asks.ts";
+import { heldTasksOf, isHeld } from "../../../core/flows/held.ts";
 import type { Job } from "../../../core/state.ts";
 import { taskState, taskStates } from "../../../protocol/model.ts";
 import { pictureStates, type PictureState } from "../../../protocol/picture-states.ts";
@@ -62,7 +62,7 @@ function withPhases(grid: GridView, job: Job): GridView {
   };
   return {
     ...grid,
-    ...(asksOf(job) && { asking: cellsWith(isAsking) }),
+    ...(heldTasksOf(job) && { asking: cellsWith(isHeld) }),
     ...(suspendedIn(job) > 0 && { suspended: cellsWith(isSuspended) }),
   };
 }

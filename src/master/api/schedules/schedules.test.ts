@@ -16,7 +16,7 @@ const put = (body: object, name = "s", who?: Holder) =>
   world.call("PUT", `/v1/schedules/${name}`, { ...who, body: JSON.stringify(body) });
 const run = (body: object = {}, asked = {}) => world.post("/v1/schedules/s/run", body, asked);
 const gone = "f".repeat(64);
-const heldKey = { key: "a", limit: 1, hold: true };
+const orderedKey = { key: "a", limit: 1, hold: true };
 
 test.each([
   [{ everyMs: undefined }, "needs either a cron expression or an interval"],
@@ -35,7 +35,7 @@ test.each([
   [{ spec: { ...commandSpec, onFailure: "ask" } }, "would block the next runs"],
   [{ spec: { ...commandSpec, unique: "a" }, overlap: "allow" }, 'cannot use overlap "allow"'],
   [{ spec: { ...commandSpec, gang: true } }, "A gang must have 2 to"],
-  [{ spec: { ...commandSpec, concurrency: heldKey }, inputs: [1, 2] }, "only one input"],
+  [{ spec: { ...commandSpec, concurrency: orderedKey }, inputs: [1, 2] }, "only one input"],
 ])("a schedule that could never run is refused: %#", async (more, text) => {
   const answer = await put({ ...daily, ...more });
   expect(said(answer)).toMatch(/^4\d\d /);

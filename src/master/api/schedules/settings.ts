@@ -3,7 +3,7 @@
 
 import { hash } from "node:crypto";
 import type { Bounds, ScheduleSettings, Timing } from "../../../core/schedules/schedule.ts";
-import { checkHeldSize } from "../../../core/settling/key-checks.ts";
+import { checkOrderedKeySize } from "../../../core/settling/key-checks.ts";
 import { exactTime } from "../../../protocol/data/time.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashPattern } from "../../../protocol/ids.ts";
@@ -173,7 +173,7 @@ function checkSpec(spec: JobSpec, overlap: Body["overlap"], tasks: number): void
     const message = `A gang must have 2 to ${limits.gangMax} tasks, and this schedule has ${tasks}.`;
     throw invalid(message, "Set its size with --gang, or with gangSize in the SDK.");
   }
-  const tooLarge = checkHeldSize(spec, tasks);
+  const tooLarge = checkOrderedKeySize(spec, tasks);
   if (tooLarge) throw toError(tooLarge);
   if (Object.keys({ ...spec.labels, schedule: "", scheduled: "" }).length > limits.labelsMax) {
     const message = `A schedule can have at most ${limits.labelsMax - 2} labels, because each run adds two.`;

@@ -4,7 +4,7 @@
 // Only the archive knows where ended tasks ran, so a filter by worker matches no ended task here.
 
 import { stateOf, workerOf } from "../../../core/columns.ts";
-import { asksOf } from "../../../core/flows/asks.ts";
+import { heldTasksOf } from "../../../core/flows/held.ts";
 import { wholeJob } from "../../../core/packing/scanned.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import { holds, type Term } from "../../../protocol/filter.ts";
@@ -51,9 +51,9 @@ export class TaskFilter {
   /** Whether an assigned task's state matches, before and after its worker reports the start. */
   readonly #fitsAssigned: boolean;
   readonly #fitsBegun: boolean;
-  /** Whether a task that asks matches, and whether any other one does. */
-  readonly #fitsAsking: boolean;
-  readonly #fitsSilent: boolean;
+  /** Whether a held task matches, and whether any other one does. */
+  readonly #fitsHeld: boolean;
+  readonly #fitsUnheld: boolean;
   /** Whether ended tasks are omitted only because the filter names a worker. */
   readonly leavesOutEnded: boolean;
 
@@ -62,19 +62,18 @@ export class TaskFilter {
     this.#state = state;
     const onState = terms.filter(({ field }) => field === "state");
     this.#others = terms.filter(({ field }) => field !== "state" && field !== "asks");
-    const onAsks = terms.filter(({ field }) => field === "asks");
-    this.#fitsAsking = holds(onAsks, () => "true");
-    this.#fitsSilent = holds(onAsks, () => "false");
+    const onHeld = terms.filter(({ field }) => field === "asks");
+    this.#fitsHeld = holds(onHeld, () => "true");
+    this.#fitsUnheld = holds(onHeld, () => "false");
     const fitsPhase = (name: string, phase: JobPhase) =>
-      (phase === "held" ? this.#fitsAsking : this.#fitsSilent) &&
-      holds(onState, () => [name, phase]);
+      (phase === "held" ? this.#fitsHeld : this.#fitsUnheld) && holds(onState, () => [name, phase]);
     this.#phases = taskStates.flatMap(
       (name) => phasesOf[name]?.filter((one) => fitsPhase(name, one)) ?? [],
     );
     const states = taskStates.map(
       (name) =>
         phasesOf[name]?.some((one) => this.#phases.includes(one)) ??
-        (this.#fitsSilent && holds(onState, () => name)),
+        (this.#fitsUnheld && holds(onState, () => name)),
     );
     this.#fitsAssigned = states[taskState.assigned] ?? false;
     // A running task also matches `assigned`, which is its state in the journal.
@@ -98,14 +97,14 @@ export class TaskFilter {
 
   #fitOfAssigned(): Fit {
     const [before, begun] = [this.#fitsAssigned, this.#fitsBegun];
-    if (!this.#fitsSilent || (!before && !begun)) return "none";
+    if (!this.#fitsUnheld || (!before && !begun)) return "none";
     return before && begun && this.#others.length === 0 ? "all" : "some";
   }
 
   /** Whether any task of the job can match, judging by its counters. */
   mayFit(job: ScannedJob): boolean {
     const { tasks } = job;
-    if (!this.#fitsSilent && !asksOf(job)) return false;
+    if (!this.#fitsUnheld && !heldTasksOf(job)) return false;
     return this.#fits.some((fit, byte) => fit !== "none" && (tasks.counts[byte] ?? 0) > 0);
   }
 

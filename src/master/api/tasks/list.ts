@@ -92,7 +92,7 @@ async function withRuns(
   return { ...page, items };
 }
 
-/** Adds the error of its last attempt to each task that asks, because a person decides by it. */
+/** Adds the error of its last attempt to each held task, because a person decides by it. */
 async function withErrors(
   archive: Archive,
   job: number,

@@ -1,8 +1,8 @@
-// POST /v1/jobs/:job/tasks/:task/retry: gives a task that asks another attempt in its own job (F9).
+// POST /v1/jobs/:job/tasks/:task/retry: gives a held task another attempt in its own job (F9).
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import { retryAsking } from "../jobs/retry-asking.ts";
+import { retryHeldTasks } from "../jobs/retry-held.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { findOwnJob } from "../jobs/owner.ts";
@@ -17,7 +17,7 @@ export async function handleRetryTask(
   const { view, over } = await seeTask(context, job, task);
   const content = Buffer.from(`retry ${view.name}`);
   const key = requestKey({ request, own: undefined, scope: "task retry", content });
-  if (await retryAsking(context.master, { job, task, key, actor: bearer })) {
+  if (await retryHeldTasks(context.master, { job, task, key, actor: bearer })) {
     return (await seeTask(context, job, task)).view;
   }
   throw new SkeinError("conflict", `Task ${view.name} is not held for a retry.`, {

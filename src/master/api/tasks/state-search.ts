@@ -14,8 +14,8 @@ export class StateSearch {
     for (const state of states) {
       if (tasks.counts[state] === 0) continue;
       this.#places.set(state, -1);
-      if (state >= taskState.succeeded && tasks.held > 0) {
-        this.#places.set(state | taskState.held, -1);
+      if (state >= taskState.succeeded && tasks.terminating > 0) {
+        this.#places.set(state | taskState.terminating, -1);
       }
     }
   }

@@ -1,7 +1,7 @@
 // Converts tasks, from the state or the archive, into the API's JSON views.
 
 import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
-import { isAsking } from "../../../core/flows/asks.ts";
+import { isHeld } from "../../../core/flows/held.ts";
 import { isAsleep } from "../../../core/flows/families.ts";
 import { inputsOf } from "../../../core/parts.ts";
 import type { Job, State } from "../../../core/state.ts";
@@ -43,7 +43,7 @@ export function liveTaskView(master: Master, state: State, job: Job, task: numbe
 /** What the state says about a task. */
 export function recordedTaskView(state: State, job: Job, task: number): TaskView {
   const view = { ...taskView(state, job, task), ...phaseView(job, task) };
-  if (isAsking(job, task)) return { ...view, asks: true };
+  if (isHeld(job, task)) return { ...view, asks: true };
   if (isSuspended(job, task)) return { ...view, suspended: waitViews(job, task) };
   return view.state === "assigned" && isAsleep(job, task) ? { ...view, asleep: true } : view;
 }

@@ -53,7 +53,7 @@ interface Live extends Explanation, Outlook, StallFacts {
   /** Undefined for a replica, which starts again however often it fails. */
   readonly tries: number | undefined;
   readonly isGang: boolean;
-  readonly mayAsk: boolean;
+  readonly mayHold: boolean;
 }
 
 export async function handleWhy(
@@ -97,10 +97,10 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         [waits?.isRunning ? "stalled" : "unstored"]: waits?.why,
         absent: (hash) => absentText(master, { state, job: found, task }, hash),
       });
-      const held = master.troubles.held.reason(state, found.number, task);
+      const blocked = master.troubles.blocked.reason(state, found.number, task);
       const fetches = [
         ...(known.state === "ready" ? toolReasons(state, found) : []),
-        ...(held === undefined ? [] : [{ rule: "held", text: held, workers: [] }]),
+        ...(blocked === undefined ? [] : [{ rule: "held", text: blocked, workers: [] }]),
         ...memoryReasons({ state, memory: master.memory.masters() }, found, task),
         ...fetchReasons(master, { state, job: found, task }),
         ...preparingReasons(conditions, state, found, task),
@@ -119,7 +119,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         id: found.id,
         running,
         tries,
-        mayAsk: found.spec.onFailure === "ask",
+        mayHold: found.spec.onFailure === "ask",
         isGang: found.gang !== undefined,
         stuck,
         stall: progress.judge(state, time, found, task),
@@ -327,7 +327,7 @@ function labelOptions(labels: Labels): string {
 /** Describes each ended attempt, in order: why it ended and why the task was retried. */
 function attemptsOf(
   { attempts, outcome }: TaskRecord,
-  { tries, mayAsk, isGang, state }: Partial<Live>,
+  { tries, mayHold, isGang, state }: Partial<Live>,
 ) {
   const waits = state === "backoff" || state === "ready";
   let failures = 0;
@@ -346,7 +346,7 @@ function attemptsOf(
         worker,
         text: isGang
           ? memberText(record)
-          : attemptText(record, { failures, tries, mayAsk, isLast }),
+          : attemptText(record, { failures, tries, mayHold, isLast }),
       };
     });
   if (outcome && endsAttempt(outcome, attempts)) {
@@ -380,12 +380,12 @@ function withDetail(reason: string, detail: string | undefined): string {
 interface Tally {
   readonly failures: number;
   readonly tries: number | undefined;
-  readonly mayAsk: boolean | undefined;
+  readonly mayHold: boolean | undefined;
   /** The next attempt has not begun. */
   readonly isLast: boolean;
 }
 
-function attemptText(record: AttemptRecord, { failures, tries, mayAsk, isLast }: Tally): string {
+function attemptText(record: AttemptRecord, { failures, tries, mayHold, isLast }: Tally): string {
   const { code, charged } = record;
   const reason = capitalized(withDetail(outcomeReason(code).text, errorMessage(record.error)));
   if (code === endReasons.workerLost.code) {
@@ -395,12 +395,12 @@ function attemptText(record: AttemptRecord, { failures, tries, mayAsk, isLast }:
     return `${reason}. ${mind}; the task was rescheduled.`;
   }
   if (!charged) return `${reason}. This does not count as a failure.`;
-  // A permanent failure is an outcome, unless the job has `ask`.
-  const asked = (mayAsk && failures >= (tries ?? Infinity)) || !outcomeReason(code).retry;
+  // A permanent failure is an outcome, unless the job holds failed tasks.
+  const wasHeld = (mayHold && failures >= (tries ?? Infinity)) || !outcomeReason(code).retry;
   // Steps have their own counts, so a task may be retried although its failures have reached the limit.
-  const isWithin = tries !== undefined && (asked ? failures <= tries : failures < tries);
+  const isWithin = tries !== undefined && (wasHeld ? failures <= tries : failures < tries);
   const of = isWithin ? ` of ${tries}` : "";
-  const then = asked
+  const then = wasHeld
     ? "it was held for a manual retry"
     : `it ${isLast ? "will be" : "was"} retried`;
   return `${reason}. Failure ${failures}${of}; ${then}.`;

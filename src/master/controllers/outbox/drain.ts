@@ -6,7 +6,7 @@
 // - No round reads before all rows with a receipt are deleted (I8). So no row makes a second job.
 
 import { receivedRows } from "../../../core/ids/outbox.ts";
-import { holdOf } from "../../../core/masters/feature-level.ts";
+import { levelCapOf } from "../../../core/masters/feature-level.ts";
 import type { OutboxRow, OutboxTable, RefusedRows } from "../../../journal/postgres/outbox.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { Deadline, restTickMs } from "../../../lib/deadline.ts";
@@ -19,7 +19,7 @@ export interface Drained {
   /** The rows whose jobs are durable. */
   readonly done: readonly string[];
   readonly refused: ReadonlyMap<string, SkeinError>;
-  /** For a row that was refused only to keep the order of its held key, the row that it is retried with. */
+  /** For a row that was refused only to keep the order of its ordered key, the row that it is retried with. */
   readonly behind?: ReadonlyMap<string, string>;
   /** How long it took to look for such rows. */
   readonly lookupMs?: number;
@@ -115,12 +115,12 @@ export class OutboxDrain {
 
   /**
    * Only a leader migrates, so an older one keeps its limit while standbys are upgraded (I17). This does not wait for
-   * the feature level, which a replaced master delays for minutes. It does wait for the end of a hold, because after a
+   * the feature level, which a replaced master delays for minutes. It does wait for the end of a level cap, because after a
    * rollback the function would accept rows that no master can enqueue.
    */
   async #migrate(): Promise<void> {
     const { table, clock, log, loop } = this.#ports;
-    if (clock.now() < this.#migrateAt || loop.peek(holdOf)) return;
+    if (clock.now() < this.#migrateAt || loop.peek(levelCapOf)) return;
     try {
       await table.migrate();
       this.#migrateAt = Infinity;

@@ -97,8 +97,8 @@ describe("a pool grows", () => {
     const { cluster, pass, join } = pool();
     cluster.state.featureLevel = workLevel;
     const worker = join(1, { protocol: flowsProtocol });
-    const asking = cluster.submit({ tasks: 2, spec: { onFailure: "ask" } });
-    cluster.report(worker, asking, [
+    const held = cluster.submit({ tasks: 2, spec: { onFailure: "ask" } });
+    cluster.report(worker, held, [
       { task: 0, code: 1 },
       { task: 1, code: 1 },
     ]);

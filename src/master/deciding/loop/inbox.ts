@@ -29,7 +29,7 @@ const kindsOfTerm: ReadonlySet<Request["kind"]> = new Set([
   "workerNews",
   "loseWorker",
   "releaseBrake",
-  "settleHeld",
+  "releaseForgotten",
   "freePayloads",
   "freeOldResults",
   "freeInputs",

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { attemptOf } from "../../../core/columns.ts";
 import { command, needs } from "../../../core/flows/flows.fixture.ts";
-import { held } from "../../../core/settling/settling.fixture.ts";
+import { ordered } from "../../../core/settling/settling.fixture.ts";
 import type { Job } from "../../../core/state.ts";
 import { endReasons, flowsProtocol } from "../../../protocol/model.ts";
 import { worstStalls } from "../troubles/of-progress.ts";
@@ -78,7 +78,7 @@ describe("work that waits for a hung attempt is a trouble that names it", () => 
     expect(blamed(cluster)).toEqual([["bad", hung?.id]]);
   });
 
-  test.each([{ concurrency: { key: "k", limit: 1 } }, held()])(
+  test.each([{ concurrency: { key: "k", limit: 1 } }, ordered()])(
     "behind the key %j, while a backlog in the same queue keeps moving",
     (key) => {
       const { cluster } = shop();
@@ -136,13 +136,13 @@ describe("work that waits for a hung attempt is a trouble that names it", () => 
     expect(blamed(cluster)).toEqual([["bad", hung.id]]);
   });
 
-  test("behind an undo that has the held key", () => {
+  test("behind an undo that has the ordered key", () => {
     const { cluster } = farm();
-    const failed = cluster.submit({ spec: { undo: true, ...held() } });
+    const failed = cluster.submit({ spec: { undo: true, ...ordered() } });
     cluster.end(failed, endReasons.error.code);
     const undo = [...cluster.state.jobs.values()].find(({ spec }) => spec.undoOf);
     expect(cluster.run(910)).toEqual(["warn"]);
-    cluster.submit({ spec: held() });
+    cluster.submit({ spec: ordered() });
     cluster.run(1);
     expect(blamed(cluster)).toEqual([["bad", undo?.id]]);
     expect(cluster.problems()[0]?.hint).not.toContain("cancel");
@@ -343,10 +343,10 @@ describe("no alarm is false", () => {
     expect(visited.size).toBeLessThan(100);
   });
 
-  test("for a key that is held through a three-day wait", () => {
+  test("for an ordered key whose holder waits for three days", () => {
     const { cluster, one } = shop();
-    const holder = one("send", held());
-    cluster.enqueue("send", 5, held());
+    const holder = one("send", ordered());
+    cluster.enqueue("send", 5, ordered());
     cluster.record(holder, { type: "wait", name: "approval", ms: 72 * hour * 1_000 });
     cluster.suspend(holder);
     for (let day = 0; day < 3; day++) {

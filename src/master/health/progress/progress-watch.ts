@@ -11,7 +11,7 @@
 import { policyOf } from "../../../core/apps/policy.ts";
 import type { Effect } from "../../../core/effect.ts";
 import { frontOf, jobsIn } from "../../../core/job-line.ts";
-import { lineOf } from "../../../core/settling/held-keys.ts";
+import { lineOf } from "../../../core/settling/ordered-keys.ts";
 import { jobAbove, jobsAbove } from "../../../core/settling/settled.ts";
 import { isEnded, stateOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
@@ -221,9 +221,9 @@ function waitersOf(state: State, graph: WaitsFor, jobs: ReadonlySet<Job>): Node[
     const lines = concurrency ? (state.keyLines.get(concurrency.key)?.values() ?? []) : [];
     const ready = [...lines].flatMap((line) => frontOf(line) ?? []);
     // The first job behind it may be delayed, so several are tried.
-    const held = lineOf(state, job);
+    const keyLine = lineOf(state, job);
     const dependents = firstFew(job.dependents).flatMap((number) => state.jobs.get(number) ?? []);
-    const blocked = [...firstFew(held ? jobsIn(held) : []), ...dependents].filter(
+    const blocked = [...firstFew(keyLine ? jobsIn(keyLine) : []), ...dependents].filter(
       (other) => other !== job && (other.tasks.counts[taskState.waiting] ?? 0) > 0,
     );
     return [...ready.map((one) => graph.ready(one)), ...blocked.map((one) => graph.job(one))];

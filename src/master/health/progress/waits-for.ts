@@ -15,7 +15,7 @@ import { barOf, couldEverRun } from "../../../core/placement/filters.ts";
 import { keyLimitRoom, queueLimitRoom, workerFilters } from "../../../core/placement/filters.ts";
 import { roomBesideGang } from "../../../core/placement/gang-reservation.ts";
 import { keyPaceOf } from "../../../core/rates/rates.ts";
-import { awaitsPairedEnd, keyBlockerOf } from "../../../core/settling/held-keys.ts";
+import { awaitsPairedEnd, keyBlockerOf } from "../../../core/settling/ordered-keys.ts";
 import { holderAheadOf } from "../../../core/settling/key-sharing.ts";
 import { isSettled, outstandingBelow } from "../../../core/settling/settled.ts";
 import { awaitedUndoIn } from "../../../core/settling/successors.ts";

@@ -27,38 +27,40 @@ const askedAgainMs = 3 * waitsRetryMs;
 export class BlockedTasks {
   readonly #clock: Clock;
   /** By job and task, the least recent first. */
-  readonly #held = new Map<string, BlockedTask>();
+  readonly #blocked = new Map<string, BlockedTask>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** Returns the refusal that the bearer of the pass gets. */
-  hold(state: State, pass: PassAttempt, error: SkeinError): SkeinError {
+  block(state: State, pass: PassAttempt, error: SkeinError): SkeinError {
     if (state.jobs.get(pass.job)?.spec.serves) return error;
     const key = `${pass.job}/${pass.task}`;
-    this.#held.delete(key);
+    this.#blocked.delete(key);
     const why = `${error.message} ${error.hint}`;
-    this.#held.set(key, { ...pass, why, at: this.#clock.now() });
+    this.#blocked.set(key, { ...pass, why, at: this.#clock.now() });
     return asWaiting(error);
   }
 
   /** Why a task's call waits, if one does. */
   reason(state: State, job: number, task: number): string | undefined {
-    const held = this.#held.get(`${job}/${task}`);
-    if (!held || !this.#waits(state, held)) return undefined;
-    return `It is running, but its call to the cluster is blocked. ${held.why}`;
+    const blocked = this.#blocked.get(`${job}/${task}`);
+    if (!blocked || !this.#waits(state, blocked)) return undefined;
+    return `It is running, but its call to the cluster is blocked. ${blocked.why}`;
   }
 
   problems(state: State): Problem[] {
-    for (const [key, held] of this.#held) if (!this.#waits(state, held)) this.#held.delete(key);
-    const [first] = this.#held.values();
+    for (const [key, blocked] of this.#blocked)
+      if (!this.#waits(state, blocked)) this.#blocked.delete(key);
+    const [first] = this.#blocked.values();
     const job = first && state.jobs.get(first.job);
     if (!job) return [];
     const name = `${shortId(job.id)}/${first.task}`;
-    const more = this.#held.size > 1 ? ` and ${this.#held.size - 1} more` : "";
+    const more = this.#blocked.size > 1 ? ` and ${this.#blocked.size - 1} more` : "";
     const text = `The cluster is temporarily rejecting calls from task ${name} (${job.spec.task})${more}. ${first.why}`;
     const problem = bad(text, `skein why ${name}`, `/jobs/${job.id}/${first.task}`);
+    // The trouble's name is stored in journals. It does not refer to held tasks.
     return [asTrouble(problem, { name: "TasksHeld", about: "" })];
   }
 

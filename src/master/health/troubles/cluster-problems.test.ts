@@ -121,7 +121,7 @@ test("a stalled attempt says what it waits for, and is not taken for a result", 
   expect(await verdict()).toMatch(/^Healthy/);
 });
 
-test("tasks that ask are named, with the command that goes on", async () => {
+test("held tasks are named, with the command that goes on", async () => {
   const worker = await world.register("w1");
   const job = await world.submit([1, 2], {}, { ...needs({ cpu: 1 }), onFailure: "ask" });
   await expect.poll(() => world.assigned(worker, job).length).toBe(2);
@@ -186,7 +186,7 @@ test.each([
   ["held for a manual retry", { onFailure: "ask", retry: { attempts: 1 } }],
   ["is paused", { queue: "paused" }],
   ["cannot start", needs({ gpus: 1_000 })],
-])("a held key whose holder is stuck is not healthy: %s", async (text, spec) => {
+])("an ordered key whose holder is stuck is not healthy: %s", async (text, spec) => {
   await world.register("w1");
   await world.call("PATCH", "/v1/queues/paused", { body: '{"paused":true}' });
   const concurrency = { key: "k", limit: 1, hold: true };

@@ -30,7 +30,7 @@ import { ofAiling, ofWorkers } from "./of-workers.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 import { blobProblems, unreadableBlobs } from "./of-data.ts";
 import { recordedServiceProblems, serviceProblems } from "./of-services.ts";
-import { askingProblems } from "./of-asking.ts";
+import { heldProblems } from "./of-held-tasks.ts";
 import { floodProblems } from "./of-floods.ts";
 import { ofRetention } from "./of-retention.ts";
 import { ofHooks } from "./of-hooks.ts";
@@ -86,7 +86,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     outbox: found.outbox,
     hooks: found.hooks.slice(0, eachMax),
     results: found.results,
-    held: found.held,
+    blocked: found.blocked,
     data: found.data,
     blobs: blobProblems(master, state),
     stuck: found.stuck.slice(0, eachMax),
@@ -100,7 +100,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     floods: floodProblems(state, master.clock.wall()).slice(0, eachMax),
     retention: found.retention,
     tokens: found.tokens.slice(0, eachMax),
-    asking: ofAsking(state),
+    held: ofHeldTasks(state),
   };
   return Object.values(all).flat().filter(isShown);
 }
@@ -117,7 +117,7 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
     ...ofKeys(state).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),
     ...ofFullQueues(state).slice(0, eachMax),
-    ...ofAsking(state),
+    ...ofHeldTasks(state),
   ];
 }
 
@@ -160,7 +160,7 @@ function findWatched(master: Master, state: State, time: number) {
     checkpoints: ofCheckpoints(master.checkpoints?.facts.failure),
     results: ofResults(master, state),
     data: unreadableBlobs(master),
-    held: master.troubles.held.problems(state),
+    blocked: master.troubles.blocked.problems(state),
     stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
     stalled: ofProgress(state, time, master.troubles.progress),
     failures: ofFailures(state, evidence.attempts.failing(state), master.clock.now(), named),
@@ -250,6 +250,6 @@ function ofLastHour(
   });
 }
 
-function ofAsking(state: State): Problem[] {
-  return askingProblems(state, eachMax).map(({ text, hint, link }) => warn(text, hint, link));
+function ofHeldTasks(state: State): Problem[] {
+  return heldProblems(state, eachMax).map(({ text, hint, link }) => warn(text, hint, link));
 }

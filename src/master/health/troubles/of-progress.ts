@@ -1,7 +1,7 @@
 // Describes the stalls that the rule of progress has found (X29). One that blocks other work is a trouble of the queue
 // whose work waits. An attempt that hangs with nothing behind it is only a warning.
 
-import { attemptOf, isHeld, peekFirstReady } from "../../../core/columns.ts";
+import { attemptOf, isTerminating, peekFirstReady } from "../../../core/columns.ts";
 import { explain } from "../../../core/explain/explain.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Trouble } from "../../../core/troubles/trouble.ts";
@@ -80,7 +80,7 @@ export function remedyOf(stall: WorkStall): Remedy {
   const cancel = `skein ${name.includes("/") ? "task" : "job"} cancel ${name}`;
   const worker = attempt?.worker.info.id;
   const restart = (text: string) => ({ text, command: `skein worker get ${worker}` });
-  if (attempt && isHeld(job.tasks, attempt.task))
+  if (attempt && isTerminating(job.tasks, attempt.task))
     return restart(
       `Restart worker ${worker}, because it has not stopped ${name}, which has ended.`,
     );

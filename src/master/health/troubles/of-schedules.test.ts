@@ -183,7 +183,7 @@ test.for([
   ["allow", true, 1],
   ["follow", false, 1],
 ] as const)(
-  "with %s (held key: %s), runs that sleep are a problem only if they block the next",
+  "with %s (ordered key: %s), runs that sleep are a problem only if they block the next",
   ([overlap, holds, expected]) => {
     const flows = new StepCluster();
     flows.worker("w1");

@@ -9,7 +9,7 @@ import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
 import { stallOf } from "../../../core/schedules/progress.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
-import { keyBlockerOf } from "../../../core/settling/held-keys.ts";
+import { keyBlockerOf } from "../../../core/settling/ordered-keys.ts";
 import { unfinishedIn } from "../../../core/settling/settled.ts";
 import { undoingPredecessorsOf } from "../../../core/settling/successors.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
@@ -135,7 +135,7 @@ function oldestUnfinished(state: State, schedule: Schedule): ScannedJob | undefi
   return [...namesakes, ...runs].find((job) => job?.ended === "");
 }
 
-/** A run that waits for an undo or a held key is not at fault, and the next run may soon replace it. */
+/** A run that waits for an undo or an ordered key is not at fault, and the next run may soon replace it. */
 function blockerOf(state: State, run: ScannedJob): Job | undefined {
   if (isPacked(run) || phaseOf(run) !== "blocked") return undefined;
   const blocker = undoingPredecessorsOf(state, run)[0] ?? keyBlockerOf(state, run);

@@ -18,7 +18,7 @@ export interface Troubles {
   readonly evidence: Evidence;
   readonly disk: DiskSpace;
   readonly stalls: Stalls;
-  readonly held: BlockedTasks;
+  readonly blocked: BlockedTasks;
   readonly progress: ProgressWatch;
   stop(): void;
 }
@@ -57,5 +57,5 @@ export function watchTroubles(options: TroublesOptions): Troubles {
     stalls.stop();
     watch.stop();
   };
-  return { watch, evidence, disk, stalls, held: new BlockedTasks(clock), progress, stop };
+  return { watch, evidence, disk, stalls, blocked: new BlockedTasks(clock), progress, stop };
 }

@@ -23,7 +23,7 @@
 
 import type { Actor } from "../../../core/audit.ts";
 import type { Effect } from "../../../core/effect.ts";
-import { checkHold, ninthLevel } from "../../../core/masters/feature-level.ts";
+import { checkLevelCap, ninthLevel } from "../../../core/masters/feature-level.ts";
 import { refuse, type Refusal } from "../../../core/refusal.ts";
 import type { Leader, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -129,7 +129,7 @@ export class Leadership {
 
   /** Called for every applied batch, whichever master appended it. */
   applied(state: State, effects: readonly Effect[]): void {
-    this.#enforceHold(state);
+    this.#enforceLevelCap(state);
     if (state.featureLevel >= ninthLevel) this.#mayHaveHiddenStandby = false;
     this.#newsAt = this.#ports.clock.now();
     const hasWon =
@@ -148,7 +148,7 @@ export class Leadership {
 
   /** Called with a state that was loaded up to the journal's head. */
   rebuilt(state: State): void {
-    this.#enforceHold(state);
+    this.#enforceLevelCap(state);
     const { identity, clock, loop } = this.#ports;
     if (!loop.isCandidate) this.#cause = null; // A rebuild ends a candidacy.
     this.#newsAt = clock.now();
@@ -160,9 +160,9 @@ export class Leadership {
     this.#watch();
   }
 
-  /** A leader that has not heard from this master may raise the feature level past its hold. */
-  #enforceHold(state: State): void {
-    const tooLate = checkHold(state, this.#ports.identity.levels);
+  /** A leader that has not heard from this master may raise the feature level past its cap. */
+  #enforceLevelCap(state: State): void {
+    const tooLate = checkLevelCap(state, this.#ports.identity.levels);
     if (tooLate) this.#ports.halt(new Error(`${tooLate.message} ${tooLate.hint}`));
   }
 

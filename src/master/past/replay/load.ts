@@ -88,7 +88,7 @@ export interface JobLoad {
   /** Its parts, its close and its cancels. */
   readonly changes: JobChange[];
   /** Task → the times at which a person let it try again. */
-  answers?: Map<number, number[]>;
+  manualRetries?: Map<number, number[]>;
   /** By task: its first run. */
   readonly runs: (Run | undefined)[];
   /** The average of its successful attempts, if it had any. */

@@ -6,7 +6,7 @@ import type { Entry } from "../../../core/entry.ts";
 import { isAway } from "../../../core/workers/worker.ts";
 import { unended } from "../../../core/columns.ts";
 import { present } from "../../../core/invariants.ts";
-import { isAsking } from "../../../core/flows/asks.ts";
+import { isHeld } from "../../../core/flows/held.ts";
 import { suspendedIn } from "../../../core/steps/steps.ts";
 import type { State } from "../../../core/state.ts";
 import type { JobId } from "../../../protocol/ids.ts";
@@ -199,9 +199,9 @@ export class Recorder {
       const isAsked = entry.reason === endReasons.cancelled.code && real.stopping === null;
       if (isAsked) changes.push({ afterMs, kind: "cancelTask", task: entry.first });
     } else {
-      const answers = (job.answers ??= new Map<number, number[]>());
+      const manualRetries = (job.manualRetries ??= new Map<number, number[]>());
       for (let task = entry.first; task < entry.first + entry.count; task++) {
-        if (isAsking(real, task)) answers.set(task, [...(answers.get(task) ?? []), time]);
+        if (isHeld(real, task)) manualRetries.set(task, [...(manualRetries.get(task) ?? []), time]);
       }
     }
   }

@@ -4,7 +4,7 @@
 import { isAway } from "../../../core/workers/worker.ts";
 import { decide, openTurn } from "../../../core/machine.ts";
 import { place } from "../../../core/placement/place.ts";
-import { tend } from "../../../core/services/tend.ts";
+import { reconcileServices } from "../../../core/services/reconcile.ts";
 import type { State } from "../../../core/state.ts";
 import { expire } from "../../../core/timeouts.ts";
 import { nextTimerAt } from "../../../core/timers.ts";
@@ -34,7 +34,7 @@ export interface ReplayPlan {
 const tasksMax = 20_000;
 const nobody: ReadonlySet<number> = new Set();
 /** A replica without room would have the core look ten times a second, for the whole span. */
-const tendEveryMs = 1_000;
+const reconcileEveryMs = 1_000;
 /** Longer than any wait of the core's own, such as that for a reservation or for a new version. */
 const patienceMs = 900_000;
 const turnsPerProgress = 64;
@@ -94,20 +94,20 @@ export class Replay {
     const added = turn.effects.flatMap((one) => (one.kind === "jobCreated" ? one.job : []));
     applyUndosWaived(state, { jobs: added });
     const isExpiring = expire(turn);
-    const tendTime = tend(turn, { tasksMax, resting: nobody });
+    const servicesTime = reconcileServices(turn, { tasksMax, resting: nobody });
     const placed = place(turn, { tasksMax, resting: nobody, recalling: this.#workers.recalling });
     this.#workers.obey(turn, placed.recalls);
     if (turn.entries.length > 0) this.#follow(turn);
     if (this.#workers.hasReports) return time;
     if (isExpiring || placed.more) return time + 1;
-    const lookTime = Math.min(placed.lookAt, Math.max(tendTime, time + tendEveryMs));
+    const lookTime = Math.min(placed.lookAt, Math.max(servicesTime, time + reconcileEveryMs));
     return Math.max(time + 1, Math.min(nextTimerAt(state.timers), isPatient ? lookTime : Infinity));
   }
 
   /** Shows a batch to the meter, to the clients and to the replicas. */
   #follow({ entries, effects, time }: Turn): void {
     this.#meter.batch(entries, effects);
-    for (const entry of entries) if (entry.kind === "asking") this.#clients.asking(entry);
+    for (const entry of entries) if (entry.kind === "asking") this.#clients.held(entry);
     const services = new Set<string>();
     for (const effect of effects) {
       if (effect.kind === "service") services.add(effect.name);

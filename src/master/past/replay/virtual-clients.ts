@@ -1,7 +1,7 @@
 // Sends the jobs of a load to the core again, for people, programs, parents and schedules.
 
 import { decide } from "../../../core/machine.ts";
-import { isAsking } from "../../../core/flows/asks.ts";
+import { isHeld } from "../../../core/flows/held.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Turn } from "../../../core/turn.ts";
 import type { AttemptName } from "../../../core/flows/flow.ts";
@@ -17,8 +17,8 @@ export class VirtualClients {
   readonly #agenda: ReplayScheduler;
   /** How jobs have ended. A job may have left the state before another one comes after it. */
   readonly #ends = new Map<JobId, string>();
-  /** "job/task" → the answers that the task has had. */
-  readonly #answered = new Map<string, number>();
+  /** "job/task" → the number of the task's manual retries. */
+  readonly #retried = new Map<string, number>();
 
   constructor(state: State, load: Load, agenda: ReplayScheduler) {
     this.#state = state;
@@ -27,7 +27,7 @@ export class VirtualClients {
     for (const job of state.jobs.values()) {
       if (job.ended !== "") this.jobEnded(job);
       else this.#created(job.id, job.createdTime);
-      if (job.flow?.asking) this.asking({ job: job.number, first: 0, count: job.tasks.count });
+      if (job.flow?.held) this.held({ job: job.number, first: 0, count: job.tasks.count });
     }
   }
 
@@ -86,17 +86,17 @@ export class VirtualClients {
     this.ended.reach(id, endedTime);
   }
 
-  /** A person answers when they did, or at once if the task asks later than it really did. */
-  asking({ job: number, first, count }: { job: number; first: number; count: number }): void {
+  /** Repeats each manual retry at its original time, or immediately if the task is held later than that. */
+  held({ job: number, first, count }: { job: number; first: number; count: number }): void {
     const job = this.#state.jobs.get(number);
-    const answers = job && this.#load.jobs.get(job.id)?.answers;
-    for (let task = first; answers && task < first + count; task++) {
-      const before = this.#answered.get(`${number}/${task}`) ?? 0;
-      const time = answers.get(task)?.[before];
-      if (time === undefined || !isAsking(job, task)) continue;
-      this.#answered.set(`${number}/${task}`, before + 1);
-      const answer = { kind: "answer", job: number, first: task, count: 1, key: null } as const;
-      this.#agenda.at(time, (turn) => decide(turn, answer));
+    const manualRetries = job && this.#load.jobs.get(job.id)?.manualRetries;
+    for (let task = first; manualRetries && task < first + count; task++) {
+      const before = this.#retried.get(`${number}/${task}`) ?? 0;
+      const time = manualRetries.get(task)?.[before];
+      if (time === undefined || !isHeld(job, task)) continue;
+      this.#retried.set(`${number}/${task}`, before + 1);
+      const retry = { kind: "retryHeld", job: number, first: task, count: 1, key: null } as const;
+      this.#agenda.at(time, (turn) => decide(turn, retry));
     }
   }
 }

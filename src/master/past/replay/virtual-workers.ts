@@ -1,6 +1,6 @@
 // The workers of a replay. They follow the core's orders, and each attempt repeats the next run of its task (X21).
 
-import { isHeld } from "../../../core/columns.ts";
+import { isTerminating } from "../../../core/columns.ts";
 import { isDraining } from "../../../core/workers/worker.ts";
 import type { Effect } from "../../../core/effect.ts";
 import { decide } from "../../../core/machine.ts";
@@ -48,7 +48,8 @@ export class VirtualWorkers {
     this.#slots = new Slots(state);
     for (const attempt of this.#slots.adopt()) this.#begin(attempt, attempt.assignedTime);
     for (const attempt of this.#slots.all()) {
-      if (isHeld(attempt.job.tasks, attempt.task)) this.#end(attempt, endReasons.cancelled.code);
+      if (isTerminating(attempt.job.tasks, attempt.task))
+        this.#end(attempt, endReasons.cancelled.code);
       else if (isBroken(attempt.job)) this.#end(attempt, endReasons.roundOver.code);
     }
   }

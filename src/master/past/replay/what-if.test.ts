@@ -99,9 +99,9 @@ const loads: Record<string, Load> = {
       },
       { tasks: 3 },
     ),
-  "a task that asks": (lab) => {
+  "a held task": (lab) => {
     const { number: job } = lab.send("a", failsOnce, { tasks: 20, spec: { onFailure: "ask" } });
-    lab.after(12_000, () => lab.ask({ kind: "answer", job, first: 0, count: 20, key: null }));
+    lab.after(12_000, () => lab.ask({ kind: "retryHeld", job, first: 0, count: 20, key: null }));
   },
   "a schedule": (lab) => schedule(lab, "allow", 12),
   "a rate": (lab) => {

@@ -195,7 +195,7 @@ export interface AttemptEnded {
   readonly logBytes: number;
   readonly error: Uint8Array | null;
   /** The task is now held for a manual retry. Only the timeline records this. */
-  readonly asks?: boolean;
+  readonly isHeld?: boolean;
 }
 
 export interface JobEnded {
@@ -266,7 +266,7 @@ export interface RecordedOutcome extends OutcomeItem, Position {
   readonly wall: number;
 }
 
-export interface AttemptRecord extends Omit<AttemptEnded, "kind" | "job" | "task" | "asks"> {
+export interface AttemptRecord extends Omit<AttemptEnded, "kind" | "job" | "task" | "isHeld"> {
   /** Wall clock of the batch that recorded its end. */
   readonly ended: number;
 }

@@ -161,7 +161,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
         this.#outcomes.addBlock({ ...event, index, wall });
         return this.#grow(event.job, event.block.length);
       case "attempt": {
-        const { kind: _, asks: _asks, job, task, ...record } = event;
+        const { kind: _, isHeld: _isHeld, job, task, ...record } = event;
         this.#outcomes.addAttempt(job, task, { ...record, ended: wall });
         return this.#grow(job, 64 + (event.error?.length ?? 0));
       }

@@ -6,7 +6,7 @@
 
 import { randomBytes } from "node:crypto";
 import { basename, join } from "node:path";
-import { levelRaise, lowestHold } from "../../../core/masters/feature-level.ts";
+import { levelRaise, lowestLevelCap } from "../../../core/masters/feature-level.ts";
 import { decide, openTurn } from "../../../core/machine.ts";
 import type { State } from "../../../core/state.ts";
 import { emit } from "../../../core/turn.ts";
@@ -113,8 +113,8 @@ async function elect(machine: StateMachine, id: string, journal: Journal): Promi
   const { masters, index, term, time } = machine.state;
   // The last addresses stay, so that a master that starts from a copy still finds the original (M2).
   const addresses = masters.get(id)?.addresses ?? [];
-  // A move must not end a hold. The next master raises the level further if it has none.
-  const levels = [1, Math.max(machine.state.featureLevel, lowestHold)] as const;
+  // A move must not end a level cap. The next master raises the level further if it has none.
+  const levels = [1, Math.max(machine.state.featureLevel, lowestLevelCap)] as const;
   const identity = { id, incarnation: randomBytes(8).toString("hex"), addresses, levels };
   const at = { index: index + 1, term: term + 1, time, wall: Math.floor(systemClock.wall()) };
   // Unlike a master's election, this one leaves the feature level as it is. The last batch raises it.

@@ -2,7 +2,7 @@
 // children all begin here, so this is also where one that would repeat a step with `once` is refused (Q25). The records
 // are read again when the parts are made, since they may not fit in memory.
 
-import { isHeld, workerOf } from "../../../../core/columns.ts";
+import { isTerminating, workerOf } from "../../../../core/columns.ts";
 import { offers } from "../../../../core/apps/versions.ts";
 import { checkLevel, stepsLevel, tenthLevel } from "../../../../core/masters/feature-level.ts";
 import type { State, Worker } from "../../../../core/state.ts";
@@ -230,9 +230,9 @@ function checkFrom(state: State, { id, spec }: Source, tasks: Uint32Array): void
 /** The attempt of a cancelled task may record a step until it is released (Q12). */
 function checkReleased(state: State, { number, id }: Source, tasks: Uint32Array): void {
   const columns = state.jobs.get(number)?.tasks;
-  if (!columns || columns.held === 0 || state.featureLevel < stepsLevel) return;
+  if (!columns || columns.terminating === 0 || state.featureLevel < stepsLevel) return;
   const mayRecord = (task: number) =>
-    isHeld(columns, task) && isNew(state.workers.get(workerOf(columns, task)));
+    isTerminating(columns, task) && isNew(state.workers.get(workerOf(columns, task)));
   if (tasks.some(mayRecord)) throw new StillStopping(id);
 }
 

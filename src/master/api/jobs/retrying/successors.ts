@@ -16,7 +16,7 @@ export async function successorOf(master: Master, job: JobJson): Promise<string 
   return row?.supersededBy ?? laterNamesake(master, job, () => true);
 }
 
-/** The core also knows the successors that were deleted, or that share only a held key. */
+/** The core also knows the successors that were deleted, or that share only an ordered key. */
 export async function startedSuccessorOf(
   master: Master,
   job: JobJson,

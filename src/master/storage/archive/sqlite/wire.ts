@@ -138,7 +138,7 @@ export class PackWriter {
         }
         for (const field of [event.started, event.micros, event.logBytes]) this.#whole(field);
         this.#string(event.worker);
-        out.byte(event.asks ? 1 : 0);
+        out.byte(event.isHeld ? 1 : 0);
         out.byte(event.error ? 1 : 0);
         return event.error ? this.#bytes(event.error) : undefined;
       case "facts":
@@ -284,7 +284,7 @@ export class PackReader {
           micros: from.varint(),
           logBytes: from.varint(),
           worker: this.#string(),
-          asks: from.byte() === 1,
+          isHeld: from.byte() === 1,
           error: from.byte() === 1 ? this.#bytes() : null,
         };
       case "facts":

@@ -101,7 +101,7 @@ export class TimelineBuilder {
     if (!event.charged) return;
     const { job: number } = event;
     this.#addRow("attempt.failed", () => {
-      if (!event.asks && this.#jobs.failedBefore(number) >= retriesShown) return undefined;
+      if (!event.isHeld && this.#jobs.failedBefore(number) >= retriesShown) return undefined;
       const job = this.#jobs.job(number);
       return job && failedWords(job.id, job.queue, { ...event, last: false });
     });

@@ -208,7 +208,7 @@ export interface FailedAttempt {
   readonly error: Uint8Array | null;
   /** True if the task has failed, and false if it will be retried. */
   readonly last: boolean;
-  readonly asks?: boolean;
+  readonly isHeld?: boolean;
 }
 
 export function failedWords(id: string, queue: string, failed: FailedAttempt): TimelineEvent {
@@ -216,9 +216,13 @@ export function failedWords(id: string, queue: string, failed: FailedAttempt): T
   const where = worker === "" ? "" : ` on ${worker}`;
   const what = messageOf(error);
   const why = `${endReason(code).text}${what === "" ? "" : `: ${what}`}`;
-  const then = last ? "" : failed.asks ? "; it is held for a manual retry" : "; it will be retried";
+  const then = last
+    ? ""
+    : failed.isHeld
+      ? "; it is held for a manual retry"
+      : "; it will be retried";
   const text = `${id}/${task} failed in attempt ${attempt}${where}: ${why}${then}`;
-  const level = last || failed.asks ? "bad" : "warn";
+  const level = last || failed.isHeld ? "bad" : "warn";
   return { ...nobody, kind: "attempt.failed", level, text, job: id, worker, queue };
 }
 

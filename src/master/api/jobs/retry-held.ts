@@ -1,11 +1,11 @@
-// Gives tasks that ask another attempt in their own job (F9), one slice in each turn (K7).
+// Retries held tasks in their own job (F9), one slice in each turn (K7).
 //
 // The key goes with the last slice. So a repeat finishes what a lost leader has begun, and does nothing once
 // all is done, even if the tasks have failed again or the job has ended.
 
 import { findKey } from "../../../core/jobs/keys.ts";
 import type { RequestKey } from "../../../core/entry.ts";
-import { asksOf, isAsking } from "../../../core/flows/asks.ts";
+import { heldTasksOf, isHeld } from "../../../core/flows/held.ts";
 import type { Job } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { taskState } from "../../../protocol/model.ts";
@@ -13,16 +13,16 @@ import type { Bearer } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 
-export interface RetryAsking {
+export interface RetryHeldTasks {
   readonly job: number;
-  /** Without it, all tasks of the job that ask are retried. */
+  /** Without it, all held tasks of the job are retried. */
   readonly task?: number;
   readonly key: RequestKey | null;
   readonly actor: Bearer;
 }
 
-/** Returns false if no such task asks, and the request is no repeat of one that retried some. */
-export async function retryAsking(master: Master, request: RetryAsking): Promise<boolean> {
+/** Returns false if no such task is held, and the request is no repeat of one that retried some. */
+export async function retryHeldTasks(master: Master, request: RetryHeldTasks): Promise<boolean> {
   const { job, task, key, actor } = request;
   const { known, firsts } = await readState(master, (state) => {
     const found = state.jobs.get(job);
@@ -37,15 +37,15 @@ export async function retryAsking(master: Master, request: RetryAsking): Promise
   const count = task === undefined ? limits.sliceTasksMax : 1;
   for (const first of firsts) {
     const last = first === firsts.at(-1) ? { key, actor } : { key: null };
-    await propose(master, { kind: "answer", job, first, count, ...last });
+    await propose(master, { kind: "retryHeld", job, first, count, ...last });
   }
   return firsts.length > 0;
 }
 
-/** The first task of each slice in which a task may ask. */
+/** The first task of each slice in which a task may be held. */
 function slicesOf(job: Job, task: number | undefined): number[] {
-  if (job.stopping !== null || !asksOf(job)) return [];
-  if (task !== undefined) return isAsking(job, task) ? [task] : [];
+  if (job.stopping !== null || !heldTasksOf(job)) return [];
+  if (task !== undefined) return isHeld(job, task) ? [task] : [];
   const firsts: number[] = [];
   const next = (from: number) => job.tasks.state.indexOf(taskState.backoff, from);
   for (let first = next(0); first >= 0; first = next(first + limits.sliceTasksMax)) {

@@ -1,4 +1,4 @@
-// The card that names the first of a job's tasks that ask what to do.
+// The card that names the first of a job's held tasks.
 
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
@@ -9,15 +9,15 @@ import { Card, Loading, Trouble } from "../../ui/parts.tsx";
 
 const namedMax = 5;
 
-export function AskingCard({ job, asks }: { readonly job: string; readonly asks: Asks }) {
+export function HeldCard({ job, held }: { readonly job: string; readonly held: HeldTasks }) {
   const tasks = useTasks(job, "asks:true");
   const first = tasks.data?.pages[0]?.items.slice(0, namedMax);
-  const until = exactTime(asks.until).replace(/:\d\d\.\d+/, "");
+  const until = exactTime(held.until).replace(/:\d\d\.\d+/, "");
   return (
     <Card title="Held tasks" note={`unless retried, they will fail at ${until}`} wide>
       {tasks.error && !first ? <Trouble error={tasks.error} what="The tasks" /> : null}
       {tasks.isPending ? <Loading what="tasks" /> : null}
-      <ul className="asking">
+      <ul className="held-tasks">
         {first?.map(({ task, attempt, message }) => (
           <li key={task}>
             <Link to="/jobs/$job/$task" params={{ job, task: String(task) }}>
@@ -30,13 +30,13 @@ export function AskingCard({ job, asks }: { readonly job: string; readonly asks:
           </li>
         ))}
       </ul>
-      <p className="asking-more">
+      <p className="held-tasks-more">
         <Link to="/jobs/$job" params={{ job }} search={{ tab: "tasks" }}>
-          {asks.tasks > namedMax ? `See all ${count(asks.tasks)}` : "See them in the task list"}
+          {held.tasks > namedMax ? `See all ${count(held.tasks)}` : "See them in the task list"}
         </Link>
       </p>
     </Card>
   );
 }
 
-type Asks = NonNullable<JobView["asks"]>;
+type HeldTasks = NonNullable<JobView["asks"]>;

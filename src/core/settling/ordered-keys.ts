@@ -1,4 +1,5 @@
-// Lines up the unsettled jobs of each held key, and says whose turn it is (F13).
+// Lines up the unsettled jobs of each ordered key, and says whose turn it is (F13). Users request such a key with
+// `concurrency.hold`, and messages call it a held key.
 //
 // The tasks of all other jobs in a line stay in the state `waiting`. They are in no class and are not checked again
 // until their turn comes, so a backlog costs placement nothing.
@@ -12,36 +13,36 @@
 import { present } from "../invariants.ts";
 import { byAge, frontOf, hasJob, insertJob, removeJob } from "../job-line.ts";
 import { keyChanged } from "../open-jobs.ts";
-import type { HeldKey, Job, JobSettings, State } from "../state.ts";
+import type { OrderedKey, Job, JobSettings, State } from "../state.ts";
 import { endExclusiveUse } from "./key-sharing.ts";
 import { isSettled, jobsAbove } from "./settled.ts";
 
-export function heldKeyOf({ concurrency }: JobSettings): string | undefined {
+export function orderedKeyOf({ concurrency }: JobSettings): string | undefined {
   return concurrency?.hold ? concurrency.key : undefined;
 }
 
 /** The jobs in whose turns this one runs, among itself and those above it, nearest first. */
 export function keyOwnersOf(state: State, job: Job): Job[] {
-  const held = [job, ...jobsAbove(state, job.spec)].filter(({ spec }) => spec.concurrency?.hold);
+  const ordered = [job, ...jobsAbove(state, job.spec)].filter(({ spec }) => spec.concurrency?.hold);
   // An undo shares the turn of its original.
-  return held.filter((one) => !one.spec.undoOf || one === held.at(-1));
+  return ordered.filter((one) => !one.spec.undoOf || one === ordered.at(-1));
 }
 
 /** The name of the line in which the job has a place of its own. */
 export function lineNameOf(state: State, job: Job): string | number | undefined {
-  const key = heldKeyOf(job.spec);
+  const key = orderedKeyOf(job.spec);
   if (key === undefined) return undefined;
   const [nearest, outer] = keyOwnersOf(state, job);
   return nearest === job ? (outer?.number ?? key) : undefined;
 }
 
-export function lineOf(state: State, job: Job): HeldKey | undefined {
+export function lineOf(state: State, job: Job): OrderedKey | undefined {
   const name = lineNameOf(state, job);
-  return name === undefined ? undefined : state.heldKeys.get(name);
+  return name === undefined ? undefined : state.orderedKeys.get(name);
 }
 
 /** The job that holds the key, or that takes it as soon as its delay and its dependencies allow. */
-export function turnOf(line: HeldKey | undefined): Job | undefined {
+export function turnOf(line: OrderedKey | undefined): Job | undefined {
   return line && (line.holder ?? frontOf(line));
 }
 
@@ -73,7 +74,7 @@ export function childConcurrency(
   parent: Job,
 ): JobSettings["concurrency"] {
   const owner = concurrency && keyOwnersOf(state, parent)[0];
-  if (!owner || heldKeyOf(owner.spec) !== concurrency.key) return concurrency;
+  if (!owner || orderedKeyOf(owner.spec) !== concurrency.key) return concurrency;
   return { ...concurrency, limit: 1, hold: true };
 }
 
@@ -86,7 +87,7 @@ export function takeKey(state: State, job: Job): void {
     line.holder = owner;
     owner.holdsKey = true;
     state.touched.jobs.add(owner.number);
-    keyChanged(state, present(heldKeyOf(owner.spec), "held key"));
+    keyChanged(state, present(orderedKeyOf(owner.spec), "ordered key"));
   }
 }
 
@@ -96,8 +97,8 @@ export function releaseKey(state: State, job: Job): void {
   line.holder = undefined;
   job.holdsKey = undefined;
   state.touched.jobs.add(job.number);
-  const key = present(heldKeyOf(job.spec), "held key");
-  if (line !== state.heldKeys.get(key)) return;
+  const key = present(orderedKeyOf(job.spec), "ordered key");
+  if (line !== state.orderedKeys.get(key)) return;
   endExclusiveUse(state, key);
   keyChanged(state, key);
 }
@@ -106,20 +107,20 @@ export function releaseKey(state: State, job: Job): void {
 export function updateLine(state: State, job: Job): void {
   const name = lineNameOf(state, job);
   if (name === undefined) return;
-  const line = state.heldKeys.get(name) ?? { blocks: [], size: 0, holder: undefined };
+  const line = state.orderedKeys.get(name) ?? { blocks: [], size: 0, holder: undefined };
   const belongs = !isSettled(state, job);
   if (belongs === hasJob(line, job, byAge)) return;
   if (belongs) {
     insertJob(line, job, byAge);
-    state.heldKeys.set(name, line);
+    state.orderedKeys.set(name, line);
     // Only a job from a snapshot enters the line as its holder.
     if (job.holdsKey) {
       line.holder = job;
-      keyChanged(state, present(heldKeyOf(job.spec), "held key"));
+      keyChanged(state, present(orderedKeyOf(job.spec), "ordered key"));
     }
     return;
   }
   releaseKey(state, job);
   removeJob(line, job, byAge);
-  if (line.size === 0) state.heldKeys.delete(name);
+  if (line.size === 0) state.orderedKeys.delete(name);
 }

@@ -1,4 +1,4 @@
-// What asks for a held key runs one at a time and in the order of the calls, or is refused (F13).
+// What asks for an ordered key runs one at a time and in the order of the calls, or is refused (F13).
 
 import { expect, test } from "vitest";
 import { defineTask } from "../../src/sdk/index.ts";

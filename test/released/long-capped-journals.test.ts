@@ -1,10 +1,10 @@
-// While the feature level is held, the previous release must compute the same state as this version, from the journal
+// While the feature level is capped, the previous release must compute the same state as this version, from the journal
 // and from any snapshot. Simulated clusters write the journals, and the release's own code reads them.
 
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { digestOf } from "../../src/core/digest.ts";
-import { lowestHold } from "../../src/core/masters/feature-level.ts";
+import { lowestLevelCap } from "../../src/core/masters/feature-level.ts";
 import { createState } from "../../src/core/state.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
 import { foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
@@ -36,7 +36,7 @@ const runs = workloads.flatMap((workload) =>
 );
 
 test.for(runs)(
-  "the previous release reads a held cluster: $workload, seed $seed",
+  "the previous release reads a capped cluster: $workload, seed $seed",
   async ({ seed }) => {
     const world = new World(seed);
     onTestFinished(applyLimits(world.knobs.limits));
@@ -45,7 +45,7 @@ test.for(runs)(
     Object.assign(old.limits, world.knobs.limits);
     onTestFinished(() => void Object.assign(old.limits, oldLimits));
 
-    const batches = await heldJournal(world);
+    const batches = await cappedJournal(world);
     const state = createState(batches[0]?.journalId ?? "");
     let theirs = old.createState(state.journalId);
     for (const batch of batches) {
@@ -57,11 +57,11 @@ test.for(runs)(
       theirs = old.decodeWhole(Uint8Array.from(encodeSnapshot(state)));
       expect(old.digestOf(theirs), `the snapshot at ${batch.index}`).toBe(digest);
     }
-    expect([theirs.featureLevel, old.digestOf(theirs)]).toEqual([lowestHold, digestOf(state)]);
+    expect([theirs.featureLevel, old.digestOf(theirs)]).toEqual([lowestLevelCap, digestOf(state)]);
   },
 );
 
-async function heldJournal(world: World): Promise<StoredBatch[]> {
+async function cappedJournal(world: World): Promise<StoredBatch[]> {
   const batches: StoredBatch[] = [];
   const committed = world.committed.bind(world);
   world.committed = (batch, by) => {
@@ -69,7 +69,7 @@ async function heldJournal(world: World): Promise<StoredBatch[]> {
     // A journal that was put back from an older copy has lost its later batches.
     batches.splice(batch.index - 1, Infinity, batch);
   };
-  world.heldLevel = lowestHold;
+  world.levelCap = lowestLevelCap;
   await world.runWithPromises();
   return batches;
 }

@@ -1,4 +1,4 @@
-// Brings each service closer to its record. The leader calls `tend` once per turn, before it places tasks.
+// Brings each service closer to its record. The leader calls `reconcileServices` once per turn, before it places tasks.
 //
 // Every rule reads only the state and the time. So a new leader continues where the old one stopped, and
 // looking at a service once too often changes nothing.
@@ -9,7 +9,7 @@ import { stopJob } from "../jobs/stop.ts";
 import type { PlaceOptions } from "../placement/place.ts";
 import type { Service } from "./service.ts";
 import type { Turn } from "../turn.ts";
-import { adjustNumbers } from "./numbers.ts";
+import { scaleReplicas } from "./scale.ts";
 import { needsRoom, replicasOf, servesOf, type Replica } from "./replicas.ts";
 import { placeReplicas } from "./room.ts";
 import { isComplete } from "./status.ts";
@@ -22,14 +22,14 @@ const roomLookMs = 100;
 const roundsMax = 4;
 
 /** Returns the cluster time at which a service is due again, or Infinity. */
-export function tend(turn: Turn, options: Options): number {
+export function reconcileServices(turn: Turn, options: Options): number {
   const { services } = turn.state;
   if (services.size === 0) return Infinity;
   noteDue(turn);
   let dueAt = Infinity;
   for (const service of services.values()) {
     if (service.due.term !== turn.term || service.due.time <= turn.time) {
-      service.due = { term: turn.term, time: tendFully(turn, service, options) };
+      service.due = { term: turn.term, time: reconcileService(turn, service, options) };
     }
     dueAt = Math.min(dueAt, service.due.time);
   }
@@ -50,13 +50,13 @@ function noteDue({ state: { services }, effects }: Turn): void {
   }
 }
 
-function tendFully(turn: Turn, service: Service, options: Options): number {
+function reconcileService(turn: Turn, service: Service, options: Options): number {
   for (let round = 0; round < roundsMax; round++) {
     const before = turn.entries.length;
     const deadlines = new Deadlines(turn.time);
     finishLeaving(turn, service, deadlines);
     replaceSick(turn, service, deadlines);
-    adjustNumbers(turn, service);
+    scaleReplicas(turn, service);
     if (options.tasksMax > 0) placeReplicas(turn, service, options.resting);
     judgeNext(turn, service, deadlines);
     if (dropVersions(turn, service)) return Infinity;

@@ -1,4 +1,4 @@
-// The buttons that answer tasks that ask: Retry and Cancel.
+// The buttons for held tasks: Retry and Cancel.
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
@@ -7,8 +7,8 @@ import { client } from "../../api/client.ts";
 import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 
-/** Retry needs no confirmation, because a task that fails again only asks again. */
-export function Answers(props: {
+/** Retry needs no confirmation, because a task that fails again is only held again. */
+export function HeldActions(props: {
   readonly job: string;
   readonly tasks: readonly number[];
   readonly onDone?: () => void;
@@ -18,7 +18,7 @@ export function Answers(props: {
   const [trouble, setTrouble] = useState<string>();
   const [isBusy, setBusy] = useState(false);
   const queries = useQueryClient();
-  const answer = async (call: (task: number) => Promise<unknown>) => {
+  const act = async (call: (task: number) => Promise<unknown>) => {
     setBusy(true);
     const troubles = await eachOf(tasks, call);
     const more = troubles.length > 1 ? ` ${count(troubles.length - 1)} more also failed.` : "";
@@ -29,8 +29,8 @@ export function Answers(props: {
     setBusy(false);
   };
   const reason = "cancelled in the dashboard";
-  const retry = () => void answer((task) => client.retryTask(job, task));
-  const cancel = () => void answer((task) => client.cancelTask(job, task, { reason }));
+  const retry = () => void act((task) => client.retryTask(job, task));
+  const cancel = () => void act((task) => client.cancelTask(job, task, { reason }));
   const which = plural(tasks.length, "task");
   return (
     <span className="actions">

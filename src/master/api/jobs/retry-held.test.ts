@@ -1,4 +1,4 @@
-// Tasks that ask, through the API: how they are found, and retries that come once, twice or late.
+// Held tasks, through the API: how they are found, and retries that come once, twice or late.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { MemoryStore } from "../../../journal/memory.ts";
@@ -16,14 +16,14 @@ beforeEach(async () => {
 });
 afterEach(() => world[Symbol.asyncDispose]());
 
-const asking = { onFailure: "ask" };
+const holding = { onFailure: "ask" };
 const keyed = (key: string) => ({ headers: { "idempotency-key": key } });
 const tasksThat = async (path: string, filter: string) =>
   (await listed(world, path, filter)).map(({ task }) => task);
 
-test("tasks that ask are told apart from those that wait for a retry, and show their error", async () => {
+test("held tasks are told apart from those that wait for a retry, and show their error", async () => {
   const retry = { attempts: 2, backoffMs: 0 };
-  const job = await world.submit([0, 1, 2], {}, { ...asking, retry });
+  const job = await world.submit([0, 1, 2], {}, { ...holding, retry });
   const other = await world.submit([0], {}, { retry: { attempts: 2, backoffMs: 60_000 } });
   await fail(world, other);
   for (const attempt of [1, 2]) await fail(world, job, 1, attempt);
@@ -53,7 +53,7 @@ test("tasks that ask are told apart from those that wait for a retry, and show t
 });
 
 test("one task is retried alone, and a late repeat does not retry it again", async () => {
-  const job = await world.submit([0, 1, 2], {}, asking);
+  const job = await world.submit([0, 1, 2], {}, holding);
   for (const task of [0, 1]) await fail(world, job, task);
   const retry = (task: number, key: string) =>
     world.post(`/v1/jobs/${job}/tasks/${task}/retry`, {}, keyed(key));
@@ -66,8 +66,8 @@ test("one task is retried alone, and a late repeat does not retry it again", asy
   expect((await retry(3, "c")).status).toBe(404);
 });
 
-test("the retry of a job that asks answers with that job, also when it is repeated after the end", async () => {
-  const job = await world.submit([0], {}, asking);
+test("the retry of a held job responds with that job, also when it is repeated after the end", async () => {
+  const job = await world.submit([0], {}, holding);
   const retry = (key: string, at = world) => at.post(`/v1/jobs/${job}/retry`, {}, keyed(key));
   expect(said(await retry("early"))).toBe(`409 Job ${job} has not finished.`);
   await fail(world, job);
@@ -87,7 +87,7 @@ test("more tasks than one slice holds are all retried, though the leader is lost
   const job = await world.submit(
     Array.from({ length: count }, () => 0),
     {},
-    { ...asking, ...nowhere },
+    { ...holding, ...nowhere },
   );
   await world.pass(1);
   await expect.poll(async () => (await viewOf(world, job)).asks?.tasks).toBe(count);
@@ -107,19 +107,19 @@ test("more tasks than one slice holds are all retried, though the leader is lost
   expect(firsts.map((first) => first / limits.sliceTasksMax)).toEqual([0, 1, 0, 1, 2]);
 });
 
-test("a retry by filter takes jobs that ask and jobs that have failed, and the audit says who asked", async () => {
+test("a retry by filter takes held jobs and jobs that have failed, and the audit says who asked", async () => {
   const olga = await holder(world, "operator", "olga");
-  const [asks, failed] = [await world.submit([0], {}, asking), await world.submit([0])];
-  await world.submit([0], {}, asking);
-  for (const job of [asks, failed]) await fail(world, job);
+  const [held, failed] = [await world.submit([0], {}, holding), await world.submit([0])];
+  await world.submit([0], {}, holding);
+  for (const job of [held, failed]) await fail(world, job);
   const { json } = await world.post(
     "/v1/jobs:retry",
     { filter: "task:echo", expectedCount: 2 },
     olga,
   );
-  expect(json).toMatchObject({ done: 2, items: [{ id: asks, job: asks }, { id: failed }] });
-  await running(world, asks, 0, 2);
+  expect(json).toMatchObject({ done: 2, items: [{ id: held, job: held }, { id: failed }] });
+  await running(world, held, 0, 2);
   expect(await listed(world, "/v1/events", "kind:user.asked by:olga")).toMatchObject([
-    { text: `olga retried held tasks in ${asks}`, job: asks },
+    { text: `olga retried held tasks in ${held}`, job: held },
   ]);
 });

@@ -8,13 +8,13 @@ import { stateOf, workerOf } from "../columns.ts";
 import { command } from "../flows/flows.fixture.ts";
 import type { Job } from "../state.ts";
 import { undoable, UndoCluster } from "../undos/undos.fixture.ts";
-import { held, SettlingCluster } from "./settling.fixture.ts";
+import { ordered, SettlingCluster } from "./settling.fixture.ts";
 import { assertState } from "../../../test/simulator/check-state.ts";
 
 let cluster: SettlingCluster;
 beforeEach(() => void (cluster = new SettlingCluster(assertState)));
 
-const submit = (more: Partial<JobSpec> = {}) => cluster.submit({ spec: { ...held(), ...more } });
+const submit = (more: Partial<JobSpec> = {}) => cluster.submit({ spec: { ...ordered(), ...more } });
 const after = ({ id }: Job) => ({ after: [{ job: id, mode: "all", on: "ended" } as const] });
 const plain = { concurrency: { key: "k", limit: 1 } };
 
@@ -39,7 +39,7 @@ test("a job keeps its key through a delay, a backoff and a suspension, whatever 
 
 test("descendants run under the key, and keep it after their parent has succeeded", () => {
   const [first, second] = [submit(), submit()];
-  const child = cluster.child(first, { spec: held() });
+  const child = cluster.child(first, { spec: ordered() });
   const leaf = cluster.child(child, { spec: { concurrency: { key: "api", limit: 1 } } });
   for (const one of [child, first]) cluster.end(one);
   expect(cluster.why(second)).toContain(`job ${leaf.id} (noop) runs under its key and is running`);
@@ -98,7 +98,7 @@ test("a retried undo waits for a holder that has started, and precedes all other
 
 test("the children of a parent without a key line up like any other job", () => {
   const [first, parent] = [submit(), cluster.submit()];
-  const children = ["a", "b"].map((step) => cluster.invoked(parent, step, held()));
+  const children = ["a", "b"].map((step) => cluster.invoked(parent, step, ordered()));
   cluster.end(first);
   expect(cluster.phases(...children)).toBe("running blocked");
 });
@@ -106,9 +106,9 @@ test("the children of a parent without a key line up like any other job", () => 
 test("descendants that ask for their holder's key run one at a time, each until it is settled", () => {
   const [holder, next] = [submit(), submit()];
   const keyless = cluster.child(holder);
-  const first = cluster.child(holder, { spec: { ...held(), ...undoable } });
-  const second = cluster.child(keyless, { spec: held() });
-  const inner = cluster.child(first, { spec: held() });
+  const first = cluster.child(holder, { spec: { ...ordered(), ...undoable } });
+  const second = cluster.child(keyless, { spec: ordered() });
+  const inner = cluster.child(first, { spec: ordered() });
   expect(cluster.phases(first, inner, second)).toBe("running running blocked");
   expect(cluster.why(second)).toContain(`is held by job ${first.id}`);
   cluster.end(inner);
@@ -121,7 +121,7 @@ test("descendants that ask for their holder's key run one at a time, each until 
 
 describe("a key that is also used without hold", () => {
   test("the jobs of a rolling deploy are all accepted, and run one at a time", () => {
-    const jobs = [plain, plain, held(), plain, held()].map((spec) => submit(spec));
+    const jobs = [plain, plain, ordered(), plain, ordered()].map((spec) => submit(spec));
     for (const [i, job] of jobs.entries()) {
       expect(cluster.phases(...jobs.slice(i))).toMatch(/^running( ready| blocked)*$/);
       cluster.end(job);
@@ -169,52 +169,52 @@ describe("a key that is also used without hold", () => {
 describe("refusals", () => {
   const cannotWait = { code: "cannot_wait" };
 
-  test.each([{}, command])("no descendant of a holder may need another held key: %j", (spec) => {
+  test.each([{}, command])("no descendant of a holder may need another ordered key: %j", (spec) => {
     const child = cluster.child(submit(), { spec });
-    expect(cluster.tryChild(child, { spec: held("other") })).toMatchObject(cannotWait);
-    expect(cluster.tryChild(child, { spec: held("other"), outlive: true, waits: false }).ok).toBe(
-      true,
-    );
+    expect(cluster.tryChild(child, { spec: ordered("other") })).toMatchObject(cannotWait);
+    expect(
+      cluster.tryChild(child, { spec: ordered("other"), outlive: true, waits: false }).ok,
+    ).toBe(true);
   });
 
   test("no child may line up behind a job that waits for its parent, even through another key", () => {
     const parent = cluster.submit();
-    submit({ ...held("other"), ...after(parent) });
+    submit({ ...ordered("other"), ...after(parent) });
     submit();
-    expect(cluster.tryChild(parent, { spec: held() }).ok).toBe(true);
-    submit(after(submit(held("other"))));
-    expect(cluster.tryChild(parent, { spec: held() })).toMatchObject(cannotWait);
+    expect(cluster.tryChild(parent, { spec: ordered() }).ok).toBe(true);
+    submit(after(submit(ordered("other"))));
+    expect(cluster.tryChild(parent, { spec: ordered() })).toMatchObject(cannotWait);
   });
 
   test("nor may it do so among the descendants of a holder", () => {
     const holder = submit();
     const parent = cluster.child(holder);
-    cluster.child(holder, { spec: { ...held(), ...after(parent) } });
-    expect(cluster.tryChild(parent, { spec: held() })).toMatchObject(cannotWait);
+    cluster.child(holder, { spec: { ...ordered(), ...after(parent) } });
+    expect(cluster.tryChild(parent, { spec: ordered() })).toMatchObject(cannotWait);
   });
 
   test("an undo whose child would wait behind the successor is told which job needs the key", () => {
     const original = cluster.submit({ spec: { ...undoable, unique: "u" } });
     cluster.fail(original);
     submit({ unique: "u" });
-    const refusal = cluster.tryChild(cluster.undoOf(original), { spec: held() });
+    const refusal = cluster.tryChild(cluster.undoOf(original), { spec: ordered() });
     expect(JSON.stringify(refusal)).toMatch(/cannot_wait.*the job that it reverses/);
   });
 
-  test("a job with a held key has only one task, even if its inputs come in parts", () => {
-    expect(cluster.trySubmit({ spec: held(), tasks: 2 })).toMatchObject({ code: "invalid" });
-    const job = cluster.submit({ spec: held(), open: true });
+  test("a job with an ordered key has only one task, even if its inputs come in parts", () => {
+    expect(cluster.trySubmit({ spec: ordered(), tasks: 2 })).toMatchObject({ code: "invalid" });
+    const job = cluster.submit({ spec: ordered(), open: true });
     const add = (part: number) =>
       cluster.ask({ kind: "part", job: job.number, part, input: lines(1) });
     expect([add(0).ok, add(1).ok, job.ended]).toEqual([true, false, "cancelled"]);
   });
 
   test("no parent may sleep on a plain key, which the holder may need, while its child lines up", () => {
-    expect(cluster.tryChild(submit(plain), { spec: held("other") })).toMatchObject(cannotWait);
+    expect(cluster.tryChild(submit(plain), { spec: ordered("other") })).toMatchObject(cannotWait);
   });
 
   test("no descendant of a holder may need a plain key that another job holds", () => {
-    const parent = submit(held("other"));
+    const parent = submit(ordered("other"));
     submit();
     expect(cluster.tryChild(parent, { spec: plain })).toMatchObject(cannotWait);
   });
@@ -231,35 +231,38 @@ describe("refusals", () => {
     expect(cluster.register({ id: "app" }, { manifest })).toMatchObject({ code: "not_yet" });
   });
 
-  test("below level 9, a job or an app with a held key gets not_yet", () => {
+  test("below level 9, a job or an app with an ordered key gets not_yet", () => {
     cluster.state.featureLevel = 8;
     const refusal = { code: "not_yet", message: expect.stringContaining("held concurrency keys") };
-    expect(cluster.trySubmit({ spec: held() })).toMatchObject(refusal);
-    const manifest = manifestOf([{ name: "deposit", ...held() }]);
+    expect(cluster.trySubmit({ spec: ordered() })).toMatchObject(refusal);
+    const manifest = manifestOf([{ name: "deposit", ...ordered() }]);
     expect(cluster.register({ id: "app" }, { manifest })).toMatchObject(refusal);
   });
 });
 
-test.each([1, 20])("a backlog behind %i held keys is not visited while other jobs run", (keys) => {
-  const uncounted = new UndoCluster();
-  uncounted.join("w", { cpu: 64_000 });
-  const add = (i: number) => uncounted.submit({ spec: held(`k${i % keys}`) });
-  const jobs = Array.from({ length: 1_000 }, (_, i) => add(i));
-  armTimers(uncounted.state);
-  const visited = new Set<Job>();
-  for (const job of jobs.slice(keys)) {
-    const { spec } = job;
-    Object.defineProperty(job, "spec", { get: () => visited.add(job) && spec });
-  }
-  for (let i = 0; i < 20; i++) {
-    uncounted.end(uncounted.submit({ spec: { queue: "other" } }));
-    add(i);
-    uncounted.wait(1_000);
-  }
-  expect(visited.size).toBe(0);
-  uncounted.end(uncounted.job(1));
-  expect([...visited].map(({ number }) => number)).toEqual([keys + 1]);
-});
+test.each([1, 20])(
+  "a backlog behind %i ordered keys is not visited while other jobs run",
+  (keys) => {
+    const uncounted = new UndoCluster();
+    uncounted.join("w", { cpu: 64_000 });
+    const add = (i: number) => uncounted.submit({ spec: ordered(`k${i % keys}`) });
+    const jobs = Array.from({ length: 1_000 }, (_, i) => add(i));
+    armTimers(uncounted.state);
+    const visited = new Set<Job>();
+    for (const job of jobs.slice(keys)) {
+      const { spec } = job;
+      Object.defineProperty(job, "spec", { get: () => visited.add(job) && spec });
+    }
+    for (let i = 0; i < 20; i++) {
+      uncounted.end(uncounted.submit({ spec: { queue: "other" } }));
+      add(i);
+      uncounted.wait(1_000);
+    }
+    expect(visited.size).toBe(0);
+    uncounted.end(uncounted.job(1));
+    expect([...visited].map(({ number }) => number)).toEqual([keys + 1]);
+  },
+);
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])("whatever is accepted can finish: seed %i", (seed) => {
   const random = new Random(`held keys ${seed}`);
@@ -269,9 +272,9 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])("whatever is accepted can finish: seed %i
     all().some(({ spec, ended }) => spec.childOf?.job === id && !ended);
   const mayEnd = () => [
     ...running().filter((job) => !hasChild(job)),
-    ...all().filter(({ tasks }) => tasks.held),
+    ...all().filter(({ tasks }) => tasks.terminating),
   ];
-  const keys = [{}, held("a"), held("b"), ...(seed > 6 ? [held(), plain, plain] : [])];
+  const keys = [{}, ordered("a"), ordered("b"), ...(seed > 6 ? [ordered(), plain, plain] : [])];
   const draw = () => ({ undo: random.chance(0.7), ...random.pick(keys) });
   const onAny = (jobs: Job[], act: (job: Job) => unknown) =>
     jobs.length > 0 && act(random.pick(jobs));
@@ -303,5 +306,5 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])("whatever is accepted can finish: seed %i
       .filter(({ ended }) => ended === "")
       .map((job) => cluster.why(job)),
   ).toEqual([]);
-  expect(cluster.state.heldKeys.size).toBe(0);
+  expect(cluster.state.orderedKeys.size).toBe(0);
 });

@@ -11,7 +11,7 @@ import { takesCalls, targetOf, versionOf, type Replica } from "./replicas.ts";
 import { isLopsided, Spread } from "./spread.ts";
 import { clearsTheWay } from "./stop-first.ts";
 
-export function adjustNumbers(turn: Turn, service: Service): void {
+export function scaleReplicas(turn: Turn, service: Service): void {
   const { state } = turn;
   const target = targetOf(service);
   const replicas = replicasOf(state, service);
