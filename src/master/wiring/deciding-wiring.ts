@@ -6,7 +6,7 @@ import { OutcomeHub } from "../deciding/hub.ts";
 import { admit } from "../deciding/loop/admission.ts";
 import { createDefer } from "../deciding/loop/defer.ts";
 import { journalPorts } from "../deciding/loop/journal-ports.ts";
-import type { LoopPorts } from "../deciding/loop/loop-ports.ts";
+import type { Durable, LoopPorts } from "../deciding/loop/loop-ports.ts";
 import { JournalTail } from "../deciding/loop/tail.ts";
 import { MemoryBudget } from "../deciding/memory-budget.ts";
 import { adopted, perform } from "../deciding/perform.ts";
@@ -57,14 +57,7 @@ export function loopPorts(
       if (wrongBucket) return halt(wrongBucket);
       perform(parts(), durable, halt);
       parts().keyWatch?.look();
-      loop.peek((state) => {
-        metrics.performed(state, durable, loop.leads);
-        parts().workerEnds.performed(state, durable.effects);
-        parts().troubles.evidence.performed(state, durable.effects);
-        parts().troubles.progress.performed(state, durable.effects);
-        if (durable.bytes.length > 0) parts().troubles.stalls.performed(state);
-        if (loop.leads) traceQueued(state, durable);
-      });
+      observe(parts(), durable);
     },
     rebuild: (why) => void rebuild(options, parts(), why),
     stuck: () => parts().stoppedWriters?.stuck(),
@@ -92,6 +85,19 @@ export function loopPorts(
       return conditions.resting(recalls.resting());
     },
   };
+}
+
+/** Shows a durable batch to the parts that watch the cluster's health. */
+function observe(master: Master, durable: Durable): void {
+  const { loop, metrics, workerEnds, troubles } = master;
+  loop.peek((state) => {
+    metrics.performed(state, durable, loop.leads);
+    workerEnds.performed(state, durable.effects);
+    troubles.evidence.performed(state, durable.effects);
+    troubles.progress.performed(state, durable.effects);
+    if (durable.bytes.length > 0) troubles.stalls.performed(state);
+    if (loop.leads) traceQueued(state, durable);
+  });
 }
 
 function endTerm({ tail, sessions, services, planner, store, database, waits }: Master): void {
