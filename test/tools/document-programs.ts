@@ -24,10 +24,8 @@ export function sectionOf(document: string, title: string): string {
 
 /** Returns the command lines of a document's section, without their comments. */
 export function commandsIn(document: string, section: string): readonly string[] {
-  const blocks = sectionOf(document, section).matchAll(/^```(\w*)\n(.*?)\n```|^ {4}([^\n]*)/gms);
-  const lines = [...blocks].flatMap(
-    ([, language, code = "", indented]) => indented ?? (language === "sh" ? code.split("\n") : []),
-  );
+  const blocks = sectionOf(document, section).matchAll(/^```sh\n(.*?)\n```/gms);
+  const lines = [...blocks].flatMap(([, code = ""]) => code.split("\n"));
   return lines.map((line) => line.replace(/\s+# .*$/, "").trim());
 }
 
