@@ -30,7 +30,7 @@ const contents = {
     ...lock,
     packages: { "": { name, version, dependencies, optionalDependencies, bin, engines }, ...Object.fromEntries(needed) },
   },
-  files: Object.fromEntries([...code, ...types, ...otherFiles()].toSorted().map(withHash)),
+  files: Object.fromEntries([...code, ...types, ...otherFiles()].toSorted((a, b) => (a < b ? -1 : 1)).map(withHash)),
 };
 writeFileSync(join(root, "dist/package-contents.json"), JSON.stringify(contents));
 writeFileSync(join(root, "dist/.npmignore"), ignoreRules().join("\n"));

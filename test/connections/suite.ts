@@ -80,7 +80,8 @@ export function together(then: (site: Site) => Promise<unknown>): Schedule {
     return trials.map(async (trial, i) => {
       await using _ = trial;
       await Promise.allSettled(runs);
-      await Promise.all([(await runs[i])?.(), done]);
+      const run = await runs[i];
+      await Promise.all([run?.(), done]);
     });
   };
 }

@@ -64,7 +64,7 @@ function textFindings(
 
 const callers = new Set(["it", "test", "describe", "suite", "bench"]);
 
-/** `only` hides all other tests, `todo` is an open note, and a skip must say why in its name. */
+/** No test may hide the others or be left open, and a skip must say why in its name. */
 export const checkSkippedTests: Rule = (sources) =>
   sources.filter(({ path }) => isTest(path)).flatMap(skipFindings);
 

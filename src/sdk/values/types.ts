@@ -23,12 +23,14 @@ export interface CommandOutputs extends BothSides {}
 
 type BothSides = Side<Left> & Side<Right>;
 type Side<Mark> = Readonly<Record<(string | number) & Mark, StoredPayload & (StoredFile | Mark)>>;
+/* oxlint-disable no-unused-private-class-members -- The private members make the two classes incompatible. */
 declare class Left {
   private readonly side?: never;
 }
 declare class Right {
   private readonly side?: never;
 }
+/* oxlint-enable no-unused-private-class-members */
 
 /** The objects that arrive as they are and contain no other values. */
 export type Opaque = ArrayBuffer | ArrayBufferView | StoredFile;

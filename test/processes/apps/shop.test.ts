@@ -207,7 +207,8 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
       await place(8, "eve");
       for (const id of [...ids, 8]) await waitsForPayment(id);
       const code = await readFile(join(terminal.project, "src/jobs.ts"), "utf8");
-      await Promise.all([(await cluster.leader()).kill(), endProcess(worker.child, "SIGKILL")]);
+      const leader = await cluster.leader();
+      await Promise.all([leader.kill(), endProcess(worker.child, "SIGKILL")]);
       const changed = code
         .replace("Order ${id}:", "Your order ${id}:")
         .replace('setState(id, "reserved")', 'Promise.reject("a finished step ran again")');
