@@ -1,4 +1,4 @@
-// Holds tasks that have failed permanently for a manual retry, while their job stays open (F9). A stored spec has
+// Holds permanently failed tasks until someone retries them, while their job stays open (F9). A stored spec has
 // `onFailure: "ask"` for this, which was the option's first name.
 
 import { limits } from "../../protocol/limits.ts";
