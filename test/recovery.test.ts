@@ -344,6 +344,30 @@ describe("the cancel of a failed job", () => {
     expect((await viewOf(world, id)).cancelledAfterFailure).toBeDefined();
   });
 
+  test("by a filter spares its failed undo, which a recovery then retries", async () => {
+    const order = await owing({ tenant: "acme" });
+    const { json } = await world.post("/v1/jobs:cancel", { filter: "tenant:acme state:failed" });
+    const note = expect.stringContaining("Skipped 1 failed undo");
+    expect(json).toMatchObject({ items: [{ id: order }], note });
+    const { undos } = await planRecovery(ask, all, restart);
+    expect(undos).toMatchObject([{ undoOf: order, outcome: "planned" }]);
+  });
+
+  test("by a filter that also matches an unfinished undo says so", async () => {
+    await failed("order", { tenant: "acme" });
+    const { json } = await world.post("/v1/jobs:cancel", { filter: "tenant:acme", dryRun: true });
+    expect(json).toMatchObject({ matched: 1, note: expect.stringContaining("1 unfinished undo") });
+  });
+
+  test("is the reason that a recovery gives for an undo that is also overtaken", async () => {
+    const concurrency = { key: "account", hold: true };
+    const order = await owing({ concurrency });
+    await succeed(world, await enqueue("order", { concurrency }));
+    await world.post(`/v1/jobs/${await undoOf(order)}/cancel`, {});
+    const { undos } = await planRecovery(ask, all, { overtakenUndos: true });
+    expect(undos).toMatchObject([{ message: expect.stringContaining("was cancelled") }]);
+  });
+
   test("and a concurrent bulk retry leave no job running", async () => {
     await failed("mail", { id: "7" });
     await Promise.all([ask(all), world.post("/v1/tasks/mail/jobs/7/cancel", {})]);

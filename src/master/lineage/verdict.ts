@@ -59,17 +59,19 @@ export function verdict(lineage: Lineage, action: Action): Verdict {
 }
 
 function verdictOnRetry(lineage: Lineage, { startsOver, isBulk, askedBy }: RetryAction): Verdict {
+  const cancelled = checkCancelled(lineage);
   const superseded = checkSuccessors(lineage);
   const repeated = startsOver ? undefined : checkSuccesses(lineage);
   const restarted = checkRestarts(lineage);
   const rival = checkParentRetries(lineage, askedBy);
   const refusal =
     checkReversed(lineage) ??
-    (isBulk ? (superseded ?? repeated ?? restarted.refusal) : undefined) ??
+    (isBulk ? (cancelled ?? superseded ?? repeated ?? restarted.refusal) : undefined) ??
     rival.refusal ??
     (startsOver ? undefined : checkChildRetries(lineage));
   const owed = refusal ? undefined : checkOwedUndos(lineage);
   const warnings = [
+    cancelled?.message,
     superseded?.message,
     repeated?.message,
     restarted.warning,
@@ -98,17 +100,24 @@ function checkReversed(lineage: Lineage): Refusal | undefined {
   });
 }
 
-/** Old work must not run after newer work (I14) or a cancel (I19). An undo is still owed, so only a successor that has started counts. */
+/** Nobody wants the work of a job that was cancelled after it had failed, apart from its undo (I19). */
+function checkCancelled(lineage: Lineage): Refusal | undefined {
+  const { id } = lineage.job;
+  const above = ancestorsOf(lineage).flatMap(({ job, isAboveUndo }) => (isAboveUndo ? [] : [job]));
+  const job = [lineage.job, ...above].find(({ isCancelledLate }) => isCancelledLate);
+  if (!job) return undefined;
+  const what = job.id === id ? "" : ` belongs to job ${job.id}, which`;
+  return refuseInBulk(id, `Job ${id}${what} was cancelled after it had failed.`);
+}
+
+/** Old work must not run after newer work (I14). An undo is still owed, so only a successor that has started counts. */
 function checkSuccessors(lineage: Lineage): Refusal | undefined {
   const { id } = lineage.job;
   const line = [{ job: lineage.job, isAboveUndo: false }, ...ancestorsOf(lineage)];
   for (const { job, isAboveUndo } of line) {
     if (job.overtakenBy !== undefined) return refuseOvertaken(id, job.overtakenBy);
-    if (isAboveUndo) continue;
+    if (isAboveUndo || job.successor === undefined) continue;
     const what = job.id === id ? "" : ` belongs to job ${job.id}, which`;
-    if (job.isCancelledLate)
-      return refuseInBulk(id, `Job ${id}${what} was cancelled after it had failed.`);
-    if (job.successor === undefined) continue;
     const message = `Job ${id}${what} was superseded by job ${job.successor}, a later job with the same id or unique name.`;
     return refuseInBulk(id, message);
   }

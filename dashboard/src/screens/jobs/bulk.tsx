@@ -20,8 +20,8 @@ const verbNames: Readonly<Record<Verb, string>> = { retry: "Retry", cancel: "Can
 const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
   retry: ({ ended, counts, asks }) =>
     ended === null ? asks !== undefined : counts.failed + counts.cancelled > 0,
-  cancel: ({ ended, state, retriedBy, cancelledAfterFailure }) =>
-    ended === null || (state === "failed" && !(retriedBy ?? cancelledAfterFailure)),
+  cancel: ({ ended, state, undoOf, retriedBy, cancelledAfterFailure }) =>
+    ended === null || (state === "failed" && !(undoOf ?? retriedBy ?? cancelledAfterFailure)),
 };
 
 /** A snapshot of the selection, which later changes to the list do not affect. */

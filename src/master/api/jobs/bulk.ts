@@ -73,14 +73,21 @@ export async function handleCancelJobs(
   // Released scripts expect any other filter to match only unfinished jobs.
   const takesFailed = namesValue(context, body.filter, "state", "failed");
   const eligible = takesFailed ? [...unfinished, failed] : unfinished;
-  const narrow = (jobs: readonly Match[]) =>
-    body.skipCleanup ? withoutCleanup(context, actor, jobs) : jobs;
+  let spared = 0;
+  const narrow = (jobs: readonly Match[]) => {
+    if (body.skipCleanup) return withoutCleanup(context, actor, jobs);
+    // A failed undo is still owed (I19). Released scripts may rely on cancelling an unfinished one.
+    const rest = jobs.filter((job) => !isUndo(job) || job.stage !== "failed");
+    spared = jobs.length - rest.length;
+    return rest;
+  };
   const selected = await fittingJobs(context, actor, body, { eligible, narrow }, thisTry);
   const { fitting, upTo, next } = selected;
   // The dry run has given the notes about all parts.
   const isPart = body.limit !== undefined && !body.dryRun;
   const left = takesFailed || isPart ? 0 : await countOwn(context, actor, body.filter, failed);
-  const note = joined(selected.note, leftFailed(left));
+  const stopped = fitting.filter(isUndo).length;
+  const note = joined(selected.note, leftFailed(left), sparedUndos(spared), stoppedUndos(stopped));
   if (body.dryRun)
     return { ...planned(fitting.map(({ id }) => ({ id, ok: true }))), note, upTo, next };
   const cancelOne = async ({ number: job }: Match) => {
@@ -97,9 +104,13 @@ export async function handleCancelJobs(
   const now = await fittingJobs(context, actor, { filter: body.filter }, { eligible: unfinished });
   const [newest] = fitting;
   // The cancel itself has started the undos, and they must not be cancelled in turn.
-  const submitted = now.fitting.filter(({ task }) => undoneName(task) === undefined);
+  const submitted = now.fitting.filter((job) => !isUndo(job));
   const later = newest ? submitted.filter(({ number }) => number > newest.number) : [];
   return { ...view, note: joined(note, stillComing(later)) };
+}
+
+function isUndo({ task }: Pick<Match, "task">): boolean {
+  return undoneName(task) !== undefined;
 }
 
 /**
@@ -111,7 +122,7 @@ function withoutCleanup({ master }: ApiContext, { pass }: Bearer, jobs: readonly
     const caller = pass && state.jobs.get(pass.job);
     const spared = caller ? [caller, ...jobsAbove(state, caller.spec)] : [];
     return jobs.filter(({ number, task }) => {
-      if (undoneName(task) !== undefined) return false;
+      if (isUndo({ task })) return false;
       if (spared.some((one) => one.number === number)) return false;
       const job = state.jobs.peek(number);
       if (!job || isPacked(job) || job.ended !== "") return true;
@@ -123,6 +134,16 @@ function withoutCleanup({ master }: ApiContext, { pass }: Bearer, jobs: readonly
 function leftFailed(jobs: number): string | undefined {
   if (jobs === 0) return undefined;
   return `The filter also matches ${plural(jobs, "failed job")}. To keep bulk retries from running failed jobs, cancel them with state:failed.`;
+}
+
+function sparedUndos(undos: number): string | undefined {
+  if (undos === 0) return undefined;
+  return `Skipped ${plural(undos, "failed undo")}, because an undo is owed even if its job is cancelled.`;
+}
+
+function stoppedUndos(undos: number): string | undefined {
+  if (undos === 0) return undefined;
+  return `This includes ${plural(undos, "unfinished undo")}. A cancelled undo leaves its job's work unreversed until you retry it by its id.`;
 }
 
 function stillComing([newest, ...others]: readonly Match[]): string | undefined {
