@@ -1,6 +1,7 @@
 // Recoveries, cancels of failed jobs, and the counts of failures, through the API. The tests play the attempts of w1.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { jobsAtOnce } from "../src/client/bulk-parts.ts";
 import { planRecovery, runRecovery } from "../src/client/recovery.ts";
 import type { RecoveryChoices, RecoveryWait, Selection } from "../src/client/recovery.ts";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
@@ -293,6 +294,58 @@ describe("a recovery", () => {
       undos: [{ outcome: "refused" }],
       jobs: [{ id: order, ok: false }],
     });
+  });
+});
+
+describe("a recovery of jobs with an ordered key", () => {
+  const ordered = { concurrency: { key: "account", hold: true } };
+  const behind = (id: string) => ({ ok: false, message: expect.stringContaining(`job ${id}`) });
+  const retried = async () =>
+    Promise.all((await unfinished()).map(async (id) => (await viewOf(world, id)).retryOf));
+
+  test("retries none of them ahead of one whose undo is overtaken", async () => {
+    const [older, newer] = [await owing(ordered), await failed("mail", ordered)];
+    const other = await failed("mail", { concurrency: { key: "other", hold: true } });
+    const jobs = [{ id: older, ok: false }, behind(older), { id: other, ok: true }];
+    expect(await planRecovery(ask, all, restart)).toMatchObject({ jobs });
+    expect(await recover(all, restart)).toMatchObject({ jobs });
+    await succeed(world, (await unfinished())[0] ?? "");
+    const recovery = recover(all, { ...restart, overtakenUndos: true });
+    await endUndo(succeed);
+    expect((await recovery).note).toContain("at the end of its key's line");
+    expect(await retried()).toEqual([older, newer]);
+  });
+
+  test("retries none of them ahead of one whose undo fails again", async () => {
+    const older = await owing(ordered);
+    await failed("mail", ordered);
+    const recovery = recover(all, { ...restart, overtakenUndos: true });
+    await endUndo(fail);
+    expect((await recovery).jobs).toMatchObject([{ id: older, ok: false }, behind(older)]);
+    expect(await unfinished()).toEqual([]);
+  });
+
+  test("retries none of them ahead of an undone one, until that is cancelled", async () => {
+    const older = await failed("order", ordered);
+    await endUndo(succeed);
+    const newer = await failed("mail", ordered);
+    expect((await recover(all, {})).jobs).toMatchObject([{ id: older }, behind(older)]);
+    await world.post(`/v1/jobs/${older}/cancel`, {});
+    await recover(all, {});
+    expect(await retried()).toEqual([newer]);
+  });
+
+  test("does not wait for one that was superseded", async () => {
+    await failed("mail", { ...ordered, id: "7" });
+    const newer = await failed("mail", { ...ordered, id: "7", reuseId: true });
+    await recover(all, {});
+    expect(await retried()).toEqual([newer]);
+  });
+
+  test("begins with the oldest, even if their ids take several requests", async () => {
+    const [older, newer] = [await failed("mail", ordered), await failed("mail", ordered)];
+    await recover({ ids: [...Array<string>(jobsAtOnce).fill(newer), older] }, {});
+    expect(await retried()).toEqual([older, newer]);
   });
 });
 

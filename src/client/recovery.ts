@@ -3,6 +3,7 @@
 // 1. A dry run turns the selection into a plan. Only the jobs in that plan are changed.
 // 2. Each failed undo that these jobs need is retried once, and all their undos are awaited.
 // 3. The jobs are retried, oldest first. None starts earlier, because it could take an ordered key ahead of an undo.
+//    If a job is left behind, so are the later jobs with its ordered key, because the next recovery would run it after them.
 //
 // The master checks each retry when it is made, and skips a job that has one. So nothing here needs to be remembered,
 // and a recovery that was interrupted is simply run again.
@@ -81,8 +82,14 @@ export async function planRecovery(
   const retries = await retryFailed(ask, owed.values());
   const undos = [...owed.values()].map((undo) => reportOf(undo, retries, "planned"));
   const stuck = new Set(undos.filter(({ outcome }) => outcome === "refused").map(keyOfReport));
-  const jobs = items.filter(({ isUndo }) => !isUndo).map((job) => unlessStuck(job, stuck));
-  return { dryRun: true, undos, jobs, note, choices, owing: owingAmong(items) };
+  const selected = items
+    .filter(({ isUndo }) => !isUndo)
+    .map((job) => unlessStuck(job, (undo) => stuck.has(keyOf(undo))))
+    .toSorted(byAge);
+  const behind = behindOlder(selected);
+  const jobs = selected.map((job) => behind.get(job.id) ?? job);
+  const notes = [note, orderNote(jobs)].filter(Boolean).join(" ") || undefined;
+  return { dryRun: true, undos, jobs, note: notes, choices, owing: owingAmong(items) };
 }
 
 export async function runRecovery(
@@ -92,13 +99,18 @@ export async function runRecovery(
 ): Promise<Recovery> {
   const ask = asking(send, plan.choices);
   const undos = await finishUndos(ask, plan, wait);
-  const { items } = await askAbout(
-    ask,
-    plan.jobs.map(({ id }) => id),
-  );
-  // After a failover, the response has only the ids of the retries that the former leader created.
-  const undone = new Set(plan.jobs.filter((job) => job.undone).map(({ id }) => id));
-  const jobs = items.map((job): BulkItem => (undone.has(job.id) ? { ...job, undone: true } : job));
+  // Which jobs are left behind depends on how the undos have ended.
+  const ordered = plan.jobs.flatMap(({ id, heldKey }) => (heldKey === undefined ? [] : [id]));
+  const checked = await askAbout((body) => ask({ ...body, dryRun: true }), ordered);
+  const behind = behindOlder(checked.items.map((job) => unlessStuck(job, () => true)));
+  const ids = plan.jobs.flatMap(({ id }) => (behind.has(id) ? [] : [id]));
+  const { items } = await askAbout(ask, ids);
+  const outcomes = new Map([...items.map((job) => [job.id, job] as const), ...behind]);
+  const jobs = plan.jobs.flatMap(({ id, undone }): BulkItem[] => {
+    const job = outcomes.get(id);
+    // After a failover, the response has only the ids of the retries that the former leader created.
+    return job ? [{ ...job, ...(undone && { undone }) }] : [];
+  });
   return { dryRun: false, undos, jobs, note: plan.note };
 }
 
@@ -173,11 +185,39 @@ function succeeded(
 }
 
 /** The master's dry run assumes that a job's undos will succeed. */
-function unlessStuck(job: BulkItem, stuck: ReadonlySet<string>): BulkItem {
-  const undo = job.undos?.find((one) => stuck.has(keyOf(one)));
+function unlessStuck(job: BulkItem, isStuck: (undo: OwedUndoView) => boolean): BulkItem {
+  const undo = job.undos?.find(isStuck);
   if (!job.ok || !undo) return job;
   const message = `It needs the undo of job ${undo.of}, which will not be retried.`;
   return { ...job, ok: false, code: "conflict", message };
+}
+
+/** An id that names no job has no number, and comes first. */
+function byAge(a: BulkItem, b: BulkItem): number {
+  return (a.number ?? 0) - (b.number ?? 0);
+}
+
+/** Returns refusals, by id, for the jobs that would get ahead of an older one with their ordered key. */
+function behindOlder(oldestFirst: readonly BulkItem[]): Map<string, BulkItem> {
+  const oldestLeft = new Map<string, string>();
+  const refusals = new Map<string, BulkItem>();
+  for (const job of oldestFirst) {
+    const { id, ok, heldKey, cancelled } = job;
+    if (heldKey === undefined || cancelled) continue;
+    const older = oldestLeft.get(heldKey);
+    if (older === undefined) {
+      if (!ok) oldestLeft.set(heldKey, id);
+    } else if (ok) {
+      const message = `It must follow job ${older}, which has the same held key and is skipped. Recover or cancel that job first.`;
+      refusals.set(id, { ...job, ok: false, code: "conflict", message });
+    }
+  }
+  return refusals;
+}
+
+function orderNote(jobs: readonly BulkItem[]): string | undefined {
+  if (!jobs.some(({ ok, heldKey }) => ok && heldKey !== undefined)) return undefined;
+  return "A job with a held key is retried at the end of its key's line, after any later job that has run or is waiting.";
 }
 
 function asking(send: AskBulk, common: object): AskBulk {

@@ -40,6 +40,10 @@ export const bulkSchema = z.object({
       isUndo: z.literal(true).optional(),
       /** With `recover`: this undo is retried only with `overtakenUndos`. */
       overtaken: z.literal(true).optional(),
+      /** With `recover`: the job's number, which is its place in the order of the retries. */
+      number: z.int().optional(),
+      /** With `recover`: the held key in whose line the retry takes a place. Absent if the job was superseded. */
+      heldKey: z.string().optional(),
     }),
   ),
 });

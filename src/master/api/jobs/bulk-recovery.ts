@@ -1,6 +1,7 @@
 // Decides how a bulk request retries one job, and reports what a recovery needs to know about it (I21).
 
 import { saysCancelled } from "../../../core/explain/stopped.ts";
+import { orderedKeyOf } from "../../../core/settling/ordered-keys.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
 import type { BulkItem, OwedUndoView } from "../../../protocol/routes/bulk-view.ts";
@@ -51,7 +52,8 @@ export async function withFindings(
   };
   // The held tasks of an unfinished job are retried in place, whatever becomes of its undos.
   const isHeld = job.ended === null && !job.undoOf;
-  if (!recover || isHeld) return { ...(await tried(match, () => act(how))), ...marks };
+  const about = recover ? { ...marks, number: job.number } : marks;
+  if (!recover || isHeld) return { ...(await tried(match, () => act(how))), ...about };
   const stored = await storedJob(context, job.number);
   const lineage = await loadForRetry(context.master, stored);
   const { own, needed } = await owedUndos(context, job, lineage);
@@ -67,9 +69,12 @@ export async function withFindings(
   });
   const undos = [...needed, ...own];
   const isOvertaken = !item.ok && !overtakenUndos && !marks.cancelled && hasOvertaker(lineage);
+  // No recovery will retry a superseded job, so no other job should wait for it.
+  const heldKey = lineage.job.successor === undefined ? orderedKeyOf(stored.spec) : undefined;
   return {
     ...item,
-    ...marks,
+    ...about,
+    ...(heldKey !== undefined && { heldKey }),
     ...(undos.length > 0 && { undos }),
     ...(job.undoOf && { isUndo: true, ...(isOvertaken && { overtaken: true }) }),
   };
