@@ -104,6 +104,13 @@ describe("a recovery", () => {
     expect(await keysOf(jobs[1]?.job)).not.toEqual(await keysOf(order));
   });
 
+  test("names each job and undo by the caller's id and the tenant", async () => {
+    await owing({ id: "7", tenant: "acme" });
+    const names = [{ callerId: "7", tenant: "acme" }];
+    expect(await planRecovery(ask, all, restart)).toMatchObject({ undos: names, jobs: names });
+    expect((await planRecovery(ask, { filter: "task:order/undo" }, {})).undos).toMatchObject(names);
+  });
+
   test("starts nothing over unless that was chosen, but still finishes the undos", async () => {
     const order = await owing();
     const recovery = recover(all, {});

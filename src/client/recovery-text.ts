@@ -1,5 +1,6 @@
 // How the command line and the dashboard sum up a recovery.
 
+import type { JobNames } from "../protocol/routes/bulk-view.ts";
 import { plural } from "../protocol/text.ts";
 import type { RecoveredUndo, Recovery } from "./recovery.ts";
 
@@ -29,4 +30,10 @@ export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
       ];
   const text = parts.flatMap(([n, say]) => (n > 0 ? say(n) : [])).join(", ");
   return `${dryRun ? "Would " : ""}${text}.`;
+}
+
+/** The text that follows a job's id, such as " (id 7, tenant acme)". It is empty if the job has neither. */
+export function namesText({ callerId, tenant }: JobNames): string {
+  const names = [callerId && `id ${callerId}`, tenant && `tenant ${tenant}`].filter(Boolean);
+  return names.length === 0 ? "" : ` (${names.join(", ")})`;
 }

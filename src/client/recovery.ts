@@ -26,6 +26,10 @@ export interface RecoveryChoices {
 export interface RecoveredUndo {
   /** The job that it undoes. */
   readonly undoOf: string;
+  /** That job's caller-assigned id. */
+  readonly callerId?: string | undefined;
+  /** That job's tenant. */
+  readonly tenant?: string | undefined;
   readonly task: number;
   /** The undo's job, or its latest retry. It is null if the undo has not started. */
   readonly jobId: string | null;
@@ -157,9 +161,9 @@ function reportOf(
   retries: ReadonlyMap<string, BulkItem>,
   underway: "planned" | "unfinished",
 ): RecoveredUndo {
-  const { of: undoOf, task, job, state, waitsFor } = undo;
+  const { of: undoOf, callerId, tenant, task, job, state, waitsFor } = undo;
   const retry = retries.get(keyOf(undo));
-  const report = { undoOf, task, jobId: job, warnings: retry?.warnings };
+  const report = { undoOf, callerId, tenant, task, jobId: job, warnings: retry?.warnings };
   if (state === "cancelled") {
     const message = "It was cancelled, so it is retried only by its id.";
     return { ...report, outcome: "refused", message };
@@ -177,11 +181,11 @@ function reportOf(
 }
 
 function succeeded(
-  { undoOf, task, jobId }: RecoveredUndo,
+  { undoOf, callerId, tenant, task, jobId }: RecoveredUndo,
   retry: BulkItem | undefined,
 ): RecoveredUndo {
   const { job = jobId, warnings } = retry ?? {};
-  return { undoOf, task, jobId: job, outcome: "succeeded", warnings };
+  return { undoOf, callerId, tenant, task, jobId: job, outcome: "succeeded", warnings };
 }
 
 /** The master's dry run assumes that a job's undos will succeed. */

@@ -89,13 +89,14 @@ function exitCodeOf({ undos, jobs }: Recovery): number {
 /** As with `job retry`, stdout gets the ids of the new jobs. A dry run prints its plan there. */
 async function show(recovery: Recovery, choices: RecoveryChoices, cli: Cli): Promise<void> {
   const { sayAbout } = await import("../invocation/bulk-jobs.ts");
-  const { recoverySummary } = await import("../../client/recovery-text.ts");
+  const { namesText, recoverySummary } = await import("../../client/recovery-text.ts");
   const { dryRun, undos, jobs, note } = recovery;
-  for (const undo of undos) showUndo(undo, dryRun, cli);
+  for (const undo of undos) showUndo(undo, namesText(undo), dryRun, cli);
   for (const item of jobs) {
     if (item.job) cli.print(`${item.job}\n`);
-    if (dryRun && item.ok) cli.print(`${item.id}  ${item.undone ? "start over" : "resume"}\n`);
-    sayAbout(item, cli);
+    const [action, names] = [item.undone ? "start over" : "resume", namesText(item)];
+    if (dryRun && item.ok) cli.print(`${item.id}  ${action}${names}\n`);
+    sayAbout(item, cli, shortId(item.id) + names);
   }
   if (note !== undefined) cli.say(note);
   const isClean =
@@ -111,11 +112,12 @@ async function show(recovery: Recovery, choices: RecoveryChoices, cli: Cli): Pro
   cli.sayNext("Run this command again once the undos can succeed.", ["why", why]);
 }
 
-function showUndo(undo: RecoveredUndo, dryRun: boolean, cli: Cli): void {
+function showUndo(undo: RecoveredUndo, names: string, dryRun: boolean, cli: Cli): void {
   const { undoOf, jobId, outcome, message = "", warnings = [] } = undo;
   const { fail, warn } = cli.err.symbols;
-  const name = `${jobId ? `${shortId(jobId)}, the` : "The"} undo of ${shortId(undoOf)}`;
-  if (outcome === "planned") cli.print(`${jobId}  retry the undo of ${shortId(undoOf)}\n`);
+  const original = shortId(undoOf) + names;
+  const name = `${jobId ? `${shortId(jobId)}, the` : "The"} undo of ${original}`;
+  if (outcome === "planned") cli.print(`${jobId}  retry the undo of ${original}\n`);
   else if (outcome !== "succeeded")
     cli.say(`${dryRun && outcome === "unfinished" ? warn : fail} ${name}: ${message}`);
   for (const warning of warnings) cli.say(`${warn} ${name}: ${warning}`);

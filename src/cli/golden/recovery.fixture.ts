@@ -13,11 +13,15 @@ const idOf = (prefix: string) => prefix.padEnd(16, "0");
 const [plain, owing, stuck, cancelled] = [idOf("a1"), idOf("a2"), idOf("a3"), idOf("a4")];
 const [undo, overtaken] = [idOf("b2"), idOf("b3")];
 const refusal = (message: string) => ({ ok: false, code: "conflict", message });
-const failedUndo = (of: string, job: string) => [{ of, task: 0, job, state: "failed" as const }];
+const namesOf = (id: string) => ({ callerId: `order-${id.charAt(1)}`, tenant: "acme" });
+const failedUndo = (of: string, job: string) => [
+  { of, ...namesOf(of), task: 0, job, state: "failed" as const },
+];
 
 export function recoveryRound({ ids, dryRun = false, restartUndone }: RecoveryRequest): BulkView {
   const undone = (id: string) => ({
     id,
+    ...namesOf(id),
     undone: true as const,
     ...(restartUndone
       ? { ok: true }

@@ -84,11 +84,11 @@ export async function changeMatching(
 }
 
 /** Says why a job is refused, or what it is warned of. */
-export function sayAbout(item: BulkItem, cli: Cli): void {
-  const { id, ok, message, code, cancelled, warnings = [] } = item;
+export function sayAbout(item: BulkItem, cli: Cli, name = shortId(item.id)): void {
+  const { ok, message, code, cancelled, warnings = [] } = item;
   const { fail, warn } = cli.err.symbols;
-  if (!ok) cli.say(`${cancelled ? warn : fail} ${shortId(id)}: ${message ?? code ?? ""}`);
-  for (const warning of warnings) cli.say(`${warn} ${shortId(id)}: ${warning}`);
+  if (!ok) cli.say(`${cancelled ? warn : fail} ${name}: ${message ?? code ?? ""}`);
+  for (const warning of warnings) cli.say(`${warn} ${name}: ${warning}`);
 }
 
 function suggestRecovery({ items }: BulkView, filter: string, cli: Cli): void {

@@ -3,8 +3,11 @@
 import { z } from "zod";
 import { undoSchema } from "../apps/step-views.ts";
 
-/** The undo of a task of the job `of`. */
-const owedUndoSchema = undoSchema.extend({ of: z.string() });
+/** The names by which the application knows a job. */
+const namesShape = { callerId: z.string().optional(), tenant: z.string().optional() };
+
+/** The undo of a task of the job `of`, with that job's names. */
+const owedUndoSchema = undoSchema.extend({ of: z.string(), ...namesShape });
 export type OwedUndoView = z.infer<typeof owedUndoSchema>;
 
 export const bulkSchema = z.object({
@@ -44,8 +47,11 @@ export const bulkSchema = z.object({
       number: z.int().optional(),
       /** With `recover`: the held key in whose line the retry takes a place. Absent if the job was superseded. */
       heldKey: z.string().optional(),
+      /** With `recover`: the job's names. */
+      ...namesShape,
     }),
   ),
 });
 export type BulkView = z.infer<typeof bulkSchema>;
 export type BulkItem = BulkView["items"][number];
+export type JobNames = Pick<BulkItem, "callerId" | "tenant">;

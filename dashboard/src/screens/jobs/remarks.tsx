@@ -1,9 +1,11 @@
 // Lists what a bulk action says about single jobs: why it skips them, and what it warns of.
 
 import { Link } from "@tanstack/react-router";
+import { namesText } from "../../../../src/client/recovery-text.ts";
+import type { JobNames } from "../../../../src/protocol/routes/bulk-view.ts";
 import { count, shortId } from "../../../../src/protocol/text.ts";
 
-export interface Remark {
+export interface Remark extends JobNames {
   readonly id: string;
   readonly kind?: string;
   readonly message?: string | undefined;
@@ -13,20 +15,21 @@ export interface Remark {
 const shownMax = 100;
 
 export function Remarks({ remarks }: { readonly remarks: readonly Remark[] }) {
-  const lines = remarks.flatMap(({ id, kind, message, warnings = [] }) =>
+  const lines = remarks.flatMap(({ id, kind, message, warnings = [], ...job }) =>
     [...(message === undefined ? [] : [message]), ...warnings.map((one) => `Warning: ${one}`)].map(
-      (text) => ({ id, kind, text }),
+      (text) => ({ id, kind, names: namesText(job), text }),
     ),
   );
   if (lines.length === 0) return null;
   return (
     <ul className="outcomes" aria-label="Remarks on single jobs">
-      {lines.slice(0, shownMax).map(({ id, kind, text }) => (
+      {lines.slice(0, shownMax).map(({ id, kind, names, text }) => (
         <li key={id + text}>
           <Link to="/jobs/$job" params={{ job: id }} target="_blank">
             <code>{shortId(id)}</code>
           </Link>
-          {kind === undefined ? "" : ` (${kind})`} {text}
+          {kind === undefined ? "" : ` (${kind})`}
+          {names} {text}
         </li>
       ))}
       {lines.length > shownMax ? <li>and {count(lines.length - shownMax)} more</li> : null}

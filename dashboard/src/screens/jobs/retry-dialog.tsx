@@ -150,12 +150,9 @@ function Choices(props: {
 }
 
 function remarksOf({ dryRun, undos, jobs }: Recovery): Remark[] {
-  const ofUndos = undos.map(({ jobId, undoOf, message, warnings }) => ({
-    id: jobId ?? undoOf,
-    kind: "undo",
-    message,
-    warnings,
-  }));
-  const restarts = jobs.filter(({ ok, undone }) => dryRun && ok && undone);
-  return [...ofUndos, ...jobs, ...restarts.map(({ id }) => ({ id, message: "It starts over." }))];
+  const ofUndos = undos.map((undo) => ({ ...undo, id: undo.jobId ?? undo.undoOf, kind: "undo" }));
+  const restarts = jobs
+    .filter(({ ok, undone }) => dryRun && ok && undone)
+    .map(({ id, callerId, tenant }) => ({ id, callerId, tenant, message: "It starts over." }));
+  return [...ofUndos, ...jobs, ...restarts];
 }

@@ -4,7 +4,7 @@ import { saysCancelled } from "../../../core/explain/stopped.ts";
 import { orderedKeyOf } from "../../../core/settling/ordered-keys.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
-import type { BulkItem, OwedUndoView } from "../../../protocol/routes/bulk-view.ts";
+import type { BulkItem, JobNames, OwedUndoView } from "../../../protocol/routes/bulk-view.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { ancestorsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts";
@@ -52,7 +52,8 @@ export async function withFindings(
   };
   // The held tasks of an unfinished job are retried in place, whatever becomes of its undos.
   const isHeld = job.ended === null && !job.undoOf;
-  const about = recover ? { ...marks, number: job.number } : marks;
+  const { number, callerId, tenant } = job;
+  const about = recover ? { ...marks, number, callerId, tenant } : marks;
   if (!recover || isHeld) return { ...(await tried(match, () => act(how))), ...about };
   const stored = await storedJob(context, job.number);
   const lineage = await loadForRetry(context.master, stored);
@@ -102,11 +103,16 @@ async function hasUndo(master: ApiContext["master"], job: number): Promise<boole
 /** `needed` must succeed before the job is retried. If the job is an undo, `own` has its latest run. */
 function owedUndos({ master }: ApiContext, { undoOf }: JobView, lineage: Lineage) {
   return readState(master, (state) => {
+    const namesOf = (number: number): JobNames => {
+      const job = state.jobs.get(number);
+      return { callerId: job?.callerId || undefined, tenant: job?.spec.tenant };
+    };
     const needed = sameWorkOf(lineage).flatMap(({ id, number }) =>
-      openUndos(state, number).items.map((undo) => ({ ...undo, of: id })),
+      openUndos(state, number).items.map((undo) => ({ ...undo, of: id, ...namesOf(number) })),
     );
-    const own = undoOf && openUndo(state, state.jobNumbers.get(undoOf.job) ?? 0, undoOf.task);
-    return { needed, own: own ? [{ ...own, of: undoOf.job }] : [] };
+    const original = state.jobNumbers.get(undoOf?.job ?? "") ?? 0;
+    const own = undoOf && openUndo(state, original, undoOf.task);
+    return { needed, own: own ? [{ ...own, of: undoOf.job, ...namesOf(original) }] : [] };
   });
 }
 

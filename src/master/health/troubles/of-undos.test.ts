@@ -53,6 +53,13 @@ test("failed undos are reported, also from a snapshot, until each has succeeded 
   expect(problems(cluster.state)).toEqual([]);
 });
 
+test("the advice for several failed undos is a recovery", () => {
+  const { cluster, end, failedTrip } = open();
+  for (let i = 0; i < 2; i++) end(cluster.undoOf(failedTrip()), endReasons.error.code);
+  const text = expect.stringContaining("skein job recover --filter task:trip,trip/undo --dry-run");
+  expect(problems(cluster.state)).toMatchObject([{ text }]);
+});
+
 test("an undo is no problem while it runs, but it is one once it is cancelled", () => {
   const { cluster, failedTrip } = open();
   const undo = cluster.undoOf(failedTrip());

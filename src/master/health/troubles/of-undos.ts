@@ -7,6 +7,7 @@ import { overtakerOf } from "../../../core/settling/retried-undos.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { overdueUndos, type OverdueUndo } from "../../../core/undos/failing.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
+import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, duration, shortId } from "../../../protocol/text.ts";
@@ -15,6 +16,8 @@ import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 interface FailedUndos {
   first: Job;
   undos: number;
+  /** Those that have no unfinished retry. */
+  idle: number;
 }
 
 /** At most two problems per task, each of which names one undo. Those that fail `skein doctor` come first. */
@@ -31,8 +34,9 @@ function failedByTask(state: State): FailedUndos[] {
   const byTask = new Map<string, FailedUndos>();
   for (const number of state.failedUndos) {
     const undo = jobNumbered(state, number);
-    const failed = byTask.get(undo.spec.task) ?? { first: undo, undos: 0 };
+    const failed = byTask.get(undo.spec.task) ?? { first: undo, undos: 0, idle: 0 };
     if (byUrgency(undo, failed.first) < 0) failed.first = undo;
+    if (undo.ended !== "") failed.idle++;
     if (failed.undos++ === 0) byTask.set(undo.spec.task, failed);
   }
   return [...byTask.values()]
@@ -45,20 +49,22 @@ function byUrgency(a: Job, b: Job): number {
   return +(a.ended === "") - +(b.ended === "") || a.number - b.number;
 }
 
-function ofFailed(state: State, { first: undo, undos }: FailedUndos): Problem {
+function ofFailed(state: State, { first: undo, undos, idle }: FailedUndos): Problem {
   const { task, original, subject, hint, link } = namesOf(undo);
   const all = undos > 1 ? ` In all, ${count(undos)} undos of ${task} are still owed.` : "";
   const end = undo.ended === "cancelled" ? "was cancelled" : "failed";
+  const advice = idle > 1 ? recovery(undo) : remedies(state, undo);
   const problem =
     undo.ended === ""
       ? warn(`${subject} failed, and its retry has not finished.${all}`, hint, link)
-      : bad(
-          `${subject} ${end}, so its work has not been reversed.${all} ${remedies(state, undo)}`,
-          hint,
-          link,
-        );
+      : bad(`${subject} ${end}, so its work has not been reversed.${all} ${advice}`, hint, link);
   const failures = `${isTerm("undoOf", original)} state:failed`;
   return asTrouble({ ...problem, failures }, { name: "UndoFailed", about: task });
+}
+
+function recovery(undo: Job): string {
+  const filter = shellWord(isTerm("task", namesOf(undo).task, undo.spec.task));
+  return `Remove the cause, and then preview their recovery with \`skein job recover --filter ${filter} --dry-run\`.`;
 }
 
 function remedies(state: State, undo: Job): string {
