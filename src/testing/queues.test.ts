@@ -355,6 +355,17 @@ test("a cancel stops a parent before its child, and a second one spares the undo
   expect(await queue.counts()).toEqual({ ...zeros, cancelled: 3, suspended: 2 });
 }, 60_000);
 
+test("a retry and a recovery say that they skip a child whose parent does not match", async () => {
+  const [tenant, queue] = ["cyberdyne", jobs.queue("orphans")];
+  await jobs.enqueue("tolerant", null, { tenant, queue: queue.name });
+  await reaches(queue, { suspended: 2 });
+  await jobs.where({ tenant, task: "approve" }).cancel();
+  await reaches(queue, { cancelled: 1, succeeded: 1 });
+  const selected = jobs.where({ tenant, state: "cancelled" });
+  const skipped = { done: 0, note: expect.stringContaining("1 child also matched") };
+  expect([await selected.retry(), await selected.recover()]).toMatchObject([skipped, skipped]);
+}, 60_000);
+
 test("a task that cancels its own tenant's jobs keeps running", async () => {
   const tenant = "soylent";
   await jobs.enqueue("echo", 1, { tenant, delay: "1h" });

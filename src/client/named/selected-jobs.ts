@@ -129,9 +129,10 @@ export async function retryJobs(
   { fromStart, dryRun, ...options }: SelectionRetryOptions,
 ): Promise<QueueBulkResult> {
   const json = { filter: retryFilter(selection), fromStart, dryRun };
+  const children = await childrenNote(calls, selection, options);
   const { items, note } = await inParts(asking(calls, producerPaths.retryJobs, json, options));
   const isUndone = items.some(({ ok, undone }) => undone && !ok);
-  return resultOf(items, note, isUndone && !fromStart ? undoneAdvice : undefined);
+  return resultOf(items, note, children, isUndone && !fromStart ? undoneAdvice : undefined);
 }
 
 export async function recoverJobs(
@@ -143,14 +144,28 @@ export async function recoverJobs(
   const timeoutMs = timeout === undefined ? undefined : parseDuration(timeout, "timeout");
   const choices = { restartUndone, overtakenUndos };
   const plan = await planRecovery(ask, { filter: retryFilter(selection) }, choices);
+  const children = await childrenNote(calls, selection, options);
   const wait = { timeoutMs, signal: options.signal };
   const { jobs, undos, note } = dryRun ? plan : await runRecovery(ask, plan, wait);
   const restarted = jobs.filter(({ ok, undone }) => ok && undone).map(({ id }) => id);
-  return { ...resultOf(jobs, note), restarted, undos };
+  return { ...resultOf(jobs, note, children), restarted, undos };
 }
 
-function retryFilter(selection: Selection): string {
-  return `${filterOf(selection, ["failed", "cancelled"], "failed")} child:false`;
+function retryFilter(selection: Selection, { child } = { child: false }): string {
+  return `${filterOf(selection, ["failed", "cancelled"], "failed")} child:${child}`;
+}
+
+/** Lists and counts include children, so skipping them in silence would suggest that nothing is left. */
+async function childrenNote(
+  { read }: Calls,
+  selection: Selection,
+  { callTimeout, signal }: NamedCallOptions,
+): Promise<string | undefined> {
+  const query = { filter: retryFilter(selection, { child: true }), limit: 1 };
+  const { total } = await read<Page<JobView>>(producerPaths.jobs, query, { callTimeout, signal });
+  if (!total) return undefined;
+  const children = total === 1 ? "1 child" : `${total} children`;
+  return `${children} also matched. A child is retried only with its parent, or by its own id.`;
 }
 
 export async function deleteJobs(
