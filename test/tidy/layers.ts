@@ -67,6 +67,7 @@ const words = ["ids", "model", "limits"];
 /** The pure modules of `protocol` that the core may import. */
 const coreMayUse = [
   ...words,
+  "command-line",
   "outcome-block",
   "lines",
   "text",

@@ -1,5 +1,6 @@
 // The sentences about tasks that are suspended.
 
+import { shellOperand } from "../../protocol/command-line.ts";
 import { shortId, timeLeft } from "../../protocol/text.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type OpenWait } from "../steps/steps.ts";
@@ -22,7 +23,7 @@ export function waitTexts(state: State, job: Job, task: number, { timeText }: Wa
   const texts = waits.slice(0, shownMax).map((wait) => {
     const name = JSON.stringify(wait.name);
     if (wait.type === "wait") {
-      return `It is waiting for the event ${name} ${until(wait)}. To send it: skein job send ${target} ${shellWord(wait.name)}`;
+      return `It is waiting for the event ${name} ${until(wait)}. To send it: skein job send ${target} ${shellOperand(wait.name)}`;
     }
     if (wait.type === "sleep") {
       return `It is suspended in step ${name} ${until(wait)}, and has no process.`;
@@ -34,9 +35,4 @@ export function waitTexts(state: State, job: Job, task: number, { timeText }: Wa
   return more > 0
     ? [...texts, `It has ${more} more waits: skein job get ${shortId(job.id)}`]
     : texts;
-}
-
-function shellWord(name: string): string {
-  const word = /^[\w:.@/+=-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
-  return name.startsWith("-") ? `-- ${word}` : word;
 }
