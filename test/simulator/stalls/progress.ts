@@ -2,10 +2,11 @@
 // no seed's events. All faults but those of stalls.ts end by themselves, so any other stall that it finds is a false alarm.
 
 import type { Clock } from "../../../src/lib/clock.ts";
-import { ProgressWatch } from "../../../src/master/health/progress/progress-watch.ts";
+import { ProgressWatch, type WorkStall } from "../../../src/master/health/progress/progress-watch.ts";
 import { ofProgress } from "../../../src/master/health/troubles/of-progress.ts";
 import type { Problem } from "../../../src/master/health/troubles/problem.ts";
 import type { WorkerSessions } from "../../../src/master/workers/sessions.ts";
+import { pastLimits } from "../../../src/protocol/limits/past.ts";
 import type { Parts } from "../master-parts.ts";
 import type { World } from "../world.ts";
 
@@ -31,9 +32,19 @@ export function lookAtProgress(world: World): void {
       progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit }),
     );
     if (world.stalls?.mayBeReported) continue;
+    if (progress.found.length > 0 && progress.found.every((one) => isTrue(world, one))) continue;
     const [problem] = stallProblems(life.parts);
     if (problem) world.fail(`X29: a false alarm: ${problem.text}`);
   }
+}
+
+/** The leader counts from the assignment, so the wait for a slot and for the report adds to a run. */
+const overheadMs = 2_000;
+
+/** The longest tasks are silent for the whole of `stallMs`, so the rule is right to report them. */
+function isTrue(world: World, { job, attempt }: WorkStall): boolean {
+  const input = attempt && world.inputs.get(`${job.id}/${attempt.task}`);
+  return input !== undefined && input.run + overheadMs > pastLimits.stallMs;
 }
 
 /** The lines of the status that come from the rule, and from no diagnosis. */
