@@ -27,7 +27,7 @@ import { retentionOf } from "../storage/history/history-size.ts";
 import { openHistory } from "../storage/history/history.ts";
 import { openLogStore } from "../storage/logs/log-store.ts";
 import { rememberedSize } from "../storage/remembered-size.ts";
-import { recentSnapshots } from "../storage/snapshots/snapshots.ts";
+import { recentSnapshots, removeLeftovers } from "../storage/snapshots/snapshots.ts";
 import { attachFolder, openKeepers } from "./checkpoint-wiring.ts";
 import type { Master, Stores } from "./parts.ts";
 
@@ -131,6 +131,7 @@ export async function openStores(
   const archive = known ?? opening.use(await openArchive({ path, journalId }));
   const payloads = await openPayloadStore({ dir: join(dir.own, "payloads"), log });
   const retentionClock = opening.use(await openConservativeClock(join(dir.own, "clock")));
+  await removeLeftovers(join(dir.own, "snapshots"));
   const snapshots = () => recentSnapshots(join(dir.own, "snapshots"), journalId);
   const keep = { journalId, retain, snapshots, log, retentionClock };
   const history = opening.use(await openHistory({ ...keep, dir: join(dir.own, "history") }));

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { listSnapshots, openLatest, readSnapshot, writeSnapshot } from "./snapshots.ts";
-import { latestUsableFile, snapshotName } from "./snapshots.ts";
+import { latestUsableFile, removeLeftovers, snapshotName } from "./snapshots.ts";
 
 let dir = "";
 beforeEach(() => {
@@ -108,8 +108,16 @@ test("what fails while it is made, or was left by a crash, does not stay", async
   expect(readdirSync(dir)).toEqual([]);
   writeFileSync(join(dir, `${snapshotName(4)}.1.unfinished`), "half");
   expect(await listSnapshots(dir)).toEqual([]);
-  await writeSnapshot(dir, draft(6));
-  expect(readdirSync(dir)).toEqual([snapshotName(6)]);
+  // In a container, the crashed master had this pid too.
+  writeFileSync(join(dir, `${snapshotName(5)}.${process.pid}.unfinished`), "half");
+  await removeLeftovers(dir);
+  expect(readdirSync(dir)).toEqual([]);
+});
+
+test("a snapshot that a crash has kept from being pruned is removed without waiting for another", async () => {
+  for (const index of [1, 2, 3]) await writeSnapshot(dir, draft(index), { keep: 3 });
+  await removeLeftovers(dir);
+  expect((await listSnapshots(dir)).map(({ index }) => index)).toEqual([3, 2]);
 });
 
 test("a snapshot that is gone says so", async () => {

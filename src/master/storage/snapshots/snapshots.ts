@@ -92,10 +92,10 @@ export async function writeSnapshot(
     const written = await writeAll(handle, draft);
     const file = join(dir, name);
     await renameDurably(unfinished, file);
-    await pruneSnapshots(dir, { keep });
+    await pruneSnapshots(dir, keep);
     return { file, index: draft.index, ...written };
   } catch (cause) {
-    // Best effort: what is left over is removed by the next `pruneSnapshots` in any case.
+    // Best effort: `removeLeftovers` gets another chance at the next start.
     await rm(unfinished, { force: true }).catch(() => {});
     throw diskError(cause, `Snapshot ${draft.index} cannot be written to ${dir}`);
   }
@@ -343,16 +343,20 @@ function checkHeader(file: SnapshotFile, snapshot: SnapshotHeader, journalId?: s
   });
 }
 
-/** Removes snapshots older than the newest `keep` intact ones, and drafts left by a crash. */
-async function pruneSnapshots(
-  dir: string,
-  { keep = keepDefault }: { keep?: number } = {},
-): Promise<void> {
+/**
+ * Removes what a crash during `writeSnapshot` has left, because the next snapshot may be a day away. Call it before
+ * anything writes to the folder.
+ */
+export async function removeLeftovers(dir: string): Promise<void> {
   for (const name of await namesIn(dir)) {
-    // Skip this process's drafts, which may still be in progress.
-    const [, owner] = /\.(\d+)\.unfinished$/.exec(name) ?? [];
-    if (owner !== undefined && owner !== String(process.pid)) await rm(join(dir, name));
+    if (name.endsWith(".unfinished")) await rm(join(dir, name), { force: true });
   }
+  // Pruning hashes the files that it keeps, which would slow down every start.
+  if ((await listSnapshots(dir)).length > keepDefault) await pruneSnapshots(dir, keepDefault);
+}
+
+/** Removes snapshots older than the newest `keep` intact ones. */
+async function pruneSnapshots(dir: string, keep: number): Promise<void> {
   let kept = 0;
   for (const { file } of await listSnapshots(dir)) {
     if (kept < keep) kept += (await isSound(file)) ? 1 : 0;
