@@ -13,9 +13,15 @@ export interface Trust {
 
 /** `skein/worker` is a bundle with its own copy of this module. Raise the number when `Links` changes its interface. */
 const registry = Symbol.for("skein.links.1");
-const shared: Map<string, Links> = Reflect.get(globalThis, registry) ?? new Map();
-Reflect.set(globalThis, registry, shared);
 const sharedMax = 256;
+
+/** The globals belong to the application. This is lazy, because runtimes without `process` also load this module. */
+function sharedRegistry(): Map<string, Links> {
+  if (!Object.hasOwn(process, registry)) {
+    Object.defineProperty(process, registry, { value: new Map(), configurable: true });
+  }
+  return Reflect.get(process, registry);
+}
 
 export function linkKey(origin: string, authorization: string, trust: Trust = {}): string {
   const { pin, certificateFile = "", databaseId = "" } = trust;
@@ -27,6 +33,7 @@ export function linkKey(origin: string, authorization: string, trust: Trust = {}
 }
 
 export function sharedLinks(key: string, origin: string): Links {
+  const shared = sharedRegistry();
   const known = shared.get(key);
   if (known) return known;
   // A forgotten link closes after `unusedMsMax`.
@@ -40,5 +47,6 @@ export function sharedLinks(key: string, origin: string): Links {
 export function releaseLinks(key: string, links: Links): void {
   if (--links.users > 0) return;
   links.close();
+  const shared = sharedRegistry();
   if (shared.get(key) === links) shared.delete(key);
 }
