@@ -102,7 +102,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
       }
       if (path === "/queues") {
         await page.keyboard.press("/");
-        await page.getByPlaceholder("a service, a worker").fill("render");
+        await page.getByPlaceholder("a tenant, a label’s value, a worker").fill("render");
         await page.getByRole("option", { name: /render.*job, running/ }).waitFor();
       }
       await expect.poll(open, patiently).toEqual([]);

@@ -90,7 +90,7 @@ describe.skipIf(!findChromium())("the site (needs Chromium and the npm registry)
   });
 
   test("shows all words, braces and placeholders of the Markdown", () => {
-    const markup = /<!--.*?-->|<br>|<(?=http)|\]\([^)\s]*\)|^ *```.*$/gm;
+    const markup = /<!--.*?-->|<br>|<(?=http)|\]\([^)\s]*\)|^ *(```|~~~).*$/gm;
     const essence = (text: string) =>
       text
         .replaceAll(markup, "")
