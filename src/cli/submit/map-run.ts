@@ -19,7 +19,7 @@ import type { CommandFlags } from "./command-options.ts";
 import { detachedOption, skippedText, wasSkipped } from "./flow-submit.ts";
 import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { JobOutput, outputStep, type OutputFlags } from "./job-output.ts";
-import { incompleteText } from "../text/job-text.ts";
+import { doneTasks, incompleteText } from "../text/job-text.ts";
 import type { MapSubmit } from "./map-work.ts";
 import { sayRaised } from "./say-raised.ts";
 import { warnIfStuck, warnIfStuckLater } from "./warn-stuck.ts";
@@ -41,6 +41,8 @@ interface Delivery {
 
 /** How long to wait for a second Ctrl-C. */
 const secondMs = 3_000;
+/** How long Ctrl-C waits for the job's counts. */
+const countsMs = 1_000;
 const resumeAdvice = "If you repeat this command, add --resume, or every input runs again.";
 
 export class MapRun {
@@ -177,17 +179,14 @@ export class MapRun {
 
   /** Handles the first Ctrl-C: the job keeps running unless a second one follows soon. */
   async #left(output: JobOutput, stepsOf: (job: string) => Suggestion[]): Promise<void> {
-    const { watch } = output;
     const cli = this.#cli;
     const job = this.#job;
     if (!job) return;
     const id = shortId(job.id);
     const soon = `Press Ctrl-C again within ${secondMs / 1_000} s to cancel it.`;
     const asks = cli.io.stderr.isTTY && !this.#isSkipped;
-    const state = `${count(watch.done)} of ${count(watch.total)} done`;
-    cli.say(
-      `\nNo longer watching: job ${id} keeps running (${state}). ${asks ? soon : ""}`.trimEnd(),
-    );
+    const state = `keeps running${await progressText(job)}`;
+    cli.say(`\nNo longer watching: job ${id} ${state}. ${asks ? soon : ""}`.trimEnd());
     cli.raw(stepsText([...stepsOf(job.id), ["cancel", `skein job cancel ${id}`]], cli.err));
     if (this.#shows === "output" && !this.#isSkipped) cli.say(resumeAdvice);
     output.repeatWarning();
@@ -239,4 +238,11 @@ export class MapRun {
     const argv = commandArguments(command, JSON.stringify(view?.input ?? null));
     sayUnsent(argv, this.#options, this.#cli, view?.input);
   }
+}
+
+/** Only the cluster knows the total, because most inputs are not counted before they are sent. */
+async function progressText(job: JobHandle<unknown>): Promise<string> {
+  // Ctrl-C must also work while no master responds.
+  const view = await job.view({ signal: AbortSignal.timeout(countsMs) }).catch(() => undefined);
+  return view && !view.open ? ` (${count(doneTasks(view))} of ${count(view.tasks)} done)` : "";
 }

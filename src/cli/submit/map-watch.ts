@@ -66,10 +66,6 @@ export class MapWatch {
     return succeeded + failed + cancelled;
   }
 
-  get total(): number {
-    return this.#total ?? this.done;
-  }
-
   /** The first task without an outcome. */
   get firstPending(): number {
     return this.#next;
@@ -194,11 +190,12 @@ export class MapWatch {
     const style = this.#cli.err;
     const bad = failed + cancelled;
     const rate = this.#rate();
-    const left = this.total - this.done;
+    const total = this.#total ?? this.done;
+    const left = total - this.done;
     const known = this.#total !== undefined;
     const parts = [
-      known ? bar(this.done / Math.max(1, this.total), barColumns, style) : "",
-      known ? `${count(this.done)}/${count(this.total)}` : `${count(this.done)} done`,
+      known ? bar(this.done / Math.max(1, total), barColumns, style) : "",
+      known ? `${count(this.done)}/${count(total)}` : `${count(this.done)} done`,
       `run ${count(Math.min(this.#running, Math.max(0, left)))}`,
       bad > 0 ? style.red(`failed ${count(bad)}`) : "failed 0",
       rate > 0 ? perSecondText(rate) : "",

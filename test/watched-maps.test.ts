@@ -1,0 +1,45 @@
+// What `skein map` says about the job that it watches, against the real API.
+
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { fakeIo, wordsOf } from "../src/cli/fakes.fixture.ts";
+import { runCli } from "../src/cli/program.ts";
+import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
+import { holder, waiting } from "../src/master/api/tokens/holders.fixture.ts";
+import { commandsLabel, endReasons } from "../src/protocol/model.ts";
+
+let world: ApiWorld;
+let env: Record<string, string>;
+let good: number;
+let other: number;
+beforeEach(async () => {
+  world = await ApiWorld.open();
+  const labels = { [commandsLabel.name]: commandsLabel.value };
+  good = await world.register("good", { cpu: 3_000 }, undefined, labels);
+  other = await world.register("other", { cpu: 3_000 }, undefined, labels);
+  const { text } = await holder(world, "admin", "ana");
+  env = { SKEIN_URL: `http://127.0.0.1:${world.port}`, SKEIN_TOKEN: text };
+});
+afterEach(() => world[Symbol.asyncDispose]());
+
+const failure = { code: endReasons.exit.code, text: '{"name":"CommandFailed","message":"1"}' };
+
+/** Maps six lines of stdin, so each worker gets three tasks. */
+async function start() {
+  const io = fakeIo({ env, stdin: "1\n2\n3\n4\n5\n6\n" });
+  const code = runCli(wordsOf("map --input - -- echo {}"), io);
+  const firstId = () => world.master.loop.peek(({ jobs }) => jobs.get(1)?.id ?? "");
+  await expect.poll(firstId, waiting).not.toBe("");
+  const job = firstId();
+  const view = async () => (await world.get(`/v1/jobs/${job}`)).json;
+  await expect.poll(view, waiting).toMatchObject({ open: false, counts: { assigned: 6 } });
+  return { io, code, job, said: () => io.text.stderr.replaceAll(/\s+/g, " ") };
+}
+
+test("Ctrl-C reports the job's total, even if the inputs were not counted in advance", async () => {
+  const { io, code, job, said } = await start();
+  await world.work(good, job, () => failure);
+  await expect.poll(said, waiting).toContain("failed");
+  io.interrupt();
+  expect(await code).toBe(130);
+  expect(said()).toContain("keeps running (3 of 6 done)");
+});
