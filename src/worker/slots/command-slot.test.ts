@@ -408,6 +408,19 @@ describe("the end of a command", () => {
     expect(trial.exit).toBe(undefined);
   });
 
+  test.each(["sh", "timeout 1000 sh"])("a script under a shell and %s can tidy up", async (run) => {
+    const tidy = `trap '' TERM; sleep 0.2; echo tidied; exit`;
+    const script = `trap "${tidy}" TERM; ${sayReady}; while :; do sleep 0.02; done`;
+    await using trial = new Trial({
+      command: shell(`${run} -c "$SCRIPT"; echo after`, { env: { SCRIPT: script } }),
+    });
+    trial.give(1);
+    await untilReady(trial);
+    trial.cancel(0, 32, 60_000);
+    await trial.until(() => trial.ends.length === 1);
+    expect(await trial.output(0)).toMatch(/tidied\n$/);
+  });
+
   test("one that ignores SIGTERM past its run timeout is killed, its slot lives on", async () => {
     const clock = new HandClock();
     await using trial = new Trial({

@@ -7,18 +7,24 @@ const daemon = { writers: [], isAnyLeft: false };
 const server = { writers: [], isAnyLeft: true };
 const writer = { writers: ["gzip"], isAnyLeft: true };
 
-function waitFor(find: () => Leftovers | undefined, isOver = () => false) {
+function waitFor(find: () => Leftovers | undefined, killAt?: number) {
   const clock = new HandClock();
   const ends: (Leftovers | undefined)[] = [];
-  awaitLeftovers({ clock, find, isOver }, (left) => ends.push(left));
+  awaitLeftovers({ clock, find, killAt: () => killAt }, (left) => ends.push(left));
   return { clock, ends };
 }
 
-test("a command that leaves at most a daemon, or that is aborted, ends immediately", () => {
+test("a command that leaves at most a daemon ends immediately", () => {
   expect(waitFor(() => undefined).ends).toEqual([undefined]);
   expect(waitFor(() => daemon).ends).toEqual([daemon]);
-  const isOver = () => true;
-  expect(waitFor(() => writer, isOver).ends).toEqual([writer]);
+});
+
+test.each([daemon, server, writer])("after an abort, %j has the grace period", (left) => {
+  const { clock, ends } = waitFor(() => left, 5_000);
+  clock.pass(4_999);
+  expect(ends).toEqual([]);
+  clock.pass(200);
+  expect(ends).toEqual([left]);
 });
 
 test.each([

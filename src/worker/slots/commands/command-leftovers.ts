@@ -23,8 +23,8 @@ export interface LeftoverWait {
   readonly clock: Clock;
   /** Returns undefined if no process is left, not even a daemon. */
   readonly find: () => Leftovers | undefined;
-  /** Whether the attempt has been aborted. */
-  readonly isOver: () => boolean;
+  /** Once the attempt is aborted: when its grace period ends. A wrapper shell exits before its children have cleaned up. */
+  readonly killAt: () => number | undefined;
 }
 
 const lookMsMax = 100;
@@ -32,13 +32,13 @@ const tcpListen = "0A";
 
 /** Calls `done` with what is left when the wait is over. That is immediately for most commands. */
 export function awaitLeftovers(
-  { clock, find, isOver }: LeftoverWait,
+  { clock, find, killAt }: LeftoverWait,
   done: (left: Leftovers | undefined) => void,
 ): void {
   const exitedAt = clock.now();
   const look = (pauseMs: number) => {
     const left = find();
-    if (!left || isOver() || clock.now() - exitedAt >= patienceMs(left)) done(left);
+    if (!left || clock.now() >= (killAt() ?? exitedAt + patienceMs(left))) done(left);
     else clock.after(pauseMs, () => look(Math.min(lookMsMax, 2 * pauseMs)));
   };
   look(2);

@@ -16,7 +16,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { type CommandResult, type EndReason, endReasons } from "../../../protocol/model.ts";
 import { duration, listed } from "../../../protocol/text.ts";
 import { ProgressScanner, OutputTail } from "../common/command-output.ts";
-import { commandRefusal, signalCommand } from "../common/descendants.ts";
+import { commandRefusal, killCommand, terminateCommand } from "../common/descendants.ts";
 import { cookieName, killStrays } from "../common/process-tree.ts";
 import { PassMask } from "../common/pass-mask.ts";
 import { passOnPriority } from "../common/priority.ts";
@@ -144,6 +144,8 @@ class CommandRun {
   readonly #tail = new OutputTail(outputTailBytes);
   readonly #stdout = new OutputTail(outputTailBytes);
   #killTimer: NodeJS.Timeout | undefined;
+  /** When the grace period of an abort ends. */
+  #killAt: number | undefined;
   #percent = 0;
   /** The job's working directory. If undefined, the command starts in an empty folder. */
   #cwd: string | undefined;
@@ -262,16 +264,15 @@ class CommandRun {
 
   #endRest(pid: number, exitCode: number | null, done: () => void): void {
     const { census } = this.#options;
-    const isOver = () => this.#attempt.abort !== undefined;
     const find = () => {
       if (census.rulesOutLeftovers(pid, (other) => isOfCommand(other, pid))) return undefined;
       const left = findLeftovers(pid, census.before, this.#folder);
       // A failure has no outputs, so it waits only briefly, for the last lines of its log.
       return exitCode === 0 ? left : left && { ...left, writers: [] };
     };
-    awaitLeftovers({ clock: systemClock, find, isOver }, (left) => {
+    awaitLeftovers({ clock: systemClock, find, killAt: () => this.#killAt }, (left) => {
       this.#left = left;
-      this.#wasSignalled = isOver();
+      this.#wasSignalled = this.#attempt.abort !== undefined;
       this.#killRest(pid);
       done();
     });
@@ -294,13 +295,14 @@ class CommandRun {
   }
 
   #abort(pid: number, { graceMs }: SlotAbort): void {
-    signalCommand(pid, "SIGTERM");
-    this.#killTimer = setTimeout(() => signalCommand(pid, "SIGKILL"), graceMs);
+    terminateCommand(pid, this.#options.census.before);
+    this.#killAt = systemClock.now() + graceMs;
+    this.#killTimer = setTimeout(() => killCommand(pid), graceMs);
   }
 
   /** Kills the attempt's remaining processes, including daemons that left the group. */
   #killRest(pid: number): void {
-    signalCommand(pid, "SIGKILL");
+    killCommand(pid);
     const cookie = process.env[cookieName];
     if (this.#left && cookie !== undefined) killStrays(cookie, this.#options.census.before);
   }

@@ -3,7 +3,7 @@
 import { asError } from "../../../lib/as-error.ts";
 import { isWindows } from "../../../lib/platform.ts";
 import { JobObject } from "../../../lib/platform/job-object.ts";
-import { hasGroup, killGroup, markProcess } from "./process-tree.ts";
+import { cookieName, hasGroup, killGroup, markProcess, terminateAll } from "./process-tree.ts";
 
 /** Set in a slot on Windows. A slot runs one command at a time, so all its descendants are that command's. */
 let ownJob: JobObject | undefined;
@@ -27,10 +27,20 @@ export function commandRefusal(): string | undefined {
   );
 }
 
-/** Signals the command that this slot runs. Windows has no signal that a program could handle, so it is killed. */
-export function signalCommand(leader: number, signal: NodeJS.Signals): void {
+/**
+ * Sends SIGTERM to all processes of this slot's command, including those that a wrapper such as `timeout` has moved to
+ * another group. Windows has no signal that a program could handle, so there they are killed.
+ *
+ * @param before the pids from before the command's start
+ */
+export function terminateCommand(leader: number, before: ReadonlySet<string>): void {
   if (ownJob) ownJob.killDescendants();
-  else killGroup(leader, signal);
+  else terminateAll(leader, process.env[cookieName] ?? "0", before);
+}
+
+export function killCommand(leader: number): void {
+  if (ownJob) ownJob.killDescendants();
+  else killGroup(leader);
 }
 
 /** Whether a process of this slot's command is left. */
