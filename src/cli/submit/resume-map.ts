@@ -161,6 +161,6 @@ function skippedText({ counts: { succeeded }, tasks }: JobView): string {
   const why =
     succeeded > 0
       ? "that had already succeeded"
-      : "because none has succeeded with the same directory, command, files and environment, which includes PATH with --here";
+      : "because none has succeeded with the same directory, command, files and environment, which includes your conda or Python environment with --here";
   return `Skipped ${count(succeeded)} of ${plural(tasks, "input")} ${why}.`;
 }

@@ -122,10 +122,22 @@ test("rows match by the cells that the command uses", async () => {
 test.each([
   ["directory", { labels: { [resumeLabel]: "elsewhere" } }],
   ["argument", { code: { ...code, argv: ["echo", "-n", "{}"] } }],
+  ["PATH", { code: { ...code, env: { PATH: "/opt/v2/bin" } } }],
   ["variable", { code: { ...code, env: { PASSWORD: "other" } } }],
 ])("a job with another %s is not resumed", async (_, spec) => {
   await run(["a", "b"], ["b"]);
   expect(await work(await resume(["a", "b"], spec))).toEqual(["a", "b"]);
+});
+
+test("on a shared disk, another PATH resumes a job, but another conda environment does not", async () => {
+  const here = (env: object) => ({ code: { ...code, cwd: "/home/ana", env } });
+  const first = await world.submit(["a", "b"], {}, { ...map, ...here({ PATH: "/bin" }) });
+  const newShell = here({ PATH: "/run/shell-2:/bin" });
+  expect(await resume(["a", "b"], newShell)).toBe(first);
+  await work(first, (input) => input === "b");
+  expect(await work(await resume(["b", "a"], newShell))).toEqual(["b"]);
+  const other = here({ PATH: "/bin", CONDA_PREFIX: "/envs/other" });
+  expect(await work(await resume(["a", "b"], other))).toEqual(["a", "b"]);
 });
 
 test("a manual retry adds its successes, and a deleted job has none", async () => {

@@ -28,11 +28,16 @@ export async function* sameJobs(
   }
 }
 
-/** Leaves out what only decides where and when the command runs, so a resume may have more memory or time. */
+/**
+ * Leaves out what only decides where and when the command runs, so a resume may have more memory or time. On a shared
+ * disk it also leaves out PATH, which `--here` copies from the shell, and which often differs in the next terminal.
+ */
 function commandOf(spec: JobSpec): string | undefined {
   if (spec.code.kind !== "command") return undefined;
   const { argv, fill, cwd, stdin, pieces, env, files = [] } = spec.code;
-  const variables = Object.entries(env).sort(([a], [b]) => (a < b ? -1 : 1));
+  const variables = Object.entries(env)
+    .filter(([name]) => name !== "PATH" || cwd === undefined)
+    .sort(([a], [b]) => (a < b ? -1 : 1));
   const contents = files.filter((file) => !isSentLayout(file)).map((one) => [one.name, one.hash]);
   const environment = environmentHash(spec);
   return JSON.stringify([argv, fill, cwd, stdin, pieces, variables, contents, environment]);
