@@ -42,4 +42,5 @@ test("Ctrl-C reports the job's total, even if the inputs were not counted in adv
   io.interrupt();
   expect(await code).toBe(130);
   expect(said()).toContain("keeps running (3 of 6 done)");
+  expect(said()).toContain("begin it with `skein map --resume`");
 });

@@ -43,7 +43,9 @@ interface Delivery {
 const secondMs = 3_000;
 /** How long Ctrl-C waits for the job's counts. */
 const countsMs = 1_000;
-const resumeAdvice = "If you repeat this command, add --resume, or every input runs again.";
+/** It names the place, because an option at the end of the line would be an argument of the command. */
+const resumeAdvice =
+  "If you repeat this command, begin it with `skein map --resume`, or every input runs again.";
 
 export class MapRun {
   readonly #cli: Cli;
