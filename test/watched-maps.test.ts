@@ -1,7 +1,7 @@
 // What `skein map` says about the job that it watches, against the real API.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { fakeIo, wordsOf } from "../src/cli/fakes.fixture.ts";
+import { fakeIo, run, wordsOf } from "../src/cli/fakes.fixture.ts";
 import { runCli } from "../src/cli/program.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { holder, waiting } from "../src/master/api/tokens/holders.fixture.ts";
@@ -43,4 +43,20 @@ test("Ctrl-C reports the job's total, even if the inputs were not counted in adv
   expect(await code).toBe(130);
   expect(said()).toContain("keeps running (3 of 6 done)");
   expect(said()).toContain("begin it with `skein map --resume`");
+});
+
+test("the summary names a worker on which tasks only failed", async () => {
+  const { code, job, said } = await start();
+  await world.work(other, job, () => failure);
+  await world.work(good, job);
+  expect(await code).toBe(1);
+  expect(said()).toContain("Tasks succeeded on other workers, but never on other (3 failed).");
+  expect((await run(`output ${job}`, { env })).stderr).toContain("skein worker cordon other");
+});
+
+test("the summary blames no worker if tasks also failed on the others", async () => {
+  const { code, job, said } = await start();
+  for (const worker of [other, good]) await world.work(worker, job, () => failure);
+  expect(await code).toBe(1);
+  expect(said()).not.toContain("worker");
 });

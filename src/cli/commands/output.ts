@@ -78,6 +78,7 @@ async function printJob(skein: Skein, job: JobView, options: OutputOptions, cli:
       cli.say(incompleteText(now, cli.err));
     }
     output.conclude(job.id, Date.parse(now.ended) - Date.parse(now.created));
+    await output.nameFailingWorkers(cli.io.signal);
   }
   if (output.failedTask) await sayUnsent(client, output.failedTask, cli);
   output.repeatWarning();

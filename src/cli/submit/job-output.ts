@@ -174,6 +174,14 @@ export class JobOutput {
     cli.sayNext(`${symbols.fail} ${bad} of ${plural(watch.done, "task")} ${took}`, ...steps);
   }
 
+  /** Call this after `conclude`. */
+  async nameFailingWorkers(signal: AbortSignal): Promise<void> {
+    const { failed, succeeded } = this.watch.tally;
+    if (!this.failedTask || failed === 1 || succeeded === 0) return;
+    const { sayFailingWorkers } = await import("./failing-workers.ts");
+    await sayFailingWorkers(this.#skein.client, this.failedTask, this.#cli, signal);
+  }
+
   /** Call this last, because the first warning may have scrolled away. */
   repeatWarning(): void {
     if (!this.#discarded) return;

@@ -123,6 +123,7 @@ export class MapRun {
         await sayRaised(job, cli, signal);
       if (this.#isSkipped) await this.#checkComplete(job, signal);
       output.conclude(job.id, performance.now() - begin);
+      await output.nameFailingWorkers(signal);
       await this.#sayUnsent(task, output.failedTask, signal);
       output.repeatWarning();
     } catch (error) {
