@@ -9,7 +9,7 @@ import { sayUnsent, unsentIn } from "./unsent-files.ts";
 
 const files = { "fit.py": "", "my data.csv": "", "small/a": "", make: "", "log.txt": "" };
 
-test.each<[string[], CommandFlags, string[]]>([
+test.each<[string[], CommandFlags & { out?: string }, string[]]>([
   [["python3", "fit.py", "other.py"], {}, ["fit.py"]],
   [["wc", "my data.csv"], {}, ["my data.csv"]],
   [["prog", "--data=my data.csv", "-Ismall"], {}, ["my data.csv", "small"]],
@@ -21,6 +21,9 @@ test.each<[string[], CommandFlags, string[]]>([
   [["cat", "small/a"], { in: ["small/a"] }, ["small"]],
   [["python3", "fit.py", "small/a"], { dir: ".", exclude: ["small"] }, ["small"]],
   [["python3", "fit.py"], { dir: "small" }, ["fit.py"]],
+  [["sh", "-c", "small -c fit.py"], { out: "small" }, ["fit.py"]],
+  [["sh", "-c", "small -c fit.py"], { out: "small/{#}" }, ["fit.py"]],
+  [["cat", "small/a"], { out: "small/results" }, ["small"]],
   [["python3", "fit.py"], { cwd: "." }, []],
 ])("the command %j with %j lacks %j", async (argv, flags, lacking) => {
   const at = await folderWith(files);

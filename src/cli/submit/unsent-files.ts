@@ -16,12 +16,14 @@ import { linesOf, type Suggestion } from "../text/wrap.ts";
 import type { CommandFlags } from "./command-options.ts";
 import { outAdvice } from "./out-advice.ts";
 
+type FileFlags = CommandFlags & { readonly out?: string };
+
 const shownMax = 3;
 
 /** `argv` has its placeholders filled in. */
 export function sayUnsent(
   argv: readonly string[],
-  flags: CommandFlags & { readonly out?: string; readonly shell?: string },
+  flags: FileFlags & { readonly shell?: string },
   cli: Cli,
   input?: unknown,
 ): void {
@@ -72,7 +74,7 @@ interface FailedInput {
   readonly typed?: readonly string[];
 }
 
-function unsentAdvice(argv: readonly string[], flags: CommandFlags, failed: FailedInput) {
+function unsentAdvice(argv: readonly string[], flags: FileFlags, failed: FailedInput) {
   if (flags.cwd !== undefined) return undefined;
   const here = process.cwd();
   const sent = sentNames(failed.input);
@@ -152,9 +154,9 @@ function firstPartOf(path: string): string | undefined {
 }
 
 /** Returns the entries of `here` that the arguments name, and that the command did not get. */
-export function unsentIn(argv: readonly string[], flags: CommandFlags, here: string): string[] {
+export function unsentIn(argv: readonly string[], flags: FileFlags, here: string): string[] {
   if (flags.cwd !== undefined) return [];
-  const { in: sent = [], dir, exclude = [] } = flags;
+  const { in: sent = [], dir, exclude = [], out } = flags;
   const isSent = (name: string) =>
     sent.some((path) => basename(resolve(here, path)) === name) ||
     (dir !== undefined &&
@@ -162,7 +164,10 @@ export function unsentIn(argv: readonly string[], flags: CommandFlags, here: str
       existsSync(resolve(here, dir, name)));
   // A program without a slash is looked for on the PATH.
   const words = argv.slice(withSlashes(argv[0] ?? "").includes("/") ? 0 : 1).flatMap(wordsOf);
-  const named = [...new Set(words)].flatMap((word) => entryOf(word, here) ?? []);
+  // Skein creates the directory of --out, which is often named after the program. It is not an input.
+  const outRoot = out === undefined ? undefined : resolve(here, out.replace(/[^/]*\{#\}.*/s, "."));
+  const paths = [...new Set(words)].filter((word) => resolve(here, word) !== outRoot);
+  const named = paths.flatMap((word) => entryOf(word, here) ?? []);
   return [...new Set(named)].filter((name) => !isSent(name));
 }
 
