@@ -368,8 +368,8 @@ export interface Job {
   outgrown?: { readonly tasks: Set<number>; halts: boolean };
   /** It replaces the memory of the spec, also in `amounts` and the keys. */
   raisedMemory?: number;
-  /** The successes that came from the cache, and those that could not go into it. */
-  cached?: readonly [reused: number, unstored: number];
+  /** The successes that came from the cache, those that could not go into it, and those that a resume copied. */
+  cached?: readonly [reused: number, unstored: number, copied?: number];
   attempts: number;
   attemptsLost: number;
   /** The total run time of the `runCount` attempts that have ended. */

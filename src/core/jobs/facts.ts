@@ -39,8 +39,13 @@ export function applyFacts(job: Job, entry: Outcomes, effects: Effect[]): number
   effects.push({ kind: "facts", job: job.number, by: job.spec.by, facts, payloads });
   const reused = facts.filter(({ cache }) => cache?.origin).length;
   const unstored = facts.filter(({ cache }) => cache?.unstored).length;
+  const copied = job.spec.cache ? facts.filter(({ reusedFrom }) => reusedFrom).length : 0;
+  if (reused + unstored + copied === 0) return 0;
   const before = job.cached ?? [0, 0];
-  if (reused + unstored > 0) job.cached = [before[0] + reused, before[1] + unstored];
+  const counts = [before[0] + reused, before[1] + unstored] as const;
+  const copies = (before[2] ?? 0) + copied;
+  // The digests of released versions cover only two numbers.
+  job.cached = copies > 0 ? [...counts, copies] : counts;
   return reused;
 }
 

@@ -233,7 +233,8 @@ function recordOf(
   if (rare?.incomplete) Object.assign(record, { incomplete: true });
   if (rare?.memory) Object.assign(record, { memoryRaisedMiB: rare.memory / 1_000 });
   if (spec.cache) {
-    const [reused, unstored] = rare?.cached ?? [0, 0];
+    const [hits, unstored, copied = 0] = rare?.cached ?? [0, 0];
+    const reused = hits + copied;
     Object.assign(record, { cache: { reused, computed: succeeded - reused, unstored } });
   }
   if (rare?.round !== undefined)

@@ -5,14 +5,17 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { resumeLabel } from "../../../../protocol/compute/resume.ts";
 import { fileTag } from "../../../../protocol/data/values.ts";
 import { limits } from "../../../../protocol/limits.ts";
-import { commandsLabel, endReasons } from "../../../../protocol/model.ts";
+import { commandsLabel, computeLabel, endReasons } from "../../../../protocol/model.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
 
 let world: ApiWorld;
 let worker: number;
 beforeEach(async () => {
   world = await ApiWorld.open();
-  const labels = { [commandsLabel.name]: commandsLabel.value };
+  const labels = {
+    [commandsLabel.name]: commandsLabel.value,
+    [computeLabel.name]: computeLabel.value,
+  };
   worker = await world.register("w1", { cpu: 64_000 }, undefined, labels);
 });
 afterEach(() => world[Symbol.asyncDispose]());
@@ -110,6 +113,15 @@ test("skipped inputs do not count as runs, so they do not make the rest look sho
     return [found?.runCount, found?.runMicros];
   });
   expect(measured).toEqual([0, 0]);
+});
+
+test("with the cache, skipped inputs count as reused, and not as computed", async () => {
+  const spec = { cache: { ageMs: 60_000 } };
+  await run(["a", "b", "c"], ["c"], spec);
+  const job = await resume(["c", "b", "a"], spec);
+  await work(job);
+  const { json } = await world.get(`/v1/jobs/${job}`);
+  expect(json["cache"]).toEqual({ reused: 2, computed: 1, unstored: 0 });
 });
 
 test("rows match by the cells that the command uses", async () => {
