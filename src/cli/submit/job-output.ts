@@ -64,6 +64,7 @@ export class JobOutput {
   readonly #reused: ReusedTasks | undefined;
   /** The exit codes of failed commands, with undefined for a failure without one. */
   readonly #failures = new Set<number | undefined>();
+  readonly #warnings = new Set<string>();
   #hasBuildFailed = false;
   /** The tasks that left files in their working directories, and the files of the first. */
   #discarded: { tasks: number; readonly names: readonly string[] } | undefined;
@@ -139,7 +140,8 @@ export class JobOutput {
     if (outcome.attempt === 0 || outcome.logBytes === 0) return "";
     return async () => {
       const address = (await this.#reused?.ranAs(own, signal)) ?? own;
-      await printOutput(this.#skein.client, address, outcome, this.#cli, { signal, tag });
+      const options = { signal, tag, warnings: this.#warnings };
+      await printOutput(this.#skein.client, address, outcome, this.#cli, options);
     };
   }
 

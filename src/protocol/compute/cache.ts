@@ -36,6 +36,9 @@ export const cpuVariables = ["SKEIN_CPUS", "OMP_NUM_THREADS"] as const;
 /** A variable that exists only to mention those, on behalf of a program that reads them. */
 export const keyedVariablesName = "SKEIN_CACHE_KEY";
 
+/** Begins a log record that warns about all hits of a job. Each worker writes it once per job. */
+export const reuseWarningMark = "skein: Reusing results ";
+
 /**
  * What keeps a result out of the cache: the members of `ctx` that no key covers, output that cannot be replayed, and a
  * request to stop, after which a task may return half of its work.

@@ -3,7 +3,7 @@
 
 import { unlessAborted } from "../../lib/abort.ts";
 import type { CacheAnswer } from "../../protocol/compute/cache-routes.ts";
-import { keyedVariablesName } from "../../protocol/compute/cache.ts";
+import { keyedVariablesName, reuseWarningMark } from "../../protocol/compute/cache.ts";
 import type { CacheOrigin } from "../../protocol/compute/facts.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
@@ -84,7 +84,7 @@ async function prepare(
 
 function legacyWarning(job: JobDescriptor): string | undefined {
   if (!isFirstWarning(job, "legacy")) return undefined;
-  return "skein: Reusing results from a 0.8.0 worker, which did not check that they were complete. Output that was written in the background, as with > >(gzip), may be truncated, and tools such as find may have skipped an input directory. To recompute them, upgrade all workers and run once with --cache-age 0.\n";
+  return `${reuseWarningMark}from a 0.8.0 worker, which did not check that they were complete. Output that was written in the background, as with > >(gzip), may be truncated, and tools such as find may have skipped an input directory. To recompute them, upgrade all workers and run once with --cache-age 0.\n`;
 }
 
 /** Any program may read a variable unnoticed, so the first hit of a job that had another value says so. */
@@ -96,7 +96,7 @@ function variableWarning(given: SlotAttempt, origin: CacheOrigin): string | unde
     one === "SKEIN_TASK" ? origin.task !== task : one in code.env,
   );
   if (name === undefined || !isFirstWarning(job, name)) return undefined;
-  return `skein: Reusing results that were computed with a different $${name}. If the program reads this variable, add --env ${keyedVariablesName}=${name}.\n`;
+  return `${reuseWarningMark}that were computed with a different $${name}. If the program reads this variable, add --env ${keyedVariablesName}=${name}.\n`;
 }
 
 const warnedMax = 1_000;
