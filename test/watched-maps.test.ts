@@ -60,3 +60,10 @@ test("the summary blames no worker if tasks also failed on the others", async ()
   expect(await code).toBe(1);
   expect(said()).not.toContain("worker");
 });
+
+test("a list does not show a job as done that was cancelled before it had all inputs", async () => {
+  const spec = { task: "echo", code: { kind: "command", argv: ["echo"] }, delayMs: 60_000 };
+  const job = await world.submit([1, 2, 3], { open: true }, spec);
+  await world.post(`/v1/jobs/${job}/cancel`, {});
+  expect((await run("job list", { env })).stdout).toMatch(/cancelled .* 0\/3\+ /);
+});

@@ -11,7 +11,6 @@ import {
   waitingText,
 } from "../../protocol/summary-text.ts";
 import { ago, between, count, labelText, shortId } from "../../protocol/text.ts";
-import { doneTasks } from "./job-text.ts";
 import { state, table, truncate, type Column } from "./render.ts";
 import { ownText, widthOf, type Style } from "./style.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
@@ -50,7 +49,9 @@ export function jobTable(jobs: readonly JobView[], style: Style, now: number): s
 }
 
 function mainColumns(jobs: readonly JobView[], style: Style, now: number): Column<JobView>[] {
-  const done = (job: JobView) => `${count(doneTasks(job))}/${count(job.tasks)}`;
+  // Neither cancelled tasks nor missing inputs may make a job that was stopped look complete.
+  const done = ({ counts, tasks, incomplete }: JobView) =>
+    `${count(counts.succeeded + counts.failed)}/${count(tasks)}${incomplete ? "+" : ""}`;
   const failed = ({ counts }: JobView) =>
     counts.failed > 0 ? style.red(count(counts.failed)) : "";
   const progress: Column<JobView>[] = [
