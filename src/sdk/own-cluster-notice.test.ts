@@ -1,10 +1,12 @@
 import { expect, test } from "vitest";
+import { folderWith } from "../files/folder.fixture.ts";
 import { connect } from "./connect.ts";
 import { noticeOwnCluster } from "./own-cluster-notice.ts";
 
 function linesOf(asked: object, env: Record<string, string>, ...later: string[]): string[] {
   const lines: string[] = [];
-  const say = noticeOwnCluster(asked, env, (line) => void lines.push(line));
+  const isolated = { SKEIN_DATA: "/no/such/directory", ...env };
+  const say = noticeOwnCluster(asked, isolated, (line) => void lines.push(line));
   for (const reason of later) say(reason);
   return lines;
 }
@@ -25,6 +27,14 @@ test.each([
 test("on a laptop it is silent until work is planned for later", () => {
   expect(linesOf({}, { NODE_ENV: "test", SKEIN_TOKEN: "" })).toEqual([]);
   expect(linesOf({}, {}, "A job has a delay", "A schedule was set")).toHaveLength(1);
+});
+
+test("it names the cluster of `skein up`, which the CLI would have used", async () => {
+  const at = await folderWith({ "masters/m1/address": "http://127.0.0.1:7420\n" });
+  const env = { SKEIN_DATA: at() };
+  expect(linesOf({}, env)[0]).toMatch(/running at http:\/\/127.0.0.1:7420\..*Set SKEIN_URL/);
+  expect(linesOf({ temporary: true }, env)).toEqual([]);
+  expect(linesOf({ dataDir: "kept" }, env)).toEqual([]);
 });
 
 test("a cluster in a directory is not called temporary, and may have work for later", () => {

@@ -3,7 +3,8 @@
 // It is one line on stderr and not a refusal, because programs of earlier releases rely on such a cluster, also
 // with NODE_ENV=production. A program asks for the refusal with `temporary: false`.
 
-import type { Environment } from "./locate.ts";
+import { leftAddresses } from "../lib/master-addresses.ts";
+import { defaultDataDir, type Environment } from "./locate.ts";
 
 interface ClusterChoice {
   readonly url?: string | undefined;
@@ -35,10 +36,14 @@ export function noticeOwnCluster(
   return asked.dataDir === undefined ? say : () => {};
 }
 
-function reasonToDoubt({ url, token }: ClusterChoice, env: Environment): string | undefined {
+function reasonToDoubt(asked: ClusterChoice, env: Environment): string | undefined {
+  const { url, token, dataDir } = asked;
   if (url !== undefined) return "The url option is empty";
   if (env["SKEIN_URL"] !== undefined) return "SKEIN_URL is empty";
   if (token) return "A token was passed";
   if (env["SKEIN_TOKEN"] || env["SKEIN_TOKEN_FILE"]) return "SKEIN_TOKEN is set";
-  return env["NODE_ENV"] === "production" ? "NODE_ENV is production" : undefined;
+  if (env["NODE_ENV"] === "production") return "NODE_ENV is production";
+  // The CLI finds this cluster without an address. A killed master leaves its address behind.
+  const [master] = dataDir === undefined ? leftAddresses(defaultDataDir(env)) : [];
+  return master && `A cluster appears to be running at ${master.url}`;
 }
