@@ -97,6 +97,14 @@ test("a worker fails if its time limit comes before its blobs are copied", async
   expect(lifetime.failure(true)).toBeUndefined();
 });
 
+test("a worker that gets a blob during its idle drain does not blame a time limit", async () => {
+  const { agent, lifetime, pass } = start({ idleExit: "5s" });
+  await pass(5);
+  agent.holdsBlobs = agent.awaitsCopies = true;
+  const reason = expect.stringMatching(/^it received a blob .*--idle-exit.*last copy/);
+  expect(lifetime.failure(true)).toEqual({ code: 1, reason });
+});
+
 test("a limit does not extend the deadline of a drain that has begun", async () => {
   const { agent, acts, pass } = start({ timeLimit: "100s" });
   agent.drainLeftMs = 2_000;

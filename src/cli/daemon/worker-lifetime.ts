@@ -42,17 +42,17 @@ const requestMs = 5_000;
 const idleLookMs = 1_000;
 
 const neverConnected = { code: exitCodes.unreachable, reason: "it never reached a leader" };
+const lastCopy =
+  "so it may have the last copy of a result. " +
+  "Keep its data directory, and start it again if `skein status` reports missing data.";
 const blobsLeft = {
-  code: exitCodes.failed,
-  reason:
-    "its time limit came before its blobs were copied, so it may have the last copy of a result. " +
-    "Keep its data directory, and start it again if `skein status` reports missing data. " +
-    "To prevent this, raise --grace or use --data-max 0.",
+  idle: `it received a blob while it was draining for --idle-exit, ${lastCopy} To prevent this, use --data-max 0.`,
+  time: `its time limit came before its blobs were copied, ${lastCopy} To prevent this, raise --grace or use --data-max 0.`,
 };
 
 export class WorkerLifetime implements Disposable {
-  /** Whether the worker has reached one of its limits. */
-  #hasExpired = false;
+  /** The limit that the worker has reached. */
+  #reached: keyof typeof blobsLeft | undefined;
   readonly #o: LifetimeOptions;
   readonly #timers = new Map<"idle" | "drain" | "stop", CancelTimer>();
   readonly #closing = new AbortController();
@@ -65,9 +65,10 @@ export class WorkerLifetime implements Disposable {
 
   /** Call this once the worker has exited. Returns undefined unless a limit has ended it too early. */
   failure(hasConnected: boolean): WorkerExit | undefined {
-    if (!this.#hasExpired) return undefined;
+    if (this.#reached === undefined) return undefined;
     if (!hasConnected) return neverConnected;
-    return this.#o.worker.agent.awaitsCopies ? blobsLeft : undefined;
+    if (!this.#o.worker.agent.awaitsCopies) return undefined;
+    return { code: exitCodes.failed, reason: blobsLeft[this.#reached] };
   }
 
   #watchIdleness(idleMs: number): void {
@@ -91,7 +92,7 @@ export class WorkerLifetime implements Disposable {
   async #leaveIdle(reason: string): Promise<void> {
     const { worker } = this.#o;
     if (worker.agent.holdsBlobs) return void (await this.#askLeader(0, reason));
-    this.#hasExpired = true;
+    this.#reached ??= "idle";
     this.#drainItself(0, reason);
   }
 
@@ -106,7 +107,7 @@ export class WorkerLifetime implements Disposable {
     const leftMs = () => Math.max(1, Math.round(killAt - clock.now()));
     const reason = "its time limit is near";
     const drain = async () => {
-      this.#hasExpired = true;
+      this.#reached = "time";
       const { holdsBlobs, draining, attempts } = worker.agent;
       // An earlier drain may still be copying blobs, and the worker's own drain would not wait for that.
       if (holdsBlobs && draining && attempts.known === 0) {
