@@ -170,9 +170,9 @@ export interface CommandOptions<Input, Cpu = number> extends TaskPolicy<Cpu> {
  * that the command left in `$SKEIN_OUT`.
  *
  * @example
- * const thumb = defineCommand<string>({
+ * const thumb = defineCommand<StoredFile>({
  *   name: "thumb",
- *   argv: ["convert", "{}", "-resize", "128x128", "thumb.png"],
+ *   argv: ["sh", "-c", 'convert "$1" -resize 128x128 "$SKEIN_OUT/thumb.png"', "sh", "{}"],
  * });
  */
 export function defineCommand<Input = unknown, Name extends string = string>(
