@@ -112,6 +112,34 @@ describe("a worker that fails what others finish", () => {
   });
 });
 
+describe("no worker is blamed after an outage", () => {
+  const blamed = () => cluster.problems().filter(({ hint }) => hint?.includes("cordon"));
+
+  test("if a new worker does the remaining tasks", () => {
+    const [first = 0] = cluster.workers(2, 2);
+    cluster.behaviour = () => "fails";
+    cluster.run(24, () => cluster.render(4));
+    cluster.lose(first);
+    cluster.worker("w3", { cpu: 2_000 });
+    cluster.behaviour = (worker) => (worker === "w3" ? "succeeds" : "runs");
+    cluster.run(8, () => cluster.render(4));
+    expect(blamed()).toEqual([]);
+    expect(cluster.story).toEqual([]);
+  });
+
+  test("if one of them finished a few tasks after the other had begun to fail", () => {
+    cluster.workers(2, 4);
+    cluster.render(1_000);
+    cluster.behaviour = failsOn("w1");
+    cluster.run(1);
+    cluster.behaviour = () => "fails";
+    cluster.run(60);
+    cluster.behaviour = () => "succeeds";
+    cluster.run(10, () => expect(blamed()).toEqual([]));
+    expect(cluster.story).toEqual([]);
+  });
+});
+
 describe("a task that fails everywhere", () => {
   const failsWithNewCode: Behaviour = (_, { spec: { code } }) =>
     code.kind === "function" && code.bundle.startsWith("b") ? "fails" : "succeeds";

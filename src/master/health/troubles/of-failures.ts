@@ -156,15 +156,14 @@ function ofManyTasks({ troubles }: State, tasks: ReadonlySet<string>): Problem[]
 
 function* chargesOf(state: State, task: string, record: TaskRecord): Generator<[Worker, Charge]> {
   const lasting = [...record.workers].filter(([, one]) => hasLasted(one, workerFailuresMin));
-  const broken = lasting.filter(([, one]) => isBroken(one));
-  const brokenFailed = broken.reduce((sum, [, { failed }]) => sum + failed, 0);
+  const broken = lasting.map(([, one]) => one).filter(isBroken);
+  // Two broken workers must not excuse each other. But if no third one worked meanwhile, the cause may be shared.
+  const brokenFailed = hasWorkedElsewhere(broken) ? sum(broken).failed : 0;
   for (const [number, streak] of lasting) {
     const worker = state.workers.get(number);
     if (worker?.state !== "active" && worker?.state !== "suspect") continue;
-    const succeeded = record.succeeded - streak.before.succeeded - streak.succeeded;
-    const failed = record.failed - streak.before.failed - streak.failed;
-    // Two broken workers must not excuse each other.
-    const excused = isBroken(streak) ? brokenFailed - streak.failed : 0;
+    const { succeeded, failed } = elsewhereDuring(streak);
+    const excused = isBroken(streak) ? Math.max(0, brokenFailed - streak.failed) : 0;
     const elsewhere = { succeeded, failed: Math.max(0, failed - excused) };
     const isToBlame =
       succeeded > 0
@@ -172,6 +171,23 @@ function* chargesOf(state: State, task: string, record: TaskRecord): Generator<[
         : isLonelyFault(state, record, worker, streak);
     if (isToBlame) yield [worker, { task, streak, elsewhere }];
   }
+}
+
+/** The ends on other workers until the streak's last failure. A later success may only show that an outage is over. */
+function elsewhereDuring(streak: WorkerStreak): OutcomeCounts {
+  const { before, after } = streak;
+  const own = untilLastFailure(streak);
+  return {
+    succeeded: after.succeeded - before.succeeded - own.succeeded,
+    failed: after.failed - before.failed - own.failed,
+  };
+}
+
+/** Whether the task has succeeded on another worker while all of these streaks were in progress. */
+function hasWorkedElsewhere(streaks: readonly WorkerStreak[]): boolean {
+  const from = Math.max(...streaks.map(({ before }) => before.succeeded));
+  const to = Math.min(...streaks.map(({ after }) => after.succeeded));
+  return to - from > sum(streaks.map(untilLastFailure)).succeeded;
 }
 
 function isBroken(streak: Streak): boolean {
@@ -183,8 +199,13 @@ function isBroken(streak: Streak): boolean {
  * is idle, the tasks only happen to go to this one, and nothing speaks against it. Neither does a task that
  * has never worked, unless it keeps running on another worker.
  */
-function isLonelyFault(state: State, record: TaskRecord, worker: Worker, streak: Streak): boolean {
-  if (record.workers.size > 1 || streak.succeeded > 0) return false;
+function isLonelyFault(
+  state: State,
+  record: TaskRecord,
+  worker: Worker,
+  streak: WorkerStreak,
+): boolean {
+  if (record.workers.size > 1 || record.succeeded > streak.before.succeeded) return false;
   const job: Job | undefined = state.jobs.get(streak.lastJob);
   if (!job || streak.failed < lonelyFailuresMin) return false;
   const others = [...state.workers.values()].filter(

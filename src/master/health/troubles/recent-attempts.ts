@@ -35,6 +35,8 @@ export interface Streak extends OutcomeCounts {
 export interface WorkerStreak extends Streak {
   /** The task's ends on all workers before this streak. */
   readonly before: Readonly<OutcomeCounts>;
+  /** The same counts after its last failure. */
+  after: Readonly<OutcomeCounts>;
 }
 
 export interface TaskStreak extends Streak {
@@ -152,7 +154,7 @@ export class RecentAttempts {
     let own = record.workers.get(worker);
     if (!own || isOver(own, now)) {
       const before = { succeeded: record.succeeded, failed: record.failed };
-      record.workers.set(worker, (own = { ...newStreak(job, now), before }));
+      record.workers.set(worker, (own = { ...newStreak(job, now), before, after: before }));
     }
     if (!record.streak || isOver(record.streak, now)) {
       record.streak = { ...newStreak(job, now), sound: new Set() };
@@ -164,6 +166,7 @@ export class RecentAttempts {
       if (!isDeepStrictEqual(worked, spec.code)) streak.newCode = { number, id };
     }
     record.failed++;
+    own.after = { succeeded: record.succeeded, failed: record.failed };
     addFailure(own, failure, now);
     addFailure(streak, failure, now);
   }

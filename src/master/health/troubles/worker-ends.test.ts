@@ -46,6 +46,17 @@ describe("a worker that fails what others do well", () => {
     });
   });
 
+  test("is still named after a success, if the others worked before its last failure", () => {
+    const { clock, ends, end } = world();
+    end(1, 1, 50, succeeded);
+    clock.pass(900_000);
+    end(1, 1, 30, succeeded);
+    end(1, 2, 48, error);
+    end(1, 2, 2, succeeded);
+    end(1, 1, 20, succeeded);
+    expect(ends.of(2).fault).toContain("on other workers, 0 of 80");
+  });
+
   test("is forgiven after an hour", () => {
     const { clock, ends, end } = world();
     end(1, 1, 20, succeeded);
@@ -70,6 +81,15 @@ describe("a worker is not blamed", () => {
     const { ends, end } = world();
     for (const worker of [1, 2]) end(1, worker, 50, error);
     expect([ends.of(1).fault, ends.of(2).fault]).toEqual([null, null]);
+  });
+
+  test.each([0, 900_000])("for an outage, if another joins %i ms after it", (laterMs) => {
+    const { clock, ends, end } = world();
+    end(1, 1, 50, error);
+    clock.pass(laterMs);
+    end(1, 2, 50, succeeded);
+    end(1, 1, 50, succeeded);
+    expect(ends.of(1)).toEqual({ lastHour: { ended: 100, failed: 50 }, fault: null });
   });
 
   test("for bad luck, if few attempts have ended", () => {

@@ -3,6 +3,8 @@
 //
 // Workers are compared only on tasks of the same name, so one that got nothing but a broken job is not
 // blamed. For an app they must also run the same version, or the workers of a bad deploy would be blamed.
+// Once a worker has recovered, it is compared only with what ended until its last failure. Otherwise the workers
+// that ran during an outage would be blamed for the successes of those that joined after it.
 
 import type { Effect } from "../../../core/effect.ts";
 import type { State } from "../../../core/state.ts";
@@ -25,7 +27,19 @@ export interface WorkerHour {
   readonly fault: string | null;
 }
 
-type EndsByTask = Map<string, Map<WorkerNumber, FailureCounts>>;
+interface WorkerCounts extends FailureCounts {
+  /** The task's ends on other workers at this worker's last failure. */
+  othersAtFailure: Readonly<FailureCounts> | undefined;
+  /** Its latest attempt has failed. */
+  isFailing: boolean;
+}
+
+interface TaskEnds {
+  readonly total: FailureCounts;
+  readonly workers: Map<WorkerNumber, WorkerCounts>;
+}
+
+type EndsByTask = Map<string, TaskEnds>;
 
 interface Slice {
   readonly begun: number;
@@ -60,16 +74,15 @@ export class WorkerEnds {
   performed(state: State, effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.kind === "attempt" && isFailure(effect) && tellsOfWorker(effect.reason)) {
-        const ends = this.#endsOf(state, effect.job, effect.worker);
-        ends.ended++;
-        ends.failed++;
+        const task = this.#endsOf(state, effect.job, effect.worker);
+        countEnd(task.total, countsOf(task, effect.worker), 1, true);
       } else if (effect.kind === "outcomes" && effect.worker !== 0) {
-        const ends = this.#endsOf(state, effect.job, effect.worker);
+        const task = this.#endsOf(state, effect.job, effect.worker);
+        const own = countsOf(task, effect.worker);
         countEnds(effect.block, (code, _micros, times) => {
           const reason = endReason(code & ~storedBit);
           if (reason.state === "cancelled" || !tellsOfWorker(code)) return;
-          ends.ended += times;
-          if (reason.charged) ends.failed += times;
+          countEnd(task.total, own, times, reason.charged);
         });
       }
     }
@@ -86,12 +99,12 @@ export class WorkerEnds {
     return this.#judged.get(worker) ?? nothing;
   }
 
-  #endsOf(state: State, job: JobNumber, worker: WorkerNumber): FailureCounts {
+  #endsOf(state: State, job: JobNumber, worker: WorkerNumber): TaskEnds {
     const { names, ends } = this.#slice();
     const spec = state.jobs.get(job)?.spec;
     const name = names.of(spec?.task ?? "");
     const app = spec?.code.kind === "app" ? state.workers.get(worker)?.info.app : undefined;
-    return endsIn(ends, app ? `${name} ${app.version}` : name, worker);
+    return endsIn(ends, app ? `${name} ${app.version}` : name);
   }
 
   #slice(): Slice {
@@ -104,27 +117,61 @@ export class WorkerEnds {
   }
 }
 
-function endsIn(all: EndsByTask, task: string, worker: WorkerNumber): FailureCounts {
-  let workers = all.get(task);
-  if (!workers) all.set(task, (workers = new Map()));
-  let ends = workers.get(worker);
-  if (!ends) workers.set(worker, (ends = { ended: 0, failed: 0 }));
+function endsIn(all: EndsByTask, task: string): TaskEnds {
+  let ends = all.get(task);
+  if (!ends) all.set(task, (ends = { total: { ended: 0, failed: 0 }, workers: new Map() }));
   return ends;
 }
 
+function countsOf({ workers }: TaskEnds, worker: WorkerNumber): WorkerCounts {
+  let own = workers.get(worker);
+  if (!own) {
+    own = { ended: 0, failed: 0, othersAtFailure: undefined, isFailing: false };
+    workers.set(worker, own);
+  }
+  return own;
+}
+
+function countEnd(total: FailureCounts, own: WorkerCounts, times: number, failed: boolean): void {
+  own.isFailing = failed;
+  own.ended += times;
+  total.ended += times;
+  if (!failed) return;
+  own.failed += times;
+  total.failed += times;
+  own.othersAtFailure = without(total, own);
+}
+
+/** `slices` are in the order of time. */
 function sum(slices: readonly Slice[]): EndsByTask {
   const all: EndsByTask = new Map();
   for (const { ends } of slices) {
-    for (const [task, workers] of ends) {
-      for (const [worker, more] of workers) add(endsIn(all, task, worker), more);
-    }
+    for (const [name, more] of ends) append(endsIn(all, name), more);
   }
   return all;
+}
+
+function append(to: TaskEnds, later: TaskEnds): void {
+  for (const [worker, more] of later.workers) {
+    const own = countsOf(to, worker);
+    if (more.othersAtFailure) {
+      const others = without(to.total, own);
+      add(others, more.othersAtFailure);
+      own.othersAtFailure = others;
+    }
+    if (more.ended > 0) own.isFailing = more.isFailing;
+    add(own, more);
+  }
+  add(to.total, later.total);
 }
 
 function add(to: FailureCounts, { ended, failed }: Readonly<FailureCounts>): void {
   to.ended += ended;
   to.failed += failed;
+}
+
+function without(total: Readonly<FailureCounts>, own: Readonly<FailureCounts>): FailureCounts {
+  return { ended: total.ended - own.ended, failed: total.failed - own.failed };
 }
 
 interface Compared {
@@ -138,14 +185,13 @@ interface Compared {
 
 function judge(ends: EndsByTask): Map<WorkerNumber, WorkerHour> {
   const compared = new Map<WorkerNumber, Compared>();
-  for (const workers of ends.values()) {
-    const total = { ended: 0, failed: 0 };
-    for (const own of workers.values()) add(total, own);
+  for (const { total, workers } of ends.values()) {
     for (const [worker, own] of workers) {
       const one = compared.get(worker) ?? newCompared();
       compared.set(worker, one);
       add(one.all, own);
-      const elsewhere = { ended: total.ended - own.ended, failed: total.failed - own.failed };
+      const others = without(total, own);
+      const elsewhere = own.isFailing ? others : (own.othersAtFailure ?? others);
       if (elsewhere.ended < elsewhereMin) continue;
       add(one.own, own);
       add(one.elsewhere, elsewhere);
