@@ -33,6 +33,18 @@ describe("timeouts", () => {
     expect(trial.exit).toBe(undefined);
   });
 
+  test("a task that ignores its timeout and returns fails, and its error says that it returned", async () => {
+    await using trial = new Trial({
+      module: `export const t = task("t", (size) =>
+        new Promise((done) => setTimeout(done, 600, "x".repeat(size))));`,
+      job: { ...timeouts({ runMs: 100 }), killGraceMs: 10_000 },
+    });
+    const message =
+      "it exceeded its run timeout of 100 ms; it returned afterward, and its result was discarded";
+    const failure = { reason: "run_timeout", value: { message } };
+    expect(await trial.run(1, 1_000_000)).toMatchObject([failure, failure]);
+  });
+
   test("loading and setup are not run time", async () => {
     await using trial = new Trial({
       module: `const wait = (ms) => new Promise((done) => setTimeout(done, ms));

@@ -3,7 +3,8 @@
 // Code that is told to stop often returns what it has so far: a loop checks the signal, and a model's stream ends
 // without an error. Such a value looks like a complete one, so Skein asks only whether the code could see the abort.
 // That holds for the entire attempt, because a signal that was read once can be passed anywhere. Code that could not
-// see the abort has finished its work, however late, and must not run again.
+// see the abort has finished its work, however late, and the slot reports a success. After a timeout of the attempt,
+// the worker overrides that (attempt-timers.ts).
 
 import { asError } from "../../../lib/as-error.ts";
 import { interruptedResult } from "../steps/step-texts.ts";
