@@ -226,6 +226,14 @@ describe("a new leader", () => {
     expect(cluster.story).toEqual(["DiskFull m1 since 101", "DiskFull m1 101 to 200"]);
   });
 
+  test("knows within seconds that one which it never sees has stopped", () => {
+    fullFor(30);
+    cluster.restart(70_000);
+    cluster.run(5);
+    const stoppedAt = cluster.watch.stoppedAt({ name: "DiskFull", about: "m1" });
+    expect(stoppedAt).toBe(cluster.state.leader?.electedWall);
+  });
+
   test("keeps a failing worker's trouble open until that worker has ended attempts again", () => {
     cluster.workers(3);
     cluster.render(200);
@@ -235,6 +243,7 @@ describe("a new leader", () => {
     cluster.behaviour = () => "runs";
     cluster.run(300);
     expect(cluster.story).toEqual(["WorkerFailing w3 since 101"]);
+    expect(cluster.watch.stoppedAt({ name: "WorkerFailing", about: "w3" })).toBeUndefined();
     cluster.behaviour = () => "succeeds";
     cluster.run(5);
     expect(cluster.story.at(-1)).toBe("WorkerFailing w3 101 to 431");

@@ -85,13 +85,15 @@ export class TroubleWatch {
     return this.#seen.get(troubleKey(trouble))?.hasLasted ?? false;
   }
 
-  /** When an open trouble was last seen, if this leader finds it no longer. The journal learns that a minute later. */
+  /** When an open trouble was last seen, if this leader does not find it. The journal learns that a minute later. */
   stoppedAt(trouble: Pick<Trouble, "name" | "about">): number | undefined {
-    const { loop } = this.#ports;
+    const { loop, isUndecided } = this.#ports;
     const seen = this.#seen.get(troubleKey(trouble));
-    if (!seen || seen.foundAt === null || !loop.leads || loop.rebuilding || this.#isFailing)
-      return undefined;
-    return this.#looked.at - seen.foundAt >= flickerMs ? seen.lastWall : undefined;
+    if (!seen || !loop.leads || loop.rebuilding || this.#isFailing) return undefined;
+    if (this.#looked.at - (seen.foundAt ?? seen.firstAt) < flickerMs) return undefined;
+    const isInherited = seen.foundAt === null;
+    if (isInherited && loop.peek((state) => isUndecided(state, seen.trouble))) return undefined;
+    return seen.lastWall;
   }
 
   /** What this master sends to the leader while it stands by. */
