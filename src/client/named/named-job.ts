@@ -128,13 +128,15 @@ async function resultOf(
     if (state === "failed" || state === "cancelled") {
       // The message of a cancellation already says what happened.
       const how = state === "failed" ? `failed: ${error?.name}` : "ended";
+      // A cancelled job may never have started, and then it has no log.
+      const logs = state === "failed" ? ` and skein logs ${jobId}` : "";
       throw new SkeinError(
         "task_failed",
         `Job ${jobId} ${error ? `${how}: ${error.message}` : state}`,
         {
           job: jobId,
           cause: error && errorOf(error),
-          hint: error?.hint ?? `See skein why ${jobId} and skein logs ${jobId}.`,
+          hint: error?.hint ?? `See skein why ${jobId}${logs}.`,
         },
       );
     }

@@ -215,7 +215,8 @@ export function taskFailed(
   const message =
     `${others}task ${place} ${state}${said} in attempt ${attempt}: ` +
     `${error.name}: ${error.message}${lines}`;
-  const hint = error.hint ?? `For details, run skein why ${place} and skein logs ${place}.`;
+  const logs = attempt > 0 ? ` and skein logs ${place}` : "";
+  const hint = error.hint ?? `For details, run skein why ${place}${logs}.`;
   // If some tasks succeeded, explain how to rerun only the others.
   const rest =
     failures < tasks

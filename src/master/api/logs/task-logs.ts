@@ -155,5 +155,8 @@ async function whereItRan(
   if (isLatest) return { ...latest, printed };
   if (found) return { ...latest, attempt: found.attempt, worker: found.worker, printed };
   const what = wanted === undefined ? "It was not started" : `There is no attempt ${wanted}`;
-  throw new SkeinError("not_found", `${what}: task ${latest.job}/${task} has no log to show.`);
+  const name = `${latest.job}/${task}`;
+  throw new SkeinError("not_found", `${what}: task ${name} has no log to show.`, {
+    hint: `\`skein why ${name}\` explains its state, and lists its attempts.`,
+  });
 }

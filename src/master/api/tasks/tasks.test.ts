@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
-import { running } from "../jobs/flow-world.fixture.ts";
+import { fail, running, succeed } from "../jobs/flow-world.fixture.ts";
 
 let world: ApiWorld;
 beforeEach(async () => {
@@ -246,6 +246,25 @@ describe("why", () => {
     await running(world, job);
     await world.report(worker, job, [{ task: 0, code, value: Buffer.from(value) }]);
     expect(await why(job)).toMatchObject({ verdict: `It has finished: ${text}.` });
+  });
+
+  test.each([
+    ["all", "job ID (echo), which has failed: skein why SHORT"],
+    ["each", "task ID/0 (echo), which has failed: skein why SHORT/0"],
+  ])("names the dependency that has failed, in mode %s", async (mode, text) => {
+    await world.register();
+    const [good, bad] = [await world.submit([1]), await world.submit([2])];
+    const job = await world.submit(
+      [3],
+      {},
+      { after: [good, bad].map((id) => ({ job: id, mode })) },
+    );
+    await succeed(world, good);
+    await fail(world, bad);
+    const cause = text.replace("ID", bad).replace("SHORT", bad.slice(0, 8));
+    await expect
+      .poll(async () => (await why(job))["verdict"])
+      .toBe(`It has finished: a dependency did not succeed. It depends on ${cause}`);
   });
 
   test("gives no run time for an attempt that no worker has reported", async () => {

@@ -38,6 +38,7 @@ import { hasUnlimitedAttempts, policyOf } from "../../../core/apps/policy.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
 import { withCache } from "./why-cache.ts";
+import { withDependency } from "./why-dependency.ts";
 import { withStall, type StallFacts } from "./why-stalled.ts";
 import { withUndo } from "./why-undo.ts";
 import { withRetryAdvice } from "./why-retry.ts";
@@ -62,7 +63,8 @@ export async function handleWhy(
 ): Promise<WhyView> {
   const { task } = params;
   const job = await findJob(context, params.job);
-  const undone = await withUndo(context, { job, task }, await explained(context, job, task));
+  const caused = await withDependency(context, await explained(context, job, task), job, task);
+  const undone = await withUndo(context, { job, task }, caused);
   const said = await withRetryAdvice(context, undone, job, task);
   // `explained` has already said so if the archive cannot be read.
   const facts = await context.master.archive.facts(job, task).catch(() => []);
