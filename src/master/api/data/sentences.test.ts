@@ -39,15 +39,22 @@ function said(more: Partial<BlobSummary>, hasPlace = false): string[] {
 
 test("the status tells a repair that is coming from one that has no place", () => {
   const withRoom = (hasRoom: boolean) =>
-    said({ single: 12, singleHashes: ["h"], workers: [worker("w1", 9e9)] }, hasRoom);
+    said({ single: 12, singleHashes: ["h"], workers: [worker("w1", 1e9)] }, hasRoom);
   expect(withRoom(false)).toEqual([
     "12 of 812 blobs have only one copy: no other machine has enough space.",
   ]);
   expect(withRoom(true)).toEqual([
     "12 of 812 blobs have only one copy: replication is in progress.",
   ]);
-  expect(said({ single: 1 }).join()).toContain("only one copy: no worker is accepting copies.");
   expect(said({})).toEqual([]);
+});
+
+test("the status does not blame the space for a single copy if no other machine lacks it", () => {
+  for (const workers of [[], [worker("w1", 9e9)]]) {
+    expect(said({ single: 12, singleHashes: ["h"], workers })).toEqual([
+      "12 of 812 blobs have only one copy: no other machine is accepting copies.",
+    ]);
+  }
 });
 
 test("the status says which workers bring missing blobs back, and advises a removal only if none can", () => {

@@ -76,9 +76,23 @@ function ofFull(blobs: BlobStatus, state: State): Problem {
 function ofSingle(blobs: BlobStatus, summary: BlobSummary): Problem {
   const isRepaired =
     summary.copying > 0 || summary.singleHashes.some((one) => blobs.canImprove(one));
-  const hasTaker = summary.workers.some(({ standing }) => standing === "active");
-  const lack = hasTaker ? "no other machine has enough space" : "no worker is accepting copies";
+  const lack = summary.singleHashes.some((one) => isTooLargeForTaker(blobs, summary, one))
+    ? "no other machine has enough space"
+    : "no other machine is accepting copies";
   const why = isRepaired ? "replication is in progress" : lack;
   const text = `${share(summary.single, summary)} only one copy: ${why}.`;
   return warn(text, null, "/data");
+}
+
+/** Whether a worker that accepts copies, and has none of this blob, lacks the space for it. */
+function isTooLargeForTaker(
+  { facts }: BlobStatus,
+  { workers }: BlobSummary,
+  hash: string,
+): boolean {
+  const [holders, size] = [[...facts.holders(hash)], facts.size(hash)];
+  return workers.some(
+    ({ number, standing, room }) =>
+      standing === "active" && !holders.includes(number) && room.bytes < size,
+  );
 }
