@@ -466,7 +466,10 @@ test.each<[string, (queue: NamedQueue) => unknown]>([
   ["not a valid rate", (queue) => queue.set({ rate: "fast" })],
   ["pause", (queue) => queue.set({ pause: true } as never)],
   ["Invalid queue name", () => jobs.queue("{email-queue}")],
-  ["delay", () => jobs.schedule("s", { every: "1h" }, "echo", 1, { delay: "1s" } as never)],
+  [
+    "cannot have the option delay",
+    () => jobs.schedule("s", { every: "1h" }, "echo", 1, { delay: "1s" } as never),
+  ],
   ["must be an object", () => jobs.schedule("s", "0 7 * * *" as never, "echo")],
   ["zone", () => jobs.schedule("s", { every: "1h", zone: "UTC" } as never, "echo")],
 ])("bad input is refused: %s", async (words, call) => {

@@ -49,6 +49,17 @@ export type NamedScheduleOptions = Omit<
   "id" | "reuseId" | "callKey" | "at" | "delay" | "after" | "overlap" | "traceparent"
 >;
 
+const singleOptions = [
+  "id",
+  "reuseId",
+  "callKey",
+  "at",
+  "delay",
+  "after",
+  "overlap",
+  "traceparent",
+];
+
 export function scheduleCalls(send: SendNamed) {
   const change = <T>(method: string, name: string, json?: object, options?: NamedCallOptions) => {
     const path = `${producerPaths.schedules}/${segment(name, "A schedule's name")}`;
@@ -68,6 +79,7 @@ export function scheduleCalls(send: SendNamed) {
           'Pass { cron: "30 2 * * *" } or { every: "1h" }.',
         );
       }
+      checkOptions(enqueueOptions);
       const inputs = [toPlain(input, `The input of ${task}`)];
       const json = { ...timingFields(timing), task, inputs, enqueueOptions };
       return change<ScheduleChangedView>("PUT", name, json, { callTimeout, signal });
@@ -85,6 +97,16 @@ export function scheduleCalls(send: SendNamed) {
       return all;
     },
   };
+}
+
+function checkOptions(options: object): void {
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  const [single] = given.find(([name]) => singleOptions.includes(name)) ?? [];
+  if (single === undefined) return;
+  throw invalid(
+    `A schedule cannot have the option ${single}, which applies only to a single enqueue.`,
+    'Omit it. The timing sets when runs begin, as in { every: "1h", start, overlap: "skip" }.',
+  );
 }
 
 /** The timing as the route takes it. */

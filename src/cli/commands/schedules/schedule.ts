@@ -192,7 +192,7 @@ function defineRemove(remove: Command, cli: Cli): void {
       }
       const removed = await client.removeSchedule(name, { signal });
       if (options.json) return cli.json(removed);
-      cli.say(`${cli.err.symbols.ok} ${name} was removed.`);
+      cli.say(`${cli.err.symbols.ok} ${name} was removed. A run that is waiting will still start.`);
     },
   );
 }
