@@ -49,7 +49,11 @@ const hookSchema = z.object({
 export type HookView = z.infer<typeof hookSchema>;
 
 /** `changed` is false if the hook was like this already. */
-const changedSchema = hookSchema.extend({ changed: z.boolean() });
+const changedSchema = hookSchema.extend({
+  changed: z.boolean(),
+  /** Only when a hook is set: nobody uses a task in `for`, so its name may be misspelled. */
+  warning: z.string().optional(),
+});
 export type HookChangedView = z.infer<typeof changedSchema>;
 
 const workSchema = z.object({

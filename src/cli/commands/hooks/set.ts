@@ -51,6 +51,7 @@ export function defineSet(set: Command, cli: Cli): void {
     const body = { on: eventsOf(options.on), for: options.for, task, url, secret };
     const hook = await (await cli.client(options)).setHook(name, body, { signal: cli.io.signal });
     if (hook.stopped) cli.say(`${cli.err.symbols.warn} ${hook.stopped.why}`);
+    if (hook.warning !== undefined) cli.say(`${cli.err.symbols.warn} ${hook.warning}`);
     if (options.json) return cli.json(hook);
     const what = `${name} ${hook.changed ? "is set" : "is unchanged"}`;
     const paused = hook.paused ? " It is paused." : "";

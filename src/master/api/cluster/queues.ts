@@ -12,7 +12,7 @@ import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { changeOnce } from "../resends/request-facts.ts";
 import { pageOf, readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { workInQueue } from "../../../core/jobs/phases.ts";
-import { unusedQueueWarning } from "./unused-queue.ts";
+import { unusedQueueWarning } from "../jobs/unused-names.ts";
 
 export async function handleQueues(
   { master, clock }: ApiContext,

@@ -10,6 +10,7 @@ import { sealWebhook } from "../../access/webhook-secrets.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
+import { unusedTaskWarning } from "../jobs/unused-names.ts";
 import { handleHook } from "./get.ts";
 
 export async function handleSetHook(
@@ -26,7 +27,9 @@ export async function handleSetHook(
   const target = targetOf(body, params.hook, context.master.token);
   const settings: HookSettings = { on, tasks, target, by: bearer.name };
   const { changed } = await change(context, call, { kind: "set", settings });
-  return { ...(await handleHook(context, call)), changed };
+  const view = { ...(await handleHook(context, call)), changed };
+  const warning = await unusedTaskWarning(context, tasks);
+  return warning === undefined ? view : { ...view, warning };
 }
 
 function targetOf(

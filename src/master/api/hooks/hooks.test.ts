@@ -79,6 +79,17 @@ test("a body that is not JSON is not quoted", async () => {
   expect(answer.text).not.toContain("hunter2");
 });
 
+test("a hook for a task that nobody uses is set, with a warning that names the nearest one", async () => {
+  const set = async (...tasks: string[]) => (await put("h", { url, for: tasks })).json;
+  const warning = "No app, job or schedule has a task named refnd. Did you mean refund?";
+  expect(await set("refnd", "refund")).toMatchObject({ changed: true, warning });
+  expect(await set("refund")).not.toHaveProperty("warning");
+  expect(await set("echo")).toHaveProperty("warning");
+  await world.submit([1]);
+  await world.master.archive.flush();
+  expect(await set("echo")).not.toHaveProperty("warning");
+});
+
 test("a hook's task gets the input and the error of the first task that failed", async () => {
   await put("refund", { task: "refund", for: ["echo"] });
   const id = await world.submit([{ id: 6 }, { id: 7 }], {}, { labels: { shop: "a" } });
