@@ -88,9 +88,9 @@ export async function planRecovery(
   const stuck = new Set(undos.filter(({ outcome }) => outcome === "refused").map(keyOfReport));
   const selected = items
     .filter(({ isUndo }) => !isUndo)
-    .map((job) => unlessStuck(job, (undo) => stuck.has(keyOf(undo))))
+    .map((job) => unlessStuck(job, stuck))
     .toSorted(byAge);
-  const behind = behindOlder(selected);
+  const behind = behindOlder(selected, ({ ok }) => !ok);
   const jobs = selected.map((job) => behind.get(job.id) ?? job);
   const notes = [note, orderNote(jobs)].filter(Boolean).join(" ") || undefined;
   return { dryRun: true, undos, jobs, note: notes, choices, owing: owingAmong(items) };
@@ -106,7 +106,8 @@ export async function runRecovery(
   // Which jobs are left behind depends on how the undos have ended.
   const ordered = plan.jobs.flatMap(({ id, heldKey }) => (heldKey === undefined ? [] : [id]));
   const checked = await askAbout((body) => ask({ ...body, dryRun: true }), ordered);
-  const behind = behindOlder(checked.items.map((job) => unlessStuck(job, () => true)));
+  // A later job that still needs an undo is held back too, because that undo may succeed at any moment.
+  const behind = behindOlder(checked.items, (job) => !job.ok || job.undos !== undefined);
   const ids = plan.jobs.flatMap(({ id }) => (behind.has(id) ? [] : [id]));
   const { items } = await askAbout(ask, ids);
   const outcomes = new Map([...items.map((job) => [job.id, job] as const), ...behind]);
@@ -189,8 +190,8 @@ function succeeded(
 }
 
 /** The master's dry run assumes that a job's undos will succeed. */
-function unlessStuck(job: BulkItem, isStuck: (undo: OwedUndoView) => boolean): BulkItem {
-  const undo = job.undos?.find(isStuck);
+function unlessStuck(job: BulkItem, stuck: ReadonlySet<string>): BulkItem {
+  const undo = job.undos?.find((one) => stuck.has(keyOf(one)));
   if (!job.ok || !undo) return job;
   const message = `It needs the undo of job ${undo.of}, which will not be retried.`;
   return { ...job, ok: false, code: "conflict", message };
@@ -202,7 +203,10 @@ function byAge(a: BulkItem, b: BulkItem): number {
 }
 
 /** Returns refusals, by id, for the jobs that would get ahead of an older one with their ordered key. */
-function behindOlder(oldestFirst: readonly BulkItem[]): Map<string, BulkItem> {
+function behindOlder(
+  oldestFirst: readonly BulkItem[],
+  isSkipped: (job: BulkItem) => boolean,
+): Map<string, BulkItem> {
   const oldestLeft = new Map<string, string>();
   const refusals = new Map<string, BulkItem>();
   for (const job of oldestFirst) {
@@ -210,7 +214,7 @@ function behindOlder(oldestFirst: readonly BulkItem[]): Map<string, BulkItem> {
     if (heldKey === undefined || cancelled) continue;
     const older = oldestLeft.get(heldKey);
     if (older === undefined) {
-      if (!ok) oldestLeft.set(heldKey, id);
+      if (isSkipped(job)) oldestLeft.set(heldKey, id);
     } else if (ok) {
       const message = `It must follow job ${older}, which has the same held key and is skipped. Recover or cancel that job first.`;
       refusals.set(id, { ...job, ok: false, code: "conflict", message });
