@@ -60,6 +60,16 @@ test("the advice for several failed undos is a recovery", () => {
   expect(problems(cluster.state)).toMatchObject([{ text }]);
 });
 
+test("the advice for several cancelled undos is a retry, because a recovery skips them", () => {
+  const { cluster, failedTrip } = open();
+  for (let i = 0; i < 2; i++) {
+    const undo = cluster.undoOf(failedTrip());
+    cluster.ask({ kind: "cancelJob", job: undo.number, reason: "cancelled" });
+  }
+  const text = expect.stringMatching(/2 undos of trip.*skein job retry/);
+  expect(problems(cluster.state)).toMatchObject([{ text }]);
+});
+
 test("an undo is no problem while it runs, but it is one once it is cancelled", () => {
   const { cluster, failedTrip } = open();
   const undo = cluster.undoOf(failedTrip());

@@ -16,8 +16,8 @@ import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 interface FailedUndos {
   first: Job;
   undos: number;
-  /** Those that have no unfinished retry. */
-  idle: number;
+  /** Those that a recovery would retry. It skips a cancelled undo, and one with an unfinished retry. */
+  recoverable: number;
 }
 
 /** At most two problems per task, each of which names one undo. Those that fail `skein doctor` come first. */
@@ -34,9 +34,9 @@ function failedByTask(state: State): FailedUndos[] {
   const byTask = new Map<string, FailedUndos>();
   for (const number of state.failedUndos) {
     const undo = jobNumbered(state, number);
-    const failed = byTask.get(undo.spec.task) ?? { first: undo, undos: 0, idle: 0 };
+    const failed = byTask.get(undo.spec.task) ?? { first: undo, undos: 0, recoverable: 0 };
     if (byUrgency(undo, failed.first) < 0) failed.first = undo;
-    if (undo.ended !== "") failed.idle++;
+    if (undo.ended === "failed") failed.recoverable++;
     if (failed.undos++ === 0) byTask.set(undo.spec.task, failed);
   }
   return [...byTask.values()]
@@ -49,11 +49,11 @@ function byUrgency(a: Job, b: Job): number {
   return +(a.ended === "") - +(b.ended === "") || a.number - b.number;
 }
 
-function ofFailed(state: State, { first: undo, undos, idle }: FailedUndos): Problem {
+function ofFailed(state: State, { first: undo, undos, recoverable }: FailedUndos): Problem {
   const { task, original, subject, hint, link } = namesOf(undo);
   const all = undos > 1 ? ` In all, ${count(undos)} undos of ${task} are still owed.` : "";
   const end = undo.ended === "cancelled" ? "was cancelled" : "failed";
-  const advice = idle > 1 ? recovery(undo) : remedies(state, undo);
+  const advice = end === "failed" && recoverable > 1 ? recovery(undo) : remedies(state, undo);
   const problem =
     undo.ended === ""
       ? warn(`${subject} failed, and its retry has not finished.${all}`, hint, link)
