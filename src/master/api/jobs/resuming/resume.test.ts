@@ -142,7 +142,7 @@ test.each([
 });
 
 test("on a shared disk, another PATH resumes a job, but another conda environment does not", async () => {
-  const here = (env: object) => ({ code: { ...code, cwd: "/home/ana", env } });
+  const here = (env: object) => ({ code: { ...code, cwd: "/shared/ana", env } });
   const first = await world.submit(["a", "b"], {}, { ...map, ...here({ PATH: "/bin" }) });
   const newShell = here({ PATH: "/run/shell-2:/bin" });
   expect(await resume(["a", "b"], newShell)).toBe(first);
