@@ -61,10 +61,11 @@ test("the advice for several failed undos is a recovery", () => {
 });
 
 test("the advice for several cancelled undos is a retry, because a recovery skips them", () => {
-  const { cluster, failedTrip } = open();
+  const { cluster, end, failedTrip } = open();
   for (let i = 0; i < 2; i++) {
     const undo = cluster.undoOf(failedTrip());
     cluster.ask({ kind: "cancelJob", job: undo.number, reason: "cancelled" });
+    end(undo, endReasons.cancelled.code);
   }
   const text = expect.stringMatching(/2 undos of trip.*skein job retry/);
   expect(problems(cluster.state)).toMatchObject([{ text }]);
