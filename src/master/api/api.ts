@@ -80,7 +80,7 @@ export interface ApiOptions {
 export function createApi(master: Master, options: ApiOptions = {}): Api {
   const { answerMs = answerMsDefault } = options;
   const newId = requestIds(master.identity.incarnation);
-  const { token, settings, loop, refusals, clock } = master;
+  const { token, settings, refusals, clock } = master;
   const overview = new Overview(master, clock);
   const streams = new EventStreams(master, () => overview.brief());
   const watch = new ClientWatch({ master, clock });
@@ -89,11 +89,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const journalEnd = new JournalEnd(master, clock);
   const derived = new DerivedTokens(token);
   const bearers = authenticatorOf(master, derived, journalEnd);
-  const owners = {
-    blocked: master.troubles.blocked,
-    hasOutbox: master.journal.engine === "postgres",
-  };
-  const passes = new Passes(token, { loop, clock, journalEnd, ...owners });
+  const passes = passesOf(master, journalEnd);
   const { allowedHosts } = settings;
   const auth = { token, allowedHosts, newId, login, bearers, passes, refusals, others };
   const checkAuth = createAuthCheck({ ...auth, ownDatabase: master.ownDatabase });
@@ -149,6 +145,12 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
       await app.close();
     },
   };
+}
+
+function passesOf(master: Master, journalEnd: JournalEnd): Passes {
+  const { token, loop, clock, troubles, journal } = master;
+  const hasOutbox = journal.engine === "postgres";
+  return new Passes(token, { loop, clock, journalEnd, blocked: troubles.blocked, hasOutbox });
 }
 
 function requestIds(incarnation: string): () => string {

@@ -2,7 +2,10 @@
 // no seed's events. All faults but those of stalls.ts end by themselves, so any other stall that it finds is a false alarm.
 
 import type { Clock } from "../../../src/lib/clock.ts";
-import { ProgressWatch, type WorkStall } from "../../../src/master/health/progress/progress-watch.ts";
+import {
+  ProgressWatch,
+  type WorkStall,
+} from "../../../src/master/health/progress/progress-watch.ts";
 import { ofProgress } from "../../../src/master/health/troubles/of-progress.ts";
 import type { Problem } from "../../../src/master/health/troubles/problem.ts";
 import type { WorkerSessions } from "../../../src/master/workers/sessions.ts";
