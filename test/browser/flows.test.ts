@@ -79,7 +79,7 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     expect(await page.getByRole("button", { name: /^Retry/ }).count()).toBe(0);
   });
 
-  test("held tasks come first, and can be retried and cancelled until the flow goes on", async () => {
+  test("held tasks come first, and can be retried and cancelled until the flow continues", async () => {
     const page = await dashboard.page();
     await go(page, `/jobs/${flow.held}?tab=tasks`);
     const order = async () => (await rowsOf(page).getByRole("link").allInnerTexts()).slice(0, 4);

@@ -87,7 +87,7 @@ test("a command waits for several children at once, and a detached job outlives 
 });
 
 test.each(["run", "map --input 1..1"])(
-  "%s says once that its task is held, and goes on after the command that it names",
+  "%s says once that its task is held, and continues after the command that it names",
   async (how) => {
     const waiting = start(`${how} --on-failure ask`, "[ $SKEIN_ATTEMPT = 2 ] && echo mended");
     const named = () => /retry: skein (\w+ retry \S+)/.exec(waiting.said.stderr)?.[1];

@@ -121,7 +121,7 @@ test("a stalled attempt says what it waits for, and is not taken for a result", 
   expect(await verdict()).toMatch(/^Healthy/);
 });
 
-test("held tasks are named, with the command that goes on", async () => {
+test("held tasks are named, with the command that retries them", async () => {
   const worker = await world.register("w1");
   const job = await world.submit([1, 2], {}, { ...needs({ cpu: 1 }), onFailure: "ask" });
   await expect.poll(() => world.assigned(worker, job).length).toBe(2);
