@@ -187,7 +187,7 @@ describe("tasks", () => {
       {
         attempt: 2,
         worker: "w1",
-        text: "Its worker was lost: its process exited (killed). It was not running; the task was rescheduled.",
+        text: "Its worker was lost: its process exited (killed). The attempt may have run, in part or in full.",
       },
     ]);
   });

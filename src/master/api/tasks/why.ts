@@ -390,12 +390,9 @@ interface Tally {
 function attemptText(record: AttemptRecord, { failures, tries, mayHold, isLast }: Tally): string {
   const { code, charged } = record;
   const reason = capitalized(withDetail(outcomeReason(code).text, errorMessage(record.error)));
-  if (code === endReasons.workerLost.code) {
-    const mind = charged
-      ? "It may have been running, so this counts against the task"
-      : "It was not running";
-    return `${reason}. ${mind}; the task was rescheduled.`;
-  }
+  // Nobody can tell how far it got, because a worker's last reports are lost with it.
+  if (code === endReasons.workerLost.code)
+    return `${reason}. The attempt may have run, in part or in full.`;
   if (!charged) return `${reason}. This does not count as a failure.`;
   // A permanent failure is an outcome, unless the job holds failed tasks.
   const wasHeld = (mayHold && failures >= (tries ?? Infinity)) || !outcomeReason(code).retry;
