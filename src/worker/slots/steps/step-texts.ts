@@ -18,7 +18,8 @@ export function noFunction(name: string): SkeinError {
 }
 
 export function usedTwice(name: string): SkeinError {
-  const hint = "Give each step a unique name. In a loop, append the iteration number.";
+  const hint =
+    "Give each step a name that is unique, and the same in every replay. In a loop, append the item's id, or the iteration number if the loop is sequential and its items never change.";
   return invalid(`The name ${quoted(name)} is used for two steps.`, hint);
 }
 
