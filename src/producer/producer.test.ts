@@ -184,6 +184,7 @@ describe("an input", () => {
 
   test.each([
     { at: new Date(NaN) },
+    { at: NaN as never },
     { id: "" },
     { id: ".." },
     { id: "\ud800" },

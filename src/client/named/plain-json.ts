@@ -39,8 +39,8 @@ function afterOf(after: JobToEnqueue["after"]): unknown {
 
 /** Returns a time as text, which the master then checks. @throws SkeinError `invalid` */
 export function timeText(at: Date | string | undefined, option = "at"): string | undefined {
-  if (typeof at !== "object" || at === null) return at;
-  // JSON would write an invalid Date as null.
+  if (typeof at === "string" || at === undefined || at === null) return at;
+  // JSON would write NaN or an invalid Date as null, which means now.
   if (Number.isFinite(at.getTime?.())) return at.toISOString();
   throw invalid(
     `The option ${option} is not a valid Date.`,
