@@ -206,6 +206,20 @@ describe("a recovery", () => {
     });
   });
 
+  test("is not the only way to retry such an undo, because `why` gives the command", async () => {
+    const concurrency = { key: "account", hold: true };
+    const order = await owing({ concurrency });
+    await succeed(world, await enqueue("order", { concurrency }));
+    const undo = await undoOf(order);
+    const advice = new RegExp(`could now reverse .* skein job retry ${undo.slice(0, 8)}$`);
+    for (const job of [order, undo]) {
+      const { json } = await world.get(`/v1/jobs/${job}/tasks/0/why`);
+      expect(json["reasons"]).toContainEqual(
+        expect.objectContaining({ text: expect.stringMatching(advice) }),
+      );
+    }
+  });
+
   test("finishes the undo of a cancelled job, and does not revive the job", async () => {
     const order = await owing();
     await world.post(`/v1/jobs/${order}/cancel`, {});

@@ -1,11 +1,22 @@
 // Adds to the explanation of a failed task what speaks against a plain retry.
 
-import type { WhyView } from "../../../protocol/views.ts";
+import { shortId } from "../../../protocol/text.ts";
+import type { JobView, WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { retryWarningOf } from "../jobs/retrying/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { fromCommand, onceCondition, replayedBy } from "../records/replay-advice.ts";
+
+/** An undo is owed until it has run, so a risk that does not rule out its retry comes with the command. */
+export async function retryRiskText(
+  context: ApiContext,
+  job: JobView,
+): Promise<string | undefined> {
+  const { retryWarning: warning, retryRefused } = await retryWarningOf(context, job);
+  if (warning === undefined || retryRefused || !job.undoOf || job.retriedBy) return warning;
+  return `${warning} If it is safe to run, retry it: skein job retry ${shortId(job.id)}`;
+}
 
 export async function withRetryAdvice(
   context: ApiContext,
@@ -15,7 +26,7 @@ export async function withRetryAdvice(
 ): Promise<WhyView> {
   if (view.state !== "failed" && view.state !== "cancelled") return view;
   const own = await seeJob(context, job, jobView, viewOfRow);
-  const { retryWarning: warning } = await retryWarningOf(context, own);
+  const warning = await retryRiskText(context, own);
   if (warning !== undefined) {
     const reasons = [...view.reasons, { rule: "retry", text: warning, workers: [] }];
     return { ...view, reasons, retry: "none" };

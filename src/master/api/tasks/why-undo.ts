@@ -8,9 +8,9 @@ import type { WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
 import { undoOfTask } from "../records/undo-views.ts";
-import { retryWarningOf } from "../jobs/retrying/warning.ts";
 import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import type { UndoView } from "../../../protocol/apps/step-views.ts";
+import { retryRiskText } from "./why-retry.ts";
 
 export async function withUndo(
   context: ApiContext,
@@ -38,7 +38,7 @@ export async function withUndo(
   const told = adding(view, "undo", undoText(undo));
   if (job === null || (state !== "failed" && state !== "cancelled")) return told;
   const own = await seeJob(context, await findJob(context, job), jobView, viewOfRow);
-  const { retryWarning: warning } = await retryWarningOf(context, own);
+  const warning = await retryRiskText(context, own);
   if (warning !== undefined) return adding(told, "undoRetry", warning);
   const command = `skein job retry ${shortId(job)}`;
   const { outcome } = await context.master.archive
@@ -64,7 +64,7 @@ function undoText({ job, state, waitsFor }: UndoView): string {
   if (job === null) return `Its undo has not started. It is waiting for ${waitsFor}.`;
   if (state === "succeeded") return `Its undo, job ${job}, has succeeded.`;
   const how =
-    state === "failed" ? "has failed" : state === "cancelled" ? "was cancelled" : `is ${state}`;
+    state === "failed" ? "has failed" : state === "cancelled" ? "was cancelled" : "has not finished";
   return `Its undo, job ${job}, ${how}: skein why ${shortId(job)}`;
 }
 
