@@ -101,7 +101,7 @@ export function remedyOf(stall: WorkStall): Remedy {
     job.spec.code.kind === "command"
       ? ["--timeout", "print its progress"]
       : ["timeouts.run", "call ctx.progress"];
-  const text = `If ${name} hangs, cancel it or restart its worker, and set ${limit}. If it is only slow, have it ${report}.`;
+  const text = `If ${name} hangs, restart its worker to run it again, or cancel it, which runs its undo if it has one. Then set ${limit}. If it is only slow, have it ${report}.`;
   return { text, command: cancel };
 }
 
