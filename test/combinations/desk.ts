@@ -64,6 +64,7 @@ export class Desk {
   #depositsInFlight = 0;
   readonly #world: World;
   readonly #runSeconds = new Set<number>();
+  #startSecond = 0;
   readonly #interventions = new Set<`${string} ${Intervention}`>();
 
   constructor(world: World, customer: Customer) {
@@ -75,7 +76,7 @@ export class Desk {
     const { customer } = this;
     if (!has(customer, "schedule")) return this.placeOrder();
     const start = new Date(Math.ceil(Date.now() / 1_000) * 1_000);
-    for (const run of [0, 1, 2]) this.#runSeconds.add(start.getTime() / 1_000 + 3 * run);
+    this.#startSecond = start.getTime() / 1_000;
     const timing = { every: "3s", start, runs: 3, overlap: customer.overlap } as const;
     await this.#world.cluster.jobs.schedule(
       customer.name,
@@ -121,7 +122,9 @@ export class Desk {
   /** An order is identified by its scheduled time, so each run needs a second of its own. */
   async #runSchedule(): Promise<void> {
     const second = () => Math.floor(Date.now() / 1_000);
-    while (this.#runSeconds.has(second()) || Date.now() % 1_000 > 900) await pause(50);
+    // Skipped runs do not count toward `runs`, so the schedule may still fire at any of its times.
+    const isDue = () => (second() - this.#startSecond) % 3 === 0;
+    while (isDue() || this.#runSeconds.has(second()) || Date.now() % 1_000 > 900) await pause(50);
     this.#runSeconds.add(second());
     await this.#world.cluster.client.runSchedule(this.customer.name);
   }

@@ -6,11 +6,13 @@ import { failuresIn, runSeeds, seedsFrom } from "../run.ts";
 
 /** A connection closes in the middle of a request's body, which the master logged as its own error. */
 const cutDuringUpload = 61_736_951_907;
+/** An undo ignores its timeout, and so fails only after the fault is removed. */
+const undoFailsLate = 230_164_650_766;
 
 let results: SeedResult[] = [];
 
 beforeAll(async () => {
-  results = await runSeeds([...seedsFrom(1, 40), cutDuringUpload, 1], { liveness: true });
+  results = await runSeeds([...seedsFrom(1, 40), cutDuringUpload, undoFailsLate, 1], { liveness: true });
 });
 
 test("work never stops in silence, and no alarm is false", () => {

@@ -142,7 +142,10 @@ async function expectReport({ site, oracle }: Stage, plan: Plan, course: Course)
 
 /** Failures are problems too. A task is failing until most of its recent jobs have succeeded, and an undo is owed. */
 async function repairFailures({ site, oracle }: Stage, { first, nesting }: Plan): Promise<void> {
-  if (!oracle.isFinished) await oracle.within(patientMsMax, () => oracle.isFinished);
+  // A handler that ignores its timeout has ended for the outside before its job has failed.
+  const isIdle = async () =>
+    oracle.isFinished && (await site.client.jobs({ filter: "state:unfinished" })).items.length === 0;
+  if (!(await isIdle())) await oracle.within(patientMsMax, isIdle);
   const { items } = await site.client.jobs({ filter: "state:failed" });
   for (const { id, undoOf } of items) if (undoOf) await site.client.retryJob(id, {});
   const task = nesting === "child" || nesting === "awaited job" ? "invoice" : "order";
