@@ -139,7 +139,7 @@ function startAgain(ids: readonly string[], { own, leader, masters }: Now): Advi
     own === leader && masters.size === 1
       ? `There is currently no standby, so the cluster will stop if ${own} fails. `
       : "";
-  // A master on PostgreSQL gets a new id with each empty disk, so a replacement cannot be recognized.
+  // A replacement may have another id, so it cannot be recognized.
   const unless = `unless you have replaced ${ids.length === 1 ? "it" : "them"}`;
   const text = `${risk}Restart ${listed(ids)}, ${unless}. To list the running masters:`;
   return [say(text, "skein master list")];
