@@ -12,7 +12,9 @@ const undoFailsLate = 230_164_650_766;
 let results: SeedResult[] = [];
 
 beforeAll(async () => {
-  results = await runSeeds([...seedsFrom(1, 40), cutDuringUpload, undoFailsLate, 1], { liveness: true });
+  results = await runSeeds([...seedsFrom(1, 40), cutDuringUpload, undoFailsLate, 1], {
+    liveness: true,
+  });
 });
 
 test("work never stops in silence, and no alarm is false", () => {

@@ -144,7 +144,8 @@ async function expectReport({ site, oracle }: Stage, plan: Plan, course: Course)
 async function repairFailures({ site, oracle }: Stage, { first, nesting }: Plan): Promise<void> {
   // A handler that ignores its timeout has ended for the outside before its job has failed.
   const isIdle = async () =>
-    oracle.isFinished && (await site.client.jobs({ filter: "state:unfinished" })).items.length === 0;
+    oracle.isFinished &&
+    (await site.client.jobs({ filter: "state:unfinished" })).items.length === 0;
   if (!(await isIdle())) await oracle.within(patientMsMax, isIdle);
   const { items } = await site.client.jobs({ filter: "state:failed" });
   for (const { id, undoOf } of items) if (undoOf) await site.client.retryJob(id, {});

@@ -64,7 +64,11 @@ function undoText({ job, state, waitsFor }: UndoView): string {
   if (job === null) return `Its undo has not started. It is waiting for ${waitsFor}.`;
   if (state === "succeeded") return `Its undo, job ${job}, has succeeded.`;
   const how =
-    state === "failed" ? "has failed" : state === "cancelled" ? "was cancelled" : "has not finished";
+    state === "failed"
+      ? "has failed"
+      : state === "cancelled"
+        ? "was cancelled"
+        : "has not finished";
   return `Its undo, job ${job}, ${how}: skein why ${shortId(job)}`;
 }
 
