@@ -248,7 +248,8 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
       onTestFinished(() => other.close().closeAllConnections());
       await start(url, { publicUrl: router.url, proxyPort });
       const env = { DATABASE_URL: url, NODE_EXTRA_CA_CERTS: router.ca };
-      expect(await compiled("status --database", env)).toMatch(/Not Found\.\s.*SKEIN_PUBLIC_URL/s);
+      const explained = /Not Found \(\d+ tries, [\d.]+ s\)\.\s.*SKEIN_PUBLIC_URL/s;
+      expect(await compiled("status --database", env)).toMatch(explained);
     });
 
     test("follows a restart of the database, which changes its id", async () => {
