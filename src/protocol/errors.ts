@@ -210,7 +210,7 @@ export const errorKinds = {
     7,
     true,
     "No master is reachable",
-    "Check that a master is running at that address. `skein up` starts a local one, and SKEIN_URL selects another.",
+    "Check that a master is running. `skein up` starts a local one, and SKEIN_URL selects another.",
   ),
   other_cluster: kind(
     502,

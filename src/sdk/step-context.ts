@@ -104,7 +104,10 @@ export interface StepContext {
     input: NoInfer<Input>,
     options?: InvokeOptions,
   ) => Promise<Output>;
-  /** Like `invoke`, with one job that has a task for each input. The results are in the order of the inputs. */
+  /**
+   * Like `invoke`, with one job that has a task for each input. The results are in the order of the inputs, which must
+   * be the same in every replay.
+   */
   readonly invokeAll: <Input, Output>(
     name: string,
     task: Task<Input, Output>,
@@ -116,6 +119,7 @@ export interface StepContext {
    * The failures are recorded too, so a retry of this task does not run them again.
    *
    * @example
+   * const users = await ctx.step("users", () => db.subscribers());
    * const outcomes = await ctx.invokeAllSettled("mails", mail, users);
    * const unreached = users.filter((_, i) => outcomes[i]?.state !== "succeeded");
    */

@@ -45,7 +45,7 @@ const secondMs = 3_000;
 const countsMs = 1_000;
 /** It names the place, because an option at the end of the line would be an argument of the command. */
 const resumeAdvice =
-  "If you repeat this command, begin it with `skein map --resume`, so that no input runs twice.";
+  "If you repeat this command, begin it with `skein map --resume` to skip the inputs that have succeeded.";
 
 export class MapRun {
   readonly #cli: Cli;

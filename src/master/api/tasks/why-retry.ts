@@ -15,7 +15,7 @@ export async function retryRiskText(
 ): Promise<string | undefined> {
   const { retryWarning: warning, retryRefused } = await retryWarningOf(context, job);
   if (warning === undefined || retryRefused || !job.undoOf || job.retriedBy) return warning;
-  return `${warning} If it is safe to run, retry it: skein job retry ${shortId(job.id)}`;
+  return `${warning} If it is safe to run, and the cause of its failure is gone, retry it: skein job retry ${shortId(job.id)}`;
 }
 
 export async function withRetryAdvice(
