@@ -5,8 +5,8 @@ import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { ApiWorld, workerInfo } from "../api/api-world.fixture.ts";
 import { hashLayers } from "../api/jobs/environment.ts";
 
-/** Registers worker w1, and returns a function that speaks for it. */
-async function join({ master: { sessions, loop } }: ApiWorld) {
+/** Sends the registration of worker w1, and does not wait for it. */
+function register({ master: { sessions, loop } }: ApiWorld) {
   const labels = { [prepareLabel.name]: prepareLabel.value };
   const info = { ...workerInfo("w1", { cpu: 1_000 }), labels };
   const connection = { remote: "127.0.0.1:1", send() {}, close() {} };
@@ -15,9 +15,25 @@ async function join({ master: { sessions, loop } }: ApiWorld) {
   say({ ...info, kind: "hello", protocol: [1, protocolVersion], journalId: null });
   const term = loop.peek((state) => state.term);
   say({ kind: "register", term, info, held: [], started: [], recorded: 0, reports: [] });
+  return { connection, say };
+}
+
+/** Registers worker w1, and returns a function that speaks for it. */
+async function join(world: ApiWorld) {
+  const { sessions, loop } = world.master;
+  const { say } = register(world);
   await expect.poll(() => loop.peek((state) => sessions.isConnected(state, 1))).toBe(true);
   return say;
 }
+
+test("a worker that leaves before its registration is durable is gone, not lost", async () => {
+  await using world = await ApiWorld.open();
+  const { sessions, loop } = world.master;
+  const { connection, say } = register(world);
+  say({ kind: "goodbye", reason: "its application stopped it" });
+  sessions.closed(connection, "the connection was closed");
+  await expect.poll(() => loop.peek(({ workers }) => workers.get(1)?.state)).toBe("gone");
+});
 
 test("the facts of a report count toward the size of its batch", async () => {
   await using world = await ApiWorld.open();

@@ -394,7 +394,14 @@ export class WorkerSessions {
     const least = own + loop.peek((state) => lossBytes(state, known, info.incarnation));
     const bytes = request.ends.reduce((sum, block) => sum + journalBytes(block), least);
     loop.request(request, bytes, (answer) => {
-      if (session.phase !== "registering") return this.#ousted(info);
+      if (session.phase !== "registering") {
+        this.#ousted(info);
+        // A worker that leaves does not wait for this answer, and would otherwise be reported as lost.
+        const goodbye = session.early.find((early) => early.kind === "goodbye");
+        if (answer.ok && goodbye)
+          this.liveness.lose(answer.worker, info.incarnation, goodbye.reason, "goodbye");
+        return;
+      }
       if (!answer.ok) {
         if (answer.code === "not_leading") return;
         this.reach.rejected(info.id);
