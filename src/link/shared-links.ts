@@ -1,6 +1,7 @@
 // The links of a process. Each request carries its own token, so all producers, clients and attempts that trust an
 // address in the same way share one link to it.
 
+import { processRegistry } from "../lib/process-registry.ts";
 import { tokenPrefix } from "../protocol/access/token.ts";
 import { Links } from "./links.ts";
 
@@ -12,15 +13,11 @@ export interface Trust {
 }
 
 /** `skein/worker` is a bundle with its own copy of this module. Raise the number when `Links` changes its interface. */
-const registry = Symbol.for("skein.links.1");
+const registryKey = Symbol.for("skein.links.1");
 const sharedMax = 256;
 
-/** The globals belong to the application. This is lazy, because runtimes without `process` also load this module. */
 function sharedRegistry(): Map<string, Links> {
-  if (!Object.hasOwn(process, registry)) {
-    Object.defineProperty(process, registry, { value: new Map(), configurable: true });
-  }
-  return Reflect.get(process, registry);
+  return processRegistry(registryKey, () => new Map());
 }
 
 export function linkKey(origin: string, authorization: string, trust: Trust = {}): string {

@@ -49,16 +49,17 @@ export type NamedScheduleOptions = Omit<
   "id" | "reuseId" | "callKey" | "at" | "delay" | "after" | "overlap" | "traceparent"
 >;
 
-const singleOptions = [
-  "id",
-  "reuseId",
-  "callKey",
-  "at",
-  "delay",
-  "after",
-  "overlap",
-  "traceparent",
-];
+/** The compiler checks this against the type above, which spells out the names for the SDK's reference. */
+const singleOptions: Record<Exclude<keyof EnqueueOptions, keyof NamedScheduleOptions>, true> = {
+  id: true,
+  reuseId: true,
+  callKey: true,
+  at: true,
+  delay: true,
+  after: true,
+  overlap: true,
+  traceparent: true,
+};
 
 export function scheduleCalls(send: SendNamed) {
   const change = <T>(method: string, name: string, json?: object, options?: NamedCallOptions) => {
@@ -101,7 +102,7 @@ export function scheduleCalls(send: SendNamed) {
 
 function checkOptions(options: object): void {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
-  const [single] = given.find(([name]) => singleOptions.includes(name)) ?? [];
+  const [single] = given.find(([name]) => Object.hasOwn(singleOptions, name)) ?? [];
   if (single === undefined) return;
   throw invalid(
     `A schedule cannot have the option ${single}, which applies only to a single enqueue.`,

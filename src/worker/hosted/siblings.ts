@@ -2,9 +2,8 @@
 //
 // Among the started workers with one app and reload key, only the one that was created last takes jobs (H10). The order
 // of the calls of `start` would not do, because an earlier evaluation may reach its call later.
-//
-// Each of an application's bundles may have its own copy of this file. So the registry is kept on `process`, and its
-// shape is a contract between versions of Skein.
+
+import { processRegistry } from "../../lib/process-registry.ts";
 
 export interface SiblingWorker {
   readonly app: string;
@@ -25,6 +24,7 @@ interface Entry extends SiblingWorker {
   tasks: ReadonlySet<string>;
 }
 
+/** Each of an application's bundles may have its own copy of this file, from any version of Skein. */
 interface Registry {
   created: number;
   readonly entries: Set<Entry>;
@@ -38,7 +38,10 @@ export class Siblings {
   readonly #own: Entry;
 
   constructor(worker: SiblingWorker) {
-    const registry = sharedRegistry();
+    const registry = processRegistry<Registry>(registryKey, () => ({
+      created: 0,
+      entries: new Set(),
+    }));
     this.#entries = registry.entries;
     this.#own = { ...worker, number: ++registry.created, cluster: [], tasks: new Set() };
   }
@@ -83,14 +86,6 @@ export class Siblings {
   remove(): void {
     this.#entries.delete(this.#own);
   }
-}
-
-function sharedRegistry(): Registry {
-  if (!Object.hasOwn(process, registryKey)) {
-    const value: Registry = { created: 0, entries: new Set() };
-    Object.defineProperty(process, registryKey, { value, configurable: true });
-  }
-  return Reflect.get(process, registryKey);
 }
 
 /** Two workers that both have a reload key are deliberate. */
