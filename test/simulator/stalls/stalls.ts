@@ -123,7 +123,9 @@ export class SimStalls {
     const loop = this.#world.leader?.life?.parts?.loop;
     const problems = loop?.peek((state) => ofWorkers(state, loop.time())) ?? [];
     // A worker that is only silent is not lost yet, and its tasks have not had to move.
-    return problems.some(({ text }) => text.includes("lost"));
+    if (problems.some(({ text }) => text.includes("lost"))) return true;
+    // A worker whose token was replaced is removed instead of lost. If it was the last one, its absence is reported.
+    return problems.some(({ troubles }) => troubles?.some(({ name }) => name === "NoWorker"));
   }
 
   #problems() {
