@@ -13,7 +13,7 @@ const connecting = [
   "(?:app|data|hook|incident|job|queue|schedule|service|task|token) [a-z]+",
   "worker (?:list|get|drain|cordon|uncordon|remove)",
   "master (?:list|step-down)|journal acknowledge",
-  "autoscale|backup|call|doctor|drill|enqueue|events|invite|logs|map|results|run|serve",
+  "autoscale|backup|call|doctor|drill|enqueue|events|invite|logs|map|output|results|run|serve",
   "status|ui|version|watch|what-if|why",
 ].join("|");
 const suggestion = new RegExp(`(?<![\\w/.-])skein (?:${connecting})(?![\\w-]| --database)`, "g");
