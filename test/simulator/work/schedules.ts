@@ -37,6 +37,8 @@ interface Known {
   readonly walls: Set<number>;
   /** No time after this one has come due or been passed over. */
   latestWall: number;
+  /** The time of the last run, even if that had another timing. */
+  lastRunWall: number;
 }
 
 export class SimSchedules {
@@ -115,6 +117,7 @@ export class SimSchedules {
         isPaused: known?.isPaused ?? false,
         walls: new Set<number>(),
         latestWall: wall,
+        lastRunWall: known?.lastRunWall ?? 0,
       };
       return void this.#known.set(name, { timing: JSON.stringify(timing), everyMs, ...past });
     }
@@ -126,6 +129,8 @@ export class SimSchedules {
       known.walls.clear();
       known.latestWall = wall;
     } else known.latestWall = Math.max(known.latestWall, wall);
+    if (known.lastRunWall - wall <= limits.scheduleStepBackMs)
+      known.latestWall = Math.max(known.latestWall, known.lastRunWall);
   }
 
   #fired({ name, wall, run }: ScheduleFired, batch: readonly Entry[]): void {
@@ -151,6 +156,7 @@ export class SimSchedules {
     if (wall - known.latestWall > known.everyMs) counts.missedRuns++;
     known.walls.add(wall);
     known.latestWall = now;
+    known.lastRunWall = wall;
     counts[hasJob ? "runs" : "skippedRuns"]++;
   }
 
