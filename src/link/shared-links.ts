@@ -1,9 +1,9 @@
 // The links of a process. Each request carries its own token, so all producers, clients and attempts that trust an
 // address in the same way share one link to it.
 
-import { processRegistry } from "../lib/process-registry.ts";
 import { tokenPrefix } from "../protocol/access/token.ts";
 import { Links } from "./links.ts";
+import { processRegistry } from "./process-registry.ts";
 
 /** What a connection was verified against. */
 export interface Trust {

@@ -3,7 +3,7 @@
 // Among the started workers with one app and reload key, only the one that was created last takes jobs (H10). The order
 // of the calls of `start` would not do, because an earlier evaluation may reach its call later.
 
-import { processRegistry } from "../../lib/process-registry.ts";
+import { processRegistry } from "../../link/process-registry.ts";
 
 export interface SiblingWorker {
   readonly app: string;
