@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { tableOf } from "../src/gateway/balancing/tables.fixture.ts";
 import { ask, echo, FakeLeader, httpReplica, until } from "../src/gateway/gateway.fixture.ts";
-import { head, RawClient, rawReplica } from "../src/gateway/gateway.fixture.ts";
+import { closedPort, head, RawClient, rawReplica } from "../src/gateway/gateway.fixture.ts";
 import { startGateway } from "../src/gateway/gateway.ts";
 import { dialThroughWorker } from "../src/gateway/through-worker.ts";
 import { networkId } from "../src/lib/network-id.ts";
@@ -30,7 +30,7 @@ async function workerWith(local: string, { task = 0, connectionsMax = 100 } = {}
   return { forwarder, key, die, id, worker: { id: `w${task}`, network: "elsewhere", ...place } };
 }
 
-async function gatewayBefore(workers: readonly TableWorker[], local = "127.0.0.1:1") {
+async function gatewayBefore(workers: readonly TableWorker[], local = closedPort) {
   const leader = new FakeLeader();
   leader.table = { ...tableOf(1, [{ replicas: workers.map(() => local) }]), workers: [...workers] };
   const gateway = await startGateway({ id: "g1", port: 0, client: leader });
@@ -80,14 +80,14 @@ test("a response arrives although the replica closes in the middle of a large up
 });
 
 test("a POST that a worker refuses goes to another replica, since it has reached none", async () => {
-  const [dead, live] = [await httpReplica(echo), await httpReplica(echo)];
-  dead.kill();
+  const live = await httpReplica(echo);
   const ended = await workerWith(live.local, { task: 1 });
   ended.forwarder.set(ended.id, undefined);
-  const all = [await workerWith(dead.local), ended, await workerWith(live.local, { task: 2 })];
+  const all = [await workerWith(closedPort), ended, await workerWith(live.local, { task: 2 })];
   const { port } = await gatewayBefore(all.map(({ worker }) => worker));
   for (let n = 0; n < 10; n++) {
-    expect((await ask(port, { method: "POST", body: "once" })).json()["body"]).toBe("once");
+    const { json } = await ask(port, { method: "POST", body: "once" });
+    expect(json()).toEqual(expect.objectContaining({ body: "once" }));
   }
 });
 

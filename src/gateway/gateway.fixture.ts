@@ -69,6 +69,9 @@ export async function gatewayFor(
   return { gateway, leader, port: gateway.port, url: gateway.url };
 }
 
+/** Refuses connections. The port of a killed replica may not, because the kernel can give it to the next server. */
+export const closedPort = "127.0.0.1:1";
+
 export interface TestReplica<S extends Server = Server> {
   readonly server: S;
   readonly local: string;

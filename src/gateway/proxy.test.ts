@@ -15,7 +15,7 @@ import { silentLog } from "../lib/log.ts";
 import { Replica } from "./balancing/call.ts";
 import { serviceOf, versionOf } from "./balancing/tables.fixture.ts";
 import { Connections } from "./connections.ts";
-import { ask, echo, gatewayFor, head, httpReplica } from "./gateway.fixture.ts";
+import { ask, closedPort, echo, gatewayFor, head, httpReplica } from "./gateway.fixture.ts";
 import { RawClient, rawReplica, until, type Echoed } from "./gateway.fixture.ts";
 import { whenConnected } from "../lib/tls/opening.ts";
 
@@ -50,9 +50,7 @@ async function withSpare(first: string) {
 
 describe("a call goes to another replica with its whole body", () => {
   it("if the first one's port is closed", async () => {
-    const dead = await httpReplica(echo);
-    const { port } = await withSpare(dead.local);
-    dead.kill();
+    const { port } = await withSpare(closedPort);
     const body = "x".repeat(500_000);
     expect((await ask(port, { method: "POST", body })).json<Echoed>().body).toBe(body);
   });
