@@ -1,10 +1,11 @@
-// State that all copies of Skein in a process share, such as those in an application's bundles.
+// State shared by all copies of Skein in a process, such as the copies in an application's bundles.
 
 /**
- * Returns the value with this key, and creates it on first use. Its shape is a contract between versions of Skein.
+ * Returns the value stored under `key`, and creates it on first use. The key must come from `Symbol.for`, and the
+ * value's shape is a contract between versions of Skein.
  *
- * It is kept on `process`, because the globals belong to the application. Do not call this while a module loads,
- * because runtimes without `process` load some modules too.
+ * The value is kept on `process`, because the globals belong to the application. Do not call this while a module
+ * loads, because runtimes without `process` may import that module.
  */
 export function processRegistry<Value>(key: symbol, create: () => Value): Value {
   if (!Object.hasOwn(process, key)) {

@@ -24,7 +24,7 @@ interface Entry extends SiblingWorker {
   tasks: ReadonlySet<string>;
 }
 
-/** Each of an application's bundles may have its own copy of this file, from any version of Skein. */
+/** An application's bundles may hold different versions of Skein, so this shape and `Entry` must stay compatible. */
 interface Registry {
   created: number;
   readonly entries: Set<Entry>;
