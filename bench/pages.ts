@@ -12,12 +12,10 @@ const headlines: readonly (readonly [title: string, table: string, RegExp, ...pe
     ["100 jobs/s on SQLite: enqueue latency", "day", /^100 .*enqueue, p50/, "BullMQ on Redis"],
     ["100 jobs/s on SQLite: CPU per job", "day", /^100 .*server CPU/, "BullMQ on Redis"],
     ["100 jobs/s on SQLite: memory", "day", /memory/, "BullMQ on Redis"],
-    ["64 callers on SQLite", "rates", /fire-and-forget$/, "BullMQ on Redis"],
     ["separate programs on SQLite", "rates", /separate/, "BullMQ on Redis"],
     ["five-step workflows, sequential", "workflows", /, 1 at a time/, "DBOS"],
     ["five-step workflows, 64 concurrent", "workflows", /, 64 at a time/, "DBOS"],
     ["short commands with `map`", "commands", /commands/, "GNU parallel", "xargs"],
-    ["failover after `kill -9`", "failover", /killed, on PostgreSQL/],
   ];
 
 export function withFigures(page: string, all: Results): string {
