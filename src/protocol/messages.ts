@@ -345,6 +345,8 @@ export interface JobKind {
   readonly splitsValues?: boolean;
   /** The masters accept what steps with options record and report. Set from level 10 on. */
   readonly hasStepOptions?: boolean;
+  /** The cluster's feature level. Set from level 11 on, so that later features need no flags of their own. */
+  readonly featureLevel?: number;
   /** The masters accept a success whose result could not be stored (Y1). Set for named jobs and undos from level 9 on. */
   readonly isResultOptional?: boolean;
   /** Whether a hook made the job, so that the slot must fetch its real input. Masters before 0.8.0 do not say. */

@@ -346,6 +346,7 @@ function stepHostOf({ task, port, finalErrors, attemptsMax }: Trial) {
     finalErrors,
     attemptsMax,
     hasOptions: true,
+    hasLevel11: true,
     overdueMs: graceMs,
     onOverdue: (_, ended) => awaitOverdue(ended),
     isLast: () => port.failures + 1 >= attemptsMax,

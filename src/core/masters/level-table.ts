@@ -63,7 +63,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   unassigned: { 1: 1 },
   reported: { 1: 1 },
   stepSaved: { 1: 5 },
-  stepsAdded: { 1: 7, 2: 8, 3: 10 },
+  stepsAdded: { 1: 7, 2: 8, 3: 10, 4: 11 },
   suspensionsSet: { 1: 8 },
   undosWaived: { 1: 8 },
 

@@ -4,6 +4,7 @@
 import {
   countedStepTypes,
   failuresAfter,
+  isStart,
   isWaitType,
   type StepRecord,
   type WaitType,
@@ -35,7 +36,7 @@ export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect
   if (blobs.length > 0) dataOf(state, job);
   for (const hash of entry.payloads) useStored(state, job, hash);
   append(state, job, { task, records: pinByRecords(state, job, entry) }, effects);
-  if (entry.v === 3) noteStart(state, job);
+  if (entry.v >= 3 && records.some(isStart)) noteStart(state, job);
   if (attempt === 0) return;
   changeSteps(state, job, task, (steps) => void Object.assign(steps, { attempt, request }));
   if (job.suspects && records.some(isFinished)) clearHostLosses(state, job, task);

@@ -7,6 +7,7 @@
 import { limits } from "../../protocol/limits.ts";
 import {
   firstStepTypes,
+  level11StepTypes,
   isStart,
   isWaitType,
   type StepAsk,
@@ -111,6 +112,7 @@ function isCompanion(type: StepRecord["type"]): boolean {
 
 /** The first version of the entry that can hold these records. */
 function versionOf(records: readonly Pick<StepRecord, "type" | "call">[]): StepsAdded["v"] {
+  if (records.some(({ type }) => level11StepTypes.some((one) => one === type))) return 4;
   if (records.some(isStart)) return 3;
   return records.some(isOfVersion2) ? 2 : 1;
 }

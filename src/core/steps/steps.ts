@@ -63,8 +63,8 @@ export type OnceUse = "own" | "below";
 /** Appends records to those of a task. */
 export interface StepsAdded {
   readonly kind: "stepsAdded";
-  /** Version 2 adds `call` and most types of records, and version 3 adds `started`. */
-  readonly v: 1 | 2 | 3;
+  /** Version 2 adds `call` and most types of records, version 3 adds `started`, and version 4 `level11StepTypes`. */
+  readonly v: 1 | 2 | 3 | 4;
   readonly job: JobNumber;
   readonly task: number;
   /** The attempt that asked for them, and the number of its request. Both are 0 if no attempt did. */

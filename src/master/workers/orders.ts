@@ -8,7 +8,13 @@ import { ownTokenName } from "../../protocol/model/cluster.ts";
 import { isHookJob } from "../../core/hooks/fire.ts";
 import { loanOf } from "../../core/flows/loans.ts";
 import { suspectPerSlot } from "../../core/jobs/suspects.ts";
-import { ninthLevel, stepsLevel, tenthLevel, workLevel } from "../../core/masters/feature-level.ts";
+import {
+  ninthLevel,
+  stepsLevel,
+  eleventhLevel,
+  tenthLevel,
+  workLevel,
+} from "../../core/masters/feature-level.ts";
 import { inputsOf, partOf } from "../../core/parts.ts";
 import type { Job, Kind, State, Worker } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
@@ -225,6 +231,7 @@ function kindText(state: State, job: Job, unseal: Unseal): string {
     ...(isCurrent && { splitsValues: true }),
     ...(isCurrent && (isNamed || job.spec.undoOf) && { isResultOptional: true }),
     ...(featureLevel >= tenthLevel && { hasStepOptions: true }),
+    ...(featureLevel >= eleventhLevel && { featureLevel }),
     ...hostsOf(state, job),
   };
   const text = JSON.stringify(kind);

@@ -11,6 +11,9 @@ export function isWaitType(type: string): type is WaitType {
 /** The types of records that version 0.7.0 reads. */
 export const firstStepTypes = ["value", "error", "event", ...waitTypes, "over"] as const;
 
+/** The types of records that version 0.11.0 has added. */
+export const level11StepTypes = ["withdrawn"] as const;
+
 export const stepTypes = [
   ...firstStepTypes,
   "began",
@@ -26,6 +29,7 @@ export const stepTypes = [
   "passed",
   "undo",
   "started",
+  ...level11StepTypes,
 ] as const;
 export type StepType = (typeof stepTypes)[number];
 
@@ -41,6 +45,7 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * - `began` is a step that has no outcome. It is empty if the step was still running when the function continued, as
  *   after a race. If the step was interrupted, it has the value that the step returned (see `isInterrupted`).
  * - `started` precedes the only call of a `once` step's function (Q22). It is empty, and needs feature level 10.
+ * - `withdrawn` cancels the `started` before it, because the function has reported that it had no effect. It is empty.
  * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
  * - `over` ends a wait without an event, and has the type of that wait.
  * - `received` is a `waitFor` whose event had already arrived, and `stopped` is a `stopWaiting`. Both are empty.
@@ -81,9 +86,19 @@ export function isStart({ type }: Pick<StepRecord, "type">): boolean {
   return type === "started";
 }
 
-/** The names of the `once` steps that have begun, whatever their outcomes. */
+/** The `started` records that have not been withdrawn. */
+export function startsIn(records: readonly StepRecord[]): StepRecord[] {
+  const starts = new Map<string, StepRecord>();
+  for (const record of records) {
+    if (isStart(record)) starts.set(record.name, record);
+    else if (record.type === "withdrawn") starts.delete(record.name);
+  }
+  return [...starts.values()];
+}
+
+/** The names of the `once` steps whose starts stand, whatever their outcomes. */
 export function begunIn(records: readonly StepRecord[]): string[] {
-  return records.filter(isStart).map(({ name }) => name);
+  return startsIn(records).map(({ name }) => name);
 }
 
 export function inputRecordIn(records: readonly StepRecord[]): string | undefined {
@@ -220,6 +235,7 @@ export const valueAskTypes = [
   "skipped",
   "defaults",
   "started",
+  "withdrawn",
 ] as const;
 
 /** What an attempt asks to record. The leader turns `ms` or `at` into a deadline. */

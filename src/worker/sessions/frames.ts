@@ -237,6 +237,7 @@ const kindChecks: Readonly<Record<string, Check>> = {
   stepsVersion: maybe(isPositive),
   splitsValues: maybe(isBoolean),
   hasStepOptions: maybe(isBoolean),
+  featureLevel: maybe(isPositive),
   isResultOptional: maybe(isBoolean),
   perSlot: maybe(isPositive),
   depth: maybe(isCount),

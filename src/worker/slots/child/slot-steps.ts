@@ -55,6 +55,7 @@ export function beginSteps(
     // A gang counts its failures by rounds.
     attemptsMax: isCurrent && !round ? job.attemptsMax : undefined,
     hasOptions: job.hasStepOptions,
+    hasLevel11: (job.featureLevel ?? 0) >= 11,
     stalledMs: () => attempt.stalls?.totalMs ?? 0,
     onOverdue(thrown) {
       if (attempt.abort) return;

@@ -55,6 +55,8 @@ export interface SlotJob {
   readonly splitsValues?: boolean | undefined;
   /** Whether they all support the options of steps. */
   readonly hasStepOptions?: boolean | undefined;
+  /** The cluster's feature level. It is absent or 0 below 11, and if the worker's own process is older than 0.11.0. */
+  readonly featureLevel?: number | undefined;
   /** The run timeout of a function, or 0 for none. The worker enforces it. */
   readonly runMs?: number | undefined;
   /** These three are unknown under the same condition as `isHook`. They are as in `JobDescriptor`. */
@@ -101,6 +103,7 @@ export type GivenJob = readonly [
   splitsValues?: boolean,
   runMs?: number,
   hasStepOptions?: boolean,
+  featureLevel?: number,
 ];
 
 /** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
@@ -131,6 +134,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
       splitsValues: given[12],
       runMs: given[13],
       hasStepOptions: given[14],
+      featureLevel: given[15],
     } as const;
     all.push([job, count]);
   }

@@ -121,6 +121,7 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
       job.splitsValues === true,
       job.timeouts.runMs,
       job.hasStepOptions === true,
+      job.featureLevel ?? 0,
     ]);
   }
   return jobs;

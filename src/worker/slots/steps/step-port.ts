@@ -87,6 +87,8 @@ export interface StepHost {
   readonly attemptsMax: number | undefined;
   /** The masters accept what steps with options record and report. It is false below feature level 10. */
   readonly hasOptions?: boolean | undefined;
+  /** The masters accept the records and facts of 0.11.0. It is false below feature level 11. */
+  readonly hasLevel11?: boolean | undefined;
   /** How long the attempt has waited for the cluster so far. A step's timeout does not count that time. */
   readonly stalledMs?: () => number;
   /** How long a step's function may continue after its timeout. It defaults to the grace period of an attempt. */
