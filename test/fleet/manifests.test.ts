@@ -125,8 +125,8 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
   });
 
   test("caps the feature level with a variable, which an older image ignores", async () => {
-    const { env } = (await renderChart(["masters.featureLevel=9"])).container("master");
-    expect(env).toContainEqual({ name: "SKEIN_FEATURE_LEVEL", value: "9" });
+    const { env } = (await renderChart(["masters.featureLevel=10"])).container("master");
+    expect(env).toContainEqual({ name: "SKEIN_FEATURE_LEVEL", value: "10" });
   });
 
   test("keeps its own security context beside a read-only root, and yields to a given /tmp and HOME", async () => {

@@ -37,6 +37,7 @@ const known: Record<Release, readonly string[]> = {
   "0.7.0": [],
   "0.8.0": [],
   "0.9.0": [],
+  "0.10.0": [],
 };
 
 /** The arguments of the generic types, unless they are one object. */

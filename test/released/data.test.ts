@@ -1,3 +1,7 @@
+import { hash } from "node:crypto";
+import { readdirSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
 import type { CommandResult, StoredFile } from "skein";
 import { expect, test } from "vitest";
 import { savedBy } from "../../src/core/saves/save.ts";
@@ -22,6 +26,7 @@ const stories: Record<Release, (cluster: ProcessCluster) => Promise<void>> = {
   },
   "0.8.0": (cluster) => expectAppToContinue({ release: "0.8.0", file: "app.cjs" }, cluster),
   "0.9.0": (cluster) => expectAppToContinue({ release: "0.9.0", file: "app.cjs" }, cluster),
+  "0.10.0": (cluster) => expectAppToContinue({ release: "0.10.0", file: "app.cjs" }, cluster),
 };
 
 test.for(releases)(
@@ -54,6 +59,27 @@ test.for(releases)(
     await stories[release](cluster);
   },
 );
+
+// The job is from `skein map --input 'in/*.txt' --out out --cache -- cp {} {out}/{/}`. Each in/N.txt has the line "file N".
+test("the small files of a map of 0.10.0 are read from their pack", async () => {
+  const dir = unpackData("0.10.0", tmpdir(), "batch.tar");
+  expect(readdirSync(join(dir, "masters", "m1", "payloads", "packs"))).toHaveLength(1);
+  await using cluster = await ProcessCluster.start({ workers: 0, dir });
+  await using skein = await cluster.connect();
+  const results = await skein.job<CommandResult>("8337c085a037d3ba").results();
+  const copies = results
+    .flatMap(({ outputs }) => Object.entries(outputs))
+    .map(async ([name, file]) => `${basename(name)}: ${await file.text()}`);
+  const expected = Array.from({ length: 60 }, (_, n) => `${n + 1}.txt: file ${n + 1}\n`);
+  expect((await Promise.all(copies)).toSorted()).toEqual(expected.toSorted());
+  for (let n = 1; n <= 60; n++) {
+    const input = await fetch(`${cluster.url}/v1/payloads/${hash("sha256", `file ${n}\n`)}`, {
+      headers: { authorization: `Bearer ${cluster.token}` },
+    });
+    expect(await input.text()).toBe(`file ${n}\n`);
+  }
+  expect(cluster.errors).toEqual([]);
+});
 
 // Only a running attempt can ask for its save, and this flow's next attempt would replace it.
 test("the journal of 0.6.0 still has what its flow saved", async () => {

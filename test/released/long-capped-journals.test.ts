@@ -10,7 +10,7 @@ import type { StoredBatch } from "../../src/journal/journal.ts";
 import { foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import { decodeWhole, encodeSnapshot } from "../../src/master/storage/snapshots/snapshot-state.ts";
 import { limits } from "../../src/protocol/limits.ts";
-import { applyLimits, type Knobs } from "../simulator/knobs.ts";
+import { applyLimits } from "../simulator/knobs.ts";
 import { endTroublesSoon } from "../simulator/troubles.ts";
 import { firstSeeds, workloads } from "../simulator/workloads.ts";
 import { World } from "../simulator/world.ts";
@@ -42,7 +42,7 @@ test.for(runs)(
     onTestFinished(applyLimits(world.knobs.limits));
     onTestFinished(endTroublesSoon());
     const oldLimits = { ...old.limits };
-    Object.assign(old.limits, withReleasedNames(world.knobs.limits));
+    Object.assign(old.limits, world.knobs.limits);
     onTestFinished(() => void Object.assign(old.limits, oldLimits));
 
     const batches = await cappedJournal(world);
@@ -60,11 +60,6 @@ test.for(runs)(
     expect([theirs.featureLevel, old.digestOf(theirs)]).toEqual([lowestLevelCap, digestOf(state)]);
   },
 );
-
-/** The previous release would ignore the override of a limit that has been renamed since. */
-function withReleasedNames({ heldTaskMs, ...others }: Knobs["limits"]) {
-  return heldTaskMs === undefined ? others : { ...others, askMs: heldTaskMs };
-}
 
 async function cappedJournal(world: World): Promise<StoredBatch[]> {
   const batches: StoredBatch[] = [];

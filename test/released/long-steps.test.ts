@@ -25,13 +25,13 @@ test("a released reader skips the names of steps and emitted values, and keeps i
 });
 
 const mixes: Mix[] = [
-  ...(["0.7.0", "0.8.0"] as const).map((old) => ({
+  ...(["0.7.0", "0.8.0", "0.9.0"] as const).map((old) => ({
     old,
     master: today,
     first: today,
     second: old,
   })),
-  ...(["0.7.0", "0.8.0", "0.9.0"] as const).flatMap((old) => [
+  ...(["0.7.0", "0.8.0", "0.9.0", "0.10.0"] as const).flatMap((old) => [
     { old, master: old, first: old, second: today },
     { old, master: today, first: old, second: old },
     { old, master: today, first: old, second: today },

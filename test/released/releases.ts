@@ -15,11 +15,11 @@ import { dirname, join, relative } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 import { openJournal, type StoredBatch } from "skein/journal";
 
-export const releases = ["0.1.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"] as const;
+export const releases = ["0.1.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0"] as const;
 export type Release = (typeof releases)[number];
 
 /** The release to which a cluster that caps its feature level can be rolled back. */
-export const previousRelease: Release = "0.9.0";
+export const previousRelease: Release = "0.10.0";
 
 export const earlierReleases = releases.filter((release) => release !== previousRelease);
 
@@ -62,10 +62,10 @@ export function installRelease(release: Release): Installed {
   };
 }
 
-/** Unpacks the data directory that the release left when all its processes were killed, and returns its path. */
-export function unpackData(release: Release, parent = tmpdir()): string {
+/** Unpacks a data directory of the release, by default the one that its killed processes left, and returns its path. */
+export function unpackData(release: Release, parent = tmpdir(), name = "data.tar"): string {
   const dir = mkdtempSync(join(parent, "skein-released-"));
-  unpack(storedFile(release, "data.tar"), dir);
+  unpack(storedFile(release, name), dir);
   return dir;
 }
 

@@ -139,19 +139,25 @@ describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => 
   });
 });
 
-describe.skipIf(!hasPostgres())("0.9.0 on PostgreSQL (needs PostgreSQL)", () => {
-  test("an application with only the database's URL continues its ordered keys, large input and undo", async () => {
-    await using server = await Postgres.start();
-    await server.restore(storedFile("0.9.0", "postgres.sql").toString());
-    await server.query(`select skein.enqueue('stamp', '7', id => 'row')`);
-    const journal = server.journalUrl({ schema: "skein" });
-    await using cluster = await ProcessCluster.start({ workers: 0, journal });
-    await using skein = await cluster.connect();
+describe.skipIf(!hasPostgres())("a dump of PostgreSQL (needs PostgreSQL)", () => {
+  test.for([
+    { release: "0.9.0", env: {}, work: "ordered keys, large input and undo" },
+    { release: "0.10.0", env: { SKEIN_CLUSTER: "released" }, work: "once steps, backoff and undo" },
+  ] as const)(
+    "an application of $release with only the database's URL continues its $work",
+    async ({ release, env }) => {
+      await using server = await Postgres.start();
+      await server.restore(storedFile(release, "postgres.sql").toString());
+      await server.query(`select skein.enqueue('stamp', '7', id => 'row')`);
+      const journal = server.journalUrl({ schema: "skein" });
+      await using cluster = await ProcessCluster.start({ workers: 0, journal, env: () => env });
+      await using skein = await cluster.connect();
 
-    const app = { release: "0.9.0", file: "app.cjs" } as const;
-    await using project = await projectWith(app);
-    await runReader(project, app, { DATABASE_URL: journal });
-    expect(await skein.job("stamp", "row").result({ timeout: "1m" })).toBe("new 7");
-    expect(cluster.errors).toEqual([]);
-  });
+      const app = { release, file: "app.cjs" } as const;
+      await using project = await projectWith(app);
+      await runReader(project, app, { ...env, DATABASE_URL: journal });
+      expect(await skein.job("stamp", "row").result({ timeout: "1m" })).toBe("new 7");
+      expect(cluster.errors).toEqual([]);
+    },
+  );
 });
