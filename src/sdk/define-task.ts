@@ -6,7 +6,7 @@ import { namePattern } from "../protocol/ids.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
 import { runWithAliases } from "./aliases.ts";
 import type { SchemaInput, SchemaOutput, StandardSchemaV1 } from "./standard-schema.ts";
-import { skeinGuardSteps } from "./step-guard.ts";
+import { skeinGuardSteps, skeinGuardUndo } from "./step-guard.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
 import type { TaskPolicy, UndoRetry } from "../protocol/policy/policy.ts";
 import { taskMark, withModule, type Task } from "./task.ts";
@@ -137,7 +137,7 @@ export function defineTask(
     input,
     run: runWithAliases(skeinGuardSteps(run, 1)),
     setup,
-    ...(undo !== undefined && { undo: skeinGuardSteps(undo, 1) }),
+    ...(undo !== undefined && { undo: skeinGuardUndo(undo) }),
     ...(errors !== undefined && { errors }),
   };
   skeinCheckFlowOptions(task, options);

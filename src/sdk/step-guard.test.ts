@@ -37,6 +37,16 @@ test("an undo on an older worker finds that no step has begun", () => {
   expect(task.undo?.(null as never, ctx as never, { values: {} } as never)).toEqual([]);
 });
 
+test("an undo on a worker without `mayHaveRun` is told that any step may have run", () => {
+  const task = defineTask({
+    name: "post",
+    run() {},
+    undo: (_input, _ctx, { mayHaveRun }) => mayHaveRun("wire"),
+  });
+  const answerWith = (undone: object) => task.undo?.(null as never, {} as never, undone as never);
+  expect([{ begun: [] }, { mayHaveRun: () => false }].map(answerWith)).toEqual([true, false]);
+});
+
 test("a hand-written step still compiles, and is given the options", async () => {
   const step: TaskContext["step"] = async (_name, run) => (await run()) as never;
   expect(await runOn({ step }, (ctx) => ctx.step("a", () => 1, { once: true }))).toBe(1);

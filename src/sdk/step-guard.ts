@@ -7,6 +7,7 @@ type Code = (...parameters: never[]) => unknown;
 
 /** A slot recognizes a definition by its functions, so each gets only one wrapper. */
 const skeinGuards = new WeakMap<Code, Code>();
+const skeinUndoGuards = new WeakMap<Code, Code>();
 
 /**
  * Guards a function whose parameter number `at` is the context. Outside a slot, it is not known yet which version of
@@ -25,6 +26,23 @@ export function skeinGuardSteps<Guarded extends Code>(code: Guarded, at: number)
       return skeinRefuseOptions(ctx, () => code.apply(this, parameters));
     };
   skeinGuards.set(code, guard).set(guard, guard);
+  // It passes on all parameters and the result.
+  return guard as Guarded;
+}
+
+/** A worker before 0.11.0 does not provide `mayHaveRun`, and cannot rule out any step. */
+export function skeinGuardUndo<Guarded extends Code>(undo: Guarded): Guarded {
+  if (typeof undo !== "function") return undo;
+  const code = skeinGuardSteps(undo, 1);
+  const guard: Code =
+    skeinUndoGuards.get(undo) ??
+    function (this: unknown, ...parameters) {
+      const undone: unknown = parameters[2];
+      if (typeof undone === "object" && undone !== null && !("mayHaveRun" in undone))
+        Reflect.defineProperty(undone, "mayHaveRun", { value: () => true });
+      return code.apply(this, parameters);
+    };
+  skeinUndoGuards.set(undo, guard).set(guard, guard);
   // It passes on all parameters and the result.
   return guard as Guarded;
 }

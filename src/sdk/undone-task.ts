@@ -23,8 +23,14 @@ export interface UndoneTask extends Added<BegunSteps> {
 
 interface BegunSteps {
   /**
-   * The names of the `once` steps that may have taken effect, even if they threw or their outcome is unknown. The
-   * function of any other `once` step has not been called.
+   * Whether the `once` step with this name may have taken effect. False means that its function was never called, or
+   * that every call threw `noEffect`. It is true whenever Skein cannot rule that out, as after lost batches, or if older
+   * code may have run the step without `once`. For a step that lacks `once` in the current code, false proves nothing.
+   */
+  readonly mayHaveRun: (name: string) => boolean;
+  /**
+   * The names of the steps that have a recorded `once` start which was not withdrawn. A step that is missing here may
+   * still have run, for example before a deploy gave it `once`, so decide with `mayHaveRun`.
    */
   readonly begun: readonly string[];
 }

@@ -22,6 +22,7 @@ import { warnOnce } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
+import { tracedSteps } from "../protocol/model/step-evidence.ts";
 import { inputRecordIn, type StepRecord } from "../protocol/model/steps.ts";
 import { sizeText } from "../protocol/text.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
@@ -172,11 +173,13 @@ async function runUndo(
 ): Promise<void> {
   const { undo } = task;
   if (!undo) return;
-  const work = { ...end, records: port.records, origin: { seed: base.job, task: base.task } };
+  const { records } = port;
+  const evidence = { steps: tracedSteps(records), gaps: [] };
+  const work = { ...end, records, evidence, origin: { seed: base.job, task: base.task } };
   const childValue = async (child: string) => childValues.get(child);
   // The test may have given the context its own keys.
   const undone = {
-    ...(await undoneTask(work, { port, decode, warn, childValue })),
+    ...(await undoneTask(work, { code: "test", port, decode, warn, childValue })),
     keyOf: base.stepKey,
   };
   // The cast stands for the type that `defineTask` has checked.

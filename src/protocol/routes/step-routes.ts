@@ -141,6 +141,15 @@ export const stepRoutes = {
       state: z.enum(["failed", "cancelled"]),
       error: z.looseObject({ name: z.string(), message: z.string() }),
       records: z.array(recordSchema),
+      /** Which steps may have run. Masters before 0.11.0 do not say. */
+      evidence: z
+        .object({
+          steps: z.array(z.string()).readonly(),
+          gaps: z
+            .array(z.object({ code: z.string(), once: z.array(z.string()).readonly() }))
+            .readonly(),
+        })
+        .optional(),
     }),
   },
 } as const satisfies Record<string, Route>;

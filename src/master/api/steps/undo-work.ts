@@ -14,6 +14,7 @@ import { outcomeError } from "../jobs/outcome-json.ts";
 import { wholeRecords } from "../records/whole-records.ts";
 import { taskOrigin } from "../../../core/steps/origin.ts";
 import { checkReader } from "./readers.ts";
+import { evidenceFor, undoCodeOf } from "./undo-evidence.ts";
 
 export async function handleUndoWork(
   { master }: ApiContext,
@@ -21,7 +22,7 @@ export async function handleUndoWork(
 ): Promise<RouteResponse<"undoWork">> {
   const pass = present(call.bearer.pass, "the pass required by the route");
   call.reply.header("cache-control", "no-store");
-  const { number, task, origin, count, code } = await readState(master, (state) => {
+  const { id, number, task, origin, count, code, undo } = await readState(master, (state) => {
     const own = runningJob(state, pass);
     if (!own) throw toError(attemptOver(pass));
     const [original, { undoOf }] = [originalOf(state, own), own.spec];
@@ -29,13 +30,17 @@ export async function handleUndoWork(
     const { task } = undoOf;
     const count = stepsOf(original, task)?.count ?? 0;
     const code = original.tasks.run?.reason[task] ?? 0;
-    return { number: original.number, task, origin: taskOrigin(original, task), count, code };
+    const { id, number } = original;
+    const undo = undoCodeOf(state, own, original);
+    return { id, number, task, origin: taskOrigin(original, task), count, code, undo };
   });
   const stored = await wholeRecords(master, { job: number, task }, { after: 0, count });
   const records = stored.filter((one) => !isOfSubmit(one)).map(withoutMasterFacts);
   checkReader(master, pass, records);
   const { outcome = { code, value: new Uint8Array(0) } } = await master.archive.task(number, task);
   const state = endReason(code).state === "failed" ? "failed" : "cancelled";
+  const evidence = await evidenceFor(master, { id, task, records }, undo);
+  const error = { ...outcomeError(outcome) };
   // A worker of 0.8.0 would not find the interrupted values itself.
-  return { origin, state, error: { ...outcomeError(outcome) }, records: recordsForUndo(records) };
+  return { origin, state, error, evidence, records: recordsForUndo(records) };
 }

@@ -121,6 +121,7 @@ export class FunctionRunner {
       const codec = task[codecMark];
       const work = await skein.undoWork();
       const undone = await undoneTask(work, {
+        code: runner.scope.codeOf(attempt.job),
         port: skein.stepPort(),
         childValue: (child) => skein.childValue(child),
         warn: (text) => warn(runner, attempt, text),

@@ -4,6 +4,7 @@ import { undoneTask } from "./undone-task.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
 const reader = {
+  code: "new.a.a",
   port: { load: async (line: string) => line },
   decode: (json: string) => decodeValue(json, String),
   childValue: () => Promise.reject(new SkeinError("not_found", "There is no job c.")),

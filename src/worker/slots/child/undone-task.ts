@@ -2,7 +2,10 @@
 
 import type { KeySource } from "../../../lib/step-key.ts";
 import type { TaskError } from "../../../protocol/model.ts";
+import { checkStepName } from "../../../protocol/apps/step-name.ts";
+import type { StepEvidence } from "../../../protocol/model/step-evidence.ts";
 import { begunIn, recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
+import { isSameSource } from "../steps/code-digest.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
 import { unusableValue } from "../steps/step-values.ts";
 import { checkedKey } from "./slot-keys.ts";
@@ -14,15 +17,17 @@ export interface UndoWork {
   readonly state: "failed" | "cancelled";
   readonly error: TaskError;
   readonly records: readonly StepRecord[];
+  readonly evidence?: StepEvidence | undefined;
 }
 
-interface Reader extends Pick<StepHost, "decode" | "warn"> {
+interface Reader extends Pick<StepHost, "code" | "decode" | "warn"> {
   readonly port: Pick<StepPort, "load">;
   /** What the invoke of this child would have returned, or undefined if none of its tasks has succeeded. */
   childValue(child: string): Promise<{ readonly value: unknown } | undefined>;
 }
 
-export async function undoneTask({ origin, state, error, records }: UndoWork, reader: Reader) {
+export async function undoneTask(work: UndoWork, reader: Reader) {
+  const { origin, state, error, records, evidence } = work;
   const all = recordsForUndo(records);
   const ofType = (type: StepRecord["type"]) => all.filter((one) => one.type === type);
   const values: [name: string, value: unknown][] = [];
@@ -50,8 +55,16 @@ export async function undoneTask({ origin, state, error, records }: UndoWork, re
     values: Object.fromEntries(values),
     children: Object.fromEntries(children),
     begun: begunIn(records),
+    mayHaveRun: (name: string) => mayHaveRun(name, evidence, reader.code),
     keyOf: (name: string) => checkedKey(origin, name),
   };
+}
+
+/** The step has `once` in the undo's own code, so an attempt of that code cannot have run it without a record (Q30). */
+function mayHaveRun(name: string, evidence: StepEvidence | undefined, own = ""): boolean {
+  checkStepName(name);
+  if (!evidence || evidence.steps.includes(name)) return true;
+  return evidence.gaps.some(({ code, once }) => !isSameSource(code, own) && !once.includes(name));
 }
 
 /** A deletion is permanent, so failing here would also prevent the rest of the undo. */

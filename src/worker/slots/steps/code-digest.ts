@@ -22,6 +22,11 @@ export function isSameCode(one: string, other: string): boolean {
   return code === otherCode && machine !== otherMachine;
 }
 
+/** Ignores the machine and the configuration. An empty digest stands for unknown code. */
+export function isSameSource(one: string, other: string): boolean {
+  return one !== "" && one.split(".")[0] === other.split(".")[0];
+}
+
 function shortHash(text: string, chars: number): string {
   return hash("sha256", text, "base64url").slice(0, chars);
 }

@@ -1,0 +1,136 @@
+// Collects the evidence for an undo's `mayHaveRun` (Q30). It covers the task and its runs in the job's originals and their
+// other retries, because a retry inherits neither failed tries nor attempts. Whatever cannot be read counts as a gap.
+
+import { isDeclared } from "../../../core/apps/app.ts";
+import { versionOf, versionsWith } from "../../../core/apps/ranks.ts";
+import { workerOf } from "../../../core/columns.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { taskOrigin } from "../../../core/steps/origin.ts";
+import { isUnstartedEnd } from "../../../core/undos/due.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { endReasons, type JobSpec } from "../../../protocol/model.ts";
+import {
+  type EvidenceGap,
+  type StepEvidence,
+  tracedSteps,
+  unknownGap,
+} from "../../../protocol/model/step-evidence.ts";
+import { isStart, type StepRecord } from "../../../protocol/model/steps.ts";
+import { jobWithId, loadAbove, loadBelow } from "../../lineage/load.ts";
+import type { TaskRecord } from "../../storage/archive/archive.ts";
+import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { mayHaveLivedInGap } from "../records/whole-records.ts";
+
+/** Identifies the attempts that have had the undo's code, for those that have no record to show it. */
+export interface UndoCode {
+  readonly code: JobSpec["code"];
+  /** After this time, no other version of an app could get an attempt. */
+  readonly sinceWall: number;
+  /** Set for a hosted worker without a version, whose code is known to be the same only within its process. */
+  readonly worker?: string;
+}
+
+export function undoCodeOf(state: State, undo: Job, original: Job): UndoCode {
+  const { code } = undo.spec;
+  const worker = state.workers.get(workerOf(undo.tasks, 0));
+  const own = worker && versionOf(state, worker);
+  if (!own) return { code, sinceWall: Infinity };
+  if (worker.info.isUnversioned)
+    return { code, sinceWall: worker.changedWall, worker: worker.info.id };
+  // A version that was dropped had left before one of its app that is kept, whatever tasks that has.
+  const others = [
+    ...(state.apps.get(worker.info.app?.name ?? "")?.versions.values() ?? []),
+    ...versionsWith(state, original.spec.task).map(({ version }) => version),
+  ].filter((one) => one.announced !== own.announced && !isDeclared(one));
+  return { code, sinceWall: Math.max(0, ...others.map(({ leftWall }) => leftWall || Infinity)) };
+}
+
+interface Run {
+  readonly job: JobJson;
+  readonly task: number;
+  readonly records: readonly StepRecord[];
+}
+
+export async function evidenceFor(
+  master: Master,
+  { id, task, records }: Omit<Run, "job"> & { readonly id: string },
+  undo: UndoCode,
+): Promise<StepEvidence> {
+  const job = await jobWithId(master.archive, id);
+  const others = job && (await otherRuns(master, job, task));
+  if (!others) return { steps: [], gaps: [unknownGap] };
+  const runs = [{ job, task, records }, ...others];
+  const gaps: EvidenceGap[] = [];
+  for (const run of runs)
+    gaps.push(...gapsOf(run, await master.archive.task(run.job.number, run.task), undo));
+  return { steps: [...new Set(runs.flatMap((run) => tracedSteps(run.records)))], gaps };
+}
+
+/** Leaves out what an earlier undo has reversed. Returns undefined if a run cannot be found or read. */
+async function otherRuns(master: Master, own: JobJson, ownTask: number) {
+  const { archive } = master;
+  const runs: Run[] = [];
+  if (own.spec.retryOf === null) return runs;
+  const lineage = await loadAbove(archive, own, { withAncestors: false });
+  await loadBelow(archive, lineage, [...lineage.members.values()], () => ({ retryOf: true }));
+  const reversed = new Set<string | null>();
+  // Each original comes after its retry, and a missing one is named by the oldest that is left.
+  const originals = [...lineage.rows.values()].flatMap(({ spec }) => spec.retryOf ?? []);
+  for (const id of new Set([...originals, ...lineage.members.keys()])) {
+    const retryOf = lineage.members.get(id)?.retryOf ?? null;
+    if (reversed.has(id)) reversed.add(retryOf);
+    if (reversed.has(id) || id === own.id) continue;
+    const [row] = await archive.job(id);
+    if (!row || (await mayHaveLivedInGap(master, row))) return undefined;
+    const job = decodeJob(row.json);
+    const task = sameTaskIn(job, own, ownTask);
+    if (task === "unknown") return undefined;
+    if (task === "absent") continue;
+    const records = await archive.steps(job.number, task, 0);
+    // The undo of another retry may not have run yet, but that of an original has succeeded (Q19).
+    const isReversed = lineage.rows.has(id) && records.some(({ type }) => type === "undo");
+    if (isReversed) reversed.add(retryOf);
+    else runs.push({ job, task, records });
+  }
+  return runs;
+}
+
+function sameTaskIn(job: JobJson, own: JobJson, ownTask: number): number | "absent" | "unknown" {
+  const wanted = taskOrigin(own, ownTask);
+  if (wanted.seed === "" || taskOrigin(job, 0).seed !== wanted.seed)
+    return job.tasks === 1 ? 0 : "unknown";
+  // Each undo shifts the origin of its task by this limit.
+  const shift = limits.tasksPerJobMax;
+  const unshifted = (task: number) => ((task % shift) + shift) % shift;
+  const offsets = [0, ...(job.spec.origin?.runs ?? []).map(([, offset]) => offset)];
+  const isSame = (task: number) =>
+    task < job.tasks && unshifted(taskOrigin(job, task).task) === unshifted(wanted.task);
+  const candidates = offsets.map((offset) => unshifted(wanted.task - offset));
+  return candidates.find(isSame) ?? "absent";
+}
+
+/** Only a suspension shows that every step has its record. Even an error can end a step without one. */
+function gapsOf({ job, records }: Run, { outcome, attempts }: TaskRecord, undo: UndoCode) {
+  if (!outcome) return [unknownGap];
+  const { code } = job.spec;
+  if (code.kind === "function" && undo.code.kind === "function" && code.bundle === undo.code.bundle)
+    return [];
+  const ends = new Map(attempts.map((one) => [one.attempt, one]));
+  const digests = new Map(records.map(({ call }) => [call?.timing?.attempt, call?.code]));
+  const codes = new Set<string>();
+  for (let attempt = 1; attempt <= outcome.attempt; attempt++) {
+    const row = ends.get(attempt);
+    const end = row ?? (attempt === outcome.attempt ? outcome : undefined);
+    if (end && (end.code === endReasons.suspended.code || isUnstartedEnd(end.code))) continue;
+    const earliest = row?.started || (ends.get(attempt - 1)?.ended ?? Date.parse(job.created));
+    const isSameWorker = undo.worker === undefined || undo.worker === end?.worker;
+    const isOwnCode = code.kind === "app" && isSameWorker && earliest > undo.sinceWall;
+    const digest = digests.get(attempt);
+    if (digest || !isOwnCode) codes.add(digest ?? "");
+  }
+  return Array.from(codes, (digest) => {
+    const starts = records.filter((one) => isStart(one) && one.call?.code === digest);
+    return { code: digest, once: [...new Set(starts.map(({ name }) => name))] };
+  });
+}

@@ -1,0 +1,47 @@
+// What an undo's `mayHaveRun` is decided from (Q30).
+//
+// A step with `once` always leaves a record before it runs. But a deploy may have added that option, and a step without
+// it leaves none if its attempt is cut off. So a missing record proves something only for code in which the step has `once`.
+
+import { begunIn, hasStepValue, type StepRecord } from "./steps.ts";
+
+export interface StepEvidence {
+  /** The steps whose records show that they may have run. */
+  readonly steps: readonly string[];
+  readonly gaps: readonly EvidenceGap[];
+}
+
+/** Stands for attempts that may have run a step without recording it. */
+export interface EvidenceGap {
+  /** The digest of their code. It is empty if that is unknown, or if records may be lost. */
+  readonly code: string;
+  /** The steps that are known to have `once` in that code. */
+  readonly once: readonly string[];
+}
+
+export const unknownGap: EvidenceGap = { code: "", once: [] };
+
+/** The steps that have left any trace in one task's records, other than tries whose starts were withdrawn. */
+export function tracedSteps(records: readonly StepRecord[]): string[] {
+  const traced = new Set(begunIn(records));
+  /** The starts whose tries have no error yet. Those that were not withdrawn are in `traced` already. */
+  const open = new Map<string, StepRecord>();
+  const exhausted = new Set<string>();
+  const trace = (name: string, { call }: StepRecord) => {
+    const start = open.get(name);
+    if (!start || start.call?.code !== call?.code) traced.add(name);
+  };
+  for (const record of records) {
+    const { type, name, call } = record;
+    if (call?.parent !== undefined) trace(call.parent, record);
+    if (type === "started") open.set(name, record);
+    else if (hasStepValue(record) || (type === "error" && !exhausted.has(name))) traced.add(name);
+    else if (type === "began") trace(name, record);
+    else if (type === "failed" || type === "exhausted") {
+      trace(name, record);
+      open.delete(name);
+      if (type === "exhausted") exhausted.add(name);
+    }
+  }
+  return [...traced];
+}
