@@ -1,6 +1,7 @@
 /** Reads a cluster's stored data through the API, in a form that can be compared across versions. */
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
+import type { JobPhase } from "../../src/protocol/model.ts";
 import { fileOf, type Release } from "./releases.ts";
 
 export interface Place {
@@ -63,8 +64,20 @@ export async function askAll(place: Place, lastBatch: number): Promise<Record<st
     "assigned",
     "waiting",
     "jobs",
-  );
+  ).map(withActiveAsReady);
   return answers;
+}
+
+/** A running job becomes ready when its worker is lost, and a retrying one when its backoff ends. Only the sum is constant. */
+function withActiveAsReady(queue: Items["items"][number]) {
+  // Early releases have no phases.
+  const phases = queue["phases"] as Record<string, Record<JobPhase, number>> | undefined;
+  if (!phases) return queue;
+  const merged = Object.entries(phases).map(([unit, counts]) => {
+    const ready = counts.ready + counts.running + counts.retrying;
+    return [unit, { ...counts, ready, running: 0, retrying: 0 }];
+  });
+  return { ...queue, phases: Object.fromEntries(merged) };
 }
 
 /** Replaces a long string with its start and hash, to keep the file of responses readable. */

@@ -44,6 +44,7 @@ const known: Record<Release, readonly string[]> = {
 const typeArguments: Readonly<Record<string, string>> = {
   Task: "number, string",
   TaskOptions: "number, string, boolean",
+  JobSelection: '"order"',
   PastView: '"job"',
   AnyView: '"job"',
   AnyItem: '"jobs"',
