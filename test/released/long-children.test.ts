@@ -1,18 +1,14 @@
 // A release runs parents until they have submitted their children, and is killed. Today's version then resumes and
 // retries them. Version 0.1.0 had no children.
 
-import { execFile } from "node:child_process";
-import { copyFile, readFile, writeFile } from "node:fs/promises";
-import { join } from "node:path";
-import { promisify } from "node:util";
 import type { Skein } from "skein";
 import { expect, test } from "vitest";
-import { cli, ProcessCluster } from "../processes/process-cluster.ts";
-import { linkSkein } from "../tools/frameworks.ts";
-import { installRelease, releases, type Release } from "./releases.ts";
+import { releases, type Release } from "./releases.ts";
+import { startUpgradeSite } from "./upgrade-site.ts";
 
 const patient = { timeout: 60_000 };
 const sent = ["ann", "ann", "bob", "kim"];
+const siteOf = (release: Release) => startUpgradeSite(release, "children-app.mjs");
 const since = (release: Release) => releases.slice(releases.indexOf(release));
 
 const campaigns = [
@@ -66,7 +62,8 @@ test.for(since("0.7.0"))(
   },
 );
 
-test.for(since("0.7.0"))(
+// These releases did not record a task's submits.
+test.for(["0.7.0", "0.8.0", "0.9.0"] as const)(
   "a bulk retry does not repeat the children of a workflow that failed on %s",
   async (release) => {
     await using site = await siteOf(release);
@@ -81,6 +78,31 @@ test.for(since("0.7.0"))(
       done: 0,
       refused: [{ message: expect.stringContaining("cannot reuse its child") }],
     });
+  },
+);
+
+test.for(since("0.10.0"))(
+  "a bulk retry reuses the children of a workflow that failed on %s",
+  async (release) => {
+    await using site = await siteOf(release);
+    await using skein = await site.cluster.connect();
+    await site.startWorker({ isApp: true });
+    const input = { folder: site.folder, id: "failed", stop: "suspended", isBroken: true };
+    await skein.enqueue("campaign", input, { id: "failed" });
+    const job = skein.job("campaign", "failed");
+    await expect.poll(() => suspended(skein, "reminder"), patient).toHaveLength(1);
+    await job.send("approved");
+    await expect(job.result()).rejects.toThrow("has failed");
+
+    await site.upgrade();
+    await site.repair();
+    await site.startWorker({ isApp: true });
+    expect(await skein.queue("default").retry({ task: "campaign" })).toMatchObject({ done: 1 });
+    await expect.poll(() => suspended(skein, "reminder"), patient).toHaveLength(1);
+    for (const { id } of await suspended(skein, "reminder"))
+      await skein.client.sendEvent(id, "due", { value: true });
+    expect(await job.result({ timeout: "1m" })).toMatchObject({ sent });
+    expect(await site.ledger()).toEqual(linesOf([input], [...sent, "sue", "draft"]));
   },
 );
 
@@ -124,49 +146,4 @@ async function suspended({ client }: Skein, task: string) {
 async function expectNoMailRunning({ client }: Skein): Promise<void> {
   const running = async () => (await client.jobs({ filter: "task:mail state:unfinished" })).items;
   await expect.poll(running, patient).toEqual([]);
-}
-
-/** A cluster that runs the release until `upgrade` is called. */
-async function siteOf(release: Release) {
-  const installed = installRelease(release);
-  let now = { cli: installed.cli, project: installed.project };
-  const cluster = await ProcessCluster.start({ workers: 0, cpus: 4, cli: () => now.cli });
-  const folder = cluster.dir;
-  await linkSkein(folder);
-  await writeFile(join(folder, "ledger"), "");
-  for (const project of [installed.project, folder])
-    await copyFile(join(import.meta.dirname, "children-app.mjs"), join(project, "app.mjs"));
-  return {
-    cluster,
-    folder,
-    ledger: async () =>
-      (await readFile(join(folder, "ledger"), "utf8")).trimEnd().split("\n").toSorted(),
-    async startWorker({ isApp }: { isApp: boolean }) {
-      const app = ["--app", join(now.project, "app.mjs"), "--app-dir", now.project];
-      cluster.startWorker("w1", isApp ? app : []);
-      await cluster.workersActive(1);
-    },
-    async submitBatch(input: object) {
-      const script = `import { connect } from "skein";
-        import { batch } from "./app.mjs";
-        const skein = await connect();
-        console.log((await skein.submit(batch, ${JSON.stringify(input)})).id);
-        await skein.close();`;
-      const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
-      const args = ["--input-type=module", "--eval", script];
-      const run = promisify(execFile)(process.execPath, args, { cwd: now.project, env });
-      return (await run).stdout.trim();
-    },
-    async upgrade() {
-      await cluster.killAll();
-      now = { cli, project: folder };
-      await cluster.startMaster();
-      await writeFile(join(folder, "upgraded"), "");
-    },
-    repair: () => writeFile(join(folder, "repaired"), ""),
-    async [Symbol.asyncDispose]() {
-      await cluster[Symbol.asyncDispose]();
-      installed[Symbol.dispose]();
-    },
-  };
 }

@@ -36,24 +36,27 @@ const verdicts = (
   delayMax: ofJobs,
 });
 
-test("today's versions honor every option", async () => {
-  await using site = await siteOf("today");
-  expect(await site.probe(site.hosted(createWorker))).toEqual(
-    verdicts("honored", "honored", "honored"),
-  );
-});
+test.for(["today", "capped"] as const)(
+  "today's versions honor every option: %s",
+  async (master) => {
+    await using site = await siteOf(master);
+    expect(await site.probe(site.hosted(createWorker))).toEqual(
+      verdicts("honored", "honored", "honored"),
+    );
+  },
+);
 
 test.for([
   ["0.9.0", "hosted"],
   ["0.9.0", "submitted"],
-  ["capped", "hosted"],
-  ["capped", "submitted"],
+  ["beside 0.9.0", "hosted"],
+  ["beside 0.9.0", "submitted"],
 ] as const)(
   "under a master that is %s, a %s task has every option refused",
   async ([master, way]) => {
     await using site = await siteOf(master);
     const start = way === "hosted" ? site.hosted(createWorker) : site.submitted(cli);
-    const why = refused(/level 10|0\.10\.0|backoff|keysFrom|delayMax/);
+    const why = refused(/m2 runs 0\.9\.0|0\.10\.0|backoff|keysFrom|delayMax/);
     expect(await site.probe(start)).toEqual(verdicts(why, why, why));
   },
 );
@@ -133,12 +136,14 @@ test("a job whose once step has begun, its retry and its undo all wait for a wor
   await expect.poll(lines, patient).toEqual(effects);
 });
 
-async function siteOf(master: "today" | "capped" | "0.9.0") {
+async function siteOf(master: "today" | "capped" | "0.9.0" | "beside 0.9.0") {
   await using opening = new Closer();
-  let program = master === "0.9.0" ? old.cli : cli;
+  let program = master.endsWith("0.9.0") ? old.cli : cli;
   const env = () => ({ SKEIN_FEATURE_LEVEL: master === "capped" ? String(lowestLevelCap) : "" });
-  const options = { workers: 0, cpus: 8, cli: () => program, env };
+  const masters = master === "beside 0.9.0" ? 2 : 1;
+  const options = { masters, workers: 0, cpus: 8, cli: () => program, env };
   const cluster = opening.use(await ProcessCluster.start(options));
+  if (masters > 1) await upgradeOnlyLeader(cluster, (next) => (program = next));
   const skein = opening.use(await cluster.connect());
   const { dir, url, token } = cluster;
   await linkSkein(dir);
@@ -192,6 +197,18 @@ async function siteOf(master: "today" | "capped" | "0.9.0") {
       }),
     [Symbol.asyncDispose]: () => closer[Symbol.asyncDispose](),
   };
+}
+
+/** No cap reaches back to level 9, but a standby of 0.9.0 keeps the cluster there. Its restart returns the leadership to m1. */
+async function upgradeOnlyLeader(cluster: ProcessCluster, install: (program: string) => void) {
+  const status = async () => (await cluster.leader()).status();
+  for (const master of cluster.masters) {
+    await expect.poll(async () => (await status())?.masters.standingBy, patient).toHaveLength(1);
+    await master.stop();
+    install(master.id === "m1" ? cli : old.cli);
+    await master.restart();
+  }
+  await expect.poll(status, patient).toMatchObject({ leader: { id: "m1" }, featureLevel: 9 });
 }
 
 /** Rejects with the worker's output if it exits instead. */

@@ -12,26 +12,47 @@ const effect = (line) => appendFileSync(ledger, `${line}\n`);
 let ticks = 0;
 const tick = defineTask({ name: "tick", run: () => ++ticks });
 const measure = defineTask({ name: "measure", run: (text) => text.length });
+const notify = defineTask({ name: "notify", run: (id) => effect(`notify ${id}`) });
 const trip = defineTask({
   name: "trip",
-  async run(id, ctx) {
-    const key = await ctx.step("book", () => {
-      effect(`book ${id}`);
-      ctx.emit(`booked ${id}`);
-      return ctx.stepKey("book");
-    });
+  tenant: { from: "team" },
+  concurrency: { key: { from: "id" }, hold: true },
+  async run({ id }, ctx) {
+    const key = await ctx.step(
+      "book",
+      () => {
+        effect(`book ${id}`);
+        ctx.emit(`booked ${id}`);
+        return ctx.stepKey("book");
+      },
+      { once: true },
+    );
+    await ctx.invokeAllSettled("legs", measure, ["out", null]);
+    await ctx.skein.run(notify, id);
     const large = await ctx.step("large", () => "x".repeat(60_000));
     const size = await ctx.invoke("measure", measure, large);
     const paid = await ctx.waitFor("paid", { timeout: "1d" });
-    await ctx.step("ship", () => effect(`ship ${id}`));
+    await ctx.step("ship", () => effect(`ship ${id}`), { once: true, timeout: "1m" });
     return [key === ctx.stepKey("book"), size, paid];
   },
-  undo: (id) => effect(`undo ${id}`),
+  undo: ({ id }, _, { begun }) => effect(`undo ${id} ${begun}`),
+  undoRetry: { attempts: Infinity },
+});
+// The deploy that enqueues it leaves it in its step's backoff.
+const quote = defineTask({
+  name: "quote",
+  run(n, ctx) {
+    const ask = () => {
+      effect(`quote-${n} in ${deploy}`);
+      assert.notEqual(deploy, n);
+    };
+    return ctx.step("ask", ask, { retry: { attempts: 2, backoff: ["1d"] } });
+  },
 });
 
 const place = { ...(data && { data }), ...(database && { database }) };
 const worker = createWorker({ app: "travel", version: `v${deploy}`, ...place });
-await worker.handle(tick).handle(measure).handle(trip).start();
+await worker.handle(tick).handle(measure).handle(notify).handle(trip).handle(quote).start();
 const { jobs } = worker;
 if (deploy > 1) await finish(deploy - 1);
 await begin(deploy);
@@ -49,17 +70,22 @@ async function finish(n) {
   assert.match(JSON.stringify(emitted), new RegExp(`booked paid-${n}`));
   await jobs.job("measure", `later-${n}`).change({ at: new Date() });
   effect(`later-${n} ${String(await jobs.job("measure", `later-${n}`).result())}`);
+  await jobs.job("quote", `${n}`).change({ at: new Date() });
+  await jobs.job("quote", `${n}`).result();
+  assert.equal(await jobs.where({ tenant: "acme", task: "trip", state: "succeeded" }).count(), n);
   await until(() => ticks > 0 && readFileSync(ledger, "utf8").includes(`undo cancelled-${n}`));
 }
 
 async function begin(n) {
   for (const id of [`paid-${n}`, `cancelled-${n}`])
-    await jobs.enqueue("trip", id, { id, concurrency: { key: id, hold: true } });
+    await jobs.enqueue("trip", { id, team: "acme" }, { id });
   await jobs.enqueue("measure", "next", {
     id: `next-${n}`,
     concurrency: { key: `paid-${n}`, hold: true },
   });
   await jobs.enqueue("measure", "x".repeat(Number(inputBytes)), { id: `later-${n}`, delay: "1d" });
+  await jobs.enqueue("quote", n, { id: `${n}` });
+  await until(async () => (await jobs.job("quote", `${n}`).view()).retryAt);
   await jobs.schedule("often", { every: "1s" }, "tick", n);
   for (const id of [`paid-${n}`, `cancelled-${n}`])
     await until(

@@ -147,8 +147,14 @@ async function node(args: readonly string[], env: NodeJS.ProcessEnv = {}, cwd?: 
 function expectEffects(ledger: string, apps: readonly Stage[]): void {
   const expected = apps.flatMap((_, place) => {
     const n = place + 1;
-    const finished = [`ship paid-${n}`, `undo cancelled-${n}`, `later-${n} ${inputBytes}`];
-    return [`book paid-${n}`, `book cancelled-${n}`, ...(n < apps.length ? finished : [])];
+    const finished = [
+      `ship paid-${n}`,
+      `undo cancelled-${n} book`,
+      `quote-${n} in ${n + 1}`,
+      `later-${n} ${inputBytes}`,
+    ];
+    const begun = [`paid-${n}`, `cancelled-${n}`].flatMap((id) => [`book ${id}`, `notify ${id}`]);
+    return [...begun, `quote-${n} in ${n}`, ...(n < apps.length ? finished : [])];
   });
   expect(readFileSync(ledger, "utf8").trimEnd().split("\n").toSorted()).toEqual(
     expected.toSorted(),
