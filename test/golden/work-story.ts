@@ -37,6 +37,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfUse(cluster);
   tellOfSharing(cluster);
   tellOfSteps(cluster);
+  tellOfWithdrawal(cluster);
   tellOfSuspensions(cluster);
   tellOfUndos(cluster);
   tellOfOrderedKeys(cluster);
@@ -58,6 +59,20 @@ function tellOfFlows(cluster: GangCluster): void {
   cluster.end(parent, endReasons.startsOver.code);
   cluster.child(parent, { spec: here });
   cluster.end(parent);
+}
+
+/** A `once` step reports that its try had no effect. */
+function tellOfWithdrawal(cluster: GangCluster): void {
+  const job = cluster.submit({ spec: here });
+  const call = { code: "c0de", after: 0, cause: "" };
+  const from = { kind: "recordSteps", job: job.number, task: 0, attempt: 1, payloads: [] } as const;
+  cluster.ask({ ...from, request: 1, asks: [{ type: "started", name: "wire", value: "", call }] });
+  const asks = [
+    { type: "withdrawn", name: "wire", value: "", call },
+    { type: "exhausted", name: "wire", value: "{}", call: { ...call, tries: 1 } },
+  ] as const;
+  cluster.ask({ ...from, request: 2, asks });
+  cluster.end(job);
 }
 
 /** A step fails, and of two provisional suspensions one is woken by a late call and the other stays. */
