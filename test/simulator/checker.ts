@@ -22,6 +22,7 @@ import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import { endReason, endReasons, taskState, type Dependency } from "../../src/protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../src/protocol/outcome-block.ts";
 import type { SlotAttempt } from "../../src/worker/slots/executor.ts";
+import { exempt } from "../exemptions.ts";
 import { assertState } from "./check-state.ts";
 import { resultOf, type SimInput } from "./executor.ts";
 import { backTo } from "./replicas.ts";
@@ -49,6 +50,8 @@ export class Checker {
   readonly numbers = new Map<string, number>();
   readonly keys = new Map<string, number>();
   readonly refusedKeys = new Set<string>();
+  /** By job and task: the cluster time of its latest assignment. */
+  readonly assignedAt = new Map<string, number>();
   explained = 0;
   /** The highest number of a job that was acknowledged. */
   ackedMax = 0;
@@ -119,7 +122,9 @@ export class Checker {
       const entry = spelledOut(shadow, stored);
       if (entry.kind === "elected" || entry.kind === "digest" || entry.kind === "resigned") {
         const own = this.digest();
-        const same = entry.digest === own || this.#world.corruption?.isBy(by) === true;
+        const same =
+          entry.digest === own ||
+          exempt("corrupt memory", this.#world.corruption?.isBy(by) === true);
         this.#check(same, `same state: batch ${batch.index} says ${entry.digest}, is ${own}`);
       }
       if (shadow.index !== batch.index) openBatch(shadow, batch);
@@ -223,6 +228,7 @@ export class Checker {
     const rises = attempt > (last?.attempt ?? 0) && fence > (last?.fence ?? 0);
     this.#check(rises, `one start: attempt ${attempt} of ${key} does not rise`);
     this.#lastAttempt.set(key, { attempt, fence });
+    this.assignedAt.set(key, this.shadow.time);
     const { id, incarnation } = worker;
     // A leaving worker returns all new work until its own drain reaches the leader.
     const leaves = this.#world.workers.some(({ life }) => {
@@ -356,7 +362,7 @@ export class Checker {
       this.#dispatched.has(`${key}#${attempt}`),
       `assignment: ${key}#${attempt} was not assigned`,
     );
-    const real = this.#isRewound ? code : this.#codes.get(`${key}#${attempt}`);
+    const real = exempt("lost work", this.#isRewound) ? code : this.#codes.get(`${key}#${attempt}`);
     if (code === 0)
       this.#check(real === 0, `assignment: ${key}#${attempt} succeeded only in a report`);
     if (spec?.fenced && code === 0) {
@@ -380,7 +386,7 @@ export class Checker {
 
   /** A worker must keep every report that is not recorded yet. */
   #noReportIsForgotten(): void {
-    if (this.#isRewound) return;
+    if (exempt("lost work", this.#isRewound)) return;
     for (const { life, plan } of this.#world.workers) {
       const known = this.shadow.workers.get(this.shadow.workerNumbers.get(life?.id ?? "") ?? 0);
       if (!life || known?.info.incarnation !== life.incarnation) continue;
@@ -452,7 +458,7 @@ export class Checker {
 
   /** A replica has no input. */
   began(worker: string, job: JobDescriptor, given: SlotAttempt, input?: SimInput): void {
-    if (this.#isRewound) return;
+    if (exempt("lost work", this.#isRewound)) return;
     const key = `${job.number}/${given.task}#${given.attempt}`;
     const before = this.#begun.get(key);
     this.#check(
@@ -470,7 +476,7 @@ export class Checker {
   }
 
   ended(job: number, task: number, attempt: number, code: number): void {
-    if (this.#isRewound) return;
+    if (exempt("lost work", this.#isRewound)) return;
     const key = `${job}/${task}#${attempt}`;
     this.#check(!this.#codes.has(key), `${key} ends twice in its slot`);
     this.#codes.set(key, code);

@@ -13,6 +13,7 @@ import {
   decodeWhole,
   encodeSnapshot,
 } from "../../src/master/storage/snapshots/snapshot-state.ts";
+import { exempt } from "../exemptions.ts";
 import { SimArchive } from "./archive.ts";
 import { digestOf } from "./check-state.ts";
 import { batchesAfter } from "./store.ts";
@@ -97,7 +98,7 @@ export class SimDisk {
 
   #witness(): DigestWitness {
     return new DigestWitness(({ index, own, recorded }) => {
-      const excused = this.#world.corruption !== undefined;
+      const excused = exempt("corrupt memory", this.#world.corruption !== undefined);
       this.#world.check(
         excused,
         `same state: a fold gives ${own} before batch ${index}, not ${recorded}`,

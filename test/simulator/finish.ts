@@ -3,6 +3,7 @@
 import { attemptOf, isTerminating, stateOf, unended, workerOf } from "../../src/core/columns.ts";
 import { explain } from "../../src/core/explain/explain.ts";
 import { taskState } from "../../src/protocol/model.ts";
+import { exempt } from "../exemptions.ts";
 import { stateOfCode, type SimArchive } from "./archive.ts";
 import type { AckedJob } from "./clients.ts";
 import { resultOf } from "./executor.ts";
@@ -37,7 +38,7 @@ export function unsettledText(world: World): string {
   }
   for (const master of world.masters) {
     const { id, life, disk } = master;
-    if (master === world.damage?.victim) continue;
+    if (exempt("damaged journal", master === world.damage?.victim)) continue;
     // With standbys, renewals keep the journal growing, so only batches with news count.
     const isBehind = disk.archive.watermark < world.checker.newsIndex;
     if (!life?.parts) left.push(`${id} is down`);
@@ -82,10 +83,10 @@ export function finalChecks(world: World): void {
   const { shadow } = world.checker;
   for (const master of world.masters) {
     const { id, life } = master;
-    if (master === world.damage?.victim) continue;
+    if (exempt("damaged journal", master === world.damage?.victim)) continue;
     life?.parts?.loop.peek((state) => {
       // It is possible that no digest was compared since the bit flipped.
-      if (world.corruption?.has(life) === true) return;
+      if (exempt("corrupt memory", world.corruption?.has(life) === true)) return;
       if (state.index <= world.store.head.index) world.replicas.stands(state, `${id} in the end`);
     });
   }

@@ -6,11 +6,14 @@ import { seedRange } from "./situations.ts";
 import { firstSeeds, workloads } from "./workloads.ts";
 
 const regressions = [
+  [91, "a task was silent for an entire minute, and was rightly reported"],
   [140_600, "a rebuilding master reported a lost batch as durable"],
   [540_111, "memory was corrupted while no other master could dispute the digest"],
   [1_000_098, "a long task and a less urgent short one displaced each other on one worker"],
   [1_500_066, "the copies of a cordoned worker still counted after it had fallen silent"],
   [1_566_277, "the silence of lost attempts made a healthy one look stalled"],
+  [3_919_953, "a schedule waited for the time of a leader whose clock was 49 minutes ahead"],
+  [4_548_149, "the last worker was partitioned, and was removed instead of lost"],
   [5_040_023, "a task killed its worker forever while the other worker was reserved"],
   [6_004_163, "a deposed leader called a live job missing"],
   [6_007_040, "a deleted job ended as suspended"],

@@ -8,6 +8,7 @@ import { zeroHash, type StoredBatch } from "../../src/journal/journal.ts";
 import { feedArchive } from "../../src/master/deciding/feed.ts";
 import { DigestWitness, foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import type { LoadedState } from "../../src/master/deciding/state-machine/state-machine.ts";
+import { exempt } from "../exemptions.ts";
 import type { SimJournal } from "./journal.ts";
 import type { MasterMachine } from "./master-parts.ts";
 import type { Process } from "./process.ts";
@@ -43,7 +44,7 @@ export class Ground {
     this.#o = options;
     this.#state = this.#load();
     this.#witness = new DigestWitness(({ index, own, recorded }) => {
-      const excused = options.world.corruption !== undefined;
+      const excused = exempt("corrupt memory", options.world.corruption !== undefined);
       options.world.check(
         excused,
         `same state: replay gives ${own} before batch ${index}, not ${recorded}`,

@@ -1,6 +1,7 @@
 // Checks that once the faults are over, a leader emerges in time, elections stop, and standbys keep up.
 
 import type { Loop } from "../../src/master/deciding/loop/loop.ts";
+import { exempt } from "../exemptions.ts";
 import type { World } from "./world.ts";
 
 /** A master must lead this long after the faults end. Until then, delayed messages may still do harm. */
@@ -34,7 +35,7 @@ export class Liveness {
     for (const master of world.masters) {
       const { life, id } = master;
       // A master that sees an old journal cannot know that there is more.
-      if (world.damage?.victim === master) continue;
+      if (exempt("damaged journal", world.damage?.victim === master)) continue;
       if (!life?.parts || life.parts.loop.rebuilding) continue;
       const next = life.parts.loop.durableIndex + 1;
       if (next > world.store.head.index) continue;

@@ -2,6 +2,7 @@
 // journal at its index. A session never goes back in time and sees its own writes. A strong read sees
 // everything that was acknowledged before it began.
 
+import { exempt } from "../exemptions.ts";
 import { SimApi } from "./api.ts";
 import type { World } from "./world.ts";
 
@@ -69,7 +70,7 @@ export class SimReader {
 
   #check({ index, jobs }: Seen, atLeast: number, acked: number, who: string): void {
     const world = this.#world;
-    if (world.damage?.victim.id === who.slice(0, 2)) return;
+    if (exempt("damaged journal", world.damage?.victim.id === who.slice(0, 2))) return;
     world.replicas.reads++;
     const stood = index === 0 ? { jobs: 0 } : world.replicas.at(index);
     world.check(stood !== undefined, `reads: ${who} batch ${index}, which is not durable`);

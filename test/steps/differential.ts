@@ -1,6 +1,7 @@
 // Runs the program of a seed twice, on Skein and as the reference, and says how the two runs differ.
 
 import { StepRun } from "../../src/worker/slots/steps/step-run.ts";
+import { exempt } from "../exemptions.ts";
 import { Random } from "../simulator/random.ts";
 import type { Effect } from "./outside.ts";
 import { drawProgram, hour, type Calls, type Program } from "./programs.ts";
@@ -66,7 +67,7 @@ export async function checkSeed(
   };
   const subject = await new Subject(plan, random).run();
   const reference = await runReference(program, winnersIn(subject.outside.ledger));
-  const mayDoubt = scenario === "deploys" || hasOpenWait;
+  const mayDoubt = exempt("doubt after a deploy", scenario === "deploys" || hasOpenWait);
   const differences = [
     ...subject.faults,
     ...(mayDoubt ? [] : subject.doubts.map((name) => `it had a needless doubt about ${name}`)),
@@ -96,11 +97,14 @@ function compareEnds({ end }: Run, reference: Run, { givesUp }: Plan): string[] 
 function compareEffects(subject: Subject, reference: Run, { givesUp }: Plan): string[] {
   const ledger = subject.outside.ledger.filter(({ name }) => !name.startsWith("+"));
   const names = new Set([...ledger, ...reference.outside.ledger].map(({ name }) => name));
-  const isCut = givesUp && subject.end !== undefined && "failure" in subject.end;
+  const isCut = exempt(
+    "no step after a cancel",
+    givesUp && subject.end !== undefined && "failure" in subject.end,
+  );
   return [...names].flatMap((name) => {
     const runs = ledger.filter((effect) => effect.name === name);
     const wanted = reference.outside.ledger.filter((effect) => effect.name === name).length;
-    const lost = subject.unrecorded.filter((one) => one === name).length;
+    const lost = subject.unrecorded.filter((one) => exempt("cut off", one === name)).length;
     // A retry of the job gives a step that has only failed all its tries again.
     const most =
       wanted * (subject.outside.failing.has(name) ? subject.retries + 1 : 1) +
@@ -111,11 +115,12 @@ function compareEffects(subject: Subject, reference: Run, { givesUp }: Plan): st
   });
 }
 
-/** A task that was only assigned may have started, so it may get an undo too. */
 function checkUndos({ leader }: Subject): string[] {
   return leader.works.flatMap((work) => {
     const { id, undos = 0, result } = work;
-    const isRight = needsUndo(work) ? undos === 1 : undos <= (result === undefined ? 1 : 0);
+    const isRight = needsUndo(work)
+      ? undos === 1
+      : undos <= (exempt("undo of an assigned task", result === undefined) ? 1 : 0);
     return isRight ? [] : [`${id} has ${undos} undos`];
   });
 }

@@ -1,6 +1,7 @@
 // Plays a seed in which the leader loses its journal, or one direction of its network, until a user intervenes.
 
 import { peerPath } from "../../../src/protocol/routes.ts";
+import { exempt } from "../../exemptions.ts";
 import type { Random } from "../../simulator/random.ts";
 import type { Partition } from "../virtual-network.ts";
 import { pause } from "../virtual-time.ts";
@@ -31,8 +32,9 @@ export async function playOutage(stage: Stage, random: Random): Promise<void> {
   report.situations.push(`unusable journal: ${outage}${isIdle ? ", idle" : ""}`);
   site.database.outage = outage;
   const late = isIdle ? undefined : site.enqueue({ id: "late", task: "mail", act: briefly });
-  // A standby that can read has no way to know that commits fail.
-  const readyMax = outage === "down" || outage === "silent" ? 0 : site.masters.length - 1;
+  const readyMax = exempt("standby that can read", outage !== "down" && outage !== "silent")
+    ? site.masters.length - 1
+    : 0;
   const isUnready = async () => (await site.passing("/readyz")) <= readyMax;
   if (!(await oracle.within(unreadyMs, isUnready)))
     oracle.fail("ready without a journal", `${outage}.`);
@@ -61,7 +63,7 @@ export async function playPartition(stage: Stage, random: Random, layout: Layout
   const [leader] = site.masters;
   if (leader) leader.server.partition = partition;
   oracle.quietUntil = 0;
-  if (layout.masters > 1 && link !== "nothing") {
+  if (layout.masters > 1 && !exempt("isolated leader", link === "nothing")) {
     if (!(await oracle.within(partitionMs, () => oracle.isFinished)))
       oracle.fail("avoidable stall", "The leader is unreachable, and has not yielded.");
   } else if (

@@ -1,5 +1,6 @@
 // Plays a seed whose work stalls until a user intervenes, or is slow for a good reason.
 
+import { exempt } from "../../exemptions.ts";
 import type { Report } from "../report.ts";
 import { pause } from "../virtual-time.ts";
 import { taskNames, type Act, type Job } from "./app.ts";
@@ -120,8 +121,13 @@ async function expectReport({ site, oracle }: Stage, plan: Plan, course: Course)
   const isFinished = () => [...first, ...behind].every(hasEnded(site));
   const isReported = async () => {
     if (!reportsStall(oracle.verdict)) return false;
-    // A warning is enough only if nothing waits behind the stall.
-    if (behind.every(({ id }) => site.outside.started.has(id))) return true;
+    if (
+      exempt(
+        "nothing behind a stall",
+        behind.every(({ id }) => site.outside.started.has(id)),
+      )
+    )
+      return true;
     const { attention } = await site.client.overview();
     return attention.some(({ level, text }) => level === "bad" && reportsStall(text));
   };

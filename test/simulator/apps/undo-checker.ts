@@ -5,6 +5,7 @@ import type { AppSet, AppVersion } from "../../../src/core/apps/app.ts";
 import type { Effect } from "../../../src/core/effect.ts";
 import type { Entry } from "../../../src/core/entry.ts";
 import type { Job } from "../../../src/core/state.ts";
+import { exempt } from "../../exemptions.ts";
 import type { SimApps } from "../world.ts";
 import { ninthLevel } from "../../../src/core/masters/feature-level.ts";
 
@@ -179,7 +180,7 @@ export class UndoChecker {
   /** A deletion that a producer has asked for may have waived it. */
   #isOwed({ number, ended, hadUndo, hasStarted, undos }: Seen): boolean {
     if (!hadUndo || !hasStarted || ended === "succeeded" || undos.length > 0) return false;
-    return !this.#apps.checker.ids.isDoomed(number);
+    return !exempt("deleted", this.#apps.checker.ids.isDoomed(number));
   }
 
   #isTerminating({ number }: Seen): boolean {

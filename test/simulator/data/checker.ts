@@ -2,6 +2,7 @@
 // copies are.
 
 import type { Entry } from "../../../src/core/entry.ts";
+import { exempt } from "../../exemptions.ts";
 import type { SimWorker } from "../worker.ts";
 import type { SimData } from "../world.ts";
 
@@ -92,7 +93,7 @@ export class BlobChecker {
 
   /** If the masters are full, there may be no second place, and then one copy is enough (B2). */
   #due(scratch: boolean): number {
-    return scratch || !this.#data.knobs.mastersHaveRoom ? 1 : 2;
+    return scratch || exempt("one copy", !this.#data.knobs.mastersHaveRoom) ? 1 : 2;
   }
 
   #used(hash: string): number {

@@ -8,6 +8,7 @@ import { needsRoom, replicasOf, type Replica } from "../../../src/core/services/
 import { limits } from "../../../src/protocol/limits.ts";
 import { endReasons, taskState } from "../../../src/protocol/model.ts";
 import { replicaId } from "../../../src/protocol/services/calls.ts";
+import { exempt } from "../../exemptions.ts";
 import type { SimServices } from "../world.ts";
 import { programOf } from "./programs.ts";
 import type { SimReplica } from "./replica.ts";
@@ -148,10 +149,19 @@ export class ServiceChecker {
     const { jobs } = this.#services.world.checker.shadow;
     const wanted = versions.filter(({ number }) => number === next || number === current);
     const involved = [...wanted.map(({ job }) => jobs.get(job)), ...all.map(({ job }) => job)];
-    if (involved.some((job) => job?.spec.serves?.stopFirst)) return;
+    if (
+      exempt(
+        "stop first",
+        involved.some((job) => job?.spec.serves?.stopFirst),
+      )
+    )
+      return;
     const { state, worker } = replica;
     const isSpared = state !== "ready" || worker?.state === "suspect" || worker?.drainExit === true;
-    const makesRoom = all.some(needsRoom) && (others.length > 0 || isSpared);
+    const makesRoom = exempt(
+      "no room for a replica",
+      all.some(needsRoom) && (others.length > 0 || isSpared),
+    );
     const left = `${others.length} of ${replicas.wanted} replicas`;
     this.#check(makesRoom, `V5: a replica of ${name} leaves, and only ${left} take calls`);
     this.#services.counts.madeRoom++;
@@ -186,10 +196,11 @@ export class ServiceChecker {
   began(replica: SimReplica): void {
     const own = replica.job.serves;
     if (own?.stopFirst) this.#services.counts.stopFirstStarts++;
-    if (this.#lost.has(replica.name)) return;
+    if (exempt("lost worker", this.#lost.has(replica.name))) return;
     for (const { job, name } of this.#services.processes.values()) {
       if (job.serves?.service !== own?.service || job.number === replica.job.number) continue;
-      const mayOverlap = this.#lost.has(name) || !(job.serves?.stopFirst || own?.stopFirst);
+      const mayOverlap =
+        exempt("lost worker", this.#lost.has(name)) || !(job.serves?.stopFirst || own?.stopFirst);
       this.#check(mayOverlap, `V3: ${replica.name} starts while ${name} runs, despite stopFirst`);
     }
   }

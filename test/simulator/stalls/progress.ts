@@ -10,6 +10,7 @@ import { ofProgress } from "../../../src/master/health/troubles/of-progress.ts";
 import type { Problem } from "../../../src/master/health/troubles/problem.ts";
 import type { WorkerSessions } from "../../../src/master/workers/sessions.ts";
 import { pastLimits } from "../../../src/protocol/limits/past.ts";
+import { exempt } from "../../exemptions.ts";
 import type { Parts } from "../master-parts.ts";
 import type { World } from "../world.ts";
 
@@ -35,7 +36,8 @@ export function lookAtProgress(world: World): void {
       progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit }),
     );
     if (world.stalls?.mayBeReported) continue;
-    if (progress.found.length > 0 && progress.found.every((one) => isTrue(world, one))) continue;
+    if (progress.found.length > 0 && progress.found.every((one) => isTrue(world, one, loop.time())))
+      continue;
     const [problem] = stallProblems(life.parts);
     if (problem) world.fail(`X29: a false alarm: ${problem.text}`);
   }
@@ -44,10 +46,12 @@ export function lookAtProgress(world: World): void {
 /** The leader counts from the assignment, so the wait for a slot and for the report adds to a run. */
 const overheadMs = 2_000;
 
-/** The longest tasks are silent for the whole of `stallMs`, so the rule is right to report them. */
-function isTrue(world: World, { job, attempt }: WorkStall): boolean {
+/** The longest tasks are silent for the whole of `stallMs`, so the rule is right to report them, but no sooner. */
+function isTrue(world: World, { job, attempt }: WorkStall, time: number): boolean {
   const input = attempt && world.inputs.get(`${job.id}/${attempt.task}`);
-  return input !== undefined && input.run + overheadMs > pastLimits.stallMs;
+  const assignedAt = attempt && world.checker.assignedAt.get(`${job.number}/${attempt.task}`);
+  const silentMs = Math.min(input?.run ?? 0, time - (assignedAt ?? time));
+  return exempt("silent for a minute", silentMs + overheadMs > pastLimits.stallMs);
 }
 
 /** The lines of the status that come from the rule, and from no diagnosis. */

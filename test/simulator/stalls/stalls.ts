@@ -4,6 +4,7 @@
 import { isEnded } from "../../../src/core/columns.ts";
 import { ofWorkers } from "../../../src/master/health/troubles/of-workers.ts";
 import { pastLimits } from "../../../src/protocol/limits/past.ts";
+import { exempt } from "../../exemptions.ts";
 import { hashText } from "../random.ts";
 import type { SimWorker } from "../worker.ts";
 import type { World } from "../world.ts";
@@ -125,7 +126,10 @@ export class SimStalls {
     // A worker that is only silent is not lost yet, and its tasks have not had to move.
     if (problems.some(({ text }) => text.includes("lost"))) return true;
     // A worker whose token was replaced is removed instead of lost. If it was the last one, its absence is reported.
-    return problems.some(({ troubles }) => troubles?.some(({ name }) => name === "NoWorker"));
+    return exempt(
+      "last worker gone",
+      problems.some(({ troubles }) => troubles?.some(({ name }) => name === "NoWorker")),
+    );
   }
 
   #problems() {

@@ -12,6 +12,7 @@ import { calendar } from "../../../src/master/controllers/schedules/calendar.ts"
 import { limits } from "../../../src/protocol/limits.ts";
 import { overlaps } from "../../../src/protocol/model.ts";
 import { ownTokenName } from "../../../src/protocol/model/cluster.ts";
+import { exempt } from "../../exemptions.ts";
 import { SimApi } from "../api.ts";
 import { partInput } from "../clients.ts";
 import { plainSpec } from "../plans.ts";
@@ -129,7 +130,7 @@ export class SimSchedules {
       known.walls.clear();
       known.latestWall = wall;
     } else known.latestWall = Math.max(known.latestWall, wall);
-    if (known.lastRunWall - wall <= limits.scheduleStepBackMs)
+    if (exempt("clock set back", known.lastRunWall - wall <= limits.scheduleStepBackMs))
       known.latestWall = Math.max(known.latestWall, known.lastRunWall);
   }
 

@@ -1,0 +1,146 @@
+// The cases that an oracle accepts although they fall short of a guarantee. Each quotes the manual, so that no oracle
+// excuses what users are not told. An exemption's condition must be no wider than its sentence.
+
+type Quote = readonly [page: string, sentence: string];
+
+export const exemptions = {
+  // Steps and attempts
+  "cut off": [
+    "steps.md",
+    "A step is repeated only if it throws, is interrupted, or is cut off before it is recorded, as by a crash, a partition or a timeout.",
+  ],
+  "aborted attempt": [
+    "steps.md",
+    "A timeout or a crash counts against the task instead, so a step can run more often than that.",
+  ],
+  "cancelled attempt": [
+    "child-jobs.md",
+    "Without an undo or a held key, a cancelled task may keep running beside it for a few seconds.",
+  ],
+  "no step after a cancel": [
+    "steps.md",
+    "no step begins after a timeout or a cancellation, even in `finally`.",
+  ],
+  unavailable: [
+    "reference/steps.md",
+    "A wait can end late while the cluster has no leader, or while the task's worker is being replaced.",
+  ],
+  "unrecorded input": [
+    "reference/steps.md",
+    "If such a part differs, the job continues with the new value, its log names the field, and a hosted worker emits a `problem`.",
+  ],
+  "doubt after a deploy": [
+    "reference/steps.md",
+    "After a deploy, Skein infers the order from the recorded steps, and warns if a race may have a new winner.",
+  ],
+  "undo of an assigned task": [
+    "reference/apps.md",
+    "A task counts as started once it is assigned to a worker, so its undo can run although its function never did.",
+  ],
+
+  // Retries, recoveries and deletions
+  "started over": [
+    "reference/apps.md",
+    "`--from-start` and `--again` rerun all steps and children with new idempotency keys.",
+  ],
+  discarded: [
+    "reference/apps.md",
+    "This discards the call, its nested steps and children, and everything that followed its outcome except events.",
+  ],
+  "caught error": [
+    "reference/apps.md",
+    "A retry replays the errors that the function caught, and the waits that timed out.",
+  ],
+  "once repeated by id": [
+    "reference/apps.md",
+    "Once such a step has begun, only a retry by id with `--from`, `--from-start` or `--again` runs it again.",
+  ],
+  "once refused in bulk": [
+    "reference/apps.md",
+    "A bulk retry or a recovery that would start the job over | It refuses the job.",
+  ],
+  "superseded job retried by id": [
+    "reference/jobs.md",
+    "A bulk retry also skips the following jobs. A retry by id runs them, with a warning.",
+  ],
+  "retry joins the line": [
+    "reference/jobs.md",
+    "A job that fails permanently loses its place. Its manual retry joins the end of the line",
+  ],
+  "cancelled after its failure": [
+    "reference/apps.md",
+    "Cancelling a failed job makes bulk retries skip it and its children.",
+  ],
+  "left by a recovery": ["background-jobs.md", "A recovery reports what it leaves behind:"],
+  deleted: [
+    "background-jobs.md",
+    "This cancels the job, and removes it with its children, undos, retries, steps and events. Deletion is permanent and does not run `undo`.",
+  ],
+
+  // Restores
+  "lost work": [
+    "reference/backups.md",
+    "The ids of enqueued jobs, the events and the steps that were recorded after the backup are lost.",
+  ],
+  "new keys after a restore": [
+    "reference/backups.md",
+    "work that was done since the backup runs again. An external service can recognize the repetition only if `ctx.stepKey` is the same",
+  ],
+  "undone since the backup": [
+    "reference/backups.md",
+    "Do so as well for effects that were undone since the backup, because the service ignores their repetition.",
+  ],
+  "unreported loss": [
+    "reliability.md",
+    "The loss is not reported if no process remembers the newer batches.",
+  ],
+
+  // The cluster
+  "silent for a minute": [
+    "reliability.md",
+    "Work is stalled if it is due, and neither it nor anything that it waits for has made progress for a minute",
+  ],
+  "nothing behind a stall": [
+    "reliability.md",
+    "An attempt that hangs with nothing behind it is only a warning.",
+  ],
+  "last worker gone": ["runbooks.md", "Tasks are ready, but no worker accepts work."],
+  "isolated leader": [
+    "reliability.md",
+    "A leader that is cut off from its workers keeps leading on SQLite or etcd if no standby can connect to it either.",
+  ],
+  "standby that can read": [
+    "reliability.md",
+    "A standby that can still read the journal stays ready while the leader's commits fail.",
+  ],
+  "damaged journal": [
+    "reliability.md",
+    "or the journal is damaged. | The master halts and reports why.",
+  ],
+  "corrupt memory": [
+    "reliability.md",
+    "A master whose memory is corrupt can write a wrong digest of its state, and keeps running until a digest is compared.",
+  ],
+  "clock set back": [
+    "reference/schedules.md",
+    "If it jumps back by up to an hour, schedules wait, and no run is repeated.",
+  ],
+  "one copy": [
+    "large-files.md",
+    "If there is no second location, one copy is accepted, and `skein status` reports that.",
+  ],
+  "lost worker": [
+    "reliability.md",
+    "If a worker is wrongly declared lost, two attempts of a task can run at the same time.",
+  ],
+  "stop first": ["services.md", "The service is then unavailable until the new version is ready."],
+  "no room for a replica": [
+    "services.md",
+    "If a new replica fits nowhere, an old one stops early to make room, unless it is the last healthy one.",
+  ],
+} as const satisfies Record<string, Quote>;
+
+/** Returns `applies`. The name ties the condition to its sentence. */
+export function exempt(_name: keyof typeof exemptions, applies: boolean): boolean {
+  return applies;
+}
