@@ -15,7 +15,13 @@ import { decodeJob, encodeJob, isSimple } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
-import { featureLevels, appsLevel, ninthLevel, tenthLevel } from "./masters/feature-level.ts";
+import {
+  featureLevels,
+  appsLevel,
+  eleventhLevel,
+  ninthLevel,
+  tenthLevel,
+} from "./masters/feature-level.ts";
 import { levelOf, roleLevel, scheduleLevel, specLevel } from "./masters/level-table.ts";
 import { packWaiting } from "./packing/pack.ts";
 import { joinRows, RowRun, type ReadRows } from "./packing/rows.ts";
@@ -301,6 +307,7 @@ function versionFor(state: State): number {
     if (job.spec !== job.kind.spec) needs(specLevel(job.spec));
     if (job.data !== null) needs(levelOf("partAdded", 2));
     if (job.flow !== null) needs(levelOf("childAdded"));
+    for (const one of job.flow?.families.values() ?? []) if (one.checkpoints) needs(eleventhLevel);
     if (job.laterRetries) needs(levelOf("keyPaused"));
     if (job.outgrown ?? job.raisedMemory) needs(levelOf("memoryRaised"));
     if (job.steps) needs(levelOfSteps(job));

@@ -13,7 +13,7 @@ import { isUnsuccessful } from "./claims.ts";
 import type { AttemptName, Parent } from "./flow.ts";
 
 /** A retry copies all records of a task in one entry, so they should be short. */
-const bodyChars = 32;
+export const bodyChars = 32;
 
 /** `first` is the id of the child's first run. */
 export function recordChild(turn: Turn, job: Job, parent: Parent, submit: RecordedSubmit): void {

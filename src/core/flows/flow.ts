@@ -32,6 +32,8 @@ export interface Family {
   readonly waits: Set<JobNumber>;
   /** The attempt that had to start over, or 0 (F2). */
   startedOver: number;
+  /** Since level 11: the number of checkpoints, the attempt that saved the last, and their number when that began. */
+  checkpoints?: { readonly count: number; readonly attempt: number; readonly resumed: number };
 }
 
 export interface Child {
@@ -48,6 +50,8 @@ export interface Child {
   readonly step?: string;
   /** The rank of the version that submitted it first, if its parent has one. */
   readonly rank?: number;
+  /** The family's count of checkpoints at its first submit, unless that was 0. */
+  readonly interval?: number;
   /** The run whose failure the parent has continued past. */
   readonly final?: JobId;
   /** A run outside the family that the latest claim has returned. */

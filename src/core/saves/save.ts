@@ -11,6 +11,7 @@ import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { dataOf } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
+import { countCheckpoint } from "../flows/checkpoints.ts";
 import { attemptOver, runningJob } from "../flows/children.ts";
 import { present } from "../invariants.ts";
 import { setSaves } from "./replace.ts";
@@ -89,6 +90,7 @@ export function applyStepSaved(state: State, entry: StepSaved, effects: Effect[]
   const earlier = (job.saves?.byTask.get(task) ?? []).filter((one) => !isSameStep(one, entry));
   const common = job.saves?.common ?? null;
   const kept = earlier.filter((one) => one === earlier.at(-1) || isSameStep(one, common));
+  countCheckpoint(state, job, entry);
   setSaves(state, job, task, [...kept, { attempt, step, value, payloads }]);
   const saves = present(job.saves, "the job's checkpoints");
   if (job.spec.gang && isSavedByAll(job, entry)) saves.common = { attempt, step };

@@ -27,7 +27,8 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
     if (type === "passed") return submits.has(name) ? [record] : [];
     if (isOfSubmit(record)) return submits.get(name) === record ? [record] : [];
     const outcome = outcomes.get(name) ?? [];
-    if (isChildsEnd(record)) return outcome.map((one) => withCallOf(began.get(name), one));
+    if (isChildsEnd(record))
+      return outcome.map((one) => withCallOf(began.get(name), one, children.get(name)));
     if (type === "child" || type === "invoked") {
       const isNeeded = children.get(name) === record && outcome[0]?.type !== "value";
       return isNeeded ? [invokedRecord(record, began.get(name))] : [];
@@ -65,7 +66,10 @@ export function knownSubmitsIn(all: readonly StepRecord[]): string[] {
 function invokedRecord(record: StepRecord, began = record): StepRecord {
   const invoked = { type: "invoked", name: record.name, value: record.value } as const;
   const versionRank = began.call?.versionRank;
-  return versionRank ? { ...invoked, call: { code: "", after: 0, versionRank } } : invoked;
+  const inputs = record.call?.inputs ?? began.call?.inputs;
+  if (!versionRank && !inputs) return invoked;
+  const facts = { ...(versionRank && { versionRank }), ...(inputs && { inputs }) };
+  return { ...invoked, call: { code: "", after: 0, ...facts } };
 }
 
 /** A replay never waits for a record without `call`, and the new run may not reach this one. */
@@ -132,11 +136,17 @@ function isChildsEnd({ type, value }: StepRecord): boolean {
   return type === "over" && value === "child";
 }
 
-/** The `child` record knows how the call was made, and the outcome knows only what came of it. */
-function withCallOf(child: StepRecord | undefined, outcome: StepRecord): StepRecord {
+/** The `child` record knows how the call was made, and the outcome knows only what came of it. An inherited child has its original inputs. */
+function withCallOf(
+  child: StepRecord | undefined,
+  outcome: StepRecord,
+  invoked: StepRecord | undefined,
+): StepRecord {
   if (!child?.call) return outcome;
   const { tries, unusable } = outcome.call ?? {};
+  const inputs = invoked?.call?.inputs;
   const own = {
+    ...(inputs && { inputs }),
     ...(tries !== undefined && { tries }),
     ...(unusable !== undefined && { unusable }),
   };

@@ -113,6 +113,7 @@ function isCompanion(type: StepRecord["type"]): boolean {
 /** The first version of the entry that can hold these records. */
 function versionOf(records: readonly Pick<StepRecord, "type" | "call">[]): StepsAdded["v"] {
   if (records.some(({ type }) => level11StepTypes.some((one) => one === type))) return 4;
+  if (records.some(({ call }) => call?.inputs !== undefined)) return 4;
   if (records.some(isStart)) return 3;
   return records.some(isOfVersion2) ? 2 : 1;
 }

@@ -53,7 +53,7 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * - `skipped` names a recorded call that a replay did not reach, and has a `SkipCause`. The call's outcome is then
  *   ordered directly after the record `call.after`.
  * - `defaults` says how the task's schema changed its input (input-record.ts). A later one replaces it.
- * - `invoked` has the id of an invoke's first child, so that a retry finds it (Q14). Attempts ignore it.
+ * - `invoked` has the id of an invoke's first child, so that a retry finds it (Q14). Attempts read only its `inputs`.
  *   Since level 10, a submitted child has one too, with `call.submit` and the name that `childName` returns (F2).
  * - `passed` has the name of a submitted child, and the id of the run whose failure the function has continued past.
  * - `undo` has the id of the job that undoes the task. Each retry of that job adds another. Its name is empty.
@@ -159,6 +159,8 @@ export interface CallFacts {
   readonly waitMs?: number | undefined;
   /** The attempt has made this call without claiming any child whose step is unknown. The leader adds it (F2). */
   readonly skipsChildren?: true | undefined;
+  /** With `child`, and the records that stand for it in a retry: a digest of the invoke's inputs. Since level 11 (F16). */
+  readonly inputs?: string | undefined;
   /** With `invoked`: what identifies a submitted child. Only masters know it. */
   readonly submit?: SubmitFacts | undefined;
 }
@@ -175,6 +177,25 @@ export interface SubmitFacts {
   /** The step that has submitted it, or `outsideSteps`. Absent if the worker was older than 0.10.0. */
   readonly step?: string;
   readonly inParts: boolean;
+}
+
+/** How an attempt that may have claimed children has ended (F16). */
+export interface ReplayEnd {
+  /** The task has succeeded or failed permanently. */
+  readonly isLast: boolean;
+  /** The steps that have submitted children in this attempt, and will not run again. */
+  readonly finishedSteps: string[];
+  /** The number of its submits before it read a checkpoint. Absent if it has read none. */
+  readonly submitsBeforeResume?: number | undefined;
+}
+
+/** `earlier` was either left unclaimed and `replaced` by `later`, or claimed although a checkpoint has made it `stale`. */
+export interface ChildMismatch {
+  readonly kind: "replaced" | "stale";
+  readonly earlier: string;
+  readonly later: string;
+  readonly task?: string | undefined;
+  readonly step?: string | undefined;
 }
 
 /** Stands for the step of a submit that is in none. No step can have this name. */
@@ -278,7 +299,7 @@ export const stepLabel = "skein.step";
 /** A worker may send a record's call back, and a request cannot have the facts that masters add. */
 export function withoutMasterFacts(record: StepRecord): StepRecord {
   // An attempt only counts these records, and every worker knows this type.
-  if (record.type === "invoked" || record.type === "passed")
+  if ((record.type === "invoked" && !record.call?.inputs) || record.type === "passed")
     return { type: "invoked", name: record.name, value: record.value };
   const facts = record.call;
   if (!facts || (facts.versionRank ?? facts.waitMs ?? facts.skipsChildren) === undefined)

@@ -26,6 +26,7 @@ const call = z
       .optional(),
     isConcurrent: z.literal(true).optional(),
     parent: name.optional(),
+    inputs: z.string().max(64).optional(),
     tries: z.int().min(1).optional(),
     attempts: z.int().min(1).optional(),
     unusable: z.string().max(1_000).optional(),
@@ -50,6 +51,14 @@ const askSchema = z.union([
     call,
   }),
 ]);
+
+const mismatchSchema = z.object({
+  kind: z.enum(["replaced", "stale"]),
+  earlier: z.string(),
+  later: z.string(),
+  task: z.string().optional(),
+  step: z.string().optional(),
+});
 
 const recordSchema = z.object({
   type: z.enum(stepTypes),
@@ -109,6 +118,14 @@ export const stepRoutes = {
       add: z.array(askSchema).max(limits.stepsMax).default([]),
       /** Without it, the attempt gets only the types of records that version 0.7.0 knows. */
       version: z.literal(2).optional(),
+      /** The attempt is ending. Without `add`, the request then returns `mismatches` instead of records. */
+      review: z
+        .strictObject({
+          isLast: z.boolean(),
+          finishedSteps: z.array(name).max(limits.stepsMax),
+          submitsBeforeResume: z.int().min(0).optional(),
+        })
+        .optional(),
       /** The last response had `mayLinger`. The request then also ends when that no longer holds. */
       mayLinger: z.literal(true).optional(),
     }),
@@ -119,6 +136,8 @@ export const stepRoutes = {
       holdsUp: z.boolean(),
       /** A sleep ends soon and nothing waits for the attempt's place or key, so it need not suspend. */
       mayLinger: z.literal(true).optional(),
+      /** Examples of submits that have probably got the wrong child. */
+      mismatches: z.array(mismatchSchema).optional(),
       /** Says why the journal is full or failing. The attempt should begin no step meanwhile. */
       blocked: z.string().optional(),
     }),

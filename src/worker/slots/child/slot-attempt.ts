@@ -10,6 +10,7 @@ import { jobsOf } from "../common/wire.ts";
 import type { AttemptFiles, SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import type { SlotScope } from "./slot-scope.ts";
+import { ReplayedSubmits } from "./replayed-submits.ts";
 import { SlotSkein } from "./slot-skein.ts";
 import { AttemptStalls } from "./slot-stalls.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
@@ -165,6 +166,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
     pass: attempt.pass,
     stalls: stallsOf(host, attempt),
     mayBeRetry: mayBeRetry(attempt),
+    replay: replayOf(host, attempt),
     steps: () => attempt.steps,
     beforeSubmit() {
       // A `wrap` does not get the input, and must be able to submit after a halt.
@@ -179,6 +181,18 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
   });
   if (attempt.abort || !host.isRunning(attempt)) skein.end(attempt.abort?.reason);
   return (attempt.skein = skein);
+}
+
+function replayOf(host: AttemptHost, attempt: RunnerAttempt): ReplayedSubmits | undefined {
+  if (!mayHaveRecords(attempt) || (attempt.job.featureLevel ?? 0) < 11) return undefined;
+  return new ReplayedSubmits({
+    hasFinished: (step) => attempt.steps?.hasFinished(step) === true,
+    warn: (text, isProblem) => warn(host, attempt, text, isProblem),
+  });
+}
+
+export function mayHaveRecords(attempt: RunnerAttempt): boolean {
+  return attempt.attempt > 1 || mayBeRetry(attempt);
 }
 
 /** Lets the producers that have their own connections find the running attempt. Returns a function that stops this. */
@@ -222,8 +236,14 @@ function stallsOf(host: AttemptHost, attempt: RunnerAttempt): AttemptStalls {
 }
 
 /** Writes a warning to the attempt's log. */
-export function warn(host: AttemptHost, attempt: RunnerAttempt, text: string): void {
+export function warn(
+  host: AttemptHost,
+  attempt: RunnerAttempt,
+  text: string,
+  isProblem = false,
+): void {
   host.within(attempt, () => host.scope.warn(`[skein] ${text}`));
+  if (isProblem) host.watcher?.problem(attempt, text);
 }
 
 /** Returns a function that runs `act` in the attempt's context, even if a rate limiter calls it from another one. */
@@ -272,6 +292,6 @@ export function unstartedJson({ reason }: SlotAbort): string {
   return errorJson({ name: "Cancelled", message: `${reason}; it had not started` });
 }
 
-export function mayBeRetry({ origin }: RunnerAttempt): boolean {
+function mayBeRetry({ origin }: RunnerAttempt): boolean {
   return origin !== undefined && !origin.isCause;
 }

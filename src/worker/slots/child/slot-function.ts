@@ -23,7 +23,14 @@ import {
   type Failure,
   failureOf,
 } from "./slot-result.ts";
-import { mayBeRetry, skeinOf, warn, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
+import {
+  isLastAttempt,
+  mayHaveRecords,
+  skeinOf,
+  warn,
+  type AttemptHost,
+  type RunnerAttempt,
+} from "./slot-attempt.ts";
 import { Unanswered } from "./slot-files.ts";
 import type { AttemptPerformer, Runner } from "./slot-runner.ts";
 import { errorJson, toTaskError } from "../common/task-errors.ts";
@@ -196,10 +203,7 @@ export class FunctionRunner {
     return {
       code: () => runner.scope.codeOf(attempt.job),
       given: () => this.#decode(json),
-      warn(text, isProblem) {
-        warn(runner, attempt, text);
-        if (isProblem) runner.watcher?.problem(attempt, text);
-      },
+      warn: (text, isProblem) => warn(runner, attempt, text, isProblem),
     };
   }
 
@@ -295,7 +299,7 @@ export class FunctionRunner {
         ? endWithText(runner, attempt, text)
         : endWithoutResult(runner, attempt, text);
     const leaving = attempt.member?.leave?.();
-    const settling = attempt.skein?.settle();
+    const settling = attempt.skein?.settle().then(() => attempt.skein?.review({ isLast: true }));
     if (!leaving && !settling) return end();
     Promise.all([leaving, settling]).then(end, (error: unknown) => this.#fail(attempt, error));
   }
@@ -309,7 +313,15 @@ export class FunctionRunner {
       this.#hasNeighbours &&
       isInstance(thrown, Unanswered) &&
       ![0, attempt.seq].includes(thrown.seq);
-    this.#runner.end(attempt, isExcused ? endReasons.slotDied.code : code, errorJson(error));
+    const end = () =>
+      this.#runner.end(attempt, isExcused ? endReasons.slotDied.code : code, errorJson(error));
+    const isExhausted = code === endReasons.error.code && !verdict && isLastAttempt(attempt);
+    const isLast = !isExcused && (isExhausted || code === endReasons.finalError.code);
+    const reviewing = attempt.abort ? undefined : attempt.skein?.review({ isLast });
+    if (!reviewing) return end();
+    // The task's other branches must not submit or pass anything meanwhile.
+    attempt.skein?.end();
+    void reviewing.then(end);
   }
 
   #refuse(attempt: RunnerAttempt, message: string): void {
@@ -329,10 +341,6 @@ function mustReadRecord(attempt: RunnerAttempt, input: ParsedInput): boolean {
   const isResumed = attempt.attempt > failures + 1;
   const canCheckLater = round === undefined && (input.isPredictable || job.isCached === true);
   return isResumed || (mayHaveRecords(attempt) && !canCheckLater);
-}
-
-function mayHaveRecords(attempt: RunnerAttempt): boolean {
-  return attempt.attempt > 1 || mayBeRetry(attempt);
 }
 
 function runTask(

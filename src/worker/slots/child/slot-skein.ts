@@ -30,6 +30,7 @@ import type { Skein } from "../../../sdk/skein.ts";
 import type { Saved } from "../../../sdk/data/saves.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import { standIn } from "../common/stand-in.ts";
+import type { ReplayedSubmits } from "./replayed-submits.ts";
 import { type AttemptFiles, Unanswered } from "./slot-files.ts";
 import { type AttemptStalls, isRecordingStalled } from "./slot-stalls.ts";
 import type { AttemptAccess } from "../../../sdk/flows/slot-transport.ts";
@@ -70,6 +71,8 @@ export interface SlotSkeinOptions {
   readonly isReplica?: boolean;
   /** Whether the job may be a retry. Only then can its children be retries, which costs a request each to check. */
   readonly mayBeRetry?: boolean;
+  /** Set if the attempt may claim children. */
+  readonly replay?: ReplayedSubmits | undefined;
   /** The attempt's steps, once it has used any. */
   readonly steps?: () => Steps | undefined;
   /** Records the parsed input, if a submit must wait for that (Q21). Resolves to false if the attempt restarts instead. */
@@ -233,7 +236,9 @@ export class SlotSkein {
     const earlier = this.#saving;
     return this.#use(async ({ client }) => {
       await earlier;
-      return (await import("../../../sdk/data/saves.ts")).saved(client);
+      const saved = await (await import("../../../sdk/data/saves.ts")).saved(client);
+      if (saved && !earlier) this.#o.replay?.resumed();
+      return saved;
     });
   }
 
@@ -326,6 +331,7 @@ export class SlotSkein {
 
   #submit<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
     const passing = this.#pass();
+    this.#o.replay?.submitted(this.#o.steps?.()?.currentStep?.name);
     const recording = this.#o.beforeSubmit?.();
     if (!passing && !recording) return this.#use(act);
     return this.#use(async (skein) => {
@@ -375,6 +381,11 @@ export class SlotSkein {
     } while (this.#changes > 0);
     if (this.#givenUp) throw this.#givenUp;
     if (this.#isCutOff) this.#over.signal.throwIfAborted();
+  }
+
+  /** Call this before the attempt ends, which must wait for the returned promise. Never rejects. */
+  review({ isLast }: { readonly isLast: boolean }): Promise<void> | undefined {
+    return this.#o.replay?.review(() => this.#access(), isLast);
   }
 
   suspend(): void {

@@ -68,10 +68,7 @@ export function beginSteps(
     quietMs: limits.stepQuietMs,
     isStarting: () => attempt.isStarting === true,
     isWrap: () => isWrapOf(attempt),
-    warn(text, isProblem) {
-      warn(host, attempt, text);
-      if (isProblem) host.watcher?.problem(attempt, text);
-    },
+    warn: (text, isProblem) => warn(host, attempt, text, isProblem),
     interruption: () => interruptionOf(host, attempt),
     onDoubt: (name) => warn(host, attempt, doubtWarning(name)),
     onRefused(name) {
@@ -153,6 +150,8 @@ async function halt(host: AttemptHost, attempt: RunnerAttempt, how: Halt): Promi
   attempt.abandoned = abandoned;
   // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.
   await suspendSkein(attempt);
+  const reviewing = attempt.suspended?.review({ isLast: false });
+  if (reviewing) await reviewing;
   const abort = () => outsideWrap(() => context?.abortSignal(suspensionOf(abandoned)));
   if (abandoned) abandoned.abort(abort);
   else abort();

@@ -98,6 +98,10 @@ export class StepRun {
     return this.#call({ type: "child", name: invocation.name, invocation });
   }
 
+  hasFinished(step: string): boolean {
+    return this.#log.finished(step) !== undefined;
+  }
+
   get isStepRunning(): boolean {
     return this.#work.running.size > 0;
   }

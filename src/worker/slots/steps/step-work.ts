@@ -20,6 +20,7 @@ import { unlimitedAttempts } from "../../../protocol/model/unlimited-attempts.ts
 import { awaitable } from "../common/returned-value.ts";
 import { isFinalError, toTaskError } from "../common/task-errors.ts";
 import type { Burst, CallOrder } from "./call-order.ts";
+import { InvokeInputs } from "./invoke-inputs.ts";
 import { retriedLine, type StepErrors } from "./step-errors.ts";
 import type { StepLog } from "./step-log.ts";
 import { isBusyLoop, ownDelayOf, stepPolicyOf, type StepPolicy } from "./step-options.ts";
@@ -113,6 +114,7 @@ export class StepWork {
   #unknownOptions: Set<string> | undefined;
   #cutOff: SkeinError | undefined;
   #hasBegun = false;
+  #invokeInputs: InvokeInputs | undefined;
   #storingInput: Promise<unknown> | undefined;
 
   constructor(options: StepWorkOptions) {
@@ -328,7 +330,12 @@ export class StepWork {
     return hasOutcome;
   }
 
+  get #inputs(): InvokeInputs {
+    return (this.#invokeInputs ??= new InvokeInputs(this.#o.host, this.#o.log));
+  }
+
   async #submit(call: Call, invocation: Invocation): Promise<boolean> {
+    const factsOf = this.#inputs.describe(invocation);
     let child: string;
     try {
       child = await this.#o.host.port.submit(invocation);
@@ -337,7 +344,8 @@ export class StepWork {
       if (isInstance(error, SkeinError) && error.code === "archive_gone") throw error;
       return this.#threw(call, finalIfLasting(error));
     }
-    const { holdsUp } = await this.#record(call, { type: "child", name: call.name, value: child });
+    const ask = { type: "child", name: call.name, value: child } as const;
+    const { holdsUp } = await this.#record(call, ask, factsOf(child));
     call.child = holdsUp ? "heldUp" : "quick";
     return true;
   }
@@ -493,6 +501,7 @@ export class StepWork {
       const event = log.find("event", name);
       return { value: event ? host.decode(await jsonOf(host, event.value)) : null };
     }
+    if (request.type === "child") this.#inputs.check(request.invocation);
     if (request.type === "child" && !log.finished(name)) {
       const failure = await this.#collect(call, request.invocation);
       if (failure !== undefined) return this.#failure(name, failure, n);

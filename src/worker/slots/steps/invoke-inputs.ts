@@ -1,0 +1,113 @@
+// Reports an invoke whose inputs differ from those that its child received. The child is still found by its step's name,
+// because a match by inputs would repeat its effects (F16).
+//
+// The digest is part of the `child` record, so it costs no commit. It covers only what the child's job stores anyway, and
+// no view shows it. It may outlive that job, so it is also salted, and too short to single out a password or a token.
+
+import { createHash, hash } from "node:crypto";
+import type { CallFacts } from "../../../protocol/model/steps.ts";
+import type { StepLog } from "./step-log.ts";
+import type { Invocation, StepHost } from "./step-port.ts";
+
+const saltChars = 8;
+/** With 24 bits, one change in 16 million is missed. */
+const digestChars = 4;
+/** Inputs may share a large part, which every replay would serialize once per input. Later inputs are only counted. */
+const comparedCharsMax = 16 * 1_048_576;
+/** A loop would otherwise report all its earlier invokes in every replay. */
+const reportsMax = 3;
+
+export class InvokeInputs {
+  readonly #host: StepHost;
+  readonly #log: StepLog;
+  readonly #hashes = new Map<string, string | undefined>();
+  #reports = 0;
+
+  constructor(host: StepHost, log: StepLog) {
+    this.#host = host;
+    this.#log = log;
+  }
+
+  /** Call this before the submit, whose schema may modify the inputs. The result gives the facts of the `child` record. */
+  describe(invocation: Invocation): (child: string) => Pick<CallFacts, "inputs"> {
+    const full = this.#host.hasLevel11 ? this.#hashOf(invocation) : undefined;
+    return (child) => (full ? { inputs: digestOf(full, child.slice(0, saltChars)) } : {});
+  }
+
+  /** Call this before the invoke's outcome is delivered. */
+  check(invocation: Invocation): void {
+    const recorded = this.#reports < reportsMax && this.#recorded(invocation.name);
+    const full = recorded && this.#hashOf(invocation);
+    if (!full || digestOf(full, recorded.slice(digestChars)) === recorded) return;
+    this.#reports++;
+    this.#host.warn(changedInputs(invocation), true);
+  }
+
+  /** A retry continues an inherited child with its original inputs. If it replaces the child, a later `invoked` follows. */
+  #recorded(name: string): string | undefined {
+    const log = this.#log;
+    const inherited = log.find("invoked", name)?.call
+      ? log.records.findLast((one) => one.type === "invoked" && one.name === name)
+      : undefined;
+    return inherited?.call?.inputs ?? (log.find("child", name) ?? log.finished(name))?.call?.inputs;
+  }
+
+  #hashOf(invocation: Invocation): string | undefined {
+    const { name } = invocation;
+    if (!this.#hashes.has(name)) this.#hashes.set(name, hashInputs(invocation, this.#host.encode));
+    return this.#hashes.get(name);
+  }
+}
+
+function digestOf(full: string, salt: string): string {
+  return hash("sha256", salt + full, "base64url").slice(0, digestChars) + salt;
+}
+
+/** Returns undefined for a lazy source, which a replay must not read: it may have side effects. */
+function hashInputs({ input, isMany }: Invocation, encode: StepHost["encode"]): string | undefined {
+  const list = isMany ? input : [input];
+  const isEager =
+    Array.isArray(list) || list instanceof Set || list instanceof Map || ArrayBuffer.isView(list);
+  if (!isEager) return undefined;
+  const sum = createHash("sha256");
+  let [count, chars] = [0, 0];
+  try {
+    // Only a DataView is not iterable, and it throws here.
+    for (const one of list as Iterable<unknown>) {
+      count++;
+      if (chars > comparedCharsMax) continue;
+      const json = encode(one ?? null);
+      const text = json.includes("{") ? canonical(JSON.parse(json)) : json;
+      chars += text.length;
+      sum.update(`${text}\n`);
+    }
+  } catch {
+    // A promise or a reference to an output has no value to compare. The submit reports an invalid input.
+    return undefined;
+  }
+  return sum.update(String(count)).digest("hex");
+}
+
+/** Omits whatever differs between correct replays. */
+function canonical(value: unknown): string {
+  if (typeof value !== "object" || value === null) return JSON.stringify(value);
+  if (Array.isArray(value)) return `[${value.map(canonical).join()}]`;
+  // It comes from JSON.
+  const fields = value as Record<string, unknown>;
+  const { $skein: tag, of: parts } = fields;
+  // A replayed error has another stack, and is masked.
+  if (tag === "Error") return tag;
+  // A file may have a temporary name, and a directory's hash covers modification times.
+  if (tag === "File") return fields["encoding"] === "tar" ? tag : tag + canonical(fields["hash"]);
+  if (typeof tag === "string" && Array.isArray(parts))
+    return `${tag}[${parts.map(canonical).toSorted().join()}]`;
+  const names = Object.keys(fields).toSorted();
+  return `{${names.map((name) => JSON.stringify(name) + canonical(fields[name])).join()}}`;
+}
+
+function changedInputs({ name, isMany }: Invocation): string {
+  const step = JSON.stringify(name);
+  return isMany
+    ? `The step ${step} was replayed with different inputs. It returns the results for its original inputs, in their original order. Read the list in a step.`
+    : `The step ${step} was replayed with a different input. It returns the result for its original input. Compute the input in a step.`;
+}
