@@ -36,7 +36,7 @@ describe("ctx.skein on one cpu", () => {
     const parent = await skein.submit(tasks.changesInputs, null);
     await parent.wait();
     let log = "";
-    for await (const { text } of parent.logs(0)) log += text;
+    for await (const { bytes } of parent.logs()) log += Buffer.from(bytes).toString();
     expect(log).toMatch(/replayed with a different input.*did not claim the earlier child/s);
   });
 

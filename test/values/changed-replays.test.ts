@@ -90,7 +90,11 @@ describe("an invoke", () => {
   test("compares files by their contents", async () => {
     await resultOf(
       twice(async (ctx, run) => {
-        await ctx.invoke("name", echo, await cluster.skein.put(Buffer.from("a"), { name: `${run}.txt` }));
+        await ctx.invoke(
+          "name",
+          echo,
+          await cluster.skein.put(Buffer.from("a"), { name: `${run}.txt` }),
+        );
         await ctx.invoke("contents", echo, await cluster.skein.put(Buffer.from([run])));
       }),
     );
