@@ -91,6 +91,7 @@ function callsOf(
     beginDrill: () => client.beginDrill("4f2a91c0d1e2f3a4", { argv: ["true"] }),
     endDrill: () => client.endDrill("4f2a91c0d1e2f3a4"),
     masters: () => client.masters(),
+    loss: () => client.loss(1),
     acknowledgeLoss: () => client.acknowledgeLoss(1),
     stepDown: () => client.stepDown({}),
     loginCode: () => client.loginCode(),

@@ -2,7 +2,7 @@
 
 import type { Added } from "../protocol/added.ts";
 import type { BegunDrill } from "../protocol/past/drill-routes.ts";
-import type { IncidentView, ReportView } from "../protocol/past/incident-routes.ts";
+import type { IncidentView, LossView, ReportView } from "../protocol/past/incident-routes.ts";
 import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
 import type { OverviewView, SeriesView } from "../protocol/picture-views.ts";
 import type { DemandView, PoolAnswer } from "../protocol/services/pool-routes.ts";
@@ -26,7 +26,9 @@ export type LoginCode = Answer<"loginCode">;
 export type SteppedDown = Answer<"stepDown">;
 
 interface AddedClusterCalls {
-  /** Ends the trouble `BatchesLost`. `batch` is the first lost batch, which the trouble is about. */
+  /** One page of the jobs that the loss at this batch holds back until it is acknowledged. */
+  loss(batch: number, query?: Partial<Query<"loss">>, options?: CallOptions): Promise<LossView>;
+  /** Ends the trouble `BatchesLost`, and releases its jobs. `batch` is the first lost batch, which the trouble is about. */
   acknowledgeLoss(batch: number, options?: CallOptions): Promise<void>;
   /** The figures of named tasks over 15 minutes or 24 hours, worst first. */
   appActivity(
@@ -129,6 +131,7 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
       return view;
     },
     stepDown: (body, options) => ask("stepDown", { json: body }, options),
+    loss: (batch, query, options) => ask("loss", { params: { batch }, query }, options),
     acknowledgeLoss: async (batch, options) => {
       await ask("acknowledgeLoss", { params: { batch }, json: {} }, options);
     },

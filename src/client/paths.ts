@@ -146,6 +146,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   stepDown: ["POST", "/v1/masters/step-down"],
   events: ["GET", "/v1/events"],
   incidents: ["GET", "/v1/incidents"],
+  loss: ["GET", "/v1/losses/:batch"],
   acknowledgeLoss: ["POST", "/v1/losses/:batch/acknowledge"],
   report: ["GET", "/v1/report"],
   queues: ["GET", "/v1/queues"],

@@ -146,6 +146,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     schedules,
     hooks,
     troubles,
+    losses: { known: losses, withheld },
     store,
     ...rest
   } = withoutDerived(state);
@@ -164,6 +165,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     ...(isStoreUsed(store) && { store }),
     ...(deleting.size > 0 && { deleting }),
     ...(troubles.size > 0 && { troubles }),
+    ...(losses.length + withheld.size > 0 && { losses, withheld }),
     ...(isWallDoubted(state) && { wallDoubtedUntil }),
     ...encodePaces(state),
     ...(keyPauses.size > 0 && { keyPauses }),
@@ -272,6 +274,8 @@ function versionFor(state: State): number {
   if (state.removedUndos.size > 0) needs(ninthLevel);
   // This covers the jobs with `hasOnce`, even if they are packed.
   if (state.onceTasks.size > 0) needs(levelOf("stepsAdded", 3));
+  // This covers the jobs with `datesFrom`, even if they are packed.
+  if (state.losses.known.length > 0) needs(Math.min(state.featureLevel, levelOf("stepsAdded", 4)));
   if (state.pin !== null) needs(levelOf("keyed"));
   if (state.moved !== null) needs(levelOf("moved"));
   if (state.names.size > 0) needs(levelOf("nameSet"));
@@ -363,6 +367,8 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): Sta
     ...client,
     recent: new Map(pairs(client["recent"])),
   }));
+  if (loose["losses"]) Object.assign(state.losses, { known: loose["losses"], needsReview: true });
+  fill(state.losses.withheld, loose["withheld"] ?? []);
   fill(state.keyPauses, loose["keyPauses"] ?? []);
   fill(state.streaks, loose["streaks"] ?? [], decodeStreaks);
   fill(state.userKeys, loose["userKeys"]);

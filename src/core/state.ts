@@ -23,6 +23,7 @@ import type { Hook } from "./hooks/hook.ts";
 import type { JobSteps, OnceUse, TaskSteps } from "./steps/steps.ts";
 import { createStoreList, type StoreList } from "./store/list.ts";
 import type { JobRetries, Streaks } from "./retries/records.ts";
+import type { Losses } from "./losses/loss.ts";
 
 export interface State {
   readonly journalId: string;
@@ -88,6 +89,7 @@ export interface State {
   readonly hooks: Map<string, Hook>;
   /** The open troubles by `troubleKey`, in the order they were recorded. */
   readonly troubles: Map<string, Trouble>;
+  readonly losses: Losses;
   brakeUntil: number;
   snapshotIndex: number;
   trimIndex: number;
@@ -808,6 +810,7 @@ export function createState(journalId: string): State {
     schedules: new Map(),
     hooks: new Map(),
     troubles: new Map(),
+    losses: { known: [], withheld: new Map(), needsReview: false },
     brakeUntil: 0,
     snapshotIndex: 0,
     trimIndex: 0,

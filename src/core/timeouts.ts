@@ -37,6 +37,7 @@ import { hasOutgrown } from "./memory/outgrown.ts";
 import { raiseMemory } from "./memory/raise.ts";
 import { startUndos } from "./undos/start.ts";
 import { hasTooManyFinished } from "./memory-limits.ts";
+import { reviewLosses } from "./losses/withhold.ts";
 
 const timersPerTurn = 5_000;
 
@@ -60,6 +61,7 @@ export function expire(turn: Turn): boolean {
   }
   wakeSome(turn);
   if (turn.state.orphans.size + turn.state.rested.size > 0) releaseOrphans(turn);
+  if (turn.state.losses.needsReview) reviewLosses(turn);
   if (turn.state.undosReady.size > 0) startUndos(turn);
   if (turn.state.outgrown.size > 0) raiseMemory(turn);
   noteHolders(turn);
@@ -74,7 +76,8 @@ export function expire(turn: Turn): boolean {
   const hasMoreHooks = turn.state.hooks.size > 0 && fireHooks(turn);
   if (finishDeletions(turn, fresh) || hasMoreHooks) return true;
   const { timers, sweeping, wakeChecks, orphans, rested, undosReady } = turn.state;
-  if (hasMoreWaits || rested.size + undosReady.size > 0) return true;
+  if (hasMoreWaits || turn.state.losses.needsReview || rested.size + undosReady.size > 0)
+    return true;
   return nextTimerAt(timers) <= turn.time || sweeping.size + wakeChecks.size + orphans.size > 0;
 }
 

@@ -299,6 +299,8 @@ export interface JobSpec {
   readonly parentRank?: number | undefined;
   /** For every later run of a submitted child: the id of its first run. A run with `childOf` has all of its tasks (F2). */
   readonly firstRun?: JobId | undefined;
+  /** Its work may have run in lost batches. It is exposed to the same losses as the job with this number (X31). */
+  readonly datesFrom?: number | undefined;
   /** For a resumed map: the newest of the jobs whose results it reuses, or "" if there is none (K17). */
   readonly resumes?: string | undefined;
 }

@@ -207,7 +207,7 @@ export class Fuzzer {
     if (["changeJob", "sendEvent"].includes(name) || /Named(Job|Event)$/.test(name))
       return this.#namedTarget(name);
     if (name === "removeApp") return { app: "retired" };
-    if (name === "acknowledgeLoss") return this.#lossTarget();
+    if (name === "loss" || name === "acknowledgeLoss") return this.#lossTarget();
     if (!["part", "retryJob", "retryTask"].includes(name)) return {};
     const onFailure = name === "retryTask" ? "ask" : "continue";
     const spec = { task: "t", code: { kind: "command", argv: ["false"] }, needs: tiny, onFailure };

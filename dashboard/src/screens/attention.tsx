@@ -1,6 +1,6 @@
 // The Overview's list of problems. Each has its fix, and the error behind it if there is one.
 
-import { useQueryClient } from "@tanstack/react-query";
+import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import type { OverviewView } from "../../../src/client/index.ts";
@@ -10,6 +10,9 @@ import { useNewestJob } from "../api/summaries.ts";
 import { Allowed } from "../ui/allowed.tsx";
 import { Dialog, DialogFooter } from "../ui/dialog.tsx";
 import { messageOf } from "../ui/parts.tsx";
+import type { LossView } from "../../../src/protocol/past/incident-routes.ts";
+import { heldBackText } from "../../../src/protocol/past/loss-words.ts";
+import { plural, shortId } from "../../../src/protocol/text.ts";
 
 const levelSigns = { ok: "✓", warn: "!", bad: "✕" } as const;
 const levelWords = { ok: "fine", warn: "warning", bad: "trouble" } as const;
@@ -57,6 +60,12 @@ function Acknowledge({ batch }: { readonly batch: number }) {
   const [asks, setAsks] = useState(false);
   const [trouble, setTrouble] = useState<string>();
   const queries = useQueryClient();
+  const loss = useQuery({
+    queryKey: ["loss", batch],
+    queryFn: ({ signal }) => client.loss(batch, {}, { signal }),
+    enabled: asks,
+    staleTime: 0,
+  });
   const send = () =>
     client.acknowledgeLoss(batch).then(
       () => queries.invalidateQueries({ queryKey: ["overview"] }),
@@ -71,12 +80,55 @@ function Acknowledge({ batch }: { readonly batch: number }) {
         <p>
           This recovers nothing, and the loss is not reported again. Reconcile its time span first.
         </p>
-        <DialogFooter trouble={trouble} onClose={() => setAsks(false)}>
-          <button type="button" className="primary" onClick={() => void send()}>
+        {loss.data ? <HeldBack loss={loss.data} /> : null}
+        <DialogFooter
+          trouble={trouble ?? (loss.error ? messageOf(loss.error) : undefined)}
+          onClose={() => setAsks(false)}
+        >
+          <button
+            type="button"
+            className="primary"
+            disabled={loss.isPending}
+            onClick={() => void send()}
+          >
             It is reconciled
           </button>
         </DialogFooter>
       </Dialog>
     </span>
+  );
+}
+
+const shownMax = 10;
+
+function HeldBack({ loss: { batch, items, next } }: { readonly loss: LossView }) {
+  if (items.length === 0) return <p>It holds back no jobs.</p>;
+  return (
+    <>
+      <p>
+        It releases {next === null ? "" : "at least "}
+        {plural(items.length, "job")}. A <code>once</code> step that ran in that span would run
+        again, so first mark its task as succeeded.
+      </p>
+      <table aria-label="Jobs that are held back">
+        <tbody>
+          {items.slice(0, shownMax).map((item) => (
+            <tr key={item.id}>
+              <td>
+                <Link to="/jobs/$job" params={{ job: item.id }}>
+                  {item.task} {item.callerId ?? shortId(item.id)}
+                </Link>
+              </td>
+              <td>{heldBackText(item)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {items.length > shownMax ? (
+        <p>
+          To list them all, run <code>skein journal acknowledge {batch} --dry-run</code>.
+        </p>
+      ) : null}
+    </>
   );
 }

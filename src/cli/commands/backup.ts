@@ -145,6 +145,12 @@ export function defineRestore(restore: Command, cli: Cli): void {
       cli.say(`  The restore paused ${plural(made.pausedHooks, "hook")}.`);
       cli.say(`  Set each webhook again, and run \`skein hook resume --restored${flag}\`.`);
     }
+    if (made.loss) {
+      cli.say("  Steps with `once` may have run since the backup, so they and their undos wait.");
+      cli.say(
+        `  To list their jobs, run \`skein journal acknowledge ${made.loss} --dry-run${flag}\`.`,
+      );
+    }
     if (url) cli.say(`  The journal is in ${shownUrl(url)}. ${keepFolder}`);
     const start = id === "m1" ? "" : ` --id ${id}`;
     if (url) cli.say("  Set DATABASE_URL to that database's URL, or pass the URL to --database.");

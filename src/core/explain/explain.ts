@@ -37,6 +37,7 @@ import { isSuspect, waitsAsSuspect } from "../hosted/suspects.ts";
 import { suspectText } from "./hosted.ts";
 import { orderedKeyText, predecessorTexts, sharedKeyText } from "./settling.ts";
 import { retryOf } from "../retries/groups.ts";
+import { withheldText } from "./losses.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -103,8 +104,11 @@ function reasonsFor(
     return [reason("stopping", `The job is being stopped: ${stoppedText(job.stopping)}.`)];
   }
   if (isHeld(job, task)) return [reason("asks", heldText(job, task, time))];
-  if (isSuspended(job, task))
-    return waitTexts(state, job, task, said).map((text) => reason("suspended", text));
+  const withheld = withheldText(state, job, task);
+  if (isSuspended(job, task) || (withheld && byte === taskState.backoff)) {
+    const texts = [...(withheld ? [withheld] : []), ...waitTexts(state, job, task, said)];
+    return texts.map((text) => reason("suspended", text));
+  }
   if (awaitsRaise(job, task)) return [reason("memory", raiseText(state, job, task))];
   if (byte === taskState.ready) {
     const reasons = ready(state, job, task, time, said);

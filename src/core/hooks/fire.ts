@@ -130,7 +130,8 @@ function submitOne(turn: Turn, id: JobId, spec: JobSpec, input: HookInput): Refu
   const bytes = asciiJson(input, "\n");
   const parts = [{ bytes, count: 1, sum: bytes.length, payloads: [] }];
   const rest = { open: false, archived: new Map<string, string>(), strictQueues: false, due: true };
-  const answer = submit(turn, { kind: "submit", id, spec, key: null, parts, ...rest });
+  const [trigger] = input.occurrences;
+  const answer = submit(turn, { kind: "submit", id, spec, key: null, parts, trigger, ...rest });
   return answer.ok ? undefined : answer;
 }
 

@@ -46,6 +46,7 @@ import { checkOrderedKeySize } from "../settling/key-checks.ts";
 import { blockSuccessors } from "../settling/retried-undos.ts";
 import { idAbove } from "../settling/settled.ts";
 import { undoingPredecessorsOf } from "../settling/successors.ts";
+import { datedSpec } from "../losses/exposure.ts";
 
 export interface SubmitRequest extends NamesBlobs {
   readonly kind: "submit";
@@ -64,6 +65,8 @@ export interface SubmitRequest extends NamesBlobs {
   readonly earlier?: EarlierRuns | undefined;
   /** The run of a schedule, which is accepted although its queue is full (C3). */
   readonly due?: boolean | undefined;
+  /** For a row of the outbox or a hook: when the job was called for, and by the end of which job. */
+  readonly trigger?: { readonly wall: number; readonly job?: string } | undefined;
   /** Set for an enqueue, and for a retry that must be its job's only one. */
   readonly enqueued?: Enqueued | undefined;
   /** Refuses the retry of an undo whose successor has started (F12). */
@@ -116,7 +119,8 @@ export function checkJob(turn: Turn, request: SubmitRequest): Refusal | undefine
 /** Creates a job that has passed `checkJob`. With `follows`, it waits for the end of that job too. */
 export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): number {
   const { state } = turn;
-  const spec = request.spec.gang ? asGang(request.spec) : request.spec;
+  const dated = state.losses.known.length > 0 ? datedSpec(state, request) : request.spec;
+  const spec = dated.gang ? asGang(dated) : dated;
   ensureQueue(turn, spec);
   const job = state.nextJob;
   const { waitsFor, pairedWith, failed } = dependencies(state, request);

@@ -81,6 +81,7 @@ import { mayLoadElsewhere } from "../retries/load-errors.ts";
 import { keyOwnersOf } from "../settling/ordered-keys.ts";
 import { affectsStreaks, noteOutcome } from "../retries/streaks.ts";
 import { noteUndoAttempt, noteUndoProgress } from "../undos/failing.ts";
+import { heedRefusal } from "../losses/withhold.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -293,6 +294,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
 function heedDelay(turn: Turn, job: Job, worker: Worker, said: CheckedItem): CheckedItem {
   const { task, attempt, code } = said;
   if (!isCurrent(job, task, attempt, worker.number)) return said;
+  if (code === endReasons.noInput.code) return heedRefusal(turn, job, said);
   const backoffAfter = (failures: number, given?: Some<Backoff>) => {
     const { retry } = policyOf(turn.state, job.spec);
     return backoff(job, task, attempt, failures, given ? backoffWith(retry, given) : retry);

@@ -27,6 +27,7 @@ import { nothing, stepsOf, type OpenWait, type StepsAdded, type TaskSteps } from
 import { mayWrite } from "../masters/level-table.ts";
 import { pinByRecords } from "../apps/pins.ts";
 import { noteUndoProgress } from "../undos/failing.ts";
+import { foldWithheld } from "../losses/apply.ts";
 
 export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect[]): void {
   const { task, attempt, request, records, blobs } = entry;
@@ -37,7 +38,7 @@ export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect
   for (const hash of entry.payloads) useStored(state, job, hash);
   append(state, job, { task, records: pinByRecords(state, job, entry) }, effects);
   if (entry.v >= 3 && records.some(isStart)) noteStart(state, job);
-  if (attempt === 0) return;
+  if (attempt === 0) return foldWithheld(state, job, entry);
   changeSteps(state, job, task, (steps) => void Object.assign(steps, { attempt, request }));
   if (job.suspects && records.some(isFinished)) clearHostLosses(state, job, task);
   if (records.some(isFinished)) noteUndoProgress(state, job);

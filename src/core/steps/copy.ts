@@ -24,6 +24,7 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
   const submits = openSubmits(all, outcomes);
   const kept = rewritten(all, (record) => {
     const { type, name } = record;
+    if (type === "withheld") return [];
     if (type === "passed") return submits.has(name) ? [record] : [];
     if (isOfSubmit(record)) return submits.get(name) === record ? [record] : [];
     const outcome = outcomes.get(name) ?? [];

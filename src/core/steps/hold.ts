@@ -12,6 +12,7 @@ import { sumSteps } from "../sums.ts";
 import { bytesOfSteps, nothing, stepsOf } from "./steps.ts";
 import type { ManySteps, TaskSteps, UndoStatus } from "./steps.ts";
 import { mayWrite } from "../masters/level-table.ts";
+import { withheldKey } from "../losses/loss.ts";
 
 /** Calls `change` with the task's steps, which are created on first use. Only `apply` may call this. */
 export function changeSteps(
@@ -74,6 +75,8 @@ function indexUndo({ failedUndos }: State, before?: UndoStatus, after?: UndoStat
 
 /** Called just before a task ends. An attempt that is still running may record the steps that it finishes (Q12). */
 export function endSteps(state: State, job: Job, task: number, isRunning: boolean): void {
+  const { withheld } = state.losses;
+  if (withheld.size > 0) withheld.delete(withheldKey(job.number, task));
   leaveSuspension(state, job, task);
   if (!isRunning || !mayWrite(state, "stepsAdded", 2)) dropSteps(state, job, task);
   if (stepsOf(job, task)) changeSteps(state, job, task, (steps) => void (steps.waits = nothing));

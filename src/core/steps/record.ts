@@ -33,6 +33,7 @@ import { isCurrent, isTerminatingAttempt } from "../tasks.ts";
 import { isAwaited } from "../undos/status.ts";
 import { checkMemoryOfTask } from "../memory-limits.ts";
 import { withoutSurplusTries } from "../undos/failing.ts";
+import { withholdStarts } from "../losses/withhold.ts";
 
 export interface RecordStepsRequest extends AttemptName, NamesBlobs {
   readonly kind: "recordSteps";
@@ -66,7 +67,9 @@ export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<Ste
     ? undefined
     : asks.map((ask) => checkAsk(turn, job, task, ask)).find(Boolean);
   if (refusal) return refusal;
-  const asked = isRepeat ? [] : inOrder(steps, asks).flatMap((ask) => recordsFor(turn, steps, ask));
+  const allowed = withholdStarts(turn, job, task, isRepeat ? [] : asks);
+  if (!allowed.ok) return allowed;
+  const asked = inOrder(steps, allowed.asks).flatMap((ask) => recordsFor(turn, steps, ask));
   const records = withoutSurplusTries(state, job, task, asked);
   if (records.length > 0) {
     const full = checkRoom(steps, records) ?? checkWaits(turn, records);

@@ -65,7 +65,7 @@ export function rewind(
 
 function checkName(all: readonly StepRecord[], from: string): Refusal | undefined {
   const calls = all.filter(
-    ({ type, call }) => !["defaults", "reset", "woken"].includes(type) && !call?.submit,
+    ({ type, call }) => !["defaults", "reset", "woken", "withheld"].includes(type) && !call?.submit,
   );
   const names = [...new Set(calls.map(({ name }) => name))];
   if (names.includes(from)) return undefined;

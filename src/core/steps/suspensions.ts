@@ -15,14 +15,21 @@ import { changeSteps } from "./hold.ts";
 import { addRecords } from "./record.ts";
 import { isSuspended, stepsOf, type SuspensionsSet } from "./steps.ts";
 import { mayReportOn } from "../apps/scope.ts";
+import { withheldOf } from "../losses/loss.ts";
 
 /**
  * How long a task that suspends stays in backoff at most. It is 0 if a wait has ended that the attempt has not
  * seen, because nothing else might wake it (Q5).
  */
-export function suspensionMs({ time }: Turn, job: Job, { task, suspension }: OutcomeItem): number {
+export function suspensionMs(
+  { time, state }: Turn,
+  job: Job,
+  { task, suspension }: OutcomeItem,
+): number {
   const steps = stepsOf(job, task);
-  if (!steps || steps.waits.length === 0 || steps.lastEnd > (suspension?.seen ?? 0)) return 0;
+  if (!steps || steps.lastEnd > (suspension?.seen ?? 0)) return 0;
+  if (steps.waits.length === 0)
+    return withheldOf(state, job.number, task) ? limits.stepWaitMaxMs : 0;
   const left = steps.waits.map((wait) => (wait.child ? limits.stepWaitMaxMs : wait.time - time));
   return Math.max(1, Math.min(...left));
 }

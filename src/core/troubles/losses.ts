@@ -7,11 +7,12 @@
 import type { JournalPosition } from "../../protocol/model/cluster.ts";
 import { noteAsked, type Actor } from "../audit.ts";
 import { containsPosition } from "../masters/elections.ts";
-import { tenthLevel } from "../masters/feature-level.ts";
-import { refuse, type Answer } from "../refusal.ts";
+import { eleventhLevel, tenthLevel } from "../masters/feature-level.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Election, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { lossTrouble, troubleKey, type Trouble } from "./trouble.ts";
+import { addLoss, updateLoss } from "../losses/apply.ts";
 
 /** A batch that a witness has seen. A master's files do not name the leader's incarnation. */
 interface SeenBatch extends Omit<JournalPosition, "incarnation"> {
@@ -69,13 +70,10 @@ export function acknowledgeLoss(
 ): Answer {
   const { state } = turn;
   const about = String(batch);
+  const unreported = state.losses.known.find((loss) => loss.batch === batch)?.unreported;
+  if (unreported) emit(turn, { kind: "troubleSet", v: 2, ...unreported, until: null });
   const open = state.troubles.get(troubleKey({ name: lossTrouble, about }));
-  if (!open) {
-    if (forkAt(state, about)?.loss?.isAcknowledged) return { ok: true };
-    return refuse("not_found", `No loss has been reported at batch ${batch}.`, {
-      hint: "`skein status` shows the losses that have not been acknowledged.",
-    });
-  }
+  if (!open) return checkLossKnown(state, batch) ?? { ok: true };
   const facts = { ...open.facts, isAcknowledged: true };
   emit(turn, { kind: "troubleSet", v: 2, ...open, facts, until: Math.max(open.since, turn.wall) });
   // A master of 0.9.0 has no words for this action.
@@ -84,10 +82,30 @@ export function acknowledgeLoss(
   return { ok: true };
 }
 
+/** Refuses a batch at which no loss is open or acknowledged. */
+export function checkLossKnown(state: State, batch: number): Refusal | undefined {
+  const about = String(batch);
+  const isKnown =
+    state.troubles.has(troubleKey({ name: lossTrouble, about })) ||
+    state.losses.known.some((loss) => loss.batch === batch) ||
+    forkAt(state, about)?.loss?.isAcknowledged;
+  if (isKnown) return undefined;
+  return refuse("not_found", `No loss has been reported at batch ${batch}.`, {
+    hint: "`skein status` shows the losses that have not been acknowledged.",
+  });
+}
+
 /** A leader of 0.9.0 ends any trouble that it does not know, so only the fact counts as an acknowledgement. */
-export function applyLoss(state: State, { about, facts = {} }: Trouble): void {
+export function applyLoss(state: State, trouble: Trouble): void {
+  const { about, facts = {} } = trouble;
+  const [batch, isAcknowledged] = [Number(about), facts["isAcknowledged"] === true];
   const fork = forkAt(state, about);
+  if (state.losses.known.some((loss) => loss.batch === batch))
+    updateLoss(state, batch, isAcknowledged);
+  // A loss that was recorded at an earlier level holds nothing back.
+  else if (state.featureLevel >= eleventhLevel && !fork?.loss && !isAcknowledged)
+    addLoss(state, trouble);
   if (!fork) return;
   const [witness, leader] = [String(facts["witness"]), String(facts["leader"])];
-  fork.loss = { witness, leader, isAcknowledged: facts["isAcknowledged"] === true };
+  fork.loss = { witness, leader, isAcknowledged };
 }

@@ -28,7 +28,8 @@ import { unlessJournalFails } from "./http/failing-journal.ts";
 import type { ApiContext, Handlers } from "./http/handler.ts";
 import { handleOpenapi } from "./http/openapi.ts";
 import { handleReference } from "./http/reference.ts";
-import { handleAcknowledgeLoss, handleIncidents, handleReport } from "./incidents/incidents.ts";
+import { handleIncidents, handleReport } from "./incidents/incidents.ts";
+import { handleAcknowledgeLoss, handleLoss } from "./incidents/losses.ts";
 import { handleRetryJobs } from "./jobs/bulk-retry.ts";
 import { handleCancelJobs } from "./jobs/bulk.ts";
 import { handleCancelJob } from "./jobs/cancel.ts";
@@ -175,6 +176,7 @@ const handlers = {
   namedStream: handleNamedStream,
 
   incidents: handleIncidents,
+  loss: handleLoss,
   acknowledgeLoss: handleAcknowledgeLoss,
   report: handleReport,
 

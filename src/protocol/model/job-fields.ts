@@ -113,6 +113,7 @@ export const jobFields = {
   scheduled: { scope: "job", source: "master", level: 5 },
   origin: { scope: "job", source: "master", level: 8 },
   callKey: { scope: "job", source: "master", level: 8 },
+  datesFrom: { scope: "job", source: "master", level: 11 },
   parentRank: { scope: "job", source: "master", level: 9 },
   firstRun: { scope: "job", source: "master", level: 10 },
   resumes: { scope: "job", source: "master", level: 10 },

@@ -12,7 +12,7 @@ export function isWaitType(type: string): type is WaitType {
 export const firstStepTypes = ["value", "error", "event", ...waitTypes, "over"] as const;
 
 /** The types of records that version 0.11.0 has added. */
-export const level11StepTypes = ["withdrawn"] as const;
+export const level11StepTypes = ["withdrawn", "withheld"] as const;
 
 export const stepTypes = [
   ...firstStepTypes,
@@ -46,6 +46,7 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  *   after a race. If the step was interrupted, it has the value that the step returned (see `isInterrupted`).
  * - `started` precedes the only call of a `once` step's function (Q22). It is empty, and needs feature level 10.
  * - `withdrawn` cancels the `started` before it, because the function has reported that it had no effect. It is empty.
+ * - `withheld` is a `once` step that may not begin until a loss is acknowledged (X31). It is empty, and `releaseRecord` ends it.
  * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
  * - `over` ends a wait without an event, and has the type of that wait.
  * - `received` is a `waitFor` whose event had already arrived, and `stopped` is a `stopWaiting`. Both are empty.
@@ -242,6 +243,13 @@ export interface LongStepOfTask extends LongStep {
 /** Why a task was woken: its abandoned function made a late call, or its process did not confirm that it was idle. */
 export type WakeCause = "late" | "unconfirmed";
 
+/** Lets all withheld steps of a task begin. */
+export const releaseRecord = { type: "woken", name: "", value: "acknowledged" } as const;
+
+export function isRelease({ type, value }: StepRecord): boolean {
+  return type === releaseRecord.type && value === releaseRecord.value;
+}
+
 /** Why a call was skipped: unchanged code did not reach it, or a deploy may have removed it. */
 export type SkipCause = "missed" | "deploy";
 
@@ -262,7 +270,12 @@ export const valueAskTypes = [
 /** What an attempt asks to record. The leader turns `ms` or `at` into a deadline. */
 export type StepAsk = Pick<StepRecord, "name" | "call"> &
   (
-    | { readonly type: (typeof valueAskTypes)[number]; readonly value: string }
+    | {
+        readonly type: (typeof valueAskTypes)[number];
+        readonly value: string;
+        /** For `started`: the slot checks whether the start was withheld. */
+        readonly mayWait?: true | undefined;
+      }
     | {
         readonly type: "sleep" | "wait";
         readonly ms?: number | undefined;

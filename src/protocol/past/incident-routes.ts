@@ -57,6 +57,28 @@ export type ReportView = z.infer<typeof reportSchema>;
 
 const span = { since: when.optional(), until: when.optional() };
 
+const lossParams = z.object({ batch: z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER) });
+
+const lossSchema = z.object({
+  batch: z.int(),
+  items: z.array(
+    z.object({
+      id: z.string(),
+      task: z.string(),
+      callerId: z.string().optional(),
+      /** The `once` steps at which it waits. It may not have reached any yet. */
+      steps: z.array(z.string()),
+      /** Whether an undo waits. */
+      undo: z.boolean(),
+      /** The batches of the other losses that must be acknowledged before it continues. */
+      otherLosses: z.array(z.int()),
+    }),
+  ),
+  /** The value of `after` for the next page, or null. */
+  next: z.int().nullable(),
+});
+export type LossView = z.infer<typeof lossSchema>;
+
 export const incidentRoutes = {
   incidents: {
     method: "GET",
@@ -74,12 +96,21 @@ export const incidentRoutes = {
     query: z.strictObject({ ...span, incident: z.string().max(32).optional() }),
     answer: reportSchema,
   },
+  loss: {
+    method: "GET",
+    path: "/v1/losses/:batch",
+    may: may.view,
+    summary: "The jobs that a loss of batches holds back, oldest first",
+    params: lossParams,
+    query: z.strictObject({ after: z.coerce.number().int().min(0).optional() }),
+    answer: lossSchema,
+  },
   acknowledgeLoss: {
     method: "POST",
     path: "/v1/losses/:batch/acknowledge",
     may: may.operate,
-    summary: "Acknowledge a loss of batches, which ends its trouble",
-    params: z.object({ batch: z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER) }),
+    summary: "Acknowledge a loss of batches, which ends its trouble and releases its jobs",
+    params: lossParams,
     body: z.strictObject({}).default({}),
     answer: z.object({ batch: z.int(), done: z.literal(true) }),
   },

@@ -39,6 +39,7 @@ const call = z
 const askSchema = z.union([
   z.strictObject({
     type: z.enum(valueAskTypes),
+    mayWait: z.literal(true).optional(),
     name,
     value: z.string().max(limits.partBytesMax),
     call,

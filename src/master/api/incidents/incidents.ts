@@ -69,14 +69,6 @@ export async function handleReport(
   return report(context, { since: Math.min(since, end), until: end }, findings, left);
 }
 
-export async function handleAcknowledgeLoss(
-  { master }: ApiContext,
-  { bearer, params: { batch } }: Call<"acknowledgeLoss">,
-): Promise<RouteResponse<"acknowledgeLoss">> {
-  await propose(master, { kind: "acknowledgeLoss", batch, actor: bearer });
-  return { batch, done: true };
-}
-
 async function report(
   context: ApiContext,
   span: Span,

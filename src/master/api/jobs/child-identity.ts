@@ -65,6 +65,7 @@ const identifies: Record<keyof JobSpec, boolean | ((spec: Given) => unknown)> = 
   scheduled: false,
   origin: false,
   callKey: false,
+  datesFrom: false,
   parentRank: false,
   firstRun: false,
   retryOf: false,

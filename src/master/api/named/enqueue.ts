@@ -364,6 +364,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     spec: member.cause ? master.loop.peek((state) => withCause(state, spec, member.cause)) : spec,
     open: false,
     key: member.key ?? null,
+    trigger: member.trigger,
     parts: [partOf(member, spec)],
     archived: upstream?.archived ?? noneArchived,
     strictQueues: master.settings.strictQueues,

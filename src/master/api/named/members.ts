@@ -46,6 +46,8 @@ export interface Member {
   readonly key?: RequestKey;
   /** The random id of that row, which seeds the job's keys. */
   readonly cause?: string;
+  /** When that row was inserted. */
+  readonly trigger?: { readonly wall: number };
 }
 
 interface MemberInput {

@@ -39,9 +39,10 @@ async function enqueueRows(
   const { master, clock } = context;
   checkCapacity(master);
   const policies = new Map();
+  const readWall = Math.floor(clock.wall());
   const read = rows.map((row) => {
     // A delay counts from the call. The database measures the row's age, so its clock need not agree with ours.
-    const wall = Math.floor(clock.wall()) - row.ageMs;
+    const wall = readWall - row.ageMs;
     return { row, member: readRow(row, { wall, policies }, context.memory) };
   });
   const lastPlace = master.loop.peek((state) => lastOrderedPlace(state, read));
@@ -56,7 +57,7 @@ async function enqueueRows(
   const members = ordered.map(({ row, member }, place) => {
     if (member instanceof SkeinError) return member;
     const key = master.loop.peek((state) => receiptFor(state, row.row, place));
-    return { ...member, key, cause: row.row };
+    return { ...member, key, cause: row.row, trigger: { wall: readWall - row.ageMs } };
   });
   const answers = await enqueueMembers(context, { actor: { name: outboxName } }, members, term);
   const done: string[] = [];

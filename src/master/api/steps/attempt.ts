@@ -92,6 +92,7 @@ async function record(
   requireKnown(master, bearer, payloads, Buffer.from(references.join("\n")));
   if (payloads.length > 0)
     await securePayloads(master, payloads, { lines: Buffer.from(lines.join("\n")) });
+  if (asks.some(({ type }) => type === "started")) await master.losses.catchUp();
   const { job, task, attempt } = name;
   const asked = { kind: "recordSteps", job, task, attempt, request, asks, payloads } as const;
   return new Promise((resolve, reject) => {

@@ -15,6 +15,9 @@ import { wholeRecords } from "../records/whole-records.ts";
 import { taskOrigin } from "../../../core/steps/origin.ts";
 import { checkReader } from "./readers.ts";
 import { evidenceFor, undoCodeOf } from "./undo-evidence.ts";
+import { checkUndoMayRun } from "../../../core/losses/withhold.ts";
+import { mayLackStarts } from "../../../core/losses/exposure.ts";
+import { unknownGap } from "../../../protocol/model/step-evidence.ts";
 
 export async function handleUndoWork(
   { master }: ApiContext,
@@ -22,16 +25,20 @@ export async function handleUndoWork(
 ): Promise<RouteResponse<"undoWork">> {
   const pass = present(call.bearer.pass, "the pass required by the route");
   call.reply.header("cache-control", "no-store");
+  await master.losses.catchUp();
   const { id, number, task, origin, count, code, undo } = await readState(master, (state) => {
     const own = runningJob(state, pass);
     if (!own) throw toError(attemptOver(pass));
     const [original, { undoOf }] = [originalOf(state, own), own.spec];
     if (!original || !undoOf) throw new SkeinError("invalid", `Job ${own.id} is not an undo.`);
+    const refusal = checkUndoMayRun(state, own);
+    if (refusal) throw toError(refusal);
     const { task } = undoOf;
     const count = stepsOf(original, task)?.count ?? 0;
     const code = original.tasks.run?.reason[task] ?? 0;
     const { id, number } = original;
-    const undo = undoCodeOf(state, own, original);
+    // After a loss, not even the same code rules a step out.
+    const undo = mayLackStarts(state, original) ? undefined : undoCodeOf(state, own, original);
     return { id, number, task, origin: taskOrigin(original, task), count, code, undo };
   });
   const stored = await wholeRecords(master, { job: number, task }, { after: 0, count });
@@ -39,7 +46,9 @@ export async function handleUndoWork(
   checkReader(master, pass, records);
   const { outcome = { code, value: new Uint8Array(0) } } = await master.archive.task(number, task);
   const state = endReason(code).state === "failed" ? "failed" : "cancelled";
-  const evidence = await evidenceFor(master, { id, task, records }, undo);
+  const evidence = undo
+    ? await evidenceFor(master, { id, task, records }, undo)
+    : { steps: [], gaps: [unknownGap] };
   const error = { ...outcomeError(outcome) };
   // A worker of 0.8.0 would not find the interrupted values itself.
   return { origin, state, error, evidence, records: recordsForUndo(records) };

@@ -26,7 +26,7 @@ const admitted = {
     findTasks taskImage markTask freeResults findCached stream grid graph
     queues queueActivity apps appActivity removeApp schedule pauseSchedule runSchedule
     payloadCopies blobs names kept nameInfo keep removeName
-    workers worker workerAttempts cordonWorker forgetWorker drainWorker masters stepDown acknowledgeLoss
+    workers worker workerAttempts cordonWorker forgetWorker drainWorker masters stepDown loss acknowledgeLoss
     services service serviceWhy setService removeService gateways gatewayBeat
     hooks hook setHook pauseHook removeHook demand poolBeat beginDrill endDrill
     loginCode join leave tokens makeToken endTokens`,

@@ -109,6 +109,7 @@ const table: Readonly<Record<string, string>> = {
   "DELETE /v1/services/:service": "SOAC",
   "GET /v1/incidents": people,
   "GET /v1/report": people,
+  "GET /v1/losses/:batch": people,
   "POST /v1/what-if": "SsOAC",
   "GET /v1/demand": people,
   "GET /v1/apps": people,

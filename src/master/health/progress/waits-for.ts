@@ -20,10 +20,11 @@ import { holderAheadOf } from "../../../core/settling/key-sharing.ts";
 import { isSettled, outstandingBelow } from "../../../core/settling/settled.ts";
 import { awaitedUndoIn } from "../../../core/settling/successors.ts";
 import type { Amount, Job, State, Worker } from "../../../core/state.ts";
-import { allSteps, suspendedIn } from "../../../core/steps/steps.ts";
+import { allSteps, suspendedIn, undosIn } from "../../../core/steps/steps.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { firstFew, placesKey, type Attempt } from "./silences.ts";
 import type { Graph, NodeStatus } from "./wait-graph.ts";
+import { lossBlockingUndo } from "../../../core/losses/exposure.ts";
 
 export type Node =
   | { readonly kind: "attempt"; readonly job: Job; readonly attempt: Attempt }
@@ -111,6 +112,7 @@ export class WaitsFor implements Graph<Node> {
     const attempts = this.#groups(`job ${job.number}`);
     if (job.ended !== "") {
       if (isSettled(state, job)) return moving;
+      if (undosIn(job, "due") > 0 && lossBlockingUndo(state, job)) return notDue;
       const below = firstFew(outstandingBelow(state, job), (one) => !isSettled(state, one));
       return waitingFor([...attempts, ...below.map((one) => this.job(one))]);
     }
@@ -132,7 +134,10 @@ export class WaitsFor implements Graph<Node> {
     const waits = firstFew(allSteps(job), (one) => one.isSuspended).flatMap((one) => one.waits);
     const children = waits.flatMap(({ child }) => child || []);
     const isRetrying = (job.tasks.counts[taskState.backoff] ?? 0) > suspendedIn(job);
-    return waitingFor(this.#jobs(children), isRetrying || children.length < waits.length);
+    return waitingFor(
+      this.#jobs(children),
+      isRetrying || waits.length === 0 || children.length < waits.length,
+    );
   }
 
   #ofWaiting(job: Job): NodeStatus<Node> {

@@ -14,13 +14,15 @@ import { forkOf, type LossEvidence } from "../../../core/troubles/losses.ts";
 import { lossTrouble, troubleKey } from "../../../core/troubles/trouble.ts";
 import { JournalHalt } from "../../../journal/halt.ts";
 import type { Database } from "../../../journal/postgres/database.ts";
-import { deleteMemo, writeMemo } from "../../../journal/postgres/memos.ts";
+import { deleteMemo, readMemos, writeMemo } from "../../../journal/postgres/memos.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import { readLossEvidence, removeLossEvidence } from "../../storage/disk/loss-evidence.ts";
 import { troubleOfLoss } from "./of-losses.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { toError } from "../../deciding/loop/propose.ts";
 
 export interface LossPorts {
   readonly clock: Clock;
@@ -51,6 +53,7 @@ export class LossWatch {
   readonly #pending = new Map<Testimony, (() => Promise<void>) | undefined>();
   readonly #memoPrefix: string;
   #askAt = 0;
+  #memosTerm = 0;
 
   constructor(ports: LossPorts) {
     this.#ports = ports;
@@ -72,20 +75,46 @@ export class LossWatch {
 
   /** Is called once per second. */
   look(state: State): void {
-    const { clock, loop, live } = this.#ports;
+    const { clock, loop } = this.#ports;
     // On a leader, the batch that records a loss must be durable before its evidence is discarded.
     if (loop.durableIndex >= state.index) this.#discardSettled(state);
     if (!loop.leads) return this.#offer(state);
     if (clock.now() < this.#askAt) return;
-    for (const { witness, evidence } of this.#pending.keys()) this.report(witness, evidence);
-    for (const { id, lost } of live())
-      if (lost !== undefined) this.report(`master ${id}`, { first: lost, index: lost });
+    for (const { witness, evidence } of this.#testimonies()) this.report(witness, evidence);
     // A leader of 0.9.0 has ended these.
     for (const fork of state.elections) {
       if (!fork.loss || fork.loss.isAcknowledged) continue;
       const key = troubleKey({ name: lossTrouble, about: String(fork.index) });
       if (!state.troubles.has(key)) this.#begin(fork, fork.loss);
     }
+  }
+
+  /**
+   * Records the losses that this leader has evidence of. Await this before a `once` step or an undo may
+   * begin, because workers get their orders before the first call of `look`.
+   */
+  async catchUp(): Promise<void> {
+    const { database, loop } = this.#ports;
+    if (!loop.leads) return;
+    const term = loop.peek((state) => state.term);
+    if (database && term !== this.#memosTerm) {
+      const memos = await readMemos(database).catch((cause: unknown) => {
+        throw new SkeinError("stalled", "The leader cannot read its database.", { cause });
+      });
+      this.readMemos(memos);
+      this.#memosTerm = term;
+    }
+    for (const { witness, evidence } of loop.leads ? this.#testimonies() : []) {
+      const answer = await new Promise<Answer>((done) => this.report(witness, evidence, done));
+      if (!answer.ok) throw toError(answer);
+    }
+  }
+
+  *#testimonies(): Iterable<Testimony> {
+    yield* this.#pending.keys();
+    for (const { id, lost } of this.#ports.live())
+      if (lost !== undefined)
+        yield { witness: `master ${id}`, evidence: { first: lost, index: lost } };
   }
 
   /** Takes over the evidence that other masters have left in the database. */

@@ -6,13 +6,20 @@ import { lossTrouble, type Trouble } from "../../../core/troubles/trouble.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
 import { bad, type Problem } from "./problem.ts";
+import { eleventhLevel } from "../../../core/masters/feature-level.ts";
 
-export function ofLosses({ troubles }: State): Problem[] {
-  const open = [...troubles.values()].filter(({ name }) => name === lossTrouble);
+export function ofLosses(state: State): Problem[] {
+  const open = [...state.troubles.values()].filter(({ name }) => name === lossTrouble);
   return open.map(({ about, text, hint }) => ({
-    ...bad(`${text} Reconcile them, then run \`${hint}\`.`, hint),
+    ...bad(`${text} Reconcile them, then run \`${hint}\`.${holdText(state, about)}`, hint),
     loss: Number(about),
   }));
+}
+
+function holdText({ losses, onceTasks, featureLevel }: State, about: string): string {
+  const holds = losses.known.some(({ batch }) => String(batch) === about);
+  if (!holds || onceTasks.size === 0 || featureLevel < eleventhLevel) return "";
+  return " Until then, earlier jobs begin no `once` step, and their undos wait.";
 }
 
 /** The span runs from the last batch that survived to the fork, so it is the same for every witness. */

@@ -41,6 +41,10 @@ import { foldAll } from "./fold.ts";
 import { unpack } from "./pack.ts";
 import { pauseHooks } from "../../../core/hooks/change.ts";
 import { forgetStore } from "../../../core/store/change.ts";
+import { addLoss } from "../../../core/losses/apply.ts";
+import { lossTrouble, type Trouble } from "../../../core/troubles/trouble.ts";
+import { systemClock } from "../../../lib/clock.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
 
 export interface RestoreOptions {
   readonly file: string;
@@ -63,6 +67,8 @@ export interface Restored {
   readonly gaps?: readonly Gap[];
   /** The names without a token in which unfinished jobs, schedules or services act. Absent if there are none. */
   readonly owners?: readonly string[];
+  /** The batch of the loss that must be acknowledged. Absent if no task is known to use `once`. */
+  readonly loss?: number;
 }
 
 export async function restore(options: RestoreOptions): Promise<Restored> {
@@ -115,6 +121,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
   let pausedHooks: number;
   let gaps: Gap[];
   let owners: string[];
+  let usesOnce: boolean;
   try {
     const { state, last } = await foldAll({
       snapshot: existsSync(snapshot) ? snapshot : undefined,
@@ -137,6 +144,9 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     // The old cluster may still run them.
     pausedSchedules = pauseAll(state, restoredReason);
     pausedHooks = pauseHooks(state, restoredReason);
+    const unreported = troubleOfRestore(state, Math.floor(systemClock.wall()));
+    addLoss(state, unreported, { unreported });
+    usesOnce = state.onceTasks.size > 0;
     await keepSnapshot(renamed(state, journalId), join(own, "snapshots"));
     await beginSqliteJournal(join(dataDir, "journal.db"), firstBatch(last, journalId));
   } finally {
@@ -152,7 +162,17 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     ...(pausedHooks > 0 && { pausedHooks }),
     ...(gaps.length > 0 && { gaps }),
     ...(owners.length > 0 && { owners }),
+    ...(usesOnce && { loss: from.index + 1 }),
   };
+}
+
+/** `state` is that of the backup. The next batch will be the new cluster's first. */
+function troubleOfRestore({ index, wall: fromWall }: State, untilWall: number): Trouble {
+  const about = String(index + 1);
+  const text = `Changes made after ${sentenceTime(fromWall)} were lost: the cluster was restored from a backup.`;
+  const hint = `skein journal acknowledge ${about}`;
+  const facts = { witness: "skein restore", leader: "", fromWall, untilWall };
+  return { name: lossTrouble, about, level: "bad", text, hint, facts, since: untilWall };
 }
 
 function ownersOf({ jobs, schedules, hooks }: State): string[] {

@@ -157,7 +157,7 @@ export function plannedSpec(given: JobSpec, plan: RetryPlan): JobSpec {
   const { origin: _origin, childOf: _childOf, ...spec } = given;
   const { [stepsLabel.name]: _label, ...others } = spec.needs.required;
   // The retry has the old inputs, even if another version of the parent asks for it.
-  const { parentRank } = source.spec;
+  const { parentRank, datesFrom } = source.spec;
   const required =
     invokes.length > 0 || isBoundToNew(spec)
       ? { ...others, [stepsLabel.name]: stepsLabel.value }
@@ -169,6 +169,7 @@ export function plannedSpec(given: JobSpec, plan: RetryPlan): JobSpec {
     ...(origin && { origin }),
     ...(firstRun && { firstRun }),
     ...(parentRank !== undefined && { parentRank }),
+    ...(datesFrom !== undefined && { datesFrom }),
   };
 }
 
