@@ -13,6 +13,7 @@ import type { RunningMaster } from "../../src/master/running-master.ts";
 import { backUp } from "../../src/master/storage/backup/backup.ts";
 import { restore } from "../../src/master/storage/backup/restore.ts";
 import { createProducer } from "../../src/producer/node.ts";
+import { createWorker, defineTask } from "../../src/worker/hosted/index.ts";
 
 const token = "the-token-of-every-cluster-in-this-test";
 const patiently = { timeout: 15_000 };
@@ -165,4 +166,58 @@ test("restarts, trims and clients of another cluster do not count as a loss", as
     await fetch(`${url()}/v1/version`, { headers: ofRelease });
     expect([name, await losses()]).toEqual([name, []]);
   }
+});
+
+test("after a restore, once steps and undos wait for the acknowledgement, even if the backup has no start", async () => {
+  const effects: string[] = [];
+  const payout = defineTask({
+    name: "payout",
+    retry: { attempts: 1 },
+    async run(id: string, ctx) {
+      const wire = () => ctx.step("wire", () => void effects.push(`wire ${id}`), { once: true });
+      if (id !== "new") await ctx.waitFor("approved", { timeout: "1d" });
+      if (id === "nested") await ctx.step("outer", wire, { timeout: "1m" });
+      else if (id === "raced") await Promise.race([wire(), ctx.sleep("deadline", 200)]);
+      else if (id === "unawaited") void wire();
+      else await wire();
+    },
+    undo: (id, _, undone) => void effects.push(`undo ${id} ${undone.mayHaveRun("wire")}`),
+  });
+  const open = () =>
+    createWorker({ app: "bank", url: url(), token, version: "1", concurrency: 1 }).handle(payout);
+  const held = ["plain", "nested", "unawaited", "cancelled", "paid"];
+  const job = (id: string) => producer().job("payout", id);
+  const areSuspended = async (ids: string[]) => {
+    for (const id of ids)
+      await expect.poll(() => job(id).view(), patiently).toMatchObject({ phase: "suspended" });
+  };
+  {
+    await using before = open();
+    await before.start();
+    for (const id of [...held, "raced"]) await producer().enqueue("payout", id, { id });
+    await areSuspended([...held, "raced"]);
+  }
+  const [journalId, file] = [(await newClient().status()).journal.id, join(root, "backup")];
+  await backUp({ addresses: [url()], token, dialer: new Dialer(), journalId, file });
+  const batch = (await restore({ file, dataDir: join(root, "restored"), id: "m1" })).from.index + 1;
+  await start("restored");
+  await using after = open();
+  await after.start();
+  for (const id of [...held, "raced"]) await job(id).send("approved");
+  await job("raced").result();
+  await areSuspended(held);
+  await job("cancelled").cancel();
+  await producer().enqueue("payout", "new", { id: "new" });
+  await job("new").result();
+  expect(effects.splice(0)).toEqual(["wire new"]);
+  expect(await losses()).toMatchObject([{ loss: batch, text: expect.stringContaining("`once`") }]);
+  const { items } = await newClient().loss(batch);
+  const waitOf = (id: string) => (id === "cancelled" ? { undo: true } : { steps: ["wire"] });
+  expect(items).toMatchObject(held.map((callerId) => ({ callerId, ...waitOf(callerId) })));
+
+  await newClient().markTask(items.at(-1)?.id ?? "", 0, { state: "succeeded" });
+  await newClient().acknowledgeLoss(batch);
+  await expect
+    .poll(() => effects.toSorted(), patiently)
+    .toEqual(["undo cancelled true", "wire nested", "wire plain", "wire unawaited"]);
 });

@@ -470,6 +470,7 @@ export function worldRoutes(url: () => string): FakeRoutes {
     "PATCH /v1/queues/film": () => film,
     "GET /v1/masters": () => ({ items: masters(url()), term: 3, survives }),
     "POST /v1/masters/step-down": () => ({ id: "m1", to: "m2", term: 3, done: true }),
+    "GET /v1/losses/4711": () => ({ batch: 4711, items: [heldBack], next: null }),
     "POST /v1/losses/4711/acknowledge": () => ({ batch: 4711, done: true }),
     "GET /v1/events": ({ query }) => {
       const fits = events.filter(({ worker }) => !query.get("filter") || worker === "w3");
@@ -501,4 +502,13 @@ export const machine: MachineProbe = {
   lookups: async () => [{ name: "localhost", addresses: ["127.0.0.1"] }],
   probePort: async (_host, port) => (port === 7420 ? "connection refused" : undefined),
   loopbackTrouble: async () => undefined,
+};
+
+const heldBack = {
+  id: "4f2a91c07be3d816",
+  task: "payout",
+  callerId: "order-7",
+  steps: ["wire"],
+  undo: false,
+  otherLosses: [],
 };

@@ -2,7 +2,6 @@
 // process of the past. Neither waits for the journal, because people ask most urgently when it does not answer.
 
 import { pastLevel } from "../../../core/masters/feature-level.ts";
-import { propose } from "../../deciding/loop/propose.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseWhen } from "../../../protocol/past/as-of.ts";
 import type { ReportView } from "../../../protocol/past/incident-routes.ts";

@@ -25,6 +25,7 @@ import * as texts from "./step-texts.ts";
 import { finalIfLasting } from "./step-values.ts";
 import { StepWork, type Call, type CallRequest } from "./step-work.ts";
 import { TurnTimer } from "./turn-timer.ts";
+import { droppedText, WithheldSteps } from "./withheld-steps.ts";
 
 const reportedRefusalsMax = 10;
 
@@ -36,6 +37,7 @@ export class StepRun {
   readonly #patience: SuspensionDelay;
   readonly #errors: StepErrors;
   readonly #work: StepWork;
+  readonly #withheld: WithheldSteps;
   /** The unsettled calls, except for the steps whose function is currently running. */
   readonly #calls = new Set<Call>();
   /** Callbacks that reject the calls made by the app's `wrap`. */
@@ -70,6 +72,7 @@ export class StepRun {
     this.#turns = new TurnTimer(host, () => this.#turn());
     const log = (this.#log = new StepLog(host.port, host.code !== undefined));
     const order = (this.#order = new CallOrder(log, host.code ?? ""));
+    this.#withheld = new WithheldSteps(log);
     this.#patience = new SuspensionDelay(log, (name) => order.hasReached(name));
     const errors = (this.#errors = new StepErrors(host.errors, (gap) => this.#onGap(gap)));
     const doom = { error: () => this.#doom, condemn: (error: unknown) => this.#condemn(error) };
@@ -295,6 +298,7 @@ export class StepRun {
     try {
       if (await this.#work.begin(call)) {
         call.state = "open";
+        if (call.withheldAfter !== undefined) this.#withheld.calls.add(call);
         this.#calls.add(call);
       } else {
         this.#calls.delete(call);
@@ -420,6 +424,7 @@ export class StepRun {
 
   #turn(): void {
     if (this.isHalted || this.#isOver) return;
+    if (this.#withheld.calls.size > 0 && !this.#doom && this.#heedWithheld()) return;
     // After an abort, wait only for the steps whose values can still be recorded.
     if (this.#onIdle && (this.#isAborted ? this.#work.unrecorded.size : this.#busy) === 0) {
       this.#isOver = true;
@@ -438,6 +443,24 @@ export class StepRun {
     if (this.#busy > 0) return this.#poll();
     if (this.#errors.hasUnmarked) return this.#markErrors();
     this.#suspendOrStay();
+  }
+
+  /** Returns true if it has suspended the attempt, which a running step or the function's end would otherwise prevent. */
+  #heedWithheld(): boolean {
+    for (const call of this.#withheld.takeReleased()) {
+      call.state = "new";
+      void this.#whileBusy(() => this.#begin(call));
+    }
+    const enclosing = this.#withheld.enclosingAmong(this.#work.running);
+    if (this.#busy > enclosing.size || this.#firstEnded(true)) return false;
+    if (enclosing.size === 0 && this.#onIdle && this.#withheld.haveLost) {
+      for (const call of this.#withheld.calls) this.#host.warn(droppedText(call), true);
+      return false;
+    }
+    if (!this.#onIdle && (enclosing.size === 0 || this.#firstEnded(false))) return false;
+    for (const step of enclosing) step.try?.stop();
+    this.#suspend();
+    return true;
   }
 
   #releaseHeld(): void {
@@ -486,6 +509,7 @@ export class StepRun {
       if (!this.#calls.delete(call) || this.isHalted) return;
       this.#settled++;
       this.#isQuiet = false;
+      this.#withheld.noteSettled(call, this.#settled);
       if (!call.parent) this.#order.deliver(call.key, n);
       if ("value" in outcome) call.resolve(outcome.value);
       else call.reject(outcome.errorOf());
@@ -543,7 +567,8 @@ export class StepRun {
 
   #poll(): void {
     const isWait = ({ request, state }: Call) => request.type !== "step" && state === "open";
-    if (this.#isPolling || ![...this.#calls].some(isWait)) return;
+    if (this.#isPolling) return;
+    if (this.#withheld.calls.size === 0 && ![...this.#calls].some(isWait)) return;
     this.#isPolling = true;
     const { count } = this.#log;
     const onAnswer = () => {

@@ -55,6 +55,8 @@ export interface Call {
   /** A step inside this one was rejected by an abort, which this one may have caught. */
   hasSeenAbort?: boolean;
   hasRecord?: boolean;
+  /** Set if the leader has withheld its start: the number of records before that request. */
+  withheldAfter?: number | undefined;
   isConcurrent?: true;
   /** Set once a step's function has ended. */
   timing?: StepTiming | undefined;
@@ -214,6 +216,7 @@ export class StepWork {
     if (call.policy?.once && !timedOutAround(call)) await this.#recordStart(call);
     const outer = timedOutAround(call);
     if (outer) return cutShort(call, outer);
+    if (call.withheldAfter !== undefined) return true;
     call.overdue = parent?.overdue;
     const given = call.policy ? [this.#beginTry(call, call.policy).argument] : [];
     const stopTiming = this.#o.host.timeStep?.(name);
@@ -258,7 +261,14 @@ export class StepWork {
     if (interruption) throw interruption;
     this.running.add(call);
     const start = { type: "started", name: call.name, value: "" } as const;
-    await this.#record(call, start).finally(() => this.running.delete(call));
+    const { count, records } = this.#o.log;
+    const ask = host.hasLevel11 ? { ...start, mayWait: true as const } : start;
+    await this.#record(call, ask).finally(() => this.running.delete(call));
+    call.hasRecord = records
+      .slice(count)
+      .some((one) => one.type === "started" && one.name === call.name);
+    call.withheldAfter = call.hasRecord ? undefined : count;
+    if (!call.hasRecord) return;
     if (isStopped() || timedOutAround(call)) host.warn(texts.notCalled(call.name));
     if (isStopped()) throw doom.error()?.error;
   }
