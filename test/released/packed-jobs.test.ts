@@ -1,7 +1,7 @@
 // A snapshot holds packed jobs in their layout in memory, so every later version must read the rows of each release.
 // The other stored data is too small to have a snapshot or to be packed. Each release's backlog.mjs wrote this data.
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openJournal } from "skein/journal";
@@ -10,19 +10,19 @@ import { ExactDecoder } from "../../src/lib/msgpack.ts";
 import { decodeSnapshot } from "../../src/master/storage/snapshots/snapshot-state.ts";
 import { listSnapshots, readSnapshot } from "../../src/master/storage/snapshots/snapshots.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
-import { storedFile, unpack, type Release } from "./releases.ts";
+import { unpackData, type Release } from "./releases.ts";
 import { expectAppToContinue } from "./stored-apps.ts";
 
-/** Version 0.9.0 added the rank of the app's version to a row. */
+/** Version 0.9.0 added the rank of the app's version to a row, and 0.10.0 the mark of a `once` step. */
 const layouts = [
   { release: "0.8.0", version: 8 },
   { release: "0.9.0", version: 9 },
+  { release: "0.10.0", version: 10 },
 ] as const;
 
 function unpackBacklog(release: Release): string {
-  const dir = mkdtempSync(join(tmpdir(), "skein-released-"));
+  const dir = unpackData(release, tmpdir(), "backlog.tar");
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
-  unpack(storedFile(release, "backlog.tar"), dir);
   return dir;
 }
 
