@@ -510,6 +510,10 @@ export interface StepRetry {
   readonly backoff: Some<Backoff>;
   /** The most tries among the attempt's failed steps that use the task's backoff, or 0. */
   readonly taskTries?: number;
+  /** Set if the backoffs are recorded as waits, which then decide: the number of records that the attempt has acted on. */
+  readonly seen?: number;
+  /** No step has failed, except with `ctx.retryAfter`. */
+  readonly isDeferral?: boolean;
 }
 
 /** The JSON value of a successful command's outcome. */

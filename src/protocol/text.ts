@@ -190,14 +190,22 @@ interface NotedStep {
   readonly skipped?: boolean | undefined;
   readonly inherited?: boolean | undefined;
   readonly outcomeUnknown?: boolean | undefined;
+  readonly triesDropped?: boolean | undefined;
 }
 
 /** The words that the command line and the dashboard add to the state of a step. */
-export function stepNotes({ stopped, skipped, inherited, outcomeUnknown }: NotedStep): string[] {
+export function stepNotes({
+  stopped,
+  skipped,
+  inherited,
+  outcomeUnknown,
+  triesDropped,
+}: NotedStep): string[] {
   return [
     ...(outcomeUnknown ? ["outcome unknown"] : []),
     ...(inherited ? ["inherited"] : []),
     ...(stopped ? ["stopped by the task"] : []),
+    ...(triesDropped ? ["remaining tries dropped"] : []),
     ...(skipped ? ["skipped in a replay"] : []),
   ];
 }

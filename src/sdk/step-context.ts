@@ -1,5 +1,6 @@
 // The members of a task's context with which it waits without a process.
 
+import type { Added } from "../protocol/added.ts";
 import type { TaskError } from "../protocol/model.ts";
 import type { StepOptions } from "../protocol/policy/policy.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
@@ -20,12 +21,23 @@ export type InvokeOutcome<Output> =
   | { readonly state: "failed" | "cancelled"; readonly error: Omit<TaskError, "stack" | "tail"> };
 
 /** Passed to the function of a step that has options. */
-export interface StepArgument {
+export interface StepArgument extends Added<OnceMembers> {
   /**
    * Aborted at the step's timeout and with `ctx.signal`, but never after the function has ended. Once you have read it, a
    * return after the abort counts as interrupted, and not as finished.
    */
   readonly signal: AbortSignal;
+}
+
+interface OnceMembers {
+  /**
+   * Throws `error`, and reports that this try has certainly had no effect, as after a refused connection. A step with
+   * `once` then withdraws its start, and is retried like any other step. That does not apply after a timeout or an abort.
+   *
+   * @example
+   * if (response.status === 429) throw noEffect(ctx.retryAfter(response.headers.get("retry-after")));
+   */
+  readonly noEffect: (error: unknown) => never;
 }
 
 /** A step's value is serialized like a result, so a Date becomes a string. The exception is undefined, which is preserved. */
@@ -87,6 +99,10 @@ export interface StepContext {
    * Stops waiting for an event, for example after the wait has lost a race. It returns the event if it has already
    * arrived, and the task must then handle it. Otherwise it returns null, as does the wait itself, and any sender
    * gets `late`.
+   *
+   * With the name of a step that has been called, it ends that step's remaining tries. It awaits a running try, and
+   * returns the step's value if it has succeeded. Otherwise it returns null, and the step rejects. If the outcome of a
+   * `once` step is unknown, it throws `outcome_unknown` too.
    *
    * @example
    * const payment = await ctx.stopWaiting<Payment>("paid");

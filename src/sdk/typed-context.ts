@@ -16,8 +16,10 @@ export interface TypedContext<Events, Emitted = unknown, Setup = undefined> exte
   readonly waitFor: unknown extends Events
     ? StepContext["waitFor"]
     : ReadEvent<Events, [options: Parameters<StepContext["waitFor"]>[1]]>;
-  /** Stops waiting for an event. Returns the event if it has already arrived, and otherwise null. */
-  readonly stopWaiting: unknown extends Events ? StepContext["stopWaiting"] : ReadEvent<Events, []>;
+  /** Stops waiting for an event. Returns the event if it has already arrived, and otherwise null. To stop a step, pass the type of its value. */
+  readonly stopWaiting: unknown extends Events
+    ? StepContext["stopWaiting"]
+    : StopStep & ReadEvent<Events, []>;
   /** Sends up to 1 MiB of JSON to the readers of `job.stream()`. Call it inside a step. */
   emit(this: void, value: Emitted): void;
 }
@@ -33,6 +35,11 @@ interface ReadEvent<Events, Rest extends unknown[]> {
   ): Promise<Received<Events[Name]> | null>;
   <Value = unknown>(name: NamesOf<Events, Value>, ...rest: Rest): Promise<Value | null>;
 }
+
+/** Without the type argument, a misspelled event would pass as a step. */
+type StopStep = <Value = never>(
+  step: [Value] extends [never] ? never : string,
+) => Promise<NoInfer<Value> | null>;
 
 /** An event that is sent without a value arrives as true. */
 type Received<Value> = Value extends void ? true : Json<Value>;

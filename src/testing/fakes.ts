@@ -129,10 +129,16 @@ function directStep(signal = new AbortController().signal) {
       options === undefined || options === null ? undefined : stepPolicyOf(name, options);
     for (const option of policy?.unknownNames ?? [])
       console.error(`[skein] ${unknownOption(name, option)}`);
-    const value = await awaitable(policy ? run({ signal }) : run());
+    const value = await awaitable(
+      policy ? run(Object.defineProperty({ signal }, "noEffect", { value: rethrow })) : run(),
+    );
     // The type says what the copy makes of it.
     return recorded(name, value) as StepValue<Awaited<Value>>;
   };
+}
+
+function rethrow(error: unknown): never {
+  throw error;
 }
 
 function isGiven([, value]: readonly [string, unknown]): boolean {

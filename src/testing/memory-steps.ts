@@ -1,9 +1,14 @@
 // The leader's part of steps for `runTask`: the records of one task in memory, under a virtual clock.
 
+import { longestBackoff } from "../core/retries/backoff.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import type { Backoff } from "../protocol/model.ts";
+import { backoffWith } from "../protocol/model/backoff.ts";
 import {
   failuresAfter,
+  isStepStop,
   isWaitType,
+  type BackoffAsk,
   type StepAsk,
   type StepRecord,
 } from "../protocol/model/steps.ts";
@@ -18,6 +23,8 @@ export interface FlowEnvironment {
   readonly events: ReadonlyMap<string, string>;
   /** The virtual times at which events arrive. The default is 0. */
   readonly delays: ReadonlyMap<string, number>;
+  /** The task's own backoff. */
+  readonly backoff: Backoff;
   readonly runChild: (invocation: Invocation) => Promise<readonly unknown[]>;
 }
 
@@ -28,6 +35,8 @@ export class MemorySteps implements StepPort {
   #childrenStarted = 0;
   #childrenEnded = 0;
   #waits: StepRecord[] = [];
+  /** The virtual time that is left of each step's backoff. */
+  readonly #backoffs = new Map<string, number>();
   readonly records: StepRecord[] = [];
   /** The virtual time that has passed. */
   elapsedMs = 0;
@@ -59,11 +68,13 @@ export class MemorySteps implements StepPort {
   }
 
   #add(ask: StepAsk): void {
+    if (ask.type === "backoff") return this.#beginBackoff(ask);
     const { type, name, call } = ask;
+    if (type === "value" || type === "exhausted") this.#backoffs.delete(name);
     const now = this.#startWall + this.elapsedMs;
     const value = "value" in ask ? ask.value : String(ask.at ?? now + (ask.ms ?? 0));
     const isOver = (type === "wait" || type === "stopped") && this.#hasEnded(name);
-    if (type === "stopped" && !isOver) this.#end({ type: "wait", name, value });
+    if (type === "stopped" && !isOver && !isStepStop(ask)) this.#end({ type: "wait", name, value });
     const record = {
       type: type === "wait" && isOver ? "received" : type,
       name,
@@ -74,6 +85,27 @@ export class MemorySteps implements StepPort {
     if (isWaitType(record.type)) this.#waits.push(record);
     if (call?.tries !== undefined) this.failures = failuresAfter(call) - 1;
     else if (type === "value" || type === "error") this.failures = 0;
+  }
+
+  #beginBackoff({ type, name, call, tries = 1, backoff = {}, ms }: BackoffAsk): void {
+    const ownMs = ms ?? longestBackoff(tries, backoffWith(this.#around.backoff, backoff));
+    this.#backoffs.set(name, Math.max(ownMs, this.#backoffs.get(name) ?? 0));
+    const value = String(this.#startWall + this.elapsedMs + ownMs);
+    this.records.push({ type, name, value, call });
+  }
+
+  #shortenBackoffs(ms: number): void {
+    for (const [name, leftMs] of this.#backoffs) {
+      if (leftMs > ms) this.#backoffs.set(name, leftMs - ms);
+      else {
+        this.#backoffs.delete(name);
+        this.records.push({ type: "over", name, value: "backoff" });
+      }
+    }
+  }
+
+  get hasBackoff(): boolean {
+    return this.#backoffs.size > 0;
   }
 
   #hasEnded(event: string): boolean {
@@ -110,10 +142,14 @@ export class MemorySteps implements StepPort {
       Math.min(+wait.value - this.#startWall, this.#arrivalOf(wait));
     const next =
       this.#waits.find(atOnce) ?? this.#waits.toSorted((a, b) => endOf(a) - endOf(b)).at(0);
-    if (!next) return;
+    const backoffMs = Math.min(...this.#backoffs.values());
+    // A backoff moves the clock only if it races with a wait.
+    if (!next) return this.#shortenBackoffs(backoffMs);
     if (next.type === "child") await this.#children.get(next.value)?.catch(() => {});
-    else if (!atOnce(next)) this.elapsedMs = Math.max(this.elapsedMs, endOf(next));
-    this.#end(next);
+    const waitMs = atOnce(next) ? 0 : Math.max(0, endOf(next) - this.elapsedMs);
+    this.elapsedMs += Math.min(waitMs, backoffMs);
+    if (waitMs <= backoffMs) this.#end(next);
+    this.#shortenBackoffs(Math.min(waitMs, backoffMs));
   }
 
   async store(json: string): Promise<string> {

@@ -24,6 +24,8 @@ import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
 import { tracedSteps } from "../protocol/model/step-evidence.ts";
 import { inputRecordIn, type StepRecord } from "../protocol/model/steps.ts";
+import { backoffWith, defaultBackoff } from "../protocol/model/backoff.ts";
+import { parseBackoff } from "../protocol/policy/backoff.ts";
 import { sizeText } from "../protocol/text.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
 import type { Skein, Task, TaskContext } from "../sdk/index.ts";
@@ -124,7 +126,13 @@ async function runWith(
   // A child outlives the attempt that has invoked it, and keeps that attempt's date.
   const runChild = (invocation: Invocation) =>
     withDateAhead(0, () => childResults(invocation, base.stepKey(invocation.name), options, below));
-  const port = new MemorySteps({ events: eventsOf(options), delays: delaysOf(options), runChild });
+  const backoff = backoffWith(defaultBackoff, parseBackoff(task.policy.retry ?? {}, "retry"));
+  const port = new MemorySteps({
+    events: eventsOf(options),
+    delays: delaysOf(options),
+    backoff,
+    runChild,
+  });
   const { attempts: attemptsMax = 1, finalErrors = [] } = task.policy.retry ?? {};
   const skein = options.context?.skein ?? memorySkein(flow.enqueued);
   const base = fakeTaskContext<unknown>({
@@ -207,7 +215,7 @@ async function runUndo(
 const unlimitedAttemptsTried = 100;
 
 async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>> {
-  const { task, port, attemptsMax, finalErrors, skein, flow, stop } = trial;
+  const { task, port, skein, flow, stop } = trial;
   let told = 0;
   for (let attempts = 1; ; attempts++) {
     const given = await validatedInput(trial, json);
@@ -224,14 +232,15 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
       );
     } catch (error) {
       stop.throwIfAborted();
-      if (isRetryAfter(error) && told++ < limits.retriesLaterMax) continue;
-      const tried = attemptsMax === unlimitedAttempts ? unlimitedAttemptsTried : attemptsMax;
       // A run timeout overrides the attempt's own error.
       const verdict = trial.failure?.error === error ? trial.failure?.verdict : undefined;
-      const isLast = ++port.failures >= tried && !verdict;
-      const isEndless = attemptsMax === unlimitedAttempts && port.failures >= tried;
-      if (isLast || isEndless || verdict === "final" || isFinalError(error, finalErrors))
-        throw error;
+      const isFree = isRetryAfter(error) && told++ < limits.retriesLaterMax;
+      if (!isFree && !chargeFailure(trial, error, verdict)) throw error;
+      const awaitsSteps = typeof verdict === "object" && (verdict.seen ?? -1) >= 0;
+      if (awaitsSteps && port.hasBackoff) {
+        for (const name of port.awaited) flow.reached(name);
+        if (!stop.aborted) await port.advance();
+      }
       continue;
     }
     if (isInstance(result, Halt)) for (const name of port.awaited) flow.reached(name);
@@ -253,6 +262,18 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
     if (late === undefined) await port.advance();
     else port.records.push({ type: "woken", name: late, value: "late" });
   }
+}
+
+/** Returns whether the task is retried. */
+function chargeFailure(
+  { port, attemptsMax, finalErrors }: Trial,
+  error: unknown,
+  verdict: StepVerdict | undefined,
+): boolean {
+  port.failures++;
+  if (verdict === "final" || isFinalError(error, finalErrors)) return false;
+  if (attemptsMax === unlimitedAttempts) return port.failures < unlimitedAttemptsTried;
+  return port.failures < attemptsMax || (verdict !== undefined && !verdict.isDeferral);
 }
 
 interface Trial extends FlowPosition {

@@ -32,6 +32,7 @@ export interface Stage {
   /** The steps whose provider is down until the job is retried. */
   readonly isDown: (name: string) => boolean;
   readonly declaresErrors: boolean;
+  readonly hasBackoffs?: boolean | undefined;
   /** The share of requests whose response is lost. */
   readonly losses: number;
   /** No process lives long enough to confirm a suspension. */
@@ -61,6 +62,7 @@ export class Attempt {
   #isAborting = false;
   #abort: number | undefined;
   #owesFollowUp = false;
+  #hasFailedInStep = false;
   #isDead = false;
   isOver = false;
 
@@ -117,8 +119,11 @@ export class Attempt {
   }
 
   #fail(error: unknown): void {
-    const { code } = isFinalError(error, []) ? endReasons.finalError : endReasons.error;
-    this.#end(code, JSON.stringify({ name: "Error", message: String(error) }));
+    const stepRetry = this.#run.verdictOn?.(error);
+    const isFinal = stepRetry === "final" || isFinalError(error, []);
+    const { code } = isFinal ? endReasons.finalError : endReasons.error;
+    this.#hasFailedInStep = this.#owesFollowUp = stepRetry !== undefined && !isFinal;
+    this.#end(code, JSON.stringify({ stepRetry, name: "Error", message: String(error) }));
   }
 
   #end(code: number, json: string): void {
@@ -142,8 +147,9 @@ export class Attempt {
     for (const reject of this.#signalled) reject(reason);
   }
 
-  #followUp(kind: FollowUp["kind"], name = ""): void {
-    if (!this.#owesFollowUp || this.#isDead) return;
+  #followUp(said: FollowUp["kind"], name = ""): void {
+    if (!this.#owesFollowUp || this.#isDead || (this.#hasFailedInStep && said !== "late")) return;
+    const kind = this.#hasFailedInStep ? "unconfirmed" : said;
     this.#owesFollowUp = false;
     const { outside, leader } = this.#stage;
     const followUps = [{ ...this.name, kind, name: this.#isAborting ? "" : name }];
@@ -196,7 +202,7 @@ export class Attempt {
     const perform = async () => {
       if (this.#abort !== undefined) faults.push(`${name} began after an abort`);
       if (this.#isDraining && !name.endsWith("inner")) faults.push(`${name} began in a drain`);
-      if (act.nested) await this.#step(act.nested, { after: act.after });
+      if (act.nested) await this.#step(act.nested, act.inner ?? { after: act.after });
       if (act.outage && isDown(name)) throw Object.assign(new Error("it is down"), { final: true });
       this.#inFlight.add(name);
       const key = stepKey({ seed: this.#work.seed, task: 0 }, name);
@@ -208,8 +214,9 @@ export class Attempt {
       await performed.catch(() => {});
       return this.#isDead ? never() : performed;
     };
+    const options = act.backoffMs && { retry: { attempts, backoff: [act.backoffMs] } };
     // The step returns what `perform` does.
-    return this.#run.step(name, perform) as Promise<string>;
+    return this.#run.step(name, perform, options) as Promise<string>;
   }
 
   // ── its way to the leader ──────────────────────────────────────────────────────────────
@@ -230,6 +237,8 @@ export class Attempt {
       errors: stage.declaresErrors ? [Declined] : undefined,
       finalErrors: [],
       attemptsMax: attempts,
+      hasOptions: stage.hasBackoffs,
+      hasLevel11: stage.hasBackoffs,
       isLast: () => this.#failures + 1 >= attempts,
       lingerMs: () => limits.stepLingerMs,
       quietMs: limits.stepQuietMs,

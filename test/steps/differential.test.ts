@@ -2,11 +2,15 @@
 
 import { beforeAll, describe, expect, test } from "vitest";
 import { counterexamples } from "./counterexamples.ts";
-import { checkSeed } from "./differential.ts";
-import { expectBlockToPass } from "./seeds.ts";
+import { checkSeed, firstBackoffSeed } from "./differential.ts";
+import { expectBlockToPass, seedsPerBlock } from "./seeds.ts";
 
 test("the programs of the first 250 seeds run as the reference does", async () => {
   await expectBlockToPass(0);
+});
+
+test("the first 250 programs with backoffs of their own run as the reference does", async () => {
+  await expectBlockToPass(firstBackoffSeed / seedsPerBlock);
 });
 
 test.each([104_982, 109_494, 111_086, 147_238, 257_894, 366_310])(
@@ -22,7 +26,8 @@ describe.each(counterexamples)("seed %i, in which %s,", (seed, _symptom, known) 
 
   // `test.fails` accepts any error, so the seed runs outside it, and an ordinary test pins the symptom.
   beforeAll(async () => {
-    const run = await checkSeed(seed);
+    // These seeds were recorded before programs had backoffs.
+    const run = await checkSeed(seed, undefined, false);
     differences = run.differences;
     reports = [...run.subject.doubts, ...run.subject.faults];
   });

@@ -31,6 +31,9 @@ const faultsOf: Record<Scenario, readonly Fault[]> = {
   sequential: ["deploy"],
 };
 
+/** Lower seeds run as under feature level 10, where a backoff is the entire task's. */
+export const firstBackoffSeed = 1_000_000;
+
 export function scenarioOf(seed: number): Scenario {
   return scenarios[seed % scenarios.length] ?? "calm";
 }
@@ -39,6 +42,7 @@ export function scenarioOf(seed: number): Scenario {
 export async function checkSeed(
   seed: number,
   makeRun: Plan["makeRun"] = (host) => new StepRun(host),
+  hasBackoffs = seed >= firstBackoffSeed,
 ) {
   const scenario = scenarioOf(seed);
   const random = new Random(`steps ${seed}`);
@@ -46,6 +50,7 @@ export async function checkSeed(
   // A wait that stays open, such as for a cancellation, makes every step look concurrent.
   const hasOpenWait = isSequential && seed % (2 * scenarios.length) < scenarios.length;
   const program = drawProgram(random, 4, {
+    hasBackoffs,
     isDeployed: scenario === "deploys",
     isSequential,
     hasNoReads: hasOpenWait,
@@ -54,6 +59,7 @@ export async function checkSeed(
   const plan: Plan = {
     program,
     makeRun,
+    hasBackoffs,
     faults:
       kinds.length === 0
         ? []

@@ -20,10 +20,11 @@ const quickLeaves = [
 const slowLeaves = ["sleep", "event", "earlyEvent", "signalledRead", "stop", "outage"] as const;
 const quickPairs = ["sequence", "sequence", "all", "loop", "catch", "closeRace"] as const;
 const slowPairs = ["wideRace", "wideRace", "openWait", "sideBranch", "polling"] as const;
+const backoffLeaves = ["ownRetry", "nestedRetry", "deadline", "stoppedInTime"] as const;
 const parents = ["invoke", "invokeAll"] as const;
 
-type Leaf = (typeof quickLeaves | typeof slowLeaves)[number];
-type Pair = (typeof quickPairs | typeof slowPairs | typeof parents)[number];
+type Leaf = (typeof quickLeaves | typeof slowLeaves | typeof backoffLeaves)[number];
+type Pair = (typeof quickPairs | typeof slowPairs | typeof parents)[number] | "besideBackoff";
 
 export type Program =
   | { readonly kind: Leaf }
@@ -41,9 +42,20 @@ export interface Limits {
   /** At most one racer reads outside a step, and none is polled, as a deploy demands. */
   readonly isDeployed?: boolean;
   readonly isSequential?: boolean;
+  /** Its steps may have their own retries, whose backoffs race with other calls. */
+  readonly hasBackoffs?: boolean;
 }
 
-const concurrent = new Set<string>([...slowPairs, "all", "closeRace", "stop", "signalledRead"]);
+const concurrent = new Set<string>([
+  ...slowPairs,
+  "all",
+  "closeRace",
+  "stop",
+  "signalledRead",
+  "deadline",
+  "stoppedInTime",
+  "besideBackoff",
+]);
 
 export function drawProgram(random: Random, depth: number, limits: Limits = {}): Program {
   const { isQuick, isAside, hasNoReads, isSequential } = limits;
@@ -55,12 +67,16 @@ export function drawProgram(random: Random, depth: number, limits: Limits = {}):
     !(isSequential && concurrent.has(kind));
   if (depth === 0) {
     const leaves = isQuick ? quickLeaves : [...quickLeaves, ...slowLeaves];
-    return { kind: random.pick(leaves.filter(isAllowed)) };
+    const retrying = backoffLeaves.filter(
+      (one) => limits.hasBackoffs && !(isQuick && one === "deadline"),
+    );
+    return { kind: random.pick([...leaves, ...retrying].filter(isAllowed)) };
   }
   const pairs = [
     ...quickPairs,
     ...(limits.hasNoChildren ? [] : parents),
     ...(isQuick ? [] : slowPairs),
+    ...(limits.hasBackoffs ? (["besideBackoff"] as const) : []),
   ];
   const kind = random.pick(pairs.filter(isAllowed));
   const draw = (more: Limits) =>
@@ -76,6 +92,9 @@ export function drawProgram(random: Random, depth: number, limits: Limits = {}):
     case "openWait":
     case "polling":
       return { kind, a: draw(racer), b: draw(racer) };
+    // A read that the failure interrupts continues early only if its process survives.
+    case "besideBackoff":
+      return { kind, a: draw({ ...racer, hasNoReads: true }), b: draw({}) };
     case "invoke":
     case "invokeAll":
       return { kind, a: draw({ ...racer, isChild: true }), b: draw({ ...racer, isChild: true }) };
@@ -99,6 +118,10 @@ export interface Act {
   /** An event that somebody sends an hour after the effect. */
   readonly sends?: string;
   readonly nested?: string;
+  /** What the nested step does. */
+  readonly inner?: Act;
+  /** The backoff of its own retry policy. */
+  readonly backoffMs?: number;
 }
 
 export class Declined extends Error {
@@ -156,6 +179,23 @@ const leaves: Record<
 > = {
   step: (id, calls, after) => calls.step(id, { after }),
   flaky: (id, calls, after) => calls.step(id, { after, failures: attempts - 1 }),
+  ownRetry: (id, calls, after) =>
+    calls.step(id, { after, failures: attempts - 1, backoffMs: 7_000 }),
+  nestedRetry: (id, calls, after) =>
+    calls.step(id, {
+      after,
+      nested: `${id} inner`,
+      inner: { after, failures: 1, backoffMs: 7_000 },
+    }),
+  async deadline(id, calls, after) {
+    const charge = calls.step(id, { after, failures: Infinity, backoffMs: 5 * hour });
+    await Promise.race([charge, calls.sleep(`${id} deadline`, hour)]);
+    return calls.stopWaiting(id);
+  },
+  async stoppedInTime(id, calls, after) {
+    const running = calls.step(id, { after, backoffMs: hour });
+    return [await calls.stopWaiting(id), await running];
+  },
   outage: (id, calls, after) => calls.step(id, { after, outage: true }),
   nested: (id, calls, after) => calls.step(id, { after, nested: `${id} inner` }),
   read: (id, calls, after) => calls.read().then(() => calls.step(id, { after })),
@@ -210,6 +250,10 @@ const pairs: Record<Pair, (parts: Parts) => Promise<unknown>> = {
     const late = calls.waitFor(id, 20 * hour).then(() => "late");
     const winner = await Promise.race([late, a().then(() => "done")]);
     return calls.step(`${id} ${winner}`, { after });
+  },
+  async besideBackoff({ id, calls, after, a, b }) {
+    calls.leave(calls.step(id, { after, failures: Infinity, backoffMs: 5 * hour }).catch(() => {}));
+    return [await a(), await calls.stopWaiting(id), await b()];
   },
   async openWait({ id, calls, after, a }) {
     const answer = calls.waitFor(id, 20 * hour);

@@ -42,18 +42,26 @@ function callsIn(outside: Outside, winners: ReadonlyMap<string, number>): Calls 
     return decided.get(name);
   };
   outside.send = (name) => void (decide(name, true) ?? outside.note(`${name} refund`));
+  const steps = new Map<string, Promise<string>>();
+  const backOff = (name: string, ms: number) =>
+    Promise.race([clock.pause(ms), new Promise((resolve) => waiters.set(name, resolve))]);
   const step = async (name: string, act: Act): Promise<string> => {
     for (let tries = 1; ; tries++) {
       try {
-        if (act.nested) await step(act.nested, { after: act.after });
+        if (act.nested) await step(act.nested, act.inner ?? { after: act.after });
         return await outside.perform(name, act);
       } catch (error) {
-        if (tries === attempts) throw error;
+        if (act.backoffMs && !decided.has(name)) await backOff(name, act.backoffMs);
+        if (tries === attempts || (act.backoffMs && decided.has(name))) throw error;
       }
     }
   };
   const calls: Calls = {
-    step,
+    step(name, act) {
+      const running = step(name, act);
+      steps.set(name, running);
+      return running;
+    },
     read: (kind) => clock.pause(outside.readMs(kind) ?? 0),
     sleep: (_, ms) => clock.pause(ms),
     waitFor: (name, ms) =>
@@ -61,7 +69,7 @@ function callsIn(outside: Outside, winners: ReadonlyMap<string, number>): Calls 
         waiters.set(name, resolve);
         clock.after(decided.has(name) ? 0 : ms, () => decide(name, null));
       }),
-    stopWaiting: async (name) => decide(name, null),
+    stopWaiting: async (name) => decide(name, null) ?? steps.get(name)?.catch(() => null) ?? null,
     invoke: (_, children) => Promise.all(children.map((child) => runProgram(child, calls))),
     async race(id, racers) {
       const winner = winners.get(id) ?? 0;

@@ -39,9 +39,9 @@ export async function stepsOfJob(
 /** What a suspended task waits for. */
 export function waitsText(waits: readonly WaitView[], now: number): string {
   const words = { event: "the event", sleep: "the sleep", child: "the child job" };
-  const texts = waits.map(({ name, kind, until }) => {
+  const texts = waits.map(({ name, kind, until, isBackoff }) => {
     const end = until === null ? "" : ` until ${until} (${fromNow(until, now)})`;
-    return `${words[kind]} ${JSON.stringify(name)}${end}`;
+    return `${isBackoff ? "the backoff of step" : words[kind]} ${JSON.stringify(name)}${end}`;
   });
   return texts.join(", ");
 }

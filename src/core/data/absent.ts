@@ -16,6 +16,8 @@ export interface CheckedItem extends OutcomeItem {
   readonly afterMs?: number;
   /** A step needs another attempt, whatever the task's policy says. */
   readonly hasTriesLeft?: true;
+  /** `afterMs` lasts until the first backoff of a step ends, and the end of any wait cuts it short. */
+  readonly awaitsSteps?: true;
 }
 
 export interface Gone {

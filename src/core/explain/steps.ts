@@ -28,6 +28,9 @@ export function waitTexts(state: State, job: Job, task: number, { timeText }: Wa
     if (wait.type === "sleep") {
       return `It is suspended in step ${name} ${until(wait)}, and has no process.`;
     }
+    if (wait.type === "backoff") {
+      return `Its step ${name} has failed, and is in a backoff ${until(wait)}. For its error: skein job get ${shortId(job.id)}`;
+    }
     const child = state.jobs.get(wait.child);
     return `It is suspended in step ${name} until its child finishes, and has no process. The child runs ${child?.spec.task}: skein why ${child?.id}`;
   });

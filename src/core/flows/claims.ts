@@ -4,6 +4,7 @@
 // - A finished step does not repeat its submits, so their children must not be claimed from anywhere else. Workers
 //   before 0.10.0 do not say which step submits, and then only an identical body matches.
 
+import { outsideSteps } from "../../protocol/model/steps.ts";
 import type { JobId, JobNumber } from "../../protocol/ids.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { jobNumbered } from "../invariants.ts";
@@ -74,7 +75,9 @@ function fit(record: Child, { attempt, body, work, step }: Parent): "exact" | "l
 export function isClaimable(job: Job, task: number, { record, child }: Match): boolean {
   if (!child) return false;
   if (!lacksOutcome(child, record) || record.final !== undefined) return true;
-  return onlyResumes(job, task) && !lacksInputs(child);
+  // A suspension repeats no step, so this is a new try, even if a wait has ended during its backoff.
+  const isInStep = (record.step ?? outsideSteps) !== outsideSteps;
+  return !isInStep && onlyResumes(job, task) && !lacksInputs(child);
 }
 
 /** The failure of an invoked child is its step's outcome. */

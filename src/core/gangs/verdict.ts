@@ -5,7 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import { endReason, endReasons } from "../../protocol/model.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
 import { holdTasks, mayHold } from "../flows/holding.ts";
-import { backoff } from "../jobs/report.ts";
+import { backoff } from "../retries/backoff.ts";
 import { lastWords, parseError } from "../services/replica-ends.ts";
 import { inputDelay } from "../data/absent.ts";
 import { present } from "../invariants.ts";

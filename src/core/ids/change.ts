@@ -23,6 +23,7 @@ import { freeTask } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { beginDelay } from "../wall-waits.ts";
 import type { JobChanged } from "./entries.ts";
+import { endStepBackoffs } from "../steps/record.ts";
 import { isSuspended } from "../steps/steps.ts";
 
 export interface ChangeJobRequest {
@@ -50,6 +51,7 @@ export function changeJob(turn: Turn, request: ChangeJobRequest): Answer {
   const isSame = priority === job.spec.priority;
   const of = isSame ? job.kind.number : ensureKind(turn, { ...wholeSpec(job), priority });
   const waitMs = atWall === undefined ? null : Math.max(0, atWall - turn.wall);
+  if (waitMs !== null) endStepBackoffs(turn, job, 0);
   emit(turn, { kind: "jobChanged", v: 1, job: job.number, of, waitMs, key });
   return { ok: true };
 }

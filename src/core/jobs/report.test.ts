@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { Cluster } from "../cluster.fixture.ts";
-import { backoff } from "./report.ts";
+import { backoff } from "../retries/backoff.ts";
 
 const error = endReasons.error.code;
 const retry = (attempts: number) => ({

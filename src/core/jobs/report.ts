@@ -20,10 +20,8 @@ import type {
   OutcomeColumns,
   OutcomeItem,
 } from "../../protocol/outcome-block.ts";
-import { backoffMaxDefaultMs, endReason, endReasons, taskState } from "../../protocol/model.ts";
+import { endReason, endReasons, taskState } from "../../protocol/model.ts";
 import type { EndReason } from "../../protocol/model.ts";
-import type { Some } from "../../protocol/model.ts";
-import { backoffWith } from "../../protocol/model/backoff.ts";
 import { unbook } from "../accounting.ts";
 import { assignedWall, attemptOf, isEnded, stateOf, workerOf } from "../columns.ts";
 import { checkData, delayAfter, type CheckedItem } from "../data/absent.ts";
@@ -58,16 +56,15 @@ import { noteEnds } from "../placement/small-jobs.ts";
 import { ninthLevel } from "../masters/feature-level.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { useStored } from "../data/payload-uses.ts";
-import { replicaEnded } from "../services/replica-ends.ts";
+import { parseError, replicaEnded } from "../services/replica-ends.ts";
 import { wakePaired, wakePairedLater, stopJob, sweep } from "./stop.ts";
 import { noteSlotDeath } from "./suspects.ts";
 import { heedRetryAfter, noteRetryLater } from "../rates/retry-later.ts";
 import { mayFitOtherVersion, policyOf } from "../apps/policy.ts";
-import type { Backoff } from "../../protocol/model.ts";
-import type { FollowUp } from "../../protocol/model/steps.ts";
+import { hasStepRetry, type FollowUp } from "../../protocol/model/steps.ts";
 import { limits } from "../../protocol/limits.ts";
 import { awaitConfirmation, heedFollowUps, suspensionMs } from "../steps/suspensions.ts";
-import { heedStepRetry } from "../steps/own-retry.ts";
+import { backoffEnd, backoffMs, heedStepRetry } from "../steps/backoffs.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { earnsRaise, outgrow } from "../memory/raise.ts";
 import { applyEndFacts, applyFacts, endFacts, factsGiver, factsIn, withFacts } from "./facts.ts";
@@ -295,13 +292,11 @@ function heedDelay(turn: Turn, job: Job, worker: Worker, said: CheckedItem): Che
   const { task, attempt, code } = said;
   if (!isCurrent(job, task, attempt, worker.number)) return said;
   if (code === endReasons.noInput.code) return heedRefusal(turn, job, said);
-  const backoffAfter = (failures: number, given?: Some<Backoff>) => {
-    const { retry } = policyOf(turn.state, job.spec);
-    return backoff(job, task, attempt, failures, given ? backoffWith(retry, given) : retry);
-  };
+  const backoffAfter = (failures: number) => backoffMs(turn.state, { job, task }, failures);
   const isDeferred = code === endReasons.retryLater.code;
   const item = isDeferred ? heedRetryAfter(turn, job, said, backoffAfter) : said;
-  return heedStepRetry(job, item, backoffAfter);
+  if (!hasStepRetry(item.value)) return item;
+  return heedStepRetry(turn, job, item, parseError(item.value).stepRetry);
 }
 
 function judge(
@@ -355,11 +350,10 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem, isFre
   const charged =
     reason.charged && !isFree && !isDeploying && !earnsRaise(turn.state, job, reason, worker);
   const failures = (job.tasks.run?.failures[item.task] ?? 0) + (charged ? 1 : 0);
-  const { retry } = policyOf(turn.state, job.spec);
   const usual =
     reason === endReasons.suspended ? suspensionMs(turn, job, item) : delayAfter(job, item);
   const pause = isDeploying ? limits.otherVersionDelayMs : usual;
-  const delay = charged ? backoff(job, item.task, item.attempt, failures, retry) : pause;
+  const delay = charged ? backoffMs(turn.state, { job, task: item.task }, failures) : pause;
   const { lacked } = item;
   emit(turn, {
     kind: "attemptFailed",
@@ -370,7 +364,7 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem, isFre
     worker: worker.number,
     reason: reason.code,
     charged,
-    until: turn.time + (item.afterMs ?? delay),
+    until: backoffEnd(job, item, turn.time + (item.afterMs ?? delay)),
     micros: item.micros,
     logBytes: item.logBytes,
     error: item.value,
@@ -378,30 +372,6 @@ function tryAgain(turn: Turn, worker: Worker, job: Job, item: CheckedItem, isFre
     ...endFacts(item, 3),
   });
   awaitConfirmation(turn, job, item);
-}
-
-/**
- * The delay after this many failures. A list gives it exactly. An exponential backoff is between 50% and 100% of its
- * ceiling, but never less than the job asked for. The jitter is a hash of job, task, and attempt.
- */
-export function backoff(
-  job: Job,
-  task: number,
-  attempt: number,
-  failures: number,
-  { backoffMs, backoffMaxMs, backoffListMs: list }: Backoff,
-): number {
-  if (list) return list[Math.min(failures, list.length) - 1] ?? backoffMs;
-  // Up to 0.6.0, jobs and schedules with a longer backoff were stored with the default maximum.
-  if (backoffMaxMs === backoffMaxDefaultMs && backoffMs > backoffMaxMs) return backoffMs;
-  const least = Math.min(backoffMs, backoffMaxMs);
-  let ceiling = least;
-  for (let i = 1; i < failures && ceiling < backoffMaxMs; i++) ceiling *= 2;
-  ceiling = Math.min(ceiling, backoffMaxMs);
-  let hash = Math.imul(job.number, 0x9e3779b1) ^ Math.imul(task + 1, 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 15) ^ attempt, 0x2c1b3c6d);
-  const thousandths = ((hash ^ (hash >>> 13)) >>> 0) % 501;
-  return Math.max(least, Math.floor((ceiling * (500 + thousandths)) / 1000));
 }
 
 export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]): void {

@@ -1,14 +1,17 @@
 // Applies records. Each one is folded into the task's steps, and passed on to the archive. A record that ends a
-// wait wakes the task if it is suspended.
+// wait wakes the task if it is suspended, or in the backoff of a step.
 
 import {
   countedStepTypes,
   failuresAfter,
+  inlineBytesOf,
+  isOfBackoff,
   isStart,
   isWaitType,
   type StepRecord,
-  type WaitType,
 } from "../../protocol/model/steps.ts";
+import { taskState } from "../../protocol/model.ts";
+import { stateOf } from "../columns.ts";
 import { markBlobs } from "../data/blobs.ts";
 import { dataOf } from "../data/job-data.ts";
 import { useStored } from "../data/payload-uses.ts";
@@ -21,9 +24,17 @@ import type { Job, State } from "../state.ts";
 import { setFailures, wake } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
 import { isWallDoubted } from "../wall-waits.ts";
+import { isInStepBackoff } from "./backoffs.ts";
 import { changeSteps } from "./hold.ts";
 import { noteStart } from "./once.ts";
-import { nothing, stepsOf, type OpenWait, type StepsAdded, type TaskSteps } from "./steps.ts";
+import {
+  isSuspended,
+  nothing,
+  stepsOf,
+  type OpenWait,
+  type StepsAdded,
+  type TaskSteps,
+} from "./steps.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { pinByRecords } from "../apps/pins.ts";
 import { noteUndoProgress } from "../undos/failing.ts";
@@ -83,29 +94,33 @@ function append(
   effects: Effect[],
 ): void {
   const first = (stepsOf(job, task)?.count ?? 0) + 1;
+  const isWakeable = isSuspended(job, task) || isInStepBackoff(job, task);
   let hasEndedWait = false;
   changeSteps(state, job, task, (steps) => {
     for (const record of records) {
       const open = steps.waits.length;
       fold(state, job, steps, record);
-      hasEndedWait ||= steps.waits.length < open;
+      hasEndedWait ||= steps.waits.length < open && !isOfBackoff(record);
     }
   });
   for (const record of records) foldChildRecord(state, job, task, record);
   effects.push({ kind: "steps", job: job.number, task, first, records });
-  const steps = stepsOf(job, task);
-  if (steps?.isSuspended && steps.lastEnd >= first) wake(state, job, task, 1);
+  if (isWakeable && ((stepsOf(job, task)?.lastEnd ?? 0) >= first || records.some(isOfBackoff)))
+    wake(state, job, task, 1);
   // This follows the wake, because a suspended task may share its columns.
   if (hasEndedWait && mayWrite(state, "stepsAdded", 2)) setFailures(state, job, task, 0);
 }
 
+const endsBackoff: readonly StepRecord["type"][] = ["value", "exhausted", "backoff"];
+
 function fold(state: State, job: Job, steps: TaskSteps, record: StepRecord): void {
   const { type, name, value } = record;
   steps.count++;
-  steps.bytes += value.length;
+  steps.bytes += inlineBytesOf(record);
   if (isCounted(record)) steps.used++;
+  if (steps.waits.length > 0 && endsBackoff.includes(type)) remove(steps, "backoff", name);
   // `concat` makes arrays without spare room.
-  if (isWaitType(type)) {
+  if (isWaitType(type) || type === "backoff") {
     const wait = openWait(state, type, record);
     steps.waits = steps.waits.concat(wait);
     armWait(state, job.number, steps.task, wait);
@@ -114,11 +129,18 @@ function fold(state: State, job: Job, steps: TaskSteps, record: StepRecord): voi
     close(steps, "wait", name);
   } else if (type === "over") {
     if (value === "wait") steps.missed = steps.missed.concat(name);
-    close(steps, value, name);
+    // The health of a task takes `lastEnd` for progress, so a backoff moves it only if an attempt could miss its end.
+    const isAwaited = steps.isSuspended || stateOf(job.tasks, steps.task) === taskState.assigned;
+    if (value === "backoff" && !isAwaited) remove(steps, value, name);
+    else close(steps, value, name);
   } else if (type === "woken") steps.lastEnd = steps.count;
 }
 
-function openWait(state: State, type: WaitType, { name, value, call }: StepRecord): OpenWait {
+function openWait(
+  state: State,
+  type: OpenWait["type"],
+  { name, value, call }: StepRecord,
+): OpenWait {
   if (type === "child") {
     return { type, name, time: 0, wall: 0, byWall: false, child: state.jobNumbers.get(value) ?? 0 };
   }
@@ -130,8 +152,12 @@ function openWait(state: State, type: WaitType, { name, value, call }: StepRecor
 }
 
 function close(steps: TaskSteps, type: string, name: string): void {
+  if (remove(steps, type, name)) steps.lastEnd = steps.count;
+}
+
+function remove(steps: TaskSteps, type: string, name: string): boolean {
   const open = steps.waits.filter((one) => one.type !== type || one.name !== name);
-  if (open.length === steps.waits.length) return;
+  if (open.length === steps.waits.length) return false;
   steps.waits = open.length === 0 ? nothing : open;
-  steps.lastEnd = steps.count;
+  return true;
 }

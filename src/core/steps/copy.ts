@@ -1,6 +1,13 @@
 // Selects the records that the retry of a task begins with (Q9).
 
-import { begunIn, isOfSubmit, type StepRecord } from "../../protocol/model/steps.ts";
+import {
+  begunIn,
+  isOfBackoff,
+  isOfSubmit,
+  isStepStop,
+  startsIn,
+  type StepRecord,
+} from "../../protocol/model/steps.ts";
 
 /** The records of one task of a part. */
 export interface StepsCopy {
@@ -22,9 +29,11 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
   // Jobs from before 0.8.0 have no `invoked` records.
   const children = new Map([...began, ...lastByName(all.filter(({ type }) => type === "invoked"))]);
   const submits = openSubmits(all, outcomes);
+  const starts = new Set(startsIn(all));
   const kept = rewritten(all, (record) => {
     const { type, name } = record;
-    if (type === "withheld") return [];
+    if (type === "started" || type === "withdrawn") return starts.has(record) ? [record] : [];
+    if (type === "withheld" || isOfBackoff(record)) return [];
     if (type === "passed") return submits.has(name) ? [record] : [];
     if (isOfSubmit(record)) return submits.get(name) === record ? [record] : [];
     const outcome = outcomes.get(name) ?? [];
@@ -112,15 +121,17 @@ export function rewritten(
   });
 }
 
-/** By name: a value, or an error with the last try that led to it. The only try of a `once` step is always final. */
+/** By name: a value, or an error with the last try that led to it. That is always final after a start that stands, and for a stopped step. */
 function outcomesIn(all: readonly StepRecord[]): Map<string, readonly StepRecord[]> {
   const outcomes = new Map<string, readonly StepRecord[]>();
   const lastTries = new Map<string, StepRecord>();
-  const begun = new Set(begunIn(all));
+  const starts = new Set(startsIn(all));
+  const isFinal = new Set(all.filter(isStepStop).map(({ name }) => name));
   for (const record of all) {
     const { type, name } = record;
+    if (starts.has(record)) isFinal.add(name);
     if (type === "exhausted") lastTries.set(name, record);
-    if (type === "exhausted" && begun.has(name) && !outcomes.has(name))
+    if (type === "exhausted" && isFinal.has(name) && !outcomes.has(name))
       outcomes.set(name, [record]);
     const lastTry = type === "error" && lastTries.get(name);
     if (lastTry) outcomes.set(name, [lastTry, record]);

@@ -8,7 +8,11 @@ import { limits } from "../../protocol/limits.ts";
 import {
   firstStepTypes,
   level11StepTypes,
+  inlineBytesOf,
+  isOfBackoff,
   isStart,
+  isStepStop,
+  type BackoffAsk,
   isWaitType,
   type StepAsk,
   type StepRecord,
@@ -26,6 +30,7 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { endOf, isCounted, isFinished } from "./append.ts";
+import { stepBackoffMs, stepBackoffsOf } from "./backoffs.ts";
 import { noSteps } from "./hold.ts";
 import { stepsOf, type StepsAdded, type TaskSteps } from "./steps.ts";
 import { workerOf } from "../columns.ts";
@@ -69,7 +74,9 @@ export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<Ste
   if (refusal) return refusal;
   const allowed = withholdStarts(turn, job, task, isRepeat ? [] : asks);
   if (!allowed.ok) return allowed;
-  const asked = inOrder(steps, allowed.asks).flatMap((ask) => recordsFor(turn, steps, ask));
+  const asked = inOrder(steps, allowed.asks).flatMap((ask) =>
+    ask.type === "backoff" ? backoffRecords(turn, job, task, ask) : recordsFor(turn, steps, ask),
+  );
   const records = withoutSurplusTries(state, job, task, asked);
   if (records.length > 0) {
     const full = checkRoom(steps, records) ?? checkWaits(turn, records);
@@ -157,10 +164,12 @@ export function addRecords(turn: Turn, given: Records): void {
 /** Lets the steps of a held task that have failed run again (Q3). */
 export function resetTries(turn: Turn, job: Job, task: number): void {
   if (!stepsOf(job, task) || !mayWrite(turn.state, "stepsAdded", 2)) return;
+  endStepBackoffs(turn, job, task);
   addRecords(turn, { job: job.number, task, records: [{ type: "reset", name: "", value: "" }] });
 }
 
 function checkAsk(turn: Turn, job: Job, task: number, ask: StepAsk): Refusal | undefined {
+  if (ask.type === "backoff" || isStepStop(ask)) return undefined;
   if (!isWaitType(ask.type) && ask.type !== "stopped") return undefined;
   if (job.gang) {
     return refuse("cannot_wait", `Job ${job.id} is a gang, and gang members cannot wait.`, {
@@ -187,13 +196,29 @@ function inOrder({ events }: TaskSteps, asks: readonly StepAsk[]): readonly Step
   return asks.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
-function recordsFor(turn: Turn, steps: TaskSteps, ask: StepAsk): StepRecord[] {
+/** Several nested steps may fail in one try of the step around them, which then waits for the longest of their backoffs. */
+function backoffRecords(turn: Turn, job: Job, task: number, ask: BackoffAsk): StepRecord[] {
+  const { type, name, call } = ask;
+  const ms = stepBackoffMs(turn.state, job, task, ask);
+  const open = stepBackoffsOf(job, task).find((wait) => wait.name === name);
+  if (open && open.time >= turn.time + ms) return [];
+  const begun = { type, name, value: String(turn.wall + ms), ...(call && { call }) };
+  return ms > 0 ? [begun] : [begun, endOf(ask)];
+}
+
+/** Lets every step of the task be tried as soon as the task runs. */
+export function endStepBackoffs(turn: Turn, job: Job, task: number): void {
+  const records = stepBackoffsOf(job, task).map(endOf);
+  if (records.length > 0) addRecords(turn, { job: job.number, task, records });
+}
+
+function recordsFor(turn: Turn, steps: TaskSteps, ask: Exclude<StepAsk, BackoffAsk>): StepRecord[] {
   const { type, name, call } = ask;
   const recordOf = (value: string, as: StepRecord["type"] = type) =>
     call ? { type: as, name, value, call } : { type: as, name, value };
   if (steps.waits.some((one) => one.type === type && one.name === name)) return [];
   const isDecided = steps.events.includes(name) || steps.missed.includes(name);
-  if (type === "stopped")
+  if (type === "stopped" && !isStepStop(ask))
     return isDecided ? [recordOf("")] : [endOf({ type: "wait", name }), recordOf("")];
   if ("value" in ask) {
     const hasEnded = type === "child" && childNamed(turn.state, ask.value)?.ended !== "";
@@ -208,7 +233,7 @@ function recordsFor(turn: Turn, steps: TaskSteps, ask: StepAsk): StepRecord[] {
   return [{ ...begun, call: { ...call, waitMs: ask.ms } }];
 }
 
-function deadlineOf({ wall }: Turn, ask: Exclude<StepAsk, { value: string }>): number {
+function deadlineOf({ wall }: Turn, ask: Exclude<StepAsk, { value: string } | BackoffAsk>): number {
   return ask.at ?? wall + (ask.ms ?? 0);
 }
 
@@ -216,7 +241,14 @@ function childNamed(state: State, id: string): Job | undefined {
   return state.jobs.get(state.jobNumbers.get(id) ?? 0);
 }
 
-const outcomeTypes: readonly StepRecord["type"][] = ["value", "error", "failed", "exhausted"];
+const outcomeTypes: readonly StepRecord["type"][] = [
+  "value",
+  "error",
+  "failed",
+  "exhausted",
+  "withdrawn",
+  "dropped",
+];
 
 /** Refuses records beyond the limits of one task. */
 export function checkRoom(steps: TaskSteps, records: readonly StepRecord[]): Refusal | undefined {
@@ -226,10 +258,11 @@ export function checkRoom(steps: TaskSteps, records: readonly StepRecord[]): Ref
       hint,
     });
   }
-  const bytes = records.reduce((sum, { value }) => sum + value.length, steps.bytes);
+  const bytes = records.reduce((sum, record) => sum + inlineBytesOf(record), steps.bytes);
   // A step's outcome is an effect that has happened. Its attempt begins no other step beyond the limit.
   const areOutcomes = records.every(
-    ({ type, call }) => (call && outcomeTypes.includes(type)) || isCompanion(type),
+    (one) =>
+      (one.call && outcomeTypes.includes(one.type)) || isCompanion(one.type) || isOfBackoff(one),
   );
   if (bytes > limits.stepBytesMax && !areOutcomes) {
     const most = limits.stepBytesMax / 1_048_576;

@@ -1,6 +1,5 @@
 // Converts a job's steps to the short rows that a snapshot holds and back, and rebuilds what is derived from them.
 
-import type { WaitType } from "../../protocol/model/steps.ts";
 import { isEnded, isParked } from "../columns.ts";
 import { levelOf } from "../masters/level-table.ts";
 import type { Plain } from "../plain.ts";
@@ -25,7 +24,7 @@ type LongRow = readonly [...Row, confirmBy?: number, unstarted?: number, undo?: 
 
 // oxfmt-ignore
 type WaitRow = readonly [
-  type: WaitType, name: string, time: number, wall: number, byWall: boolean, child: number,
+  type: OpenWait["type"], name: string, time: number, wall: number, byWall: boolean, child: number,
 ];
 
 export function encodeSteps(job: Job): Plain {
@@ -42,6 +41,8 @@ export function encodeSteps(job: Job): Plain {
 
 /** The feature level that a snapshot with this job's steps needs. */
 export function levelOfSteps(job: Job): number {
+  for (const { waits } of allSteps(job))
+    if (waits.some(({ type }) => type === "backoff")) return levelOf("stepsAdded", 4);
   for (const { task, confirmBy, unstarted } of allSteps(job)) {
     if (confirmBy > 0 || unstarted > 0 || isEnded(job.tasks, task))
       return levelOf("suspensionsSet");

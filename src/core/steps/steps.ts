@@ -36,7 +36,7 @@ export type UndoStatus =
   | { readonly kind: "running" | "failed"; readonly job: JobNumber };
 
 export interface OpenWait {
-  readonly type: WaitType;
+  readonly type: WaitType | "backoff";
   readonly name: string;
   /** The deadline in cluster time and on the wall clock. Both are 0 for a child. */
   readonly time: number;

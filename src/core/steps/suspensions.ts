@@ -11,6 +11,7 @@ import { mayWrite } from "../masters/level-table.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { addTimer, type StepTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
+import { isInStepBackoff } from "./backoffs.ts";
 import { changeSteps } from "./hold.ts";
 import { addRecords } from "./record.ts";
 import { isSuspended, stepsOf, type SuspensionsSet } from "./steps.ts";
@@ -51,7 +52,8 @@ export function heedFollowUps(turn: Turn, { info }: Worker, followUps: readonly 
     if (!job || !steps || isEnded(job.tasks, task) || !mayReportOn(info, job.spec)) continue;
     // A late call counts from any attempt. Otherwise a loop of short waits could keep a slow read from ever ending.
     if (kind === "late") wakeFor(turn, { job: number, task }, kind, name);
-    else if (steps.confirmBy === 0 || attemptOf(job.tasks, task) !== attempt) continue;
+    else if (attemptOf(job.tasks, task) !== attempt) continue;
+    else if (steps.confirmBy === 0 && !isInStepBackoff(job, task)) continue;
     else if (kind === "idle") confirmed.push([number, task]);
     else wakeFor(turn, { job: number, task }, kind);
   }

@@ -12,14 +12,16 @@ import { clearHostLosses } from "../hosted/suspects.ts";
 import { noDeaths } from "../lean.ts";
 import { tenthLevel } from "../masters/feature-level.ts";
 import type { Job, State } from "../state.ts";
+import { stepBackoffsOf } from "../steps/backoffs.ts";
 import { stepsOf } from "../steps/steps.ts";
 
 /** Called when an attempt has ended without an outcome, while its task is still assigned. */
 export function noteUndoAttempt(state: State, job: Job, entry: AttemptFailed): void {
   if (state.featureLevel < tenthLevel) return;
   if (entry.reason === endReasons.suspended.code) {
-    // A sleep or a wait for an event is deliberate, but a child may be the one that is failing.
-    if (!waitsForChild(job, entry.task)) noteUndoProgress(state, job);
+    // A sleep or a wait for an event is deliberate, but a child or a step beside it may be failing.
+    if (!waitsForChild(job, entry.task) && stepBackoffsOf(job, entry.task).length === 0)
+      noteUndoProgress(state, job);
     return;
   }
   if (!entry.charged && entry.reason !== endReasons.retryLater.code) return;

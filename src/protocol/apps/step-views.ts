@@ -9,6 +9,8 @@ export const waitSchema = z.object({
   kind: z.enum(["sleep", "event", "child"]),
   /** Its deadline. It is null for a child. */
   until: z.string().nullable(),
+  /** This sleep is the backoff of the step with its name. */
+  isBackoff: z.literal(true).optional(),
 });
 export type WaitView = z.infer<typeof waitSchema>;
 
@@ -28,6 +30,8 @@ const trySchema = z.object({
   error: errorSchema
     .extend({ stack: z.string().optional(), cause: errorSchema.optional() })
     .optional(),
+  /** The step has `once`, and this try has withdrawn its start with `noEffect`. */
+  noEffect: z.literal(true).optional(),
 });
 export type TryView = z.infer<typeof trySchema>;
 
@@ -56,8 +60,10 @@ export const stepSchema = z.object({
   started: z.string().optional(),
   /** The step has `once`, and its attempt has ended without recording an outcome. It may have taken effect. */
   outcomeUnknown: z.literal(true).optional(),
-  /** The task has closed this wait with `ctx.stopWaiting`. */
+  /** The task has closed this wait, or ended this step's tries, with `ctx.stopWaiting`. */
   stopped: z.literal(true).optional(),
+  /** The step had tries left, but the function stopped it, or ended after a sleep or an event. */
+  triesDropped: z.literal(true).optional(),
   /** A replay of the same code did not reach this call, or gave up waiting for it. */
   skipped: z.literal(true).optional(),
   /** For a step: its tries, oldest first. */

@@ -1,5 +1,7 @@
 // The records of a task's steps and waits, and what a worker reports when it suspends a task.
 
+import type { Backoff, Some, TaskError } from "../model.ts";
+
 /** A task can wait for a time, an event or a child. */
 const waitTypes = ["sleep", "wait", "child"] as const;
 export type WaitType = (typeof waitTypes)[number];
@@ -12,7 +14,7 @@ export function isWaitType(type: string): type is WaitType {
 export const firstStepTypes = ["value", "error", "event", ...waitTypes, "over"] as const;
 
 /** The types of records that version 0.11.0 has added. */
-export const level11StepTypes = ["withdrawn", "withheld"] as const;
+export const level11StepTypes = ["withdrawn", "withheld", "backoff", "dropped"] as const;
 
 export const stepTypes = [
   ...firstStepTypes,
@@ -48,8 +50,11 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * - `withdrawn` cancels the `started` before it, because the function has reported that it had no effect. It is empty.
  * - `withheld` is a `once` step that may not begin until a loss is acknowledged (X31). It is empty, and `releaseRecord` ends it.
  * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
+ * - `backoff` begins the wait for a step's next try, and has its deadline too. The step's outcome also ends it (Q23).
+ * - `dropped` says that the function has ended or stopped the step, and has not waited for its next try. It is empty.
  * - `over` ends a wait without an event, and has the type of that wait.
- * - `received` is a `waitFor` whose event had already arrived, and `stopped` is a `stopWaiting`. Both are empty.
+ * - `received` is a `waitFor` whose event had already arrived, and `stopped` is a `stopWaiting`. Both are empty,
+ *   unless a step was stopped (see `isStepStop`).
  * - `woken` ends a provisional suspension, and has a `WakeCause`. Its name is that of the late call, or empty.
  * - `skipped` names a recorded call that a replay did not reach, and has a `SkipCause`. The call's outcome is then
  *   ordered directly after the record `call.after`.
@@ -100,6 +105,43 @@ export function startsIn(records: readonly StepRecord[]): StepRecord[] {
 /** The names of the `once` steps whose starts stand, whatever their outcomes. */
 export function begunIn(records: readonly StepRecord[]): string[] {
   return startsIn(records).map(({ name }) => name);
+}
+
+/** The value of a `stopped` record that has ended the tries of a step, and not the wait for an event. */
+export const stoppedStep = "step";
+
+export function isStepStop(record: StepAsk | StepRecord): boolean {
+  return record.type === "stopped" && record.value === stoppedStep;
+}
+
+/** Whether the record begins or ends the backoff of a step. */
+export function isOfBackoff({ type, value }: StepRecord): boolean {
+  return type === "backoff" || (type === "over" && value === "backoff");
+}
+
+/** What a record counts toward the size limit. Backoffs are free, or they would end an undo with unlimited attempts. */
+export function inlineBytesOf(record: StepRecord): number {
+  return isOfBackoff(record) ? 0 : record.value.length;
+}
+
+/** Whether the record has the error of a `once` step that may or may not have taken effect. */
+export function saysUnknown({ type, value }: StepRecord): boolean {
+  if (type !== "exhausted" && type !== "error") return false;
+  try {
+    // A slot has written it.
+    const error = JSON.parse(value) as TaskError | null;
+    return error?.fields?.["code"] === "outcome_unknown";
+  } catch {
+    // A retry stores a long error as a payload, and this one is short.
+    return false;
+  }
+}
+
+/** The slot writes `stepRetry` first, so that no other error needs to be parsed. */
+const stepRetryPrefix = Array.from('{"stepRetry":', (letter) => letter.charCodeAt(0));
+
+export function hasStepRetry(error: Uint8Array): boolean {
+  return stepRetryPrefix.every((byte, at) => error[at] === byte);
 }
 
 export function inputRecordIn(records: readonly StepRecord[]): string | undefined {
@@ -265,6 +307,7 @@ export const valueAskTypes = [
   "defaults",
   "started",
   "withdrawn",
+  "dropped",
 ] as const;
 
 /** What an attempt asks to record. The leader turns `ms` or `at` into a deadline. */
@@ -281,7 +324,16 @@ export type StepAsk = Pick<StepRecord, "name" | "call"> &
         readonly ms?: number | undefined;
         readonly at?: number | undefined;
       }
+    | BackoffAsk
   );
+
+/** The leader computes the delay after `tries` failures, because only it knows the task's policy. `ms` is from `ctx.retryAfter`. */
+export interface BackoffAsk extends Pick<StepRecord, "name" | "call"> {
+  readonly type: "backoff";
+  readonly tries?: number | undefined;
+  readonly backoff?: Some<Backoff> | undefined;
+  readonly ms?: number | undefined;
+}
 
 /** What a worker reports with an attempt that is suspended. */
 export interface Suspension {

@@ -85,11 +85,12 @@ export type StepOptions = {
     }
   | {
       /**
-       * Records the start before the function is called, so that it is never called twice. Whatever it throws is final.
-       * If it times out, or its outcome was not recorded, the step throws a `SkeinError` with the code `outcome_unknown`.
+       * Records the start before the function is called, so that it is never called twice. Whatever it throws is final,
+       * except through `noEffect`. If it times out, or its outcome was not recorded, the step throws a `SkeinError` with the code `outcome_unknown`.
        */
       readonly once: boolean | undefined;
-      readonly retry?: undefined;
+      /** The retry policy for the tries that have called `noEffect`. */
+      readonly retry?: StepRetryOptions | undefined;
     }
 );
 

@@ -51,6 +51,25 @@ const askSchema = z.union([
     at: z.int().min(0).optional(),
     call,
   }),
+  z.strictObject({
+    type: z.literal("backoff"),
+    name,
+    tries: z.int().min(1).optional(),
+    backoff: z
+      .strictObject({
+        backoffMs: milliseconds.optional(),
+        backoffMaxMs: milliseconds.optional(),
+        backoffListMs: z
+          .array(milliseconds)
+          .min(1)
+          .max(limits.backoffListMax)
+          .readonly()
+          .optional(),
+      })
+      .optional(),
+    ms: milliseconds.optional(),
+    call,
+  }),
 ]);
 
 const mismatchSchema = z.object({

@@ -57,8 +57,8 @@ export function NamedFacts({ job }: { readonly job: JobView }) {
           </Link>
         </Fact>
       )}
-      {suspended?.waits.map(({ name, kind, until }) => (
-        <Fact key={name} name={waitWords[kind]}>
+      {suspended?.waits.map(({ name, kind, until, isBackoff }) => (
+        <Fact key={name} name={isBackoff ? "Backoff of step" : waitWords[kind]}>
           <Name text={name} />
           {until === null ? null : (
             <>

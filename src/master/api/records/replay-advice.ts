@@ -2,8 +2,8 @@
 
 import { replayedFailures } from "../../../core/steps/retry-plan.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
-import { endReasons, type TaskError } from "../../../protocol/model.ts";
-import { begunIn, isStart, type StepRecord } from "../../../protocol/model/steps.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { saysUnknown, begunIn, isStart, type StepRecord } from "../../../protocol/model/steps.ts";
 import { shortId } from "../../../protocol/text.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { errorMessage } from "../../storage/archive/error-message.ts";
@@ -46,19 +46,6 @@ function replayedOnce(records: readonly StepRecord[], name: string): Replayed {
   const outcome = !error || saysUnknown(error) ? "unknown outcome" : "recorded error";
   const what = `replays the ${outcome} of step ${JSON.stringify(name)}, which has \`once\`, instead of running it again`;
   return { name, what, isOnce: true };
-}
-
-/** Whether this is the error with which an attempt has ended a `once` step that had no outcome. */
-export function saysUnknown({ type, value }: StepRecord): boolean {
-  if (type !== "exhausted" && type !== "error") return false;
-  try {
-    // A slot has written it.
-    const error = JSON.parse(value) as TaskError | null;
-    return error?.fields?.["code"] === "outcome_unknown";
-  } catch {
-    // A retry stores a long error as a payload, and this one is short.
-    return false;
-  }
 }
 
 function replayText({ type, name, value }: StepRecord): string {

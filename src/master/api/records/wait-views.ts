@@ -6,12 +6,15 @@ import type { WaitView } from "../../../protocol/apps/step-views.ts";
 import type { JobView } from "../../../protocol/views.ts";
 
 const shownMax = 10;
+/** Programs may switch over the released kinds, so a backoff has none of its own. */
+const kinds = { wait: "event", sleep: "sleep", backoff: "sleep", child: "child" } as const;
 
 /** The first open waits of a task. */
 export function waitViews(job: Job, task: number): WaitView[] {
   return (stepsOf(job, task)?.waits ?? []).slice(0, shownMax).map(({ type, name, wall }) => ({
     name,
-    kind: type === "wait" ? "event" : type,
+    kind: kinds[type],
+    ...(type === "backoff" && { isBackoff: true }),
     until: type === "child" ? null : new Date(wall).toISOString(),
   }));
 }

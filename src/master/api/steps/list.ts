@@ -5,14 +5,19 @@ import type { StepsView, StepView, TryView } from "../../../protocol/apps/step-v
 import { parseForView } from "../../../protocol/data/decode.ts";
 import { fitsStack } from "../../../protocol/data/exact-json.ts";
 import type { TaskError } from "../../../protocol/model.ts";
-import { isInterrupted, isWaitType, type StepType } from "../../../protocol/model/steps.ts";
+import {
+  isInterrupted,
+  isStepStop,
+  isWaitType,
+  saysUnknown,
+  type StepType,
+} from "../../../protocol/model/steps.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { readLine } from "../data/kept-line.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { findJob, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
-import { saysUnknown } from "../records/replay-advice.ts";
 import { undoOfTask } from "../records/undo-views.ts";
 import { readTask } from "../tasks/get.ts";
 import { noSuchTask } from "../tasks/view.ts";
@@ -71,12 +76,14 @@ function itemsOf(records: readonly ArchivedStep[], times: StepTimes): StepView[]
     if (type === "skipped" && value === "missed") {
       for (const item of items.values()) if (item.name === name) item.skipped = true;
     }
+    if (amend(items, record)) continue;
     const kind = kindOf(record, items.has(`child ${name}`));
     if (kind === undefined) continue;
     const key = `${kind} ${name}`;
     const item = items.get(key) ?? { name, kind, state: "waiting", began: null, ended: null };
     items.set(key, item);
     const at = recordedAt(record);
+    delete item.triesDropped;
     if (kind === "step" && type !== "started") addTry(item, record, times);
     if (item.ended === null && !isWaitType(type) && times.isInherited(record))
       item.inherited = true;
@@ -87,7 +94,7 @@ function itemsOf(records: readonly ArchivedStep[], times: StepTimes): StepView[]
     if (type === "started") {
       Object.assign(
         item,
-        { started: at },
+        { started: at, state: "waiting", ended: null, error: undefined },
         times.hasAttemptEnded(record) && { outcomeUnknown: true },
       );
     } else if (type === "child") Object.assign(item, { began: at, child: value });
@@ -106,6 +113,29 @@ function itemsOf(records: readonly ArchivedStep[], times: StepTimes): StepView[]
     }
   }
   return [...items.values()];
+}
+
+/** Handles a record that only says more about the tries of a step. Returns false for any other. */
+function amend(items: Map<string, StepView>, record: ArchivedStep): boolean {
+  const { type, name, call } = record;
+  const item = items.get(`step ${name}`);
+  if (!item) return isStepStop(record);
+  if (isStepStop(record)) {
+    if (item.state !== "done") item.stopped = true;
+  } else if (type === "dropped") item.triesDropped = true;
+  else if (type === "withdrawn") {
+    delete item.started;
+    delete item.outcomeUnknown;
+    // A `ctx.retryAfter` leaves no try.
+    const last = item.tries?.at(-1);
+    if (last && item.state === "failed") last.noEffect = true;
+  } else {
+    // The error with which `ctx.stopWaiting` ends a step comes from no try.
+    return (
+      item.triesDropped === true && (type === "exhausted" || type === "error") && !call?.timing
+    );
+  }
+  return true;
 }
 
 function addTry(item: StepView, record: ArchivedStep, times: StepTimes): void {

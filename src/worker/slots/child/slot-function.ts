@@ -40,7 +40,7 @@ import { issuesText } from "../common/input-issues.ts";
 import { ParsedInput, rejectedAgain, type InputSource } from "../steps/parsed-input.ts";
 import { Halt } from "../steps/step-halts.ts";
 import type { FunctionEnd } from "../steps/step-port.ts";
-import { endHalted, suspendSkein, untilHalt } from "./slot-steps.ts";
+import { endHalted, suspendSkein, watchAfterFailure, untilHalt } from "./slot-steps.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { undoneTask } from "./undone-task.ts";
 
@@ -313,8 +313,10 @@ export class FunctionRunner {
       this.#hasNeighbours &&
       isInstance(thrown, Unanswered) &&
       ![0, attempt.seq].includes(thrown.seq);
-    const end = () =>
+    const end = () => {
       this.#runner.end(attempt, isExcused ? endReasons.slotDied.code : code, errorJson(error));
+      if (error.stepRetry) watchAfterFailure(this.#runner, attempt);
+    };
     const isExhausted = code === endReasons.error.code && !verdict && isLastAttempt(attempt);
     const isLast = !isExcused && (isExhausted || code === endReasons.finalError.code);
     const reviewing = attempt.abort ? undefined : attempt.skein?.review({ isLast });

@@ -169,6 +169,13 @@ export function endHalted(host: AttemptHost, attempt: RunnerAttempt, { code, val
   if (attempt.abandoned) host.abandoned.watch(attempt.abandoned);
 }
 
+/** A step's error may have ended the attempt while another branch was busy with a read. Its next call then wakes the task. */
+export function watchAfterFailure(host: AttemptHost, attempt: RunnerAttempt): void {
+  // Such a failure needs no confirmation, so nothing has to prove that the function is gone.
+  attempt.abandoned = new AbandonedFunction(attempt.seq, {}, undefined);
+  host.abandoned.watch(attempt.abandoned);
+}
+
 /** Ends the calls of `ctx.skein` so far. An app's `wrap` may then get a new one, which must be ended too. */
 export async function suspendSkein(attempt: RunnerAttempt): Promise<void> {
   // A submit without `await` loses nothing, as when a task returns. After a refusal the outcome does not count.

@@ -4,7 +4,7 @@
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { suspensionIn } from "../../../protocol/apps/suspension.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import type { FollowUp } from "../../../protocol/model/steps.ts";
+import { hasStepRetry, type FollowUp } from "../../../protocol/model/steps.ts";
 import type { Row } from "../common/rows.ts";
 import type { SlotFollowUps } from "../common/wire.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
@@ -14,6 +14,8 @@ export type OnFollowUps = (followUps: readonly FollowUp[]) => void;
 export class FollowUps {
   readonly #onFollowUps: OnFollowUps;
   readonly #owed = new Map<number, Omit<FollowUp, "kind" | "name">>();
+  /** The attempts that a step has failed. They get a follow-up only if their function makes another call (Q23). */
+  readonly #failed = new Map<number, FollowUp>();
 
   constructor(onFollowUps: OnFollowUps) {
     this.#onFollowUps = onFollowUps;
@@ -26,18 +28,24 @@ export class FollowUps {
   ended({ seq, job, given: { task, attempt } }: SentAttempt, { code, value }: Row): void {
     if (code === endReasons.suspended.code && suspensionIn(value).isProvisional)
       this.#owed.set(seq, { job: job.number, task, attempt });
+    else if (code !== endReasons.succeeded.code && hasStepRetry(value))
+      // That call may come from a `catch`, so the next attempt must not wait for it as for a late one.
+      this.#failed.set(seq, { job: job.number, task, attempt, kind: "unconfirmed", name: "" });
   }
 
   said({ idle, late, isLast }: SlotFollowUps): void {
     this.#give([
       ...idle.flatMap((seq) => this.#take(seq, "idle")),
       ...late.flatMap(([seq, name]) => this.#take(seq, "late", isStepName(name) ? name : "")),
+      ...late.flatMap(([seq]) => this.#failed.get(seq) ?? []),
     ]);
+    for (const seq of [...idle, ...late.map(([one]) => one)]) this.#failed.delete(seq);
     if (isLast) this.giveUp();
   }
 
   /** Call this when the process can say no more. */
   giveUp(): void {
+    this.#failed.clear();
     this.#give([...this.#owed.keys()].flatMap((seq) => this.#take(seq, "unconfirmed")));
   }
 

@@ -87,6 +87,12 @@ export class CallOrder {
     return this.#reached.has(key);
   }
 
+  /** Whether an earlier attempt has recorded a step with this name. */
+  hasRecordedStep(name: string): boolean {
+    this.#load();
+    return this.#recorded.get(name)?.type === "step";
+  }
+
   get reached(): number {
     return this.#reached.size;
   }
@@ -371,6 +377,7 @@ const callTypes: Partial<Record<StepRecord["type"], CallType>> = {
   started: "step",
   began: "step",
   failed: "step",
+  backoff: "step",
   value: "step",
   exhausted: "step",
   sleep: "sleep",

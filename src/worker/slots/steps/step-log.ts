@@ -8,6 +8,8 @@ import { limits } from "../../../protocol/limits.ts";
 import {
   countedStepTypes,
   hasStepValue,
+  inlineBytesOf,
+  isStepStop,
   type StepAsk,
   type StepRecord,
   type WaitType,
@@ -19,6 +21,15 @@ export type CallType = "step" | "stop" | WaitType;
 
 export interface NumberedRecord extends StepRecord {
   readonly n: number;
+}
+
+/** A step whose last try has failed, and whose next one has not begun. */
+export interface PendingRetry {
+  /** The record of that failure. A sleep or an event after it has overtaken the step. */
+  readonly after: number;
+  readonly isInBackoff: boolean;
+  /** The function has already ended once without waiting for the step. */
+  readonly wasDropped: boolean;
 }
 
 interface Queued {
@@ -38,6 +49,9 @@ export class StepLog {
   readonly #tries = new Map<string, number>();
   /** The new positions of skipped calls. */
   readonly #moved = new Map<string, number>();
+  readonly #retries = new Map<string, PendingRetry>();
+  /** The names of the sleeps and the waits for events that have not ended. */
+  readonly #openWaits = new Set<string>();
   readonly #queue: Queued[] = [];
   readonly #records: NumberedRecord[] = [];
   #requests = 0;
@@ -48,6 +62,8 @@ export class StepLog {
   /** What counts toward the limits: the steps and waits, and the size of their inline values. */
   used = 0;
   bytes = 0;
+  /** The number of the last record that has ended a sleep or the wait for an event. */
+  lastWaitEnd = 0;
   /** The leader's latest advice: a sleep ends soon, and nothing waits for what the attempt holds. */
   mayLinger = false;
 
@@ -115,6 +131,14 @@ export class StepLog {
     if (type !== "wait" || end?.type === "received" || !end) return end !== undefined;
     // Version 0.7.0 recorded no wait whose event was there. If it ran afterward, it may have used the event's position.
     return !this.#version.version || this.#records.slice(end.n).some(isOfOldWorker);
+  }
+
+  get hasOpenWait(): boolean {
+    return this.#openWaits.size > 0;
+  }
+
+  pendingRetry(name: string): PendingRetry | undefined {
+    return this.#retries.get(name);
   }
 
   triesOf(name: string): number {
@@ -190,15 +214,39 @@ export class StepLog {
     if (type === "skipped") this.#moved.set(name, (call?.after ?? 0) + 0.5);
     if (type === "skipped" || !this.#known.has(key)) this.#known.set(key, known);
     if (countedStepTypes.includes(type)) this.used++;
-    this.bytes += value.length;
+    this.bytes += inlineBytesOf(known);
     if (type === "failed" || type === "exhausted") this.#tries.set(name, this.triesOf(name) + 1);
     if (type === "reset") this.#reset();
+    if (type === "withdrawn") this.#known.delete(`started\n${name}`);
+    this.#trackWait(known);
+    this.#trackRetry(known);
   }
 
-  /** An error stays if the function has continued past it, because later steps may depend on it, or if its step has `once`. */
+  #trackWait({ n, type, name, value }: NumberedRecord): void {
+    if (type === "sleep" || type === "wait") this.#openWaits.add(`${type}\n${name}`);
+    const ended = type === "over" ? value : type === "event" && "wait";
+    if (type === "received" || (ended && this.#openWaits.delete(`${ended}\n${name}`)))
+      this.lastWaitEnd = n;
+  }
+
+  #trackRetry({ n, type, name, value }: NumberedRecord): void {
+    const known = this.#retries.get(name);
+    if (type === "failed" || type === "backoff")
+      this.#retries.set(name, { after: n, isInBackoff: type === "backoff", wasDropped: false });
+    // The retry of a job inherits only this record, which follows the wait that has overtaken the step.
+    else if (type === "dropped")
+      this.#retries.set(name, { after: 0, isInBackoff: false, ...known, wasDropped: true });
+    else if (known && type === "over" && value === "backoff")
+      this.#retries.set(name, { ...known, isInBackoff: false });
+    else if (known && (type === "started" || this.finished(name))) this.#retries.delete(name);
+    else if (type === "began" && !known?.isInBackoff) this.#retries.delete(name);
+  }
+
+  /** An error stays if the function has continued past it, because later steps may depend on it, or if its step has `once` or was stopped. */
   #reset(): void {
     for (const name of this.#tries.keys()) {
-      if (!this.find("error", name) && !this.find("started", name))
+      const stop = this.find("stopped", name);
+      if (!this.find("error", name) && !this.find("started", name) && !(stop && isStepStop(stop)))
         this.#known.delete(`exhausted\n${name}`);
     }
     this.#tries.clear();

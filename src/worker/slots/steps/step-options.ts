@@ -1,6 +1,6 @@
 // Reads the third argument of `ctx.step`. A program without types may pass anything.
 
-import { isInstance } from "../../../lib/untrusted.ts";
+import { fieldOf, isInstance } from "../../../lib/untrusted.ts";
 import { parseDuration } from "../../../protocol/data/duration.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -37,6 +37,11 @@ export function stepPolicyOf(step: string, given: unknown): StepPolicy {
   }
 }
 
+/** Unlike `stepPolicyOf`, this accepts options that have not been checked. */
+export function hasOwnRetry(given: unknown): boolean {
+  return fieldOf(given, "retry") !== undefined;
+}
+
 /** Whether the step would be retried endlessly and without a pause, if its task had unlimited attempts. */
 export function isBusyLoop({ attempts, backoff }: OwnRetry): boolean {
   const lastMs = backoff.backoffListMs?.at(-1) ?? backoff.backoffMs;
@@ -55,8 +60,6 @@ function policyOf(given: unknown): StepPolicy {
   const options = objectOf("the third argument", given, '{ timeout: "2m" }') as StepOptions;
   const { once = false, timeout, retry } = options;
   if (typeof once !== "boolean") throw invalid("once must be true or false.", "Use once: true.");
-  if (once && retry !== undefined)
-    throw invalid("once cannot be combined with retry.", "Remove one of them.");
   return {
     once,
     timeoutMs: timeout === undefined ? undefined : timeoutOf(timeout),

@@ -4,7 +4,7 @@
 // - An outcome always comes from a record, even in the first run, and calls are settled one at a time in record
 //   order. A replay therefore sees the same outcomes in the same order, and the same call wins each race (Q10).
 // - A retryable error or an abort dooms the attempt. Every later call throws that error, no step begins, and the
-//   attempt fails with it even if the function catches it (Q3, Q12).
+//   attempt fails with it even if the function catches it (Q3, Q12). A step's error may be postponed (step-backoffs.ts).
 // - The attempt ends or halts (suspension, hand-over) only while no step runs. A halt settles no open call (Q5).
 // - No call hangs once the function has ended. If a step is still running, the open waits are rejected, because that
 //   step may be awaiting one. The open calls of an app's `wrap` are rejected too.
@@ -16,6 +16,9 @@ import { limits } from "../../../protocol/limits.ts";
 import { inputRecordIn, type SkipCause } from "../../../protocol/model/steps.ts";
 import { CallOrder, keyOf } from "./call-order.ts";
 import { isBlocked, SuspensionDelay } from "./suspension-delay.ts";
+import { PendingTries } from "./pending-tries.ts";
+import { StepBackoffs } from "./step-backoffs.ts";
+import type { Call, CallRequest } from "./step-call.ts";
 import { StepErrors, type Gap } from "./step-errors.ts";
 import { StepLog } from "./step-log.ts";
 import { handedOver, lacksRecords, suspended, type Halt } from "./step-halts.ts";
@@ -23,7 +26,7 @@ import { never, suspensionBehind } from "./step-port.ts";
 import type { Doom, Drain, FunctionEnd, Invocation, StepHost, StepVerdict } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import { finalIfLasting } from "./step-values.ts";
-import { StepWork, type Call, type CallRequest } from "./step-work.ts";
+import { StepWork } from "./step-work.ts";
 import { TurnTimer } from "./turn-timer.ts";
 import { droppedText, WithheldSteps } from "./withheld-steps.ts";
 
@@ -38,6 +41,9 @@ export class StepRun {
   readonly #errors: StepErrors;
   readonly #work: StepWork;
   readonly #withheld: WithheldSteps;
+  readonly #backoffs: StepBackoffs;
+  /** Most attempts neither retry nor stop a step. */
+  #pending: PendingTries | undefined;
   /** The unsettled calls, except for the steps whose function is currently running. */
   readonly #calls = new Set<Call>();
   /** Callbacks that reject the calls made by the app's `wrap`. */
@@ -45,6 +51,8 @@ export class StepRun {
   /** The steps whose errors have caused a warning. */
   readonly #warned = new Set<string>();
   #doom: Doom | undefined;
+  /** A turn has passed since the doom, so a further call does not come directly from a `catch`. */
+  #hasReactedToDoom = false;
   #refusals = 0;
   /** The number of running steps and in-flight requests for records. */
   #busy = 0;
@@ -64,6 +72,7 @@ export class StepRun {
   #isQuiet = false;
   /** Set once the function has returned or thrown. */
   #onIdle: (() => void) | undefined;
+  #end: FunctionEnd | undefined;
   #isOver = false;
   isHalted = false;
 
@@ -75,13 +84,17 @@ export class StepRun {
     this.#withheld = new WithheldSteps(log);
     this.#patience = new SuspensionDelay(log, (name) => order.hasReached(name));
     const errors = (this.#errors = new StepErrors(host.errors, (gap) => this.#onGap(gap)));
-    const doom = { error: () => this.#doom, condemn: (error: unknown) => this.#condemn(error) };
+    const doom = {
+      error: () => this.#doom,
+      condemn: (error: unknown, cause?: Call) => this.#condemn(error, cause),
+    };
     const state = {
       isAborted: () => this.#isAborted,
       isStopped: () => this.#isStopped || this.isHalted,
       openCalls: () => this.#openCalls(),
     };
-    this.#work = new StepWork({ host, log, order, errors, doom, ...state });
+    const backoffs = (this.#backoffs = new StepBackoffs(host, log, state.openCalls));
+    this.#work = new StepWork({ host, log, order, errors, backoffs, doom, ...state });
   }
 
   step(name: string, act: unknown, options?: unknown): Promise<unknown> {
@@ -153,12 +166,15 @@ export class StepRun {
 
   /** Overrides the task's policy for the error that the attempt fails with (Q23). */
   verdictOn(error: unknown): StepVerdict | undefined {
-    return this.#work.retry ?? (this.#errors.endsTask(error) ? "final" : undefined);
+    return (
+      (this.#doom && this.#backoffs.retry) ?? (this.#errors.endsTask(error) ? "final" : undefined)
+    );
   }
 
   /** Whether a step with options needs another attempt, even if the task has none left. */
   get needsRetry(): boolean {
-    return this.#work.retry !== undefined;
+    const retry = this.#doom && this.#backoffs.retry;
+    return retry !== undefined && !retry.isDeferral;
   }
 
   /** While the worker drains, no new call begins. The attempt is handed over as soon as it needs one. */
@@ -181,6 +197,7 @@ export class StepRun {
     if ("value" in end) this.#markErrors();
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
+      this.#end = end;
       this.#turns.soon();
     });
     if (this.#work.overdue.size > 0) await this.#awaitOverdue();
@@ -265,9 +282,30 @@ export class StepRun {
       if (passing) await passing;
       const isNew = !this.#log.has(type, name);
       if (burst && burst.cause === undefined) this.#patience.readEnded(isNew);
-      if (isNew) await this.#begin(call);
-      else Object.assign(call, { state: "open", hasRecord: true });
+      if (!isNew) Object.assign(call, { state: "open", hasRecord: true });
+      else if (this.#backoffs.mustPark(call)) this.#awaitRetry(call, "parked");
+      else await this.#begin(call);
     });
+  }
+
+  #awaitRetry(step: Call, state: "parked" | "failed"): void {
+    Object.assign(step, { state, hasRecord: true });
+    this.#pendingTries();
+  }
+
+  #pendingTries(): PendingTries {
+    return (this.#pending ??= new PendingTries({
+      host: this.#host,
+      log: this.#log,
+      order: this.#order,
+      errors: this.#errors,
+      backoffs: this.#backoffs,
+      work: this.#work,
+      calls: this.#calls,
+      begin: (call) => this.#begin(call),
+      whileBusy: (act) => this.#whileBusy(act),
+      condemn: (error) => this.#condemn(error),
+    }));
   }
 
   /** No call has begun or settled yet, and the next attempt reads the record before it calls the function. */
@@ -288,16 +326,20 @@ export class StepRun {
     const isStep = call.request.type === "step";
     const ready = isStep && !this.#doom ? this.#host.port.ready?.() : undefined;
     if (ready) await ready;
+    if (!this.#doom && !this.#drain && this.#backoffs.mustRecordBeginning(call))
+      await this.#work.mark(call, "began");
     // There is no `await` between this check and the step's function, so an abort cannot intervene.
     if (this.#doom || this.isHalted) return;
     if (!call.parent && (this.#isHandingOver || this.#order.required.length > 0)) {
       call.state = "held";
       return;
     }
+    if (call.request.type === "stop" && this.#pendingTries().takeStop(call)) return;
     if (isStep) this.#calls.delete(call);
     try {
       if (await this.#work.begin(call)) {
-        call.state = "open";
+        if (call.failure) this.#awaitRetry(call, "failed");
+        else call.state = "open";
         if (call.withheldAfter !== undefined) this.#withheld.calls.add(call);
         this.#calls.add(call);
       } else {
@@ -396,9 +438,12 @@ export class StepRun {
     this.#halt(lacksRecords(error));
   }
 
-  #condemn(error: unknown): void {
+  #condemn(error: unknown, cause?: Call): void {
     if (this.isHalted || this.#isOver) return;
+    if (!this.#doom) this.#backoffs.noteDoom(cause);
     this.#doom ??= { error };
+    this.#pending?.stopYielding();
+    if (this.#pending) this.#turns.soon();
     for (const call of this.#calls) this.#rejectWithDoom(call);
     this.#calls.clear();
   }
@@ -407,6 +452,8 @@ export class StepRun {
     const { type, name } = call.request;
     const isReported = this.#isStopped && this.#refusals <= reportedRefusalsMax && isStepName(name);
     if (isReported && (type === "step" || type === "child")) this.#host.onRefused?.(name);
+    if (this.#hasReactedToDoom && !call.parent && this.#backoffs.noteLateCall())
+      this.#host.onLate("");
     this.#rejectWithDoom(call);
   }
 
@@ -424,6 +471,8 @@ export class StepRun {
 
   #turn(): void {
     if (this.isHalted || this.#isOver) return;
+    this.#hasReactedToDoom = this.#doom !== undefined;
+    if (this.#pending && !this.#doom && this.#endsForRetry(this.#pending)) return;
     if (this.#withheld.calls.size > 0 && !this.#doom && this.#heedWithheld()) return;
     // After an abort, wait only for the steps whose values can still be recorded.
     if (this.#onIdle && (this.#isAborted ? this.#work.unrecorded.size : this.#busy) === 0) {
@@ -438,6 +487,7 @@ export class StepRun {
     const awaited = this.#settleNext();
     if (awaited === undefined || this.#calls.size === 0) return;
     if (this.#onIdle) return this.#cutOffWaits();
+    if (this.#pending?.advance()) return;
     if (this.#isHandingOver && this.#busy === 0) return this.#halt(handedOver());
     if (awaited.length > 0) return this.#awaitReads(awaited);
     if (this.#busy > 0) return this.#poll();
@@ -460,6 +510,20 @@ export class StepRun {
     if (!this.#onIdle && (enclosing.size === 0 || this.#firstEnded(false))) return false;
     for (const step of enclosing) step.try?.stop();
     this.#suspend();
+    return true;
+  }
+
+  /** Returns true if the function has ended, and the attempt now fails or halts because a step has tries left. */
+  #endsForRetry(pending: PendingTries): boolean {
+    pending.recordStops();
+    if (!this.#end) return false;
+    pending.afterEnd(this.#end);
+    if (this.#busy > 0) return false;
+    const isHeld = ({ state, hasRecord }: Call) => state === "held" && hasRecord === true;
+    const names = pending.steps.map(({ name }) => name);
+    if ([...this.#calls].some(isHeld)) this.#halt(handedOver());
+    else if (names.length === 0) return false;
+    else if (!pending.failAttempt()) this.#halt(suspended(names, { seen: this.#log.count }));
     return true;
   }
 
@@ -511,6 +575,8 @@ export class StepRun {
       this.#isQuiet = false;
       this.#withheld.noteSettled(call, this.#settled);
       if (!call.parent) this.#order.deliver(call.key, n);
+      const isWait = call.request.type === "sleep" || call.request.type === "wait";
+      if (isWait && !this.#onIdle) this.#backoffs.noteWait(n, this.#pending?.steps ?? []);
       if ("value" in outcome) call.resolve(outcome.value);
       else call.reject(outcome.errorOf());
     });
@@ -532,6 +598,7 @@ export class StepRun {
     if (unreached.length > 0 || (mustWait && !this.#isQuiet))
       return this.#awaitReads([...unreached, ...this.#patience.lateNames]);
     const isIdle = this.#isQuiet || isBlocked(calls, this.#settled);
+    if (isIdle && this.#pending?.retryDue()) return;
     if (isIdle && !this.#log.mayLinger) return this.#suspend();
     this.#poll();
     // The leader ends a short sleep, so that timeout expires only if it has stopped responding.
@@ -568,7 +635,8 @@ export class StepRun {
   #poll(): void {
     const isWait = ({ request, state }: Call) => request.type !== "step" && state === "open";
     if (this.#isPolling) return;
-    if (this.#withheld.calls.size === 0 && ![...this.#calls].some(isWait)) return;
+    const hasWaitingStep = this.#withheld.calls.size > 0 || this.#pending?.steps[0] !== undefined;
+    if (!hasWaitingStep && ![...this.#calls].some(isWait)) return;
     this.#isPolling = true;
     const { count } = this.#log;
     const onAnswer = () => {
@@ -584,7 +652,7 @@ export class StepRun {
   }
 
   #suspend(): void {
-    if (this.#doom) return;
+    if (this.#doom || this.#pending?.retryDue() || this.#pending?.failAttempt()) return;
     const names = [...this.#calls].map(({ name }) => name);
     const isProvisional = this.#host.code !== undefined && !this.#isQuiet;
     this.#halt(suspended(names, { seen: this.#log.count, isProvisional }));
@@ -594,6 +662,7 @@ export class StepRun {
     if (this.isHalted || this.#isOver) return;
     this.isHalted = true;
     this.#turns.cancelTimeout();
+    this.#pending?.stopYielding();
     // Drop the references to the abandoned function, so that it can be garbage collected.
     this.#calls.clear();
     this.#host.onHalt(halt);

@@ -138,8 +138,28 @@ export function notCalled(name: string): string {
 export function cannotDefer(name: string, { name: errorName, message }: Error): Error {
   const text = `The step ${quoted(name)} threw ctx.retryAfter (${message}), but once allows no second try.`;
   const hint =
-    "Check the provider's limit in an earlier step, or use a new step name for each try.";
+    "If the provider has done nothing, take noEffect from the step's argument, and throw noEffect(ctx.retryAfter(…)).";
   return Object.assign(new Error(text), { name: errorName, hint, final: true });
+}
+
+export function cannotWithdraw(name: string): string {
+  return `The step ${quoted(name)} called noEffect, but its error is final, because withdrawing a start requires feature level 11. Upgrade all masters to 0.11.0, let the level rise, and restart this worker.`;
+}
+
+export function cannotStop(name: string): SkeinError {
+  const message = `${quoted(name)} is a step, and ctx.stopWaiting can stop one only from feature level 11 on.`;
+  return new SkeinError("not_yet", message, {
+    hint: "Upgrade all masters to 0.11.0, let the level rise, and restart this worker.",
+  });
+}
+
+export function stepStopped(name: string): Error {
+  const message = `ctx.stopWaiting has ended the remaining tries of the step ${quoted(name)}.`;
+  return Object.assign(new Error(message), { name: "StepStopped", final: true });
+}
+
+export function stoppedTooEarly(name: string): string {
+  return `The step ${quoted(name)} runs although ctx.stopWaiting was called with its name. It had not been called then, so the name was taken for an event's. Call a step before you stop it.`;
 }
 
 export function unusable(name: string, why: string): SkeinError {

@@ -4,6 +4,7 @@
 // the step has handed on. As for an attempt, the time spent waiting for the cluster does not count (T5).
 
 import { limits } from "../../../protocol/limits.ts";
+import { NoEffect } from "./no-effect.ts";
 import { nodeTimers, type StepHost } from "./step-port.ts";
 import { timedOut } from "./step-texts.ts";
 
@@ -20,7 +21,7 @@ export class StepTry {
   /** Set once the step has exceeded its own timeout. */
   timeout: Error | undefined;
   /** The argument of the step's function. */
-  readonly argument: { readonly signal: AbortSignal };
+  readonly argument: { readonly signal: AbortSignal; readonly noEffect: (error: unknown) => never };
 
   constructor(host: TryHost) {
     this.#host = host;
@@ -32,7 +33,12 @@ export class StepTry {
       get signal() {
         return read();
       },
+      noEffect: (error) => {
+        throw new NoEffect(this, error);
+      },
     };
+    // Programs pass the argument on as options, as in `fetch(url, { ...step })`.
+    Object.defineProperty(this.argument, "noEffect", { enumerable: false });
   }
 
   /** The abort that the step's code may have seen by now (K14). */

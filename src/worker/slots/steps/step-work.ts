@@ -7,79 +7,41 @@ import { deliveredOutcomes } from "../../../protocol/data/recorded-outcomes.ts";
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { StepRetry } from "../../../protocol/model.ts";
 import {
   type CallFacts,
   failuresAfter,
   inputRecordIn,
   type StepAsk,
-  type StepTiming,
+  isStepStop,
+  saysUnknown,
+  stoppedStep,
   unrecordedValue,
 } from "../../../protocol/model/steps.ts";
 import { unlimitedAttempts } from "../../../protocol/model/unlimited-attempts.ts";
 import { awaitable } from "../common/returned-value.ts";
 import { isFinalError, toTaskError } from "../common/task-errors.ts";
-import type { Burst, CallOrder } from "./call-order.ts";
+import type { CallOrder } from "./call-order.ts";
 import { InvokeInputs } from "./invoke-inputs.ts";
+import { NoEffect } from "./no-effect.ts";
+import type { StepBackoffs } from "./step-backoffs.ts";
+import { stepsAround, type Call, type CallRequest, type Outcome } from "./step-call.ts";
 import { retriedLine, type StepErrors } from "./step-errors.ts";
 import type { StepLog } from "./step-log.ts";
-import { isBusyLoop, ownDelayOf, stepPolicyOf, type StepPolicy } from "./step-options.ts";
+import { isBusyLoop, stepPolicyOf, type StepPolicy } from "./step-options.ts";
 import type { FunctionEnd, Invocation, StepAnswer, StepHost } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import { StepTry } from "./step-try.ts";
 import { deadlineOf, finalIfLasting, jsonOf, lineOf, unusableValue } from "./step-values.ts";
-
-export type CallRequest = { readonly name: string } & (
-  | { readonly type: "step"; readonly act: unknown; readonly options?: unknown }
-  | { readonly type: "sleep" | "wait"; readonly when: unknown }
-  | { readonly type: "stop" }
-  | { readonly type: "child"; readonly invocation: Invocation }
-);
-
-export interface Call {
-  readonly name: string;
-  readonly key: string;
-  readonly request: CallRequest;
-  readonly resolve: (value: unknown) => void;
-  readonly reject: (error: unknown) => void;
-  /** The step in whose function it was made. Only a call without one has a burst. */
-  readonly parent: Call | undefined;
-  readonly burst: Burst | undefined;
-  /** How many calls had been settled before it. If more are now, the function may have continued without it. */
-  readonly settledBefore: number;
-  /** A held call may not begin yet. An open one only waits for its record, or for its turn. */
-  state: "new" | "held" | "open";
-  /** The number of the record that settles it, once that is known. */
-  position?: number | undefined;
-  hasNested?: boolean;
-  /** A step inside this one was rejected by an abort, which this one may have caught. */
-  hasSeenAbort?: boolean;
-  hasRecord?: boolean;
-  /** Set if the leader has withheld its start: the number of records before that request. */
-  withheldAfter?: number | undefined;
-  isConcurrent?: true;
-  /** Set once a step's function has ended. */
-  timing?: StepTiming | undefined;
-  /** Set once a step with options has begun. */
-  policy?: StepPolicy;
-  try?: StepTry;
-  /** Resolves if this step or one around it has timed out, and its grace period has expired. */
-  overdue?: Promise<undefined> | undefined;
-  /** Set for a new child. It may end soon, unless it needs what this attempt holds. */
-  child?: "quick" | "heldUp";
-}
-
-/** An error is built only when it is delivered, because from then on the function may continue past it. */
-export type Outcome = { readonly value: unknown } | { readonly errorOf: () => unknown };
 
 export interface StepWorkOptions {
   readonly host: StepHost;
   readonly log: StepLog;
   readonly order: CallOrder;
   readonly errors: StepErrors;
+  readonly backoffs: StepBackoffs;
   readonly doom: {
     error(): { readonly error: unknown } | undefined;
-    condemn(error: unknown): void;
+    condemn(error: unknown, cause?: Call): void;
   };
   readonly isAborted: () => boolean;
   /** Whether the attempt is aborted, halted or superseded, so that not even a step whose start is recorded may run. */
@@ -110,8 +72,8 @@ export class StepWork {
   readonly overdue = new Set<Promise<unknown>>();
   /** Set once the attempt has given up on those functions. */
   isClosed = false;
-  #retry: StepRetry | undefined;
-  #taskTries = 0;
+  /** The names that `ctx.stopWaiting` was called with. A step among them gets no further try. */
+  readonly stopped = new Set<string>();
   #abort: { readonly reason: unknown } | undefined;
   #unknownOptions: Set<string> | undefined;
   #cutOff: SkeinError | undefined;
@@ -133,15 +95,11 @@ export class StepWork {
     const call = this.runningStep;
     if (!call) return undefined;
     const { name } = call;
-    const attempts = ownAttemptsOf(call);
+    // With `once`, `retry` applies if the function withdraws its start, which only it can know.
+    const attempts = call.policy?.retry ? call.policy.retry.attempts : ownAttemptsOf(call);
     const own =
       attempts === undefined ? attempts : { failures: this.#o.log.triesOf(name), attempts };
-    return { name, isLastTry: this.#isLastTry(call), own };
-  }
-
-  /** Set once a step with options needs another attempt. */
-  get retry(): StepRetry | undefined {
-    return this.#retry && { ...this.#retry, taskTries: this.#taskTries };
+    return { name, isLastTry: this.#isLastTry(call, attempts), own };
   }
 
   abortSignals(reason: unknown): void {
@@ -212,6 +170,8 @@ export class StepWork {
       await this.#recordLast(call, texts.outcomeUnknown(name), 1);
       return true;
     }
+    if (this.#o.log.find("stopped", name) && !this.#o.log.find("event", name))
+      this.#o.host.warn(texts.stoppedTooEarly(name), true);
     if (options !== undefined) call.policy = this.#policyOf(call, options);
     if (call.policy?.once && !timedOutAround(call)) await this.#recordStart(call);
     const outer = timedOutAround(call);
@@ -319,7 +279,8 @@ export class StepWork {
     const { host, doom } = this.#o;
     const error = texts.overdue(call.name);
     host.warn(error.message, true);
-    doom.condemn(error);
+    this.#o.backoffs.areWaits(call);
+    doom.condemn(error, call);
     const failing = this.#threw(call, error);
     const recordLate = async () => {
       await failing;
@@ -336,7 +297,7 @@ export class StepWork {
     this.overdue.add(late);
     // If the try cannot be recorded, this throws, and the task's own attempts limit the retries.
     const hasOutcome = await failing;
-    this.#retry ??= { step: call.name, ...withoutBackoff };
+    if (hasOutcome || !this.#o.backoffs.retry) this.#o.backoffs.noteUndelivered(call);
     return hasOutcome;
   }
 
@@ -422,49 +383,97 @@ export class StepWork {
   }
 
   async #threw(call: Call, thrown: unknown): Promise<boolean> {
-    const { host, log, errors, doom, isAborted } = this.#o;
+    const { host, errors, doom, isAborted } = this.#o;
     const { name, policy } = call;
     const outer = timedOutAround(call);
     if (outer) return cutShort(call, outer);
-    const error = errorOfTry(call, thrown);
+    // A process may be told to stop before its attempt is aborted (K14).
+    const isStopped = isAborted() || host.interruption?.() !== undefined;
+    const signal = NoEffect.unwrap(thrown, call.try);
+    // An abort may itself have caused the error, in the middle of the effect.
+    if (signal.isOwn && policy?.once && !isStopped && !call.try?.timeout) {
+      if (host.hasLevel11) call.isWithdrawn = true;
+      else host.warn(texts.cannotWithdraw(name), true);
+    }
+    const error = errorOfTry(call, signal.error);
     const doomed = doom.error();
     const isCutOff = this.#cutOff !== undefined && error === this.#cutOff;
     // A nested step that is retried fails the step around it, which has not used a try of its own.
     const isEcho =
       doomed && !call.try?.timeout && (error === doomed.error || call.hasNested === true);
-    // A process may be told to stop before its attempt is aborted (K14).
-    const isStopped = isAborted() || host.interruption?.() !== undefined;
-    const isCounted = !isCutOff && !isEcho && !isStopped && !isRetryAfter(error);
+    const isOwn = !isCutOff && !isEcho && !isStopped;
     const isFinalForStep = isFinalError(error, policy?.retry?.finalErrors ?? []);
     const isFinal = () =>
       isFinalForStep || errors.isOutcome(error) || isFinalError(error, host.finalErrors);
-    const isLast = isCounted && (this.#isLastTry(call) || isFinal());
-    if (!isLast && !isCutOff) doom.condemn(error);
-    const attempts = ownAttemptsOf(call);
+    const isLast =
+      isOwn && !isRetryAfter(error) && (this.#isLastTry(call, ownAttemptsOf(call)) || isFinal());
     if (isLast && host.code !== undefined) {
-      await this.#recordLast(call, error, attempts, isFinalForStep && policy !== undefined);
+      await this.#recordLast(
+        call,
+        error,
+        ownAttemptsOf(call),
+        isFinalForStep && policy !== undefined,
+      );
       return true;
     }
-    if (isCounted && host.code !== undefined) {
-      const tries = log.triesOf(name) + 1;
-      const facts = { tries, ...(attempts && { attempts }) };
-      await this.#record(call, { type: "failed", name, value: retriedLine(error) }, facts);
-      host.onRetry?.(failuresAfter(facts));
-      this.#noteFailure(call, tries);
-    }
+    if (isOwn && host.code !== undefined) return this.#recordRetry(call, error);
+    if (!isLast && !isCutOff) doom.condemn(error);
+    if (call.isWithdrawn) await this.#recordWithdrawal(call);
     if (isLast) call.reject(errors.deliver(name, errors.thrown(name, error), unmarked));
     else call.reject(error);
     return false;
   }
 
-  /** The next attempt retries all failed steps, so it waits for the longest of their backoffs. */
-  #noteFailure({ name, policy }: Call, tries: number): void {
-    const backoff = policy?.retry?.backoff ?? {};
-    if (Object.keys(backoff).length === 0) this.#taskTries = Math.max(this.#taskTries, tries);
-    if (!policy || !this.#o.host.hasOptions) return;
-    const retry = { step: name, tries, backoff };
-    const known = this.#retry;
-    if (!known || known.tries === 0 || ownDelayOf(retry) > ownDelayOf(known)) this.#retry = retry;
+  /** Records a try that another will follow. Returns true if the call stays pending, so that the function's other branches continue. */
+  async #recordRetry(call: Call, error: unknown): Promise<boolean> {
+    const { host, log, doom, backoffs } = this.#o;
+    const { name } = call;
+    const isWait = backoffs.areWaits(call);
+    const isDeferral = isRetryAfter(error);
+    // The step around a nested one must end, and the leader must learn of a deferral, which may pause a key.
+    if (isWait && !call.parent && !isDeferral && !doom.error()) call.failure = { error };
+    else doom.condemn(error, call);
+    const attempts = ownAttemptsOf(call);
+    const facts = { tries: log.triesOf(name) + 1, ...(attempts && { attempts }) };
+    const outermost = stepsAround(call).at(-1) ?? call;
+    // These share a request, so all are recorded or none.
+    await Promise.all([
+      isDeferral
+        ? undefined
+        : this.#record(call, { type: "failed", name, value: retriedLine(error) }, facts),
+      this.#recordWithdrawal(call),
+      isWait ? this.#record(outermost, backoffs.askFor(call, error, facts.tries)) : undefined,
+    ]);
+    if (isDeferral) backoffs.noteDeferral(call);
+    else {
+      host.onRetry?.(failuresAfter(facts));
+      backoffs.noteFailure(call, facts.tries);
+    }
+    if (!call.failure) call.reject(error);
+    return call.failure !== undefined;
+  }
+
+  #recordWithdrawal(call: Call): Promise<unknown> | undefined {
+    return call.isWithdrawn ? this.mark(call, "withdrawn") : undefined;
+  }
+
+  /** Adds a record without a value to those of a step. */
+  mark(call: Call, type: "began" | "withdrawn" | "dropped"): Promise<unknown> {
+    return this.#record(call, { type, name: call.name, value: "" });
+  }
+
+  /** Records a `stopWaiting` of a step that is not running. If that has no outcome, it gets one. */
+  async recordStop(stop: Call, step = stop): Promise<void> {
+    const { log, errors } = this.#o;
+    const { name } = stop;
+    if (!log.finished(name)) {
+      const hasBegun = log.find("started", name) !== undefined;
+      const error = hasBegun ? texts.outcomeUnknown(name) : texts.stepStopped(name);
+      const call = this.#factsOf(step);
+      if (!hasBegun) log.addLater({ type: "dropped", name, value: "", call });
+      log.addLater({ type: "exhausted", name, value: errors.thrown(name, error, true), call });
+    }
+    await this.#record(stop, { type: "stopped", name, value: stoppedStep });
   }
 
   /** `attempts` are the step's own. The task's attempts then do not apply to this error either. */
@@ -481,12 +490,14 @@ export class StepWork {
     const facts = doom.error()
       ? {}
       : { tries: log.triesOf(name) + 1, ...(attempts && { attempts }) };
-    await this.#record(call, { type: "exhausted", name, value }, facts);
+    const recording = this.#record(call, { type: "exhausted", name, value }, facts);
+    await Promise.all([recording, this.#recordWithdrawal(call)]);
   }
 
-  #isLastTry(call: Call): boolean {
+  #isLastTry(call: Call, ownAttempts: number | undefined): boolean {
     const { host, log } = this.#o;
-    const attempts = ownAttemptsOf(call) ?? host.attemptsMax;
+    if (this.stopped.has(call.name)) return true;
+    const attempts = ownAttempts ?? host.attemptsMax;
     return attempts === undefined ? host.isLast() : log.triesOf(call.name) + 1 >= attempts;
   }
 
@@ -507,7 +518,13 @@ export class StepWork {
     const { request, name } = call;
     if (request.type !== "step" && n > (log.inherited ?? 0)) host.onProgress();
     if (request.type === "sleep") return { value: undefined };
-    if (request.type === "wait" || request.type === "stop") {
+    const stop = request.type === "stop" ? log.find("stopped", name) : undefined;
+    const stopped = stop && isStepStop(stop) ? log.finished(name) : undefined;
+    if (stopped && stopped.type !== "value") {
+      // Null would say that the step has had no effect.
+      return saysUnknown(stopped) ? { errorOf: () => texts.outcomeUnknown(name) } : { value: null };
+    }
+    if (request.type === "wait" || (stop && !stopped)) {
       const event = log.find("event", name);
       return { value: event ? host.decode(await jsonOf(host, event.value)) : null };
     }
@@ -549,9 +566,6 @@ export class StepWork {
 /** Below feature level 8, an error has no record until the function has continued past it. */
 const unmarked = { n: 0, isMarked: false };
 
-/** The next attempt only delivers the step's recorded error, so it need not wait. */
-const withoutBackoff = { tries: 0, backoff: { backoffMs: 0, backoffMaxMs: 0 } };
-
 /** Runs a step's function. Never rejects. */
 async function endOf(call: Call, act: () => unknown): Promise<FunctionEnd> {
   const scope: { call: Call | undefined } = { call };
@@ -562,11 +576,6 @@ async function endOf(call: Call, act: () => unknown): Promise<FunctionEnd> {
   } finally {
     scope.call = undefined;
   }
-}
-
-/** The innermost comes first. */
-function stepsAround({ parent }: Call): Call[] {
-  return parent ? [parent, ...stepsAround(parent)] : [];
 }
 
 /** The try of the outermost step around this one that has timed out. */
@@ -582,7 +591,8 @@ function cutShort(call: Call, outer: StepTry): false {
 }
 
 function isWithinOnce(call: Call | undefined): boolean {
-  return call !== undefined && (call.policy?.once === true || isWithinOnce(call.parent));
+  if (call === undefined) return false;
+  return (call.policy?.once === true && !call.isWithdrawn) || isWithinOnce(call.parent);
 }
 
 /** No replay enters a step with `once`, so the steps inside it get no second try either. */

@@ -5,7 +5,7 @@
 // so the next attempt first waits for it to finish. Only a task that was woken in this way is ever delayed.
 
 import type { NumberedRecord, StepLog } from "./step-log.ts";
-import type { Call } from "./step-work.ts";
+import type { Call } from "./step-call.ts";
 
 /** After this many wakes without a named call, only a quiet minute ends the attempt. So no task is woken forever. */
 const blindWakesMax = 3;

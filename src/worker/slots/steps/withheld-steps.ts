@@ -3,7 +3,7 @@
 
 import { isRelease } from "../../../protocol/model/steps.ts";
 import type { StepLog } from "./step-log.ts";
-import type { Call } from "./step-work.ts";
+import type { Call } from "./step-call.ts";
 
 export class WithheldSteps {
   readonly #log: StepLog;

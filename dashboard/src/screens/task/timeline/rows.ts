@@ -42,9 +42,14 @@ function tryRows(step: StepView, attempts: ReadonlyMap<number, Attempt>): Row[] 
   const tries: readonly TryView[] = step.tries ?? [
     { recorded: step.ended ?? "", error: step.error },
   ];
-  return tries.map(({ attempt = 0, version, started, runMs, recorded, error }, index) => {
+  return tries.map(({ attempt = 0, version, started, runMs, recorded, error, noEffect }, index) => {
     const from = Date.parse(started ?? recorded);
-    const notes = [...(tries.length > 1 ? [`try ${index + 1}`] : []), ...stepNotes(step)];
+    const isLast = index === tries.length - 1;
+    const notes = [
+      ...(tries.length > 1 ? [`try ${index + 1}`] : []),
+      ...(noEffect ? ["no effect"] : []),
+      ...stepNotes(isLast ? step : { inherited: step.inherited }),
+    ];
     return {
       key: `step ${index} ${step.name}`,
       kind: error ? "failure" : "step",

@@ -3,6 +3,7 @@
 
 import type { Effect } from "../../../../core/effect.ts";
 import type { Job, State } from "../../../../core/state.ts";
+import { stepBackoffsOf } from "../../../../core/steps/backoffs.ts";
 import { stepsOf } from "../../../../core/steps/steps.ts";
 import { endReason, endReasons } from "../../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../../protocol/outcome-block.ts";
@@ -81,6 +82,8 @@ function measure(state: State, job: Job, effect: Measured, measures: Measure[]):
   } else if (effect.kind === "attempt") {
     const version = versionOn(state, job, effect.worker);
     const isSuspended = effect.reason === endReasons.suspended.code;
+    // The job is still retrying, so this must not take back its failure.
+    if (isSuspended && stepBackoffsOf(job, effect.task).length > 0) return;
     // A lost worker, a drain or a request to retry later is not the task's fault, and is not charged.
     if (isSuspended || effect.charged)
       add(isSuspended ? "attemptSuspended" : "attemptFailed", 1, effect.micros, version);
