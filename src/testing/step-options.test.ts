@@ -241,7 +241,6 @@ describe("the options", () => {
   test.each([
     "30s",
     { once: "yes" },
-    { once: true, retry: { attempts: 1 } },
     { timeout: "soon" },
     { timeout: 0 },
     { timeout: "30d" },

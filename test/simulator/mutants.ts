@@ -111,8 +111,8 @@ export const mutants: readonly Mutant[] = [
   one(
     "back-off is reckoned by the wall clock",
     "src/core/jobs/report.ts",
-    "until: turn.time + (item.afterMs ?? delay)",
-    "until: (reason.charged ? turn.wall % 10_000_000 : turn.time) + delay",
+    "turn.time + (item.afterMs ?? delay)",
+    "(reason.charged ? turn.wall % 10_000_000 : turn.time) + delay",
     1,
   ),
   one(

@@ -31,14 +31,16 @@ export function tracedSteps(records: readonly StepRecord[]): string[] {
     const start = open.get(name);
     if (!start || start.call?.code !== call?.code) traced.add(name);
   };
-  for (const record of records) {
+  for (const [index, record] of records.entries()) {
     const { type, name, call } = record;
     if (call?.parent !== undefined) trace(call.parent, record);
     if (type === "started") open.set(name, record);
     else if (hasStepValue(record) || (type === "error" && !exhausted.has(name))) traced.add(name);
     else if (type === "began") trace(name, record);
     else if (type === "failed" || type === "exhausted") {
-      trace(name, record);
+      // The error with which `ctx.stopWaiting` ends a step comes from no try.
+      const before = records[index - 1];
+      if (call?.timing || before?.type !== "dropped" || before.name !== name) trace(name, record);
       open.delete(name);
       if (type === "exhausted") exhausted.add(name);
     }

@@ -64,6 +64,8 @@ export class PendingTries {
     for (const stop of calls) {
       const step = stop.state === "stopping" && this.#stepNamed(stop.name);
       if (step === false || step?.state === "new" || step?.state === "held") continue;
+      // It may have run in the lost batches, so it is awaited like a running try.
+      if (step?.withheldAfter !== undefined) continue;
       if (step) step.state = "open";
       stop.state = "new";
       void whileBusy(() => work.recordStop(stop, step).then(() => (stop.state = "open")));

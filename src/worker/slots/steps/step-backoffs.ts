@@ -7,12 +7,13 @@
 // - In the attempt of the try, the call is `failed`. Its error ends the attempt once the function is idle, or the backoff is over.
 // - In a later attempt, which another wait may have begun early, the call is `parked` until its backoff is over.
 
+import { fieldOf } from "../../../lib/untrusted.ts";
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import type { StepRetry } from "../../../protocol/model.ts";
 import type { BackoffAsk } from "../../../protocol/model/steps.ts";
 import { stepsAround, type Call } from "./step-call.ts";
-import type { StepLog } from "./step-log.ts";
-import { hasOwnRetry, ownDelayOf } from "./step-options.ts";
+import type { PendingRetry, StepLog } from "./step-log.ts";
+import { ownDelayOf } from "./step-options.ts";
 import type { StepHost } from "./step-port.ts";
 
 /** No log is this short, so the leader takes the attempt for one that has missed the end of a wait. */
@@ -47,9 +48,7 @@ export class StepBackoffs {
     // The members of a gang are retried together.
     if (!this.#host.hasLevel11 || this.#host.attemptsMax === undefined) return false;
     const calls = [failed, ...stepsAround(failed), ...this.#openCalls()];
-    this.#hasOwnRetry = calls.some(
-      ({ request }) => request.type === "step" && hasOwnRetry(request.options),
-    );
+    this.#hasOwnRetry = calls.some((call) => optionOf(call, "retry") !== undefined);
     const isWaiting = ({ request: { type }, state }: Call) =>
       state === "parked" || (type !== "step" && type !== "child");
     return this.#hasOwnRetry || calls.some(isWaiting) || this.#log.hasOpenWait;
@@ -115,18 +114,22 @@ export class StepBackoffs {
   // ── the next try ───────────────────────────────────────────────────────────────────────
 
   /** Whether a step that has failed in an earlier attempt cannot simply begin. */
-  mustPark({ request, parent, name }: Call): boolean {
-    const retry = this.#log.pendingRetry(name);
-    if (!retry || parent || request.type !== "step" || !this.#host.hasLevel11) return false;
-    return retry.isInBackoff || this.#log.lastWaitEnd > retry.after;
+  mustPark(call: Call): boolean {
+    const retry = this.#retryOf(call);
+    return retry !== undefined && (retry.isInBackoff || this.#log.lastWaitEnd > retry.after);
   }
 
   /** Whether a replay must be able to tell that this try has begun. It would otherwise let a wait drop a try that was cut off. */
-  mustRecordBeginning({ request, parent, name }: Call): boolean {
-    const log = this.#log;
-    const retry = log.pendingRetry(name);
-    if (!retry || parent || request.type !== "step" || !this.#host.hasLevel11) return false;
-    return log.hasOpenWait || log.lastWaitEnd > retry.after;
+  mustRecordBeginning(call: Call): boolean {
+    const retry = this.#retryOf(call);
+    // A step with `once` records its start anyway.
+    if (!retry || optionOf(call, "once")) return false;
+    return this.#log.hasOpenWait || this.#log.lastWaitEnd > retry.after;
+  }
+
+  #retryOf({ request, parent, name }: Call): PendingRetry | undefined {
+    const mayWait = request.type === "step" && !parent && this.#host.hasLevel11;
+    return mayWait ? this.#log.pendingRetry(name) : undefined;
   }
 
   isDue({ name }: Call): boolean {
@@ -155,4 +158,9 @@ export class StepBackoffs {
     const earlier = records.slice(lastWaitEnd, this.#log.inherited);
     return retry.wasDropped || !earlier.some(({ call }) => (call?.after ?? 0) >= lastWaitEnd);
   }
+}
+
+/** A step has a `policy` only once it has begun. */
+function optionOf({ request }: Call, option: "once" | "retry"): unknown {
+  return request.type === "step" ? fieldOf(request.options, option) : undefined;
 }

@@ -1,6 +1,6 @@
 // Reads the third argument of `ctx.step`. A program without types may pass anything.
 
-import { fieldOf, isInstance } from "../../../lib/untrusted.ts";
+import { isInstance } from "../../../lib/untrusted.ts";
 import { parseDuration } from "../../../protocol/data/duration.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -35,11 +35,6 @@ export function stepPolicyOf(step: string, given: unknown): StepPolicy {
     const message = `The step ${JSON.stringify(step)} has invalid options: ${error.message}`;
     throw invalid(message, error.hint);
   }
-}
-
-/** Unlike `stepPolicyOf`, this accepts options that have not been checked. */
-export function hasOwnRetry(given: unknown): boolean {
-  return fieldOf(given, "retry") !== undefined;
 }
 
 /** Whether the step would be retried endlessly and without a pause, if its task had unlimited attempts. */

@@ -1,9 +1,9 @@
 import { once as next } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
 import { beforeEach, describe, expect, test } from "vitest";
-import { defineTask, typeOnly, type StepArgument, type TaskContext } from "../sdk/index.ts";
-import { runTask } from "./run-task.ts";
-import type { RunTaskOptions } from "./run-task-types.ts";
+import { defineTask, typeOnly, type StepArgument, type TaskContext } from "../src/sdk/index.ts";
+import { runTask } from "../src/testing/run-task.ts";
+import type { RunTaskOptions } from "../src/testing/run-task-types.ts";
 
 const retry = { attempts: 3, backoff: ["50s"] } as const;
 
