@@ -301,6 +301,8 @@ export interface JobSpec {
   readonly firstRun?: JobId | undefined;
   /** Its work may have run in lost batches. It is exposed to the same losses as the job with this number (X31). */
   readonly datesFrom?: number | undefined;
+  /** Every manual retry has this since level 11, even if it releases nothing. */
+  readonly releases?: ClaimRelease | undefined;
   /** For a resumed map: the newest of the jobs whose results it reuses, or "" if there is none (K17). */
   readonly resumes?: string | undefined;
 }
@@ -315,6 +317,14 @@ export interface Origin {
   readonly runs?: readonly (readonly [task: number, offset: number])[] | undefined;
   /** The steps whose successes a retry has discarded, and how often. */
   readonly renewed?: readonly (readonly [name: string, generation: number])[] | undefined;
+}
+
+/** The claims on steps with `once` that do not count against a retry, its later runs and their children (Q26). */
+export interface ClaimRelease {
+  /** Only the claims that were taken up to this batch. */
+  readonly batch: number;
+  /** Only those of these calls, including their children. Absent for all calls. */
+  readonly steps?: readonly string[];
 }
 
 /** The origin of one task, with its original number. */

@@ -45,6 +45,8 @@ export interface RecordStepsRequest extends AttemptName, NamesBlobs {
   /** Counts the attempt's requests from 1. */
   readonly request: number;
   readonly asks: readonly StepAsk[];
+  /** The term in which the claims of its starts were looked up (Q26). */
+  readonly term?: number | undefined;
   readonly payloads: readonly string[];
 }
 
@@ -66,6 +68,8 @@ export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<Ste
   const what = version === 3 ? "steps with `once`" : "these steps";
   const early = version > 1 && checkLevel(state, levelOf("stepsAdded", version), what);
   if (early) return early;
+  if ((request.term ?? turn.term) !== turn.term)
+    return refuse("stalled", "The leader changed during the claim lookup.", { retryAfter: 1 });
   const steps = stepsOf(job, task) ?? noSteps(task);
   const isRepeat = steps.attempt === attempt && steps.request >= request.request;
   const refusal = isRepeat

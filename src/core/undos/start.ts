@@ -50,6 +50,7 @@ function specOf(job: Job, task: number): JobSpec {
     childOf: _childOf,
     parentRank: _parentRank,
     firstRun: _firstRun,
+    releases: _releases,
     scheduled: _scheduled,
     unique: _unique,
     uniqueScope: _uniqueScope,

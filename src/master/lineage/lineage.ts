@@ -2,7 +2,7 @@
 // that graph and its relations. load.ts reads it from the archive, and verdict.ts decides what may happen to it.
 
 import type { Refusal } from "../../core/refusal.ts";
-import type { EndState } from "../../protocol/model.ts";
+import type { ClaimRelease, EndState } from "../../protocol/model.ts";
 
 export interface Lineage {
   /** The job that the action is about. */
@@ -37,6 +37,7 @@ export interface Member extends Findings {
   readonly isCancelledLate?: boolean;
   /** The caller's id, if this job still holds it. */
   readonly heldId?: string | undefined;
+  readonly releases?: ClaimRelease | undefined;
 }
 
 /** What a job's row does not say. Each is looked up only if the action depends on it. */
@@ -63,6 +64,34 @@ interface Findings {
   lostRetry?: string | undefined;
   /** The records of the lineage's job name this child, whose own parent may be gone. */
   isInherited?: boolean;
+  /** For the first run of a child: the call that created it, and a run of its parent that has recorded that call. */
+  call?: ChildCall & { readonly by: string };
+  /** Its claims on the steps that the action would run. */
+  claims?: Claim[];
+  /** It is in or below a child that the planned retry would create again, by the call with this name. */
+  abandonedBy?: string;
+}
+
+export interface ChildCall {
+  /** Identifies the call in all runs of its task. */
+  readonly key: string;
+  /** The name of the invoke, or of the step that contains the submit. */
+  readonly step: string;
+}
+
+/** The right to call the function of a step with `once` (Q26). */
+export interface Claim {
+  readonly holder: { readonly id: string; readonly number: number; readonly task: string };
+  /** Absent if it may be any step. `doubt` then says why. */
+  readonly step?: string;
+  readonly doubt?: string;
+  /** Equal for a record and the copies that retries have inherited. */
+  readonly key?: string;
+  /** When it was recorded. */
+  readonly batch: number;
+  readonly wall: number;
+  /** The lineage's job has this step or child, and the planned retry does not inherit it. */
+  readonly isDiscarded?: boolean;
 }
 
 /** The earlier runs that a job retries, newest first. */

@@ -4,6 +4,7 @@
 import { fieldIs } from "../../protocol/filter.ts";
 import { isEndState } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
+import type { Position } from "../../protocol/outcome-stream.ts";
 import type { ArchiveReads, JobRow, JobsQuery } from "../storage/archive/archive.ts";
 import { decodeJob, type JobJson } from "../storage/archive/job-json.ts";
 import { namedOriginalsOf, type Member } from "./lineage.ts";
@@ -105,6 +106,7 @@ export function memberOf(job: JobJson): Member {
     hasSuccess: job.counts.succeeded > 0,
     // A command has no step keys, so it shares none.
     seed: (spec.code.kind !== "command" && spec.origin?.seed) || id,
+    releases: spec.releases,
     heldId: (retriedBy ?? idReusedBy) === undefined ? job.callerId : undefined,
   };
 }
@@ -127,4 +129,20 @@ export async function* pagesOf(
     if (!last) return;
     beyond = last.number;
   }
+}
+
+/** Numbers of the tasks that failed or were cancelled, ascending. */
+export async function failedTasks(archive: ArchiveReads, job: number): Promise<Uint32Array> {
+  const found: number[] = [];
+  let after: Position | undefined;
+  do {
+    const page = await archive.endedTasks(job, {
+      states: ["failed", "cancelled"],
+      limit: 4_096,
+      ...(after && { after }),
+    });
+    for (const { task } of page.tasks) found.push(task);
+    after = page.next;
+  } while (after);
+  return Uint32Array.from(found).sort();
 }

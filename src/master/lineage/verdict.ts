@@ -3,10 +3,12 @@
 //
 // - Nothing reruns beside an effect that is not undone (Q19).
 // - No success loses its caller's id, unless that run itself was selected for removal (A9, A10).
+// - No step with `once` begins twice in the same work, unless a retry by id has asked for that (Q26).
 
 import { refuse, type Refusal } from "../../core/refusal.ts";
 import { refuseOvertaken } from "../../core/settling/retried-undos.ts";
 import { listed, shortId } from "../../protocol/text.ts";
+import { standingClaims, type StandingClaim } from "./claims.ts";
 import {
   ancestorsOf,
   namedOriginalsOf,
@@ -31,6 +33,8 @@ interface RetryAction {
 export type Action =
   | RetryAction
   | { readonly kind: "delete" }
+  /** The job, or its planned retry, would begin steps with `once`. */
+  | { readonly kind: "claim" }
   /** `isSelected` says whether the filter matches a job, or whether its retention has ended. */
   | { readonly kind: "cleanup" | "expire"; readonly isSelected: (job: number) => boolean };
 
@@ -43,10 +47,14 @@ export interface Verdict {
   readonly warnings: readonly string[];
   /** The jobs that are removed. The lineage's job is the first, and every other follows one that it is linked to. */
   readonly removed: readonly Member[];
+  /** The claims that keep those steps from running. */
+  readonly claims?: readonly StandingClaim[];
 }
 
 export function verdict(lineage: Lineage, action: Action): Verdict {
   if (action.kind === "retry") return verdictOnRetry(lineage, action);
+  if (action.kind === "claim")
+    return { refusal: undefined, warnings: [], removed: [], claims: standingClaims(lineage) };
   // An original that outlived its retry would get the caller's id back, and could be retried a second time.
   const runs = [lineage.job, ...namedOriginalsOf(lineage)];
   // Every other job follows the retention of its own queue.

@@ -117,6 +117,7 @@ export const jobFields = {
   parentRank: { scope: "job", source: "master", level: 9 },
   firstRun: { scope: "job", source: "master", level: 10 },
   resumes: { scope: "job", source: "master", level: 10 },
+  releases: { scope: "job", source: "master", level: 11 },
   parent: { scope: "job", source: "body", level: 1 },
   retryOf: { scope: "job", source: "master", level: 1 },
 } as const satisfies Record<keyof JobSpec, Field>;

@@ -46,7 +46,8 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  *   the function has continued past the step. All three contain the error as JSON. `reset` clears the first two.
  * - `began` is a step that has no outcome. It is empty if the step was still running when the function continued, as
  *   after a race. If the step was interrupted, it has the value that the step returned (see `isInterrupted`).
- * - `started` precedes the only call of a `once` step's function (Q22). It is empty, and needs feature level 10.
+ * - `started` precedes the only call of a `once` step's function (Q22). It needs feature level 10. It is empty,
+ *   unless the leader has refused its claim (Q26). Then it has the holder's job id, and the function is not called.
  * - `withdrawn` cancels the `started` before it, because the function has reported that it had no effect. It is empty.
  * - `withheld` is a `once` step that may not begin until a loss is acknowledged (X31). It is empty, and `releaseRecord` ends it.
  * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
@@ -87,6 +88,8 @@ export function hasStepValue(record: Pick<StepRecord, "type" | "call">): boolean
 
 /** The first version of the session protocol whose workers obey a `started` record. */
 export const onceProtocol = 7;
+/** The first whose workers check whether the claim of their own start was refused. */
+export const claimsProtocol = 8;
 
 export function isStart({ type }: Pick<StepRecord, "type">): boolean {
   return type === "started";

@@ -108,6 +108,7 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
     jobs: (query) => read((archive) => archive.jobs(query)),
     task: (job, task) => read((archive) => archive.task(job, task)),
     steps: (job, task, after) => read((archive) => archive.steps(job, task, after)),
+    stepBatch: (job, task, n) => read((archive) => archive.stepBatch(job, task, n)),
     steppedTasks: (job) => read((archive) => archive.steppedTasks(job)),
     endedTasks: (job, query) => read((archive) => archive.endedTasks(job, query)),
     inputs: (job, first, count) => read((archive) => archive.inputs(job, first, count)),
@@ -121,6 +122,9 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
     // The filter errs in one direction only.
     mayHave: (caller) => random.chance(0.3) || isInArchive(caller),
     lacks: now().lacks,
+    get added() {
+      return now().added;
+    },
   };
   function isInArchive({ task, id }: CallerRef): boolean {
     if (master.disk.archive.lacks) apps.hasReadGap = true;

@@ -8,7 +8,7 @@ import type { BulkItem, JobNames, OwedUndoView } from "../../../protocol/routes/
 import type { JobView } from "../../../protocol/views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { ancestorsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts";
-import { jobWithId } from "../../lineage/load.ts";
+import { failedTasks, jobWithId } from "../../lineage/load.ts";
 import { verdict } from "../../lineage/verdict.ts";
 import { decodeJob } from "../../storage/archive/job-json.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -19,7 +19,6 @@ import { seeJob, storedJob } from "./lookup.ts";
 import type { BulkChoices } from "./retry.ts";
 import { jobView, viewOfRow } from "./view.ts";
 import { loadForRetry } from "./retrying/findings.ts";
-import { failedTasks } from "./retrying/plan.ts";
 import { checkOnceAfterUndos } from "./retrying/runs.ts";
 
 type Body = Call<"retryJobs">["body"];

@@ -68,6 +68,7 @@ const identifies: Record<keyof JobSpec, boolean | ((spec: Given) => unknown)> = 
   datesFrom: false,
   parentRank: false,
   firstRun: false,
+  releases: false,
   retryOf: false,
 };
 

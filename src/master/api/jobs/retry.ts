@@ -15,7 +15,7 @@ import { count, listed } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
-import { ancestorsOf, originalsOf, resumedChildrenOf, runsOf } from "../../lineage/lineage.ts";
+import { ancestorsOf, resumedChildrenOf } from "../../lineage/lineage.ts";
 import type { Lineage } from "../../lineage/lineage.ts";
 import { verdict } from "../../lineage/verdict.ts";
 import type { JobJson } from "../../storage/archive/job-json.ts";
@@ -33,7 +33,8 @@ import { jobView, viewOfRow } from "./view.ts";
 import { locksOfLine, onlyRetryOf } from "./retry-named.ts";
 import { loadForRetry } from "./retrying/findings.ts";
 import { stepsText } from "./retrying/once-steps.ts";
-import { failedTasks, planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
+import { failedTasks } from "../../lineage/load.ts";
+import { planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
 import { checkChildren, isIncomplete, isInvoked } from "./retrying/runs.ts";
 import { producerWaitMs, StillStopping, whenStopped } from "./retrying/stopping.ts";
 import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
@@ -255,9 +256,10 @@ async function planAndCheck(
   const lineage = await loadForRetry(master, source);
   const isOfUndo = ancestorsOf(lineage).some(({ isAboveUndo }) => isAboveUndo);
   const mode = isOfUndo ? modeOfUndo(request) : request.mode;
+  const by = request.isBulk || request.unlessSuperseded ? "bulk" : "id";
   // The job that a repeat resumes has passed these checks, and may have begun to retry the children.
   if (request.isRepeat) {
-    const passed = { isById: true, others: [] };
+    const passed = { by: "id" } as const;
     return { plan: await planRetry(master, source, tasks, mode, passed), mode, risks: [] };
   }
   const action = {
@@ -268,9 +270,8 @@ async function planAndCheck(
   } as const;
   const early = verdict(lineage, action);
   if (early.refusal && !early.isOwed) throw toError(early.refusal);
-  const manual = { isById: !request.isBulk && !action.isBulk, others: othersOf(lineage, source) };
   // The plan waits for a cancelled attempt, whose report may show that it has not started and needs no undo.
-  const plan = await planRetry(master, source, tasks, mode, manual);
+  const plan = await planRetry(master, source, tasks, mode, { by, withRivals: true });
   if (early.refusal) throw errorOfOwedUndo(source, early.refusal, request);
   const replayedBelow = await checkChildren(master, plan, lineage);
   const { refusal, warnings } = verdict(lineage, action);
@@ -278,13 +279,6 @@ async function planAndCheck(
   const keepsChildren = mode.kind === "resume" || mode.kind === "from";
   const replaces = keepsChildren ? [] : unsuccessfulChildrenOf(lineage);
   return { plan, mode, risks: warnings, replaces, replayedBelow };
-}
-
-/** The other retries of the job and of its originals. `replacedBy` outlasts that job, but a child's may name a parent. */
-function othersOf(lineage: Lineage, { spec, replacedBy }: JobJson): string[] {
-  const own = new Set([lineage.job, ...originalsOf(lineage, lineage.job)]);
-  const others = runsOf(lineage, lineage.job).flatMap((run) => (own.has(run) ? [] : run.id));
-  return replacedBy === undefined || spec.childOf ? others : [...others, replacedBy];
 }
 
 /** A job that starts over creates new children, so nobody needs to retry these (I20). They all go into one batch. */

@@ -18,9 +18,11 @@ import { payloadsOf, readLine } from "../data/kept-line.ts";
 import {
   firstStepTypes,
   hasStepValue,
+  isStart,
   withoutMasterFacts,
   type StepRecord,
 } from "../../../protocol/model/steps.ts";
+import { withClaims, type DecidedAsks } from "./claims.ts";
 import { watchLingering } from "./linger-watch.ts";
 import { checkReader } from "./readers.ts";
 
@@ -80,13 +82,13 @@ async function record(
   name: AttemptName,
 ): Promise<Response> {
   const { master } = context;
-  const { request, add: asks } = body;
+  const { request, add } = body;
   // Like an outcome, a record belongs to work that was accepted, so it may use the reserve (J7).
   checkInbox(master);
-  const lines = asks.flatMap((ask) => ("value" in ask && hasStepValue(ask) ? [ask.value] : []));
+  const lines = add.flatMap((ask) => ("value" in ask && hasStepValue(ask) ? [ask.value] : []));
   const payloads = [...new Set(lines.flatMap((line) => payloadsOf(readLine(line))))];
   // A retry takes over the reference in a record of any type.
-  const references = asks.flatMap((ask) =>
+  const references = add.flatMap((ask) =>
     "value" in ask && ask.value[0] === "@" ? ask.value : [],
   );
   requireKnown(master, bearer, payloads, Buffer.from(references.join("\n")));
@@ -94,15 +96,26 @@ async function record(
     await securePayloads(master, payloads, { lines: Buffer.from(lines.join("\n")) });
   if (asks.some(({ type }) => type === "started")) await master.losses.catchUp();
   const { job, task, attempt } = name;
-  const asked = { kind: "recordSteps", job, task, attempt, request, asks, payloads } as const;
-  return new Promise((resolve, reject) => {
-    master.loop.request(asked, bytes.length + payloads.length * 140 + 256, (recorded) => {
-      if (!recorded.ok) return reject(toError(recorded));
-      const response = responseOf(context, body, name, recorded);
-      if (!(response instanceof Promise)) respond?.(response);
-      resolve(response);
+  const send = ({ asks, term, isRefused }: DecidedAsks) =>
+    new Promise<Response>((resolve, reject) => {
+      const asked = {
+        kind: "recordSteps",
+        job,
+        task,
+        attempt,
+        request,
+        asks,
+        payloads,
+        term,
+      } as const;
+      master.loop.request(asked, bytes.length + payloads.length * 140 + 256, (recorded) => {
+        if (!recorded.ok) return reject(toError(recorded));
+        const response = responseOf(context, body, name, recorded);
+        if (!(response instanceof Promise) && !isRefused) respond?.(response);
+        resolve(response);
+      });
     });
-  });
+  return add.some(isStart) ? withClaims(context, name, add, send) : send({ asks: add });
 }
 
 /** The number of the task's records, once there are more than `after`, or `ms` have passed. */

@@ -9,17 +9,21 @@ import { isStart, type StepRecord } from "../../../protocol/model/steps.ts";
 import type { Master } from "../../wiring/parts.ts";
 
 export function checkReader(
-  { loop }: Master,
+  master: Master,
   attempt: AttemptName,
   records: readonly StepRecord[],
 ): void {
   const start = records.find(isStart);
   if (!start) return;
-  const worker = loop.peek(({ jobs, workers }) => {
-    const job = jobs.get(attempt.job);
-    return job && workers.get(workerOf(job.tasks, attempt.task));
-  });
+  const worker = workerOfAttempt(master, attempt);
   if (!worker || knowsOnce(worker)) return;
   const message = `Step ${JSON.stringify(start.name)} has \`once\` and has begun, but worker ${worker.info.id} is too old for that option.`;
   throw new SkeinError("conflict", message, { hint: "Upgrade the worker to 0.10.0 or later." });
+}
+
+export function workerOfAttempt({ loop }: Master, attempt: AttemptName) {
+  return loop.peek(({ jobs, workers }) => {
+    const job = jobs.get(attempt.job);
+    return job && workers.get(workerOf(job.tasks, attempt.task));
+  });
 }

@@ -50,6 +50,15 @@ export const stepCases: readonly ArchiveCase[] = [
     },
   },
   {
+    name: "a record knows the batch that has added it",
+    async run({ open }) {
+      await using archive = await open();
+      archive.add(1, 5, [jobEvent(1), stepsEvent(1, 0, 1, "a")]);
+      archive.add(2, 5, [stepsEvent(1, 0, 2, "b")]);
+      deepEqual(await Promise.all([1, 2, 3].map((n) => archive.stepBatch(1, 0, n))), [1, 2, 0]);
+    },
+  },
+  {
     name: "the tasks that have records are listed in order",
     async run({ open }) {
       await using archive = await open();

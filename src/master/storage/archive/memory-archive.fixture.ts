@@ -56,6 +56,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
   readonly #happened: { queue: string; wall: number; what: "submitted" | EndState }[] = [];
   readonly #steps = new MemoryStepRecords(() => [...this.#jobs.values()].map(({ row }) => row));
   readonly steps = this.#steps.after;
+  readonly stepBatch = this.#steps.batch;
   readonly steppedTasks = this.#steps.tasks;
   readonly neededChildren = this.#steps.needed;
   readonly #outcomes = new MemoryOutcomes();
@@ -168,7 +169,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
       case "measures":
         return this.countMeasures(wall, event.measures);
       case "steps":
-        this.#steps.add(event, wall);
+        this.#steps.add(event, index, wall);
         return this.#grow(event.job, bytesOfRecords(event));
       case "facts": {
         const id = this.#jobs.get(event.job)?.row.id;

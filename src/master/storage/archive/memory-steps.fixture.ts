@@ -7,6 +7,7 @@ import type { ArchivedStep, StepReads, StepsRecorded } from "./step-records.ts";
 interface Held {
   readonly job: number;
   readonly task: number;
+  readonly index: number;
   readonly record: ArchivedStep;
 }
 
@@ -18,9 +19,9 @@ export class MemoryStepRecords {
     this.#rows = rows;
   }
 
-  add({ job, task, first, records }: StepsRecorded, wall: number): void {
+  add({ job, task, first, records }: StepsRecorded, index: number, wall: number): void {
     for (const [i, one] of records.entries())
-      this.#all.push({ job, task, record: { n: first + i, wall, ...one } });
+      this.#all.push({ job, task, index, record: { n: first + i, wall, ...one } });
   }
 
   drop(job: number): void {
@@ -29,6 +30,9 @@ export class MemoryStepRecords {
 
   readonly after: StepReads["steps"] = async (job, task, after) =>
     this.#of(job, task).filter(({ n }) => n > after);
+
+  readonly batch: StepReads["stepBatch"] = async (job, task, n) =>
+    this.#all.find((one) => one.job === job && one.task === task && one.record.n === n)?.index ?? 0;
 
   readonly tasks: StepReads["steppedTasks"] = async (job) => {
     const tasks = this.#all.filter((one) => one.job === job).map(({ task }) => task);

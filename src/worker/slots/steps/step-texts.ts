@@ -130,6 +130,12 @@ export function outcomeUnknown(name: string, timeout?: Error): SkeinError {
   });
 }
 
+export function claimRefused(name: string, holder: string): SkeinError {
+  const message = `The step ${quoted(name)} may already have taken effect in job ${holder}, which is another run of the same work. It is not run again because it has once.`;
+  const { code, hint } = outcomeUnknown(name);
+  return Object.assign(new SkeinError(code, message, { hint }), { final: true });
+}
+
 export function notCalled(name: string): string {
   return `The start of the step ${quoted(name)} was recorded, but it was aborted before its function was called. A replay cannot know that, and throws outcome_unknown.`;
 }

@@ -15,6 +15,7 @@ import {
   type Member,
 } from "../../../lineage/lineage.ts";
 import {
+  failedTasks,
   jobWithId,
   loadAbove,
   loadBelow,
@@ -27,7 +28,6 @@ import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ArchivedStep } from "../../../storage/archive/step-records.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { undoOfTask } from "../../records/undo-views.ts";
-import { failedTasks } from "./plan.ts";
 import { startedSuccessorOf, successorOf } from "./successors.ts";
 
 /** The search below the job stops after about `jobsMax` jobs. */

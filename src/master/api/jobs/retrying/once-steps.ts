@@ -1,21 +1,25 @@
-// Finds the steps with `once` that have begun, and that a planned retry would run again (Q25). Those are the steps
-// whose records it discards, and all steps in and below the children that it neither reuses nor continues. A child
-// that it continues gets a plan of its own.
+// Foresees the claims that a planned retry would meet (Q25), so that it is refused before it repeats its other steps.
+// This loads the starts that the plan does not keep, and those in and below the children that it would create again.
+// The lineage's verdict says which of them stand. A child that the retry continues gets a plan of its own.
 //
-// Records that are gone count as a repeat if jobs of the same task have ever had such steps there.
+// Records that are gone count as claims if jobs of the same task have ever had such steps there.
 
 import { onceUseOf } from "../../../../core/steps/once.ts";
-import { taskOrigin } from "../../../../core/steps/origin.ts";
-import { accountsFor, type RetryMode } from "../../../../core/steps/retry-plan.ts";
+import type { RetryMode } from "../../../../core/steps/retry-plan.ts";
 import type { OnceUse } from "../../../../core/steps/steps.ts";
 import { shellWord } from "../../../../protocol/command-line.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import type { JobSpec } from "../../../../protocol/model.ts";
-import { begunIn, type StepRecord } from "../../../../protocol/model/steps.ts";
+import type { StepRecord } from "../../../../protocol/model/steps.ts";
 import { listed, shortId } from "../../../../protocol/text.ts";
+import { EqualRuns } from "../../../lineage/equal-runs.ts";
+import type { Claim, Member } from "../../../lineage/lineage.ts";
 import { jobWithId } from "../../../lineage/load.ts";
+import { CachedReads, TaskCalls } from "../../../lineage/task-calls.ts";
+import { verdict } from "../../../lineage/verdict.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { mayHaveLivedInGap } from "../../records/whole-records.ts";
+import { jobIsGone } from "../lookup.ts";
 
 interface Run {
   readonly number: number;
@@ -32,7 +36,7 @@ interface Draft {
   recordsOf(task: number): Promise<readonly StepRecord[]> | undefined;
 }
 
-/** Each item is a phrase for a message. */
+/** The steps are phrases for a message. */
 export interface OnceSteps {
   readonly repeated: readonly string[];
   /** The steps without a value, whose errors or unknown outcomes the retry replays. */
@@ -57,161 +61,199 @@ export function stepsText(steps: readonly string[]): string {
   return listed(steps, 20);
 }
 
-/** `others` are the ids of the job's other retries and those of its originals, which do not share its records. */
-export async function onceStepsOf(
-  master: Master,
-  draft: Draft,
-  { mode, others }: { readonly mode: RetryMode; readonly others: readonly string[] },
-): Promise<OnceSteps> {
-  if (master.loop.peek(({ onceTasks }) => onceTasks.size === 0))
-    return { repeated: [], replayed: [] };
-  const { source, tasks, restarted } = draft;
-  const search = new Search(master, source);
-  // Any other plan has already been refused if the archive may lack records.
-  if (mode.kind === "fromStart" || source.spec.gang) await search.checkGap(source);
-  for (const task of tasks) {
-    const kept = draft.recordsOf(task);
-    if (kept) await search.compare(task, await kept);
+interface Scope {
+  readonly mode: RetryMode;
+  /** Also looks beyond the job and its originals. */
+  readonly withRivals: boolean;
+  readonly releases?: JobSpec["releases"];
+}
+
+export async function onceStepsOf(master: Master, draft: Draft, scope: Scope): Promise<OnceSteps> {
+  const { source } = draft;
+  const { term, isUsed } = master.loop.peek((state) => ({
+    term: state.term,
+    isUsed: state.onceTasks.size > 0,
+  }));
+  if (!isUsed) return { repeated: [], replayed: [] };
+  const job = await jobWithId(master.archive, source.id);
+  if (!job) throw jobIsGone();
+  const runs = await EqualRuns.above(CachedReads.of(master.archive, term), job);
+  const loader = new ClaimLoader(master, runs);
+  await loader.load(draft, scope);
+  const released = scope.releases?.steps;
+  // By task and step, so that a thousand equal children make one item.
+  const repeated = new Map<string, string>();
+  const { replayed } = loader;
+  for (const { claim, via } of verdict(runs.lineage, { kind: "claim" }).claims ?? []) {
+    const key = claim.doubt ?? `${claim.holder.task}\n${claim.step}`;
+    if (released && via !== undefined && !released.includes(via))
+      replayed.add(phraseOf(claim, source));
+    else if (!repeated.has(key)) repeated.set(key, phraseOf(claim, source));
   }
-  for (const { value } of restarted) await search.addChild(source, value);
-  for (const id of others) await search.addOther(id);
-  return { repeated: [...search.repeated.values()], replayed: [...search.replayed] };
+  return { repeated: [...repeated.values()], replayed: [...replayed] };
 }
 
 /** The steps that these tasks would repeat if they started over. */
-export async function onceStepsIn(
-  master: Master,
-  source: Run,
-  tasks: readonly number[],
-): Promise<string[]> {
-  const search = new Search(master, source);
-  for (const task of tasks) await search.compare(task, []);
-  return [...search.repeated.values()];
+export async function onceStepsIn(master: Master, source: Run, tasks: readonly number[]) {
+  const draft = {
+    source,
+    tasks: Uint32Array.from(tasks),
+    restarted: [],
+    recordsOf: () => undefined,
+  };
+  const scope = { mode: { kind: "invoked" }, withRivals: false } as const;
+  return (await onceStepsOf(master, draft, scope)).repeated;
 }
 
-interface Original {
-  readonly number: number;
-  /** The tasks that have records, by `originKey`. */
-  readonly tasks: ReadonlyMap<string, number>;
+/** The calls that the retry of one task makes again although they have run. */
+export async function discardedCalls({ archive }: Master, draft: Draft): Promise<string[]> {
+  const [task = 0] = draft.tasks;
+  const had = TaskCalls.of(await archive.steps(draft.source.number, task, 0));
+  const kept = await keptCalls(draft, task);
+  const steps = [...had.finished, ...had.starts.keys()].filter((step) => !kept.hasStep(step));
+  const children = [...had.children.values()].filter((child) => !kept.hasChild(child));
+  return [...steps, ...children.map(({ step }) => step)];
 }
 
-class Search {
-  /** By task and step, so that a thousand equal children make one item. */
-  readonly repeated = new Map<string, string>();
+async function keptCalls(draft: Draft, task: number): Promise<TaskCalls> {
+  const restarted = new Set(draft.restarted.map(({ value }) => value));
+  const kept = (await draft.recordsOf(task)) ?? [];
+  return TaskCalls.of(
+    kept.filter(({ type, value }) => type !== "invoked" || !restarted.has(value)),
+  );
+}
+
+function phraseOf({ step, holder: { id, task }, doubt }: Claim, source: Run): string {
+  const where = id === source.id ? "" : ` of ${task} (job ${shortId(id)})`;
+  return doubt ?? JSON.stringify(step) + where;
+}
+
+/** The calls of a task, and those that its retry begins with. */
+interface Change {
+  readonly had: TaskCalls;
+  readonly kept: TaskCalls;
+}
+
+class ClaimLoader {
   readonly replayed = new Set<string>();
   readonly #master: Master;
-  readonly #source: Run;
-  readonly #visited = new Set<string>();
-  #originals: Promise<Original[]> | undefined;
+  readonly #runs: EqualRuns;
+  readonly #visited = new Set<Member>();
 
-  constructor(master: Master, source: Run) {
+  constructor(master: Master, runs: EqualRuns) {
     this.#master = master;
-    this.#source = source;
+    this.#runs = runs;
   }
 
-  /** Compares the records of a task with those that its retry begins with. */
-  async compare(task: number, kept: readonly StepRecord[]): Promise<void> {
-    const source = this.#source;
-    const all = await this.#master.archive.steps(source.number, task, 0);
-    const stays = new Set(begunIn(kept));
-    const values = new Set(kept.filter(({ type }) => type === "value").map(({ name }) => name));
-    for (const name of begunIn(all)) {
-      if (!stays.has(name)) this.#addStep(source, name);
-      else if (!values.has(name)) this.replayed.add(JSON.stringify(name));
+  async load(draft: Draft, { mode, withRivals, releases }: Scope): Promise<void> {
+    const runs = this.#runs;
+    const { job } = runs.lineage;
+    const line = runs.lineOf();
+    const all = withRivals ? await runs.load() : line;
+    // Any other plan has already been refused if the archive may lack records.
+    if (mode.kind === "fromStart" || draft.source.spec.gang) await this.#checkGap(job);
+    const stepped = await this.#steppedByPlace(all);
+    for (const task of stepped.size > 0 ? draft.tasks : []) {
+      const equal = stepped.get(await runs.placeOf(job, task));
+      if (!equal) continue;
+      const change = { had: await runs.reads.calls(job, task), kept: await keptCalls(draft, task) };
+      this.#addOwn(change, line.at(-1) ?? job);
+      for (const [run, same] of equal) await this.#addTask(run, same, change);
     }
-    const [had, has] = [accountsFor(all), accountsFor(kept)];
-    // A retry inherits the outcome of a call without the ids of its children.
-    const inherited = all.some(({ name }) => had.step(name) && !has.step(name))
-      ? await this.#recordsOfOriginals(task)
-      : [];
-    for (const record of [...all, ...inherited]) {
-      if (record.type === "invoked" && had.child(record) && !has.child(record))
-        await this.addChild(source, record.value);
+    if (!this.#useOf(job)) return;
+    for (const id of runs.gone) this.#addGone(job, id, id === runs.rowOf(job).replacedBy);
+    for (const rival of all.filter((run) => !line.includes(run))) {
+      await this.#checkGap(rival);
+      // A release does not cover the claims that are taken later.
+      if (rival.state === null && !releases)
+        this.#addDoubt(job, `any that the unfinished retry ${shortId(rival.id)} begins`, true);
     }
   }
 
-  async addChild(parent: Run, id: string): Promise<void> {
-    if (!(await this.#addRun(id)) && this.#useOf(parent) === "below") this.#addGone(id);
+  async #steppedByPlace(all: readonly Member[]) {
+    const stepped = new Map<number, [run: Member, task: number][]>();
+    for (const run of all) {
+      for (const task of await this.#master.archive.steppedTasks(run.number)) {
+        const place = await this.#runs.placeOf(run, task);
+        stepped.set(place, [...(stepped.get(place) ?? []), [run, task]]);
+      }
+    }
+    return stepped;
   }
 
-  async addOther(id: string): Promise<void> {
-    if (!this.#useOf(this.#source)) return;
-    if (!(await this.#addRun(id))) this.#addGone(id);
-    else if ((await jobWithId(this.#master.archive, id))?.ended === null)
-      this.repeated.set("running", `any that the unfinished retry ${shortId(id)} begins`);
+  #addOwn({ had, kept }: Change, oldest: Member): void {
+    const { job } = this.#runs.lineage;
+    for (const step of kept.starts.keys())
+      if (!kept.values.has(step)) this.replayed.add(JSON.stringify(step));
+    // A retry inherits the outcome of a call without the ids of its children, which only its originals have.
+    const lost = oldest.seed === job.seed && oldest.seed !== oldest.id && oldest.retryOf;
+    if (lost && this.#useOf(job) === "below" && [...had.finished].some((one) => !kept.hasStep(one)))
+      this.#addGone(job, lost, true);
   }
 
-  async checkGap(run: Run): Promise<void> {
+  async #addTask(run: Member, task: number, { had, kept }: Change): Promise<void> {
+    const calls = await this.#runs.reads.calls(run, task);
+    for (const step of calls.starts.keys())
+      if (!kept.hasStep(step)) await this.#addStart(run, task, calls, step, had.hasStep(step));
+    for (const child of calls.children.values()) {
+      if (kept.hasChild(child)) continue;
+      const isDiscarded = had.hasChild(child);
+      const isRetained = await this.#addChild(child.id, child.step, isDiscarded);
+      if (!isRetained && isDiscarded && this.#useOf(run) === "below")
+        this.#addGone(this.#runs.lineage.job, child.id, true);
+    }
+  }
+
+  /** Adds all starts in and below a child and its later runs. Returns false if one of these runs is gone. */
+  async #addChild(id: string, via: string, isDiscarded: boolean): Promise<boolean> {
+    const run = await this.#runs.find(id);
+    if (!run || this.#visited.has(run)) return run !== undefined;
+    this.#visited.add(run);
+    run.abandonedBy = via;
+    await this.#checkGap(run, isDiscarded);
+    const mayHaveAny = this.#useOf(run) ?? (run.hasChildren || run.state === null);
+    for (const task of mayHaveAny ? await this.#master.archive.steppedTasks(run.number) : []) {
+      const calls = await this.#runs.reads.calls(run, task);
+      for (const step of calls.starts.keys())
+        await this.#addStart(run, task, calls, step, isDiscarded);
+      for (const child of calls.children.keys()) {
+        if (!(await this.#addChild(child, via, isDiscarded)) && this.#useOf(run) === "below")
+          this.#addGone(run, child, isDiscarded);
+      }
+    }
+    const { retriedBy } = this.#runs.rowOf(run);
+    return retriedBy === undefined || this.#addChild(retriedBy, via, isDiscarded);
+  }
+
+  /** A refused start is not a claim. It still must not be discarded, because its holder may be gone. */
+  async #addStart(run: Member, task: number, calls: TaskCalls, step: string, isDiscarded: boolean) {
+    const start = calls.starts.get(step);
+    if (!start || (start.refusedBy && !isDiscarded)) return;
+    const claim = await this.#runs.claimOf(run, task, step, start);
+    (run.claims ??= []).push({ ...claim, isDiscarded });
+  }
+
+  async #checkGap(run: Member, isDiscarded = run === this.#runs.lineage.job): Promise<void> {
     const { archive } = this.#master;
     const [row] = archive.lacks.length > 0 && this.#useOf(run) ? await archive.job(run.id) : [];
+    const doubt = `any of job ${shortId(run.id)} that are missing from the archive`;
     if (row && (await mayHaveLivedInGap(this.#master, row)))
-      this.repeated.set("gap", `any of job ${shortId(run.id)} that are missing from the archive`);
+      this.#addDoubt(run, doubt, isDiscarded);
   }
 
-  /** Adds all steps in and below a job and its later runs. Returns false if one of these runs is gone. */
-  async #addRun(id: string): Promise<boolean> {
-    if (this.#visited.has(id)) return true;
-    this.#visited.add(id);
-    const { archive } = this.#master;
-    const run = await jobWithId(archive, id);
-    if (!run) return false;
-    await this.checkGap(run);
-    const mayHaveAny = this.#useOf(run) ?? run.children ?? run.ended === null;
-    for (const task of mayHaveAny ? await archive.steppedTasks(run.number) : []) {
-      for (const { type, name, value } of await archive.steps(run.number, task, 0)) {
-        if (type === "started") this.#addStep(run, name);
-        else if (type === "invoked") await this.addChild(run, value);
-      }
-    }
-    return run.retriedBy === undefined || this.#addRun(run.retriedBy);
+  #addGone(run: Member, id: string, isDiscarded: boolean): void {
+    const doubt = `any in or below job ${shortId(id)}, which is no longer retained`;
+    this.#addDoubt(run, doubt, isDiscarded);
   }
 
-  /** The records of the earlier runs of a task, as far back as they have its keys. */
-  async #recordsOfOriginals(task: number): Promise<StepRecord[]> {
-    const own = originKey(this.#source, task);
-    let records: StepRecord[] = [];
-    for (const { number, tasks } of await (this.#originals ??= this.#findOriginals())) {
-      const same = tasks.get(own);
-      if (same === undefined) break;
-      records = records.concat(await this.#master.archive.steps(number, same, 0));
-    }
-    return records;
+  /** The time of such a claim is unknown. An earlier release covers it, unless this plan is the one that discards it. */
+  #addDoubt(run: Member, doubt: string, isDiscarded: boolean): void {
+    const { id, number, task } = this.#runs.rowOf(run);
+    const holder = { id, task, number: isDiscarded ? number : 0 };
+    (run.claims ??= []).push({ holder, doubt, batch: 0, wall: 0, isDiscarded });
   }
 
-  async #findOriginals(): Promise<Original[]> {
-    const { archive } = this.#master;
-    const originals: Original[] = [];
-    // A retry from the start has no origin.
-    for (let run = this.#source; run.spec.origin && run.spec.retryOf !== null;) {
-      const original = await jobWithId(archive, run.spec.retryOf);
-      if (!original) {
-        if (this.#useOf(run) === "below") this.#addGone(run.spec.retryOf);
-        break;
-      }
-      const stepped = await archive.steppedTasks(original.number);
-      const tasks = new Map(stepped.map((task) => [originKey(original, task), task]));
-      originals.push({ number: original.number, tasks });
-      run = original;
-    }
-    return originals;
+  #useOf(run: Member): OnceUse | undefined {
+    return this.#master.loop.peek((state) => onceUseOf(state, this.#runs.rowOf(run).task));
   }
-
-  #addStep({ id, spec: { task } }: Run, name: string): void {
-    const key = `${task}\n${name}`;
-    const where = id === this.#source.id ? "" : ` of ${task} (job ${shortId(id)})`;
-    if (!this.repeated.has(key)) this.repeated.set(key, JSON.stringify(name) + where);
-  }
-
-  #addGone(id: string): void {
-    this.repeated.set(id, `any in or below job ${shortId(id)}, which is no longer retained`);
-  }
-
-  #useOf({ spec }: Run): OnceUse | undefined {
-    return this.#master.loop.peek((state) => onceUseOf(state, spec.task));
-  }
-}
-
-function originKey(run: Run, task: number): string {
-  const origin = taskOrigin(run, task);
-  return `${origin.seed} ${origin.task}`;
 }

@@ -4,7 +4,12 @@
 
 import { isTerminating, workerOf } from "../../../../core/columns.ts";
 import { offers } from "../../../../core/apps/versions.ts";
-import { checkLevel, stepsLevel, tenthLevel } from "../../../../core/masters/feature-level.ts";
+import {
+  checkLevel,
+  eleventhLevel,
+  stepsLevel,
+  tenthLevel,
+} from "../../../../core/masters/feature-level.ts";
 import type { State, Worker } from "../../../../core/state.ts";
 import { recordsOfGang } from "../../../../core/steps/copy.ts";
 import { originOfRetry } from "../../../../core/steps/origin.ts";
@@ -14,14 +19,12 @@ import type { RetryMode, TaskRetry } from "../../../../core/steps/retry-plan.ts"
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { stepsLabel, type JobSpec, type Origin } from "../../../../protocol/model.ts";
 import { isOfSubmit, stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
-import type { Position } from "../../../../protocol/outcome-stream.ts";
 import { count } from "../../../../protocol/text.ts";
 import { readState, toError } from "../../../deciding/loop/propose.ts";
-import type { Archive } from "../../../storage/archive/archive.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { checkLastRecords, checkUndoRecords, mayLackUndo } from "../../records/retry-copy.ts";
 import { wholeRecords } from "../../records/whole-records.ts";
-import { onceStepsOf, RepeatsOnceStep, type OnceSteps } from "./once-steps.ts";
+import { discardedCalls, onceStepsOf, RepeatsOnceStep, type OnceSteps } from "./once-steps.ts";
 import { StillStopping } from "./stopping.ts";
 import { checkOwnUndos } from "../../../../core/undos/retries.ts";
 
@@ -48,16 +51,16 @@ export interface RetryPlan {
   /** The names of the events that it does not inherit, because an undo may have reversed them. */
   readonly lostEvents: readonly string[];
   readonly once: OnceSteps;
+  readonly releases: JobSpec["releases"];
   /** Returns undefined at once for a task without records. */
   recordsOf(task: number): Promise<readonly StepRecord[]> | undefined;
 }
 
-/** What only a manual retry knows. */
-export interface Manual {
-  /** The request is for this job alone, and not part of a bulk retry. */
-  readonly isById: boolean;
-  /** The ids of the other retries of the job and of its originals. */
-  readonly others: readonly string[];
+export interface Requester {
+  /** `id` is a request for this job alone, and `parent` is a task that continues its child. */
+  readonly by: "id" | "bulk" | "parent";
+  /** Also foresees the claims of other retries. Without it, the retry may exist already, and its steps will meet them. */
+  readonly withRivals?: boolean;
 }
 
 /** @throws StillStopping, RepeatsOnceStep, or SkeinError if the mode does not fit or records are missing */
@@ -66,14 +69,25 @@ export async function planRetry(
   source: Source,
   tasks: Uint32Array,
   mode: RetryMode,
-  manual?: Manual,
+  { by, withRivals = false }: Requester = { by: "parent" },
 ): Promise<RetryPlan> {
   const draft = await draftRetry(master, source, tasks, mode);
-  const once = await onceStepsOf(master, draft, { mode, others: manual?.others ?? [] });
-  const isAskedFor = manual?.isById && (mode.kind === "from" || mode.kind === "fromStart");
-  if (once.repeated.length > 0 && !isAskedFor)
-    throw new RepeatsOnceStep(source, once.repeated, mode, manual === undefined);
-  return { ...draft, once };
+  const releases = by === "id" ? await releaseOf(master, draft, mode) : undefined;
+  const once = await onceStepsOf(master, draft, { mode, withRivals, releases });
+  if (once.repeated.length > 0 && !releases)
+    throw new RepeatsOnceStep(source, once.repeated, mode, by === "parent");
+  const isStored =
+    by !== "parent" && master.loop.peek(({ featureLevel }) => featureLevel >= eleventhLevel);
+  return { ...draft, once, releases: isStored ? (releases ?? { batch: 0, steps: [] }) : undefined };
+}
+
+type Draft = Omit<RetryPlan, "once" | "releases">;
+
+/** The batch is noted before the claims are read, so the retry releases no start that its warning omits. */
+async function releaseOf(master: Master, draft: Draft, mode: RetryMode) {
+  const batch = master.archive.added;
+  if (mode.kind !== "from") return mode.kind === "fromStart" ? { batch } : undefined;
+  return { batch, steps: [...new Set([mode.from, ...(await discardedCalls(master, draft))])] };
 }
 
 async function draftRetry(
@@ -81,7 +95,7 @@ async function draftRetry(
   source: Source,
   tasks: Uint32Array,
   mode: RetryMode,
-): Promise<Omit<RetryPlan, "once">> {
+): Promise<Draft> {
   const { code, gang } = source.spec;
   const keeps = mode.kind !== "fromStart" && code.kind !== "command";
   const keepsKeys = (mode.kind !== "fromStart" || mode.keepsKeys) && code.kind !== "command";
@@ -153,8 +167,8 @@ function firstRunOf({ id, spec: { firstRun, childOf, labels } }: Source): string
 
 /** The spec of the retry. Only a worker of 0.8.0 merges the results of a child's runs. */
 export function plannedSpec(given: JobSpec, plan: RetryPlan): JobSpec {
-  const { source, origin, invokes, firstRun } = plan;
-  const { origin: _origin, childOf: _childOf, ...spec } = given;
+  const { source, origin, invokes, firstRun, releases } = plan;
+  const { origin: _origin, childOf: _childOf, releases: _releases, ...spec } = given;
   const { [stepsLabel.name]: _label, ...others } = spec.needs.required;
   // The retry has the old inputs, even if another version of the parent asks for it.
   const { parentRank, datesFrom } = source.spec;
@@ -168,6 +182,7 @@ export function plannedSpec(given: JobSpec, plan: RetryPlan): JobSpec {
     retryOf: source.id,
     ...(origin && { origin }),
     ...(firstRun && { firstRun }),
+    ...(releases && { releases }),
     ...(parentRank !== undefined && { parentRank }),
     ...(datesFrom !== undefined && { datesFrom }),
   };
@@ -194,22 +209,6 @@ function isBoundToNew({ code, undo, undoOf }: JobSpec): boolean {
 /** Whether `plannedSpec` has marked the job as one that retries its children. */
 export function retriesChildren({ retryOf, needs }: Pick<JobSpec, "retryOf" | "needs">): boolean {
   return retryOf !== null && stepsLabel.name in needs.required;
-}
-
-/** Numbers of the tasks that failed or were cancelled, ascending. */
-export async function failedTasks(archive: Archive, job: number): Promise<Uint32Array> {
-  const found: number[] = [];
-  let after: Position | undefined;
-  do {
-    const page = await archive.endedTasks(job, {
-      states: ["failed", "cancelled"],
-      limit: 4_096,
-      ...(after && { after }),
-    });
-    for (const { task } of page.tasks) found.push(task);
-    after = page.next;
-  } while (after);
-  return Uint32Array.from(found).sort();
 }
 
 function checkFrom(state: State, { id, spec }: Source, tasks: Uint32Array): void {

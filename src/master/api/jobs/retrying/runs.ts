@@ -5,12 +5,12 @@ import { SkeinError } from "../../../../protocol/errors.ts";
 import { isOfSubmit, stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
 import { readState } from "../../../deciding/loop/propose.ts";
 import { withDescendants, type Lineage } from "../../../lineage/lineage.ts";
-import { jobWithId } from "../../../lineage/load.ts";
+import { failedTasks, jobWithId } from "../../../lineage/load.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { fromStartHint } from "../../records/retry-copy.ts";
 import { RepeatsOnceStep } from "./once-steps.ts";
-import { failedTasks, planRetry, type Manual, type RetryPlan, type Source } from "./plan.ts";
+import { planRetry, type Requester, type RetryPlan, type Source } from "./plan.ts";
 import { StillStopping } from "./stopping.ts";
 
 /** A job as the archive has it. The counts of an unfinished one are those of its creation. */
@@ -51,10 +51,17 @@ export async function planChild(
   master: Master,
   last: Run,
   kind: "invoked" | "submitted" = "invoked",
+  requester?: Requester,
 ): Promise<RetryPlan> {
   if (last.ended === null) throw new StillStopping(last.id);
   const places = await failedTasks(master.archive, last.number);
-  return planRetry(master, last, places, kind === "invoked" ? { kind } : { kind, places });
+  return planRetry(
+    master,
+    last,
+    places,
+    kind === "invoked" ? { kind } : { kind, places },
+    requester,
+  );
 }
 
 /**
@@ -83,7 +90,7 @@ export async function checkChildren(
       member.isContested = true;
       continue;
     }
-    const own = await planChild(master, last, kind);
+    const own = await planChild(master, last, kind, { by: "parent", withRivals: true });
     for (const step of own.once.replayed) replayed.add(`${step} of ${last.task}`);
     for (const step of await checkChildren(master, own, lineage)) replayed.add(step);
   }
@@ -93,16 +100,22 @@ export async function checkChildren(
 /** For a recovery's dry run, while undos are still owed. Other refusals are left to the retry. @throws RepeatsOnceStep */
 export async function checkOnceAfterUndos(master: Master, job: Source): Promise<void> {
   if (master.loop.peek(({ onceTasks }) => onceTasks.size === 0)) return;
-  const check = async (run: Source, manual?: Manual): Promise<void> => {
+  const check = async (run: Source, by: Requester["by"] = "parent"): Promise<void> => {
     const places = await failedTasks(master.archive, run.number);
     // Only this mode can be planned before the undos have succeeded.
-    const plan = await planRetry(master, run, places, { kind: "submitted", places }, manual);
+    const plan = await planRetry(
+      master,
+      run,
+      places,
+      { kind: "submitted", places },
+      { by, withRivals: true },
+    );
     for (const record of [...plan.invokes, ...plan.submits]) {
       const runs = await runsOf(master, record);
       if (!runs.some(({ state }) => state === "succeeded")) await check(runs.at(-1) ?? runs[0]);
     }
   };
-  await check(job, { isById: false, others: [] }).catch((error: unknown) => {
+  await check(job, "bulk").catch((error: unknown) => {
     const isRefusal = error instanceof SkeinError || error instanceof StillStopping;
     if (error instanceof RepeatsOnceStep || !isRefusal) throw error;
   });

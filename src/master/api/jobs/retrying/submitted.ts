@@ -17,7 +17,7 @@ import { childName } from "../../../../protocol/model/steps.ts";
 import { decodeOutcomes, outcomeItem } from "../../../../protocol/outcome-block.ts";
 import type { Position } from "../../../../protocol/outcome-stream.ts";
 import { propose, readState } from "../../../deciding/loop/propose.ts";
-import { jobWithId } from "../../../lineage/load.ts";
+import { failedTasks, jobWithId } from "../../../lineage/load.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { fromStartHint, packedCopy } from "../../records/retry-copy.ts";
@@ -28,7 +28,7 @@ import { securePayloads } from "../named-payloads.ts";
 import { outcomeReason, storedOf } from "../outcome-json.ts";
 import { locksOfLine } from "../retry-named.ts";
 import { RepeatsOnceStep } from "./once-steps.ts";
-import { failedTasks, plannedSpec, planRetry, type RetryPlan } from "./plan.ts";
+import { plannedSpec, planRetry, type RetryPlan } from "./plan.ts";
 import { runsOf, type Run } from "./runs.ts";
 import { StillStopping, whenStopped } from "./stopping.ts";
 

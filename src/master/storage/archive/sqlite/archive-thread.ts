@@ -110,6 +110,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
   task: (job, task) => readable().reads.task(job, task),
   steps: (job, task, after) => readable().store.steps.after(job, task, after),
+  stepBatch: (job, task, n) => readable().store.steps.batch(job, task, n),
   steppedTasks: (job) => readable().store.steps.tasks(job),
   neededChildren(jobs, by) {
     const { store } = withJobsWritten();

@@ -89,6 +89,7 @@ class SqliteArchive implements ArchiveFile {
   readonly use = this.#remote("use");
   readonly cached = this.#remote("cached");
   readonly steps = this.#remote("steps");
+  readonly stepBatch = this.#remote("stepBatch");
   readonly steppedTasks = this.#remote("steppedTasks");
   readonly neededChildren = this.#remote("neededChildren");
   readonly inputs = this.#remote("inputs");
