@@ -9,7 +9,7 @@ export const combinationMutants: readonly Mutant[] = [
   one(
     "once: a bulk retry that repeats the step is not refused",
     "src/master/api/jobs/retrying/plan.ts",
-    "once.repeated.length > 0 && !isAskedFor",
+    "once.repeated.length > 0 && !releases",
     "false",
     104,
   ),

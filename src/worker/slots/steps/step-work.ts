@@ -177,6 +177,11 @@ export class StepWork {
     const outer = timedOutAround(call);
     if (outer) return cutShort(call, outer);
     if (call.withheldAfter !== undefined) return true;
+    const holder = call.policy?.once && this.#o.log.find("started", name)?.value;
+    if (holder) {
+      await this.#recordLast(call, texts.claimRefused(name, holder), 1);
+      return true;
+    }
     call.overdue = parent?.overdue;
     const given = call.policy ? [this.#beginTry(call, call.policy).argument] : [];
     const stopTiming = this.#o.host.timeStep?.(name);
