@@ -94,7 +94,7 @@ async function record(
   requireKnown(master, bearer, payloads, Buffer.from(references.join("\n")));
   if (payloads.length > 0)
     await securePayloads(master, payloads, { lines: Buffer.from(lines.join("\n")) });
-  if (asks.some(({ type }) => type === "started")) await master.losses.catchUp();
+  if (add.some(({ type }) => type === "started")) await master.losses.catchUp();
   const { job, task, attempt } = name;
   const send = ({ asks, term, isRefused }: DecidedAsks) =>
     new Promise<Response>((resolve, reject) => {

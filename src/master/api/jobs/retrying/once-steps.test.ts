@@ -4,9 +4,15 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
 import { stepsSchema } from "../../../../protocol/apps/step-views.ts";
 import { endReasons, stepsLabel } from "../../../../protocol/model.ts";
-import { outsideSteps, stepLabel, type StepAsk } from "../../../../protocol/model/steps.ts";
+import {
+  outsideSteps,
+  stepLabel,
+  type StepAsk,
+  type StepRecord,
+} from "../../../../protocol/model/steps.ts";
 import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
 import { jobSchema } from "../../../../protocol/views.ts";
+import { propose } from "../../../deciding/loop/propose.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
 import { fail, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
 
@@ -253,4 +259,198 @@ test("the list of steps shows a start, and an unknown outcome once its attempt h
   const next = (await retry(id)).id;
   await record(next, thrown({ code: "outcome_unknown" }));
   expect(await stepOf(next)).toMatchObject({ state: "failed", outcomeUnknown: true });
+});
+
+describe("the claim of a step", () => {
+  const ask = async (id: string, add: StepAsk[], { task = 0, request = ++requests } = {}) => {
+    const body = { after: 0, request, add, version: 2 };
+    return (await world.post("/v1/attempt/steps", body, await running(world, id, task))).json;
+  };
+
+  /** Starts the step, and returns "granted" or the id of the holder. */
+  async function claim(id: string, options = {}, name = "publish") {
+    const records = (await ask(id, [{ ...start, name }], options))["records"] as StepRecord[];
+    const holder = records.findLast((one) => one.type === "started" && one.name === name)?.value;
+    return holder === "" ? "granted" : holder;
+  }
+
+  const restartInBulk = async (id: string) =>
+    (await retryInBulk(id, { fromStart: true }))?.job ?? "";
+
+  async function twoRetries(body = {}): Promise<[string, string]> {
+    const id = await submit("post", [null, null]);
+    await succeed(world, id, 1);
+    await failed(id);
+    return [(await retry(id, body)).id, (await retry(id, body)).id];
+  }
+
+  const holdLevel = (featureLevel: number) =>
+    world.master.loop.peek((state) => Object.assign(state, { featureLevel }));
+
+  test.each([{}, { fromStart: true }])(
+    "goes to one of two retries with %j that ask at the same time, also if they resend",
+    async (body) => {
+      const [a, b] = await twoRetries(body);
+      const both = () => Promise.all([a, b].map((id) => claim(id, { request: 1 })));
+      const answers = await both();
+      expect([
+        ["granted", a],
+        [b, "granted"],
+      ]).toContainEqual(answers);
+      expect(await both()).toEqual(answers);
+    },
+  );
+
+  test("needs no lookup in a first run or its children", async () => {
+    const child = await childOf(await submit("campaign"), "post", "invoked");
+    const pass = await running(world, child);
+    const reads = (["job", "jobs", "steps"] as const).map((read) => vi.spyOn(world.archive, read));
+    const body = { after: 0, request: 1, add: [start], version: 2 };
+    expect((await world.post("/v1/attempt/steps", body, pass)).status).toBe(200);
+    for (const read of reads) expect(read).not.toHaveBeenCalled();
+  });
+
+  test("is refused if it was looked up in an earlier term", async () => {
+    const id = await submit("post");
+    await running(world, id);
+    const attempt = { job: (await viewOf(world, id)).number, task: 0, attempt: 1 };
+    const term = world.master.loop.peek((state) => state.term - 1);
+    const asked = { ...attempt, request: 1, asks: [start], payloads: [], term };
+    const sent = propose(world.master, { kind: "recordSteps", ...asked });
+    await expect(sent).rejects.toMatchObject({ code: "stalled" });
+  });
+
+  test("is released by a withdrawal, and is not taken by a refusal", async () => {
+    const [a, b] = await twoRetries();
+    const withdrawal = { ...start, type: "withdrawn", value: "" } as const;
+    await claim(a);
+    await record(a, withdrawal);
+    expect([await claim(b), await claim(a)]).toEqual(["granted", b]);
+    await record(b, withdrawal);
+    expect(await claim(b)).toBe("granted");
+  });
+
+  test("belongs to one task of a map, however its retries number it", async () => {
+    const id = await submit("post", [null, null, null]);
+    await succeed(world, id, 0);
+    for (const task of [1, 2]) await fail(world, id, task);
+    const [a, b] = [(await retry(id)).id, (await retry(id)).id];
+    await succeed(world, a, 0);
+    await fail(world, a, 1);
+    const last = await restartInBulk(a);
+    expect(await claim(last)).toBe("granted");
+    expect([await claim(b), await claim(b, { task: 1 })]).toEqual(["granted", last]);
+  });
+
+  test("is held by a success from before the step had `once`, and not by a failed try", async () => {
+    const id = await failed(await submit("post"), value("mail"), thrown());
+    const next = await restartInBulk(id);
+    expect([await claim(next, {}, "mail"), await claim(next)]).toEqual([id, "granted"]);
+  });
+
+  test("is released by --from only for the steps that it repeats", async () => {
+    const [a, b] = await twoRetries();
+    await record(a, start, { ...start, name: "mail" });
+    await claim(b);
+    const next = await retry(await failed(b), { from: "publish" });
+    expect(next).toMatchObject(warningOf('repeats steps that have `once`: "publish".'));
+    expect([await claim(next.id), await claim(next.id, {}, "mail")]).toEqual(["granted", a]);
+  });
+
+  test.each([10, 11])(
+    "stays released for the later retries of one from level %i",
+    async (level) => {
+      holdLevel(level);
+      const id = await failed(await submit("post"), start);
+      await world.clock.advance(5);
+      const released = await failed((await retry(id, { from: "publish" })).id);
+      holdLevel(11);
+      expect(await claim(await restartInBulk(released))).toBe("granted");
+    },
+  );
+
+  test("is also decided while the level is held at 10", async () => {
+    holdLevel(10);
+    const [a, b] = await twoRetries();
+    expect([await claim(a), await claim(b)]).toEqual(["granted", a]);
+  });
+
+  test("outlasts a deleted holder that its original names", async () => {
+    const [a, b] = await twoRetries();
+    await claim(b);
+    await succeed(world, b);
+    await world.call("DELETE", `/v1/jobs/${b}`);
+    expect(await claim(a)).toBe(b);
+  });
+
+  test("is refused if a gap in the archive may hide its holder, until a retry by id", async () => {
+    await claim(await submit("post"));
+    const id = await failed(await submit("post"));
+    const next = (await retry(id)).id;
+    world.archive.lacks = [{ first: world.archive.added, last: world.archive.added }];
+    expect(await claim(next)).toBe(id);
+    expect(await claim((await retry(await failed(next), { fromStart: true })).id)).toBe("granted");
+  });
+
+  test("fails the request of an older worker, whose other starts are then not recorded", async () => {
+    const [a, b] = await twoRetries();
+    await claim(a);
+    world.master.loop.peek(({ workers }) =>
+      Object.assign(workers.get(w1)?.info ?? {}, { protocol: 7 }),
+    );
+    const send = () => ask(b, [value("draft"), start, { ...start, name: "mail" }], { request: 1 });
+    expect([await send(), await send()]).toMatchObject([
+      { code: "conflict" },
+      { code: "conflict" },
+    ]);
+    expect(await recordsOf(b)).toBe("value draft, started publish");
+  });
+
+  test("of an undo is separate from that of its job, and a retry by id releases it", async () => {
+    const id = await failed(await submit("ship"), start);
+    const undo = (await retry(await failed(await undoOf(id)))).id;
+    expect(await claim(undo)).toBe("granted");
+    expect(await claim((await retry(await failed(undo), { fromStart: true })).id)).toBe("granted");
+  });
+
+  test("is separate for equal submits, which correspond in their order", async () => {
+    const twoOf = async (parent: string): Promise<[string, string]> => [
+      await childOf(parent, "post", "submitted"),
+      await childOf(parent, "post", "submitted"),
+    ];
+    const parent = await submit("campaign");
+    const [first, second] = await twoOf(parent);
+    await failed(first);
+    await failed(second, value("publish"));
+    const again = await twoOf(await restartInBulk(await failed(parent)));
+    expect([await claim(again[0]), await claim(again[1])]).toEqual(["granted", second]);
+  });
+
+  describe.each(["invoked", "submitted"])("in a child that was %s", (how) => {
+    async function overlapping() {
+      const parent = await submit("campaign");
+      const child = await failed(await childOf(parent, "post", how));
+      await failed(parent);
+      return { manual: (await retry(child)).id, restarted: await restartInBulk(parent) };
+    }
+
+    test("is shared by its manual retry and the child that its parent creates again", async () => {
+      const { manual, restarted } = await overlapping();
+      const again = await childOf(restarted, "post", how);
+      expect([await claim(manual), await claim(again)]).toEqual(["granted", manual]);
+      expect(await claim(again, {}, "mail")).toBe("granted");
+      expect(await claim(manual, {}, "mail")).toBe(again);
+    });
+
+    test("is foreseen by a later restart, and released for one child by a retry by id", async () => {
+      const { manual, restarted } = await overlapping();
+      await failed(manual, start);
+      const refused = await retryInBulk(await failed(restarted), { fromStart: true, dryRun: true });
+      expect(refused).toMatchObject(refusalOf('"publish" of post'));
+      const next = await retry(restarted, { fromStart: true });
+      expect(next).toMatchObject(warningOf('"publish" of post'));
+      const last = await restartInBulk(await failed(next.id));
+      expect(await claim(await childOf(last, "post", how))).toBe("granted");
+    });
+  });
 });
