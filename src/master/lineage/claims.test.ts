@@ -97,9 +97,9 @@ test("a start that another retry inherits after its release is not a new claim",
   expect(standing(job, [jobNumbered(1, { claims: copy(1) }), job, other])).toEqual([]);
 });
 
-test("a plain retry from before level 11 releases nothing for a later one that starts over", () => {
-  const first = jobNumbered(1, { claims: [claimOf(jobNumbered(1), 1)] });
-  const old = jobNumbered(2, { retryOf: "1", seed: "1" });
-  const job = jobNumbered(3, { retryOf: "2", releases: { batch: 0, steps: [] } });
-  expect(standing(job, [first, old, job])).toEqual(["1@1"]);
+test("a plain retry from before level 11 releases no child for a later one that starts over", () => {
+  const child = jobNumbered(2, { abandonedBy: "a", claims: [claimOf(jobNumbered(2), 2)] });
+  const old = jobNumbered(3, { retryOf: "1", seed: "1" });
+  const job = jobNumbered(4, { retryOf: "3", releases: { batch: 0, steps: [] } });
+  expect(standing(job, [jobNumbered(1), child, old, job])).toEqual(["2@2"]);
 });

@@ -54,9 +54,10 @@ function claimsOf({ job, members }: Lineage, holder: Member): readonly Claim[] {
 function isReleased(lineage: Lineage, job: Member, claim: Claim, via: string | undefined): boolean {
   const line = [job, ...originalsOf(lineage, job)];
   const isDiscarded = job === lineage.job && claim.isDiscarded;
-  // Such a run may have kept the step instead of releasing it, and then a later run has discarded it.
+  const isOfChild = job !== lineage.job || lineage.members.get(claim.holder.id)?.abandonedBy;
+  // An older retry may have kept a child that a later one discards. If it has kept a step, its copy is a claim.
   const mayHaveKept = (run: Member) =>
-    !run.releases && run.seed !== run.id && (isDiscarded || run.seed !== job.seed);
+    isOfChild && !run.releases && run.seed !== run.id && (isDiscarded || run.seed !== job.seed);
   if (line.some((run) => releases(run, claim, via) && !mayHaveKept(run))) return true;
   const { above, call } = line.at(-1) ?? job;
   const parent = lineage.members.get(above?.job ?? "");
