@@ -43,7 +43,16 @@ export class MemoryFlow {
       };
       return calls.step(name, cancelling, options);
     };
-    return { ...calls, step };
+    // As in a slot, each member adds one frame to the stack, which call-sites.ts skips.
+    return {
+      step,
+      sleep: (...given) => calls.sleep(...given),
+      waitFor: (...given) => calls.waitFor(...given),
+      stopWaiting: (...given) => calls.stopWaiting(...given),
+      invoke: (...given) => calls.invoke(...given),
+      invokeAll: (...given) => calls.invokeAll(...given),
+      invokeAllSettled: (...given) => calls.invokeAllSettled(...given),
+    };
   }
 
   undoFailed(task: string, cause: unknown): void {

@@ -85,6 +85,7 @@ interface Steps {
   readonly currentStep: { readonly name: string } | undefined;
   /** Whether the function has ended, or its attempt is bound to fail. */
   readonly isEnding: boolean;
+  passErrors(): Promise<void> | undefined;
 }
 
 /** The step in which a call was made. An unawaited submit may be sent after that step has ended. */
@@ -296,7 +297,7 @@ export class SlotSkein {
         });
         return this.#stalled(readable, "it is waiting for a finished child's results");
       },
-      pass: () => this.#pass(),
+      pass: (startsBranch) => this.#pass(startsBranch),
       ready: () => {
         if (!this.#stepLink?.isBlocked && !isRecordingStalled()) return undefined;
         const ready = this.#onLink((link) => link.ready());
@@ -306,11 +307,12 @@ export class SlotSkein {
   }
 
   /** Call this when the task begins something new, which must wait for the returned promise. */
-  #pass(): Promise<void> | undefined {
+  #pass(startsBranch = () => true): Promise<void> | undefined {
     const failures = this.#failures;
     if (!failures?.size || this.#returned.signal.aborted) return this.#passing;
     this.#failures = undefined;
-    const passing = Promise.all([this.#passing, this.#makeFinal([...failures])]).then(
+    const marking = this.#makeFinal([...failures], startsBranch());
+    const passing = Promise.all([this.#passing, marking]).then(
       () => {},
       (error: unknown) => {
         // An older leader runs such a child again.
@@ -322,9 +324,9 @@ export class SlotSkein {
     return (this.#passing = passing);
   }
 
-  async #makeFinal(children: string[]): Promise<void> {
+  async #makeFinal(children: string[], mayBeBranch: boolean): Promise<void> {
     // A pool such as p-limit begins its next call while the error is still on its way to fail the attempt.
-    await setImmediate();
+    if (mayBeBranch) await setImmediate();
     if (this.#o.steps?.()?.isEnding) return;
     await this.#useForInvoke(({ client }) => client.passed(children));
   }
@@ -333,9 +335,10 @@ export class SlotSkein {
     const passing = this.#pass();
     this.#o.replay?.submitted(this.#o.steps?.()?.currentStep?.name);
     const recording = this.#o.beforeSubmit?.();
-    if (!passing && !recording) return this.#use(act);
+    const marking = this.#o.steps?.()?.passErrors();
+    if (!passing && !recording && !marking) return this.#use(act);
     return this.#use(async (skein) => {
-      const [maySubmit = true] = await this.track(Promise.all([recording, passing]));
+      const [maySubmit = true] = await this.track(Promise.all([recording, passing, marking]));
       return maySubmit ? await act(skein) : never();
     });
   }

@@ -55,6 +55,11 @@ export function keyOf(type: CallType, name: string): string {
   return type === "stop" ? `${name}\nstop` : name;
 }
 
+/** A `nextTick` callback that is queued from a microtask runs after the microtask queue drains, which ends the burst. */
+export function afterBurst(act: () => void): void {
+  queueMicrotask(() => nextTick(act));
+}
+
 export class CallOrder {
   readonly #log: StepLog;
   readonly #code: string;
@@ -118,9 +123,7 @@ export class CallOrder {
   #beginBurst(cause: string | undefined, isSideBranch: boolean): Burst {
     const burst = { cause, delivered: this.#delivered, isSideBranch, keys: [] };
     if (cause !== undefined) this.#bursts.set(cause, burst);
-    // A `nextTick` callback that is queued from a microtask runs after the microtask queue drains, which ends the
-    // burst.
-    queueMicrotask(() => nextTick(() => void (this.#burst === burst && (this.#burst = undefined))));
+    afterBurst(() => void (this.#burst === burst && (this.#burst = undefined)));
     return (this.#burst = burst);
   }
 

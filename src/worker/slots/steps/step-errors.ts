@@ -37,6 +37,7 @@ export interface Gap {
 }
 
 const retriedMessageChars = 200;
+const causesMax = 5;
 
 export class StepErrors {
   readonly #declared: readonly ErrorClass[] | undefined;
@@ -103,6 +104,20 @@ export class StepErrors {
 
   get hasUnmarked(): boolean {
     return this.#unmarked.length > 0;
+  }
+
+  get lastUnmarked(): string | undefined {
+    return this.#unmarked.at(-1)?.name;
+  }
+
+  /** Whether the error is, or has among its causes, one that the function has continued past. */
+  stemsFromMarked(error: unknown): boolean {
+    for (let depth = 0; depth <= causesMax && error !== undefined; depth++) {
+      const step = this.#delivered.get(error)?.step;
+      if (step !== undefined) return !this.#unmarked.some(({ name }) => name === step);
+      error = fieldOf(error, "cause");
+    }
+    return false;
   }
 
   /** Call this when the function has continued past its errors. Later attempts and retries must meet them too. */

@@ -50,7 +50,7 @@ export interface StepPort {
    */
   ready?(): Promise<void> | undefined;
   /** Call this when the function makes a call. It may not begin until the failures of children before it are final (F2). */
-  pass?(): Promise<void> | undefined;
+  pass?(startsBranch: () => boolean): Promise<void> | undefined;
 }
 
 export interface StepTimers {

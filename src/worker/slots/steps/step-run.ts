@@ -14,7 +14,8 @@ import { checkStepName, isStepName } from "../../../protocol/apps/step-name.ts";
 import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { inputRecordIn, type SkipCause } from "../../../protocol/model/steps.ts";
-import { CallOrder, keyOf } from "./call-order.ts";
+import { afterBurst, CallOrder, keyOf } from "./call-order.ts";
+import { CallSites } from "./call-sites.ts";
 import { isBlocked, SuspensionDelay } from "./suspension-delay.ts";
 import { PendingTries } from "./pending-tries.ts";
 import { StepBackoffs } from "./step-backoffs.ts";
@@ -44,6 +45,7 @@ export class StepRun {
   readonly #backoffs: StepBackoffs;
   /** Most attempts neither retry nor stop a step. */
   #pending: PendingTries | undefined;
+  readonly #sites = new CallSites();
   /** The unsettled calls, except for the steps whose function is currently running. */
   readonly #calls = new Set<Call>();
   /** Callbacks that reject the calls made by the app's `wrap`. */
@@ -152,6 +154,12 @@ export class StepRun {
     return (this.#beforeSubmit = recording);
   }
 
+  /** A submitted child may be a compensation, so it must wait until the function's errors are marked. */
+  passErrors(): Promise<void> | undefined {
+    if (!this.#errors.hasUnmarked || this.isHalted) return undefined;
+    return this.#survivesErrors().then(async () => void (await this.#marking));
+  }
+
   /** Call this before the attempt's signal aborts, so that no `catch` can begin a step. */
   abort(error: unknown): void {
     this.#isAborted = true;
@@ -205,6 +213,7 @@ export class StepRun {
     const isSpared = this.#isAborted && !this.#hasCalls && !interruption;
     if (this.#doom && !isSpared) throw this.#doom.error;
     if ("value" in end) return end.value;
+    if (this.#errors.stemsFromMarked(end.error)) await this.#markSiblings();
     throw this.#errors.failureOf(end.error);
   }
 
@@ -228,6 +237,7 @@ export class StepRun {
     if (this.isHalted && !isOfWrap) return this.#late(type === "stop" ? "" : name);
     const mayRefuse = !isOfWrap && (this.#doom ?? this.#onIdle) !== undefined;
     if (mayRefuse && ++this.#refusals > limits.stepsMax) return this.#endLoop();
+    this.#sites.note(name);
     const promise = new Promise((resolve, reject) => {
       const parent = this.#work.runningStep;
       if (this.#doom) return this.#refuse({ request, parent, reject });
@@ -273,9 +283,12 @@ export class StepRun {
     if (others.length > 0) for (const one of [call, ...others]) one.isConcurrent = true;
     this.#isQuiet = false;
     this.#calls.add(call);
-    if (!this.#onIdle) this.#markErrors();
-    const passing = this.#host.port.pass?.();
+    const failed = parent ? undefined : this.#errors.lastUnmarked;
+    const isNextBranch = failed !== undefined && this.#sites.startsBranch(name, failed);
+    if (!this.#onIdle && !isNextBranch) this.#markErrors();
+    const passing = this.#host.port.pass?.(() => this.#sites.startsBranch(name));
     void this.#whileBusy(async () => {
+      if (isNextBranch && !(await this.#survivesErrors())) return this.#dropBranch(call, failed);
       await this.#log.open();
       if (!this.#hasCheckedInput) this.#checkInput();
       await this.#marking;
@@ -389,6 +402,38 @@ export class StepRun {
     if (!this.#errors.hasUnmarked || this.#doom) return;
     const marks = this.#work.markErrors();
     this.#marking = this.#whileBusy(() => marks);
+  }
+
+  /** Marks the errors, unless the function fails before it yields to the event loop. */
+  async #survivesErrors(): Promise<boolean> {
+    await new Promise<void>(afterBurst);
+    if (this.#onIdle) return !this.#errors.hasUnmarked;
+    this.#markErrors();
+    return true;
+  }
+
+  /** Nothing may begin after an unmarked error, because a retry runs the failed step again. */
+  #dropBranch(call: Call, failed: string): void {
+    this.#calls.delete(call);
+    this.#host.warn(texts.droppedBranch(call.name, failed));
+    call.reject(texts.tooLate(call.name));
+  }
+
+  /**
+   * The function fails with an error that every retry replays. A sibling that has failed since must not run again either,
+   * because that would follow the compensation, and could not save the task.
+   */
+  async #markSiblings(): Promise<void> {
+    const log = this.#log;
+    const failures = log.records.filter(
+      (one) =>
+        one.type === "exhausted" && log.finished(one.name) === one && !log.find("error", one.name),
+    );
+    const call = { code: this.#host.code ?? "", after: log.count };
+    // The task's own error matters more than a refusal of these records.
+    await Promise.allSettled(
+      failures.map(({ name, value }) => log.add({ type: "error", name, value, call })),
+    );
   }
 
   /** Ends the attempt if a loop keeps catching refused calls. It would otherwise spin forever and block the process. */

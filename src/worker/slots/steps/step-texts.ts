@@ -60,6 +60,10 @@ export function tooLate(name: string): SkeinError {
   return new SkeinError("attempt_over", message, { hint: "Await every step." });
 }
 
+export function droppedBranch(name: string, failed: string): string {
+  return `The step ${quoted(name)} did not begin, because its task was already failing after the error of ${quoted(failed)}.`;
+}
+
 export function tooLateForWrap(name: string): SkeinError {
   const message = `The app's wrap used the step or wait ${quoted(name)} after next() had settled.`;
   const hint = "Await it before next(), or do the work without a step.";
