@@ -1,11 +1,12 @@
 // Recoveries, cancels of failed jobs, and the counts of failures, through the API. The tests play the attempts of w1.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { jobsAtOnce } from "../src/client/bulk-parts.ts";
+import { inParts, jobsAtOnce } from "../src/client/bulk-parts.ts";
 import { planRecovery, runRecovery } from "../src/client/recovery.ts";
 import type { RecoveryChoices, RecoveryWait, Selection } from "../src/client/recovery.ts";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
 import { taskOrigin } from "../src/core/steps/origin.ts";
+import { endReasons, stepsLabel } from "../src/protocol/model.ts";
 import { stepLabel } from "../src/protocol/model/steps.ts";
 import { bulkSchema } from "../src/protocol/routes/bulk-view.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
@@ -15,6 +16,7 @@ import {
   running,
   succeed,
   viewOf,
+  w1,
 } from "../src/master/api/jobs/flow-world.fixture.ts";
 import { specOfRow } from "../src/master/api/jobs/view.ts";
 
@@ -22,7 +24,8 @@ let world: ApiWorld;
 beforeEach(async () => {
   world = await ApiWorld.open();
   const manifest = manifestOf(["mail", { name: "order", undo: true }]);
-  await world.register("w1", { cpu: 64_000, memory: 1e9 }, manifest);
+  const labels = { [stepsLabel.name]: stepsLabel.value };
+  await world.register("w1", { cpu: 64_000, memory: 1e9 }, manifest, labels);
 });
 afterEach(() => world[Symbol.asyncDispose]());
 
@@ -468,4 +471,105 @@ test("a failure that a retry has replaced leaves the counts, and the released fi
   });
   const ofQueue = { totals: { failed: 3 }, stillFailed: 0 };
   expect((await world.get("/v1/queues:activity")).json).toMatchObject({ items: [ofQueue] });
+});
+
+describe("a bulk retry", () => {
+  async function family() {
+    const root = await enqueue("mail");
+    const childOf = async (parent: string) => {
+      const body = { spec: { task: "mail", code: { kind: "app" } }, inputs: [1] };
+      return String((await world.post("/v1/jobs", body, await running(world, parent))).json["id"]);
+    };
+    const child = await childOf(root);
+    const leaf = await childOf(child);
+    for (const id of [leaf, child, root]) await fail(world, id);
+    return { root, leaf };
+  }
+
+  test.each(["state:failed", "state:failed replaced:false"])(
+    "of %s takes no descendant of a job on an earlier page",
+    async (filter) => {
+      const { root } = await family();
+      const { items } = await inParts((part) =>
+        ask({ filter, fromStart: true, ...part, limit: 1 }),
+      );
+      expect(items).toMatchObject([{ id: root, ok: true }]);
+    },
+  );
+
+  test.each([0, jobsAtOnce])(
+    "takes no grandchild with its grandparent, %i ids apart",
+    async (length) => {
+      const { root, leaf } = await family();
+      const others = Array.from({ length }, () => root);
+      const plan = await planRecovery(ask, { ids: [root, ...others.slice(1), leaf] }, {});
+      expect(plan).toMatchObject({
+        jobs: [{ id: root }],
+        note: expect.stringContaining("1 child"),
+      });
+    },
+  );
+
+  test("warns in its dry run about a failure that a parent has handled, even if that has failed since", async () => {
+    const parent = await enqueue("mail");
+    await fail(world, await invoked(parent, "mail"));
+    await failAfter(parent, "error ship, value refund", "other");
+    const { items } = await ask({ filter: "child:true", dryRun: true });
+    expect(items[0]?.warnings).toEqual([expect.stringMatching(/has handled.*skein job recover/)]);
+  });
+});
+
+/** Records "TYPE NAME" items whose errors all say "503", and fails the job. */
+async function failAfter(id: string, log: string, message: string, isFinal = true): Promise<void> {
+  const add = log.split(", ").map((item, after) => {
+    const [type, name] = item.split(" ");
+    const value = type === "started" ? "" : JSON.stringify({ name: "Error", message: "503" });
+    return { type, name, value, call: { code: "c", after } };
+  });
+  const body = { after: 0, request: 1, add, version: 2 };
+  expect((await world.post("/v1/attempt/steps", body, await running(world, id))).status).toBe(200);
+  const { code } = isFinal ? endReasons.finalError : endReasons.error;
+  const value = Buffer.from(JSON.stringify({ name: "Error", message }));
+  await world.report(w1, id, [{ task: 0, attempt: 1, code, value }]);
+}
+
+describe("a replayed error", () => {
+  const refunded = "exhausted ship, error ship, value refund";
+  const wired = "started wire, exhausted wire";
+
+  test.each([
+    [refunded, "503", /--from ship --later keep`.*"refund"/],
+    [refunded, "No shipment: 503", /--from ship --later keep`/],
+    [wired, "503", /had no effect.*--from wire`/],
+  ])("of [%s] that failed its job with %j is not recovered", async (log, error, remedy) => {
+    await failAfter(await enqueue("mail"), log, error);
+    const text: unknown = expect.stringMatching(remedy);
+    const refused = { jobs: [{ ok: false, message: text }] };
+    expect(await planRecovery(ask, all, {})).toMatchObject(refused);
+    expect(await recover(all, {})).toMatchObject(refused);
+    expect((await ask(all)).items).toMatchObject([{ ok: true, warnings: [text] }]);
+  });
+
+  test.each([
+    ["a later step", `${refunded}, exhausted mail`, true],
+    ["a read", refunded, false],
+  ])(
+    "does not keep a job from recovering if %s has met the same outage",
+    async (_, log, isFinal) => {
+      await failAfter(await enqueue("mail"), log, "503", isFinal);
+      expect((await recover(all, {})).jobs).toMatchObject([{ ok: true }]);
+    },
+  );
+
+  test("is reported with the id of the child or undo that has it", async () => {
+    const parent = await enqueue("mail");
+    const child = await invoked(parent, "mail");
+    await failAfter(child, refunded, "503");
+    await failAfter(parent, "value draft", `task ${child}/0 failed`);
+    const undo = await undoOf(await failed("order"));
+    await failAfter(undo, wired, "503");
+    const { jobs, undos } = await recover(all, {});
+    expect(jobs[0]?.message).toContain(`retry ${child.slice(0, 8)} --from ship`);
+    expect(undos[0]?.message).toContain(`retry ${undo.slice(0, 8)} --from wire`);
+  });
 });

@@ -11,6 +11,7 @@
 import { SkeinError } from "../protocol/errors.ts";
 import { hasTerm } from "../protocol/filter-fields.ts";
 import { unknownField } from "../protocol/old-messages.ts";
+import { leftToAncestors } from "../protocol/routes/bulk-notes.ts";
 import type { BulkItem, BulkView, OwedUndoView } from "../protocol/routes/bulk-view.ts";
 import { inParts, jobsAtOnce, type AskBulk } from "./bulk-parts.ts";
 import { pause } from "./wait.ts";
@@ -79,9 +80,12 @@ export async function planRecovery(
   const skipCancelled = "filter" in selection && !hasTerm(selection.filter, namesCancelled);
   const choices = { restartUndone, overtakenUndos, skipCancelled };
   const ask = asking(send, { ...choices, dryRun: true });
-  const { items, note } = await ("ids" in selection
+  const { items: all, note } = await ("ids" in selection
     ? askAbout(ask, selection.ids)
     : inParts((part) => ask({ ...selection, ...part })));
+  // The master sees only the ids of one request.
+  const ids = new Set(all.map(({ id }) => id));
+  const items = all.filter(({ ancestors }) => !ancestors?.some((id) => ids.has(id)));
   const owed = undosOf(items);
   const retries = await retryFailed(ask, owed.values());
   const undos = [...owed.values()].map((undo) => reportOf(undo, retries, "planned"));
@@ -92,7 +96,9 @@ export async function planRecovery(
     .toSorted(byAge);
   const behind = behindOlder(selected, ({ ok }) => !ok);
   const jobs = selected.map((job) => behind.get(job.id) ?? job);
-  const notes = [note, orderNote(jobs)].filter(Boolean).join(" ") || undefined;
+  const notes =
+    [note, leftToAncestors(all.length - items.length), orderNote(jobs)].filter(Boolean).join(" ") ||
+    undefined;
   return { dryRun: true, undos, jobs, note: notes, choices, owing: owingAmong(items) };
 }
 

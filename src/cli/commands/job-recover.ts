@@ -21,6 +21,7 @@ export function defineRecover(recover: Command, cli: Cli): void {
     "Retry failed jobs after an outage, their failed undos first.\n" +
     "Each failed undo is retried once. When the undos have finished, the jobs resume with their completed steps and keys, oldest first.\n" +
     "A job that was undone can only start over, which requires --restart-undone.\n" +
+    "A job that could only replay its error is skipped, with the command that runs the failed step again.\n" +
     "Jobs that have a retry are skipped, so the command is safe to repeat. Cancelled jobs and children are skipped unless the filter names them.";
   described(recover, about, [
     "skein job recover --filter 'queue:orders ended>2h' --restart-undone --dry-run",
@@ -99,8 +100,12 @@ async function show(recovery: Recovery, choices: RecoveryChoices, cli: Cli): Pro
     sayAbout(item, cli, shortId(item.id) + names);
   }
   if (note !== undefined) cli.say(note);
+  const isInDoubt = jobs.some(({ undone, warnings }) => !undone && warnings?.length);
   const isClean =
-    !dryRun && exitCodeOf(recovery) === exitCodes.ok && jobs.length + undos.length > 0;
+    !dryRun &&
+    !isInDoubt &&
+    exitCodeOf(recovery) === exitCodes.ok &&
+    jobs.length + undos.length > 0;
   cli.say(`${isClean ? `${cli.err.symbols.ok} ` : ""}${recoverySummary(recovery)}`);
   if (!choices.restartUndone && jobs.some(({ undone, cancelled }) => undone && !cancelled))
     cli.say("To start the undone jobs over with new keys, add --restart-undone.");

@@ -196,7 +196,7 @@ const aboutRetry =
   "If the job is unfinished, its held tasks get another attempt in the same job.\n" +
   "The retry reuses completed steps, including those of children, and replays errors that were caught.\n" +
   "A filter retries the oldest job first, and skips jobs that a later one with the same id or unique name has superseded.\n" +
-  "For jobs with undos, `skein job recover` retries the undos and the jobs in the right order.\n" +
+  "After an outage, use `skein job recover` instead. It retries undos first, and skips children, whose failures their parents may have handled.\n" +
   "A named job can be retried only once. The retry inherits its caller's id.";
 
 function defineRetry(retry: Command, cli: Cli): void {
@@ -204,7 +204,7 @@ function defineRetry(retry: Command, cli: Cli): void {
     "skein job retry 4f2a",
     "skein job retry 4f2a --from ship --later keep",
     "skein job retry - < ids.txt",
-    "skein job retry --filter 'state:failed created>2h' --expect 12",
+    "skein job retry --filter 'state:failed child:false created>2h' --expect 12",
   ]);
   clusterOptions(
     jsonOption(
@@ -310,7 +310,7 @@ function sayRetried(
   const whose = job.id === old.id ? "held for a manual retry" : `of ${shortId(old.id)}`;
   const where = from === undefined ? "" : `, from ${JSON.stringify(from)}`;
   const warnings = (job.warnings ?? []).map((one) => `\n${warn} ${one}`).join("");
-  const text = `${ok} Job ${shortId(job.id)} retries ${tasks} ${whose}${where}.${warnings}`;
+  const text = `${warnings ? "" : `${ok} `}Job ${shortId(job.id)} retries ${tasks} ${whose}${where}.${warnings}`;
   cli.sayNext(text, ...retriedSteps(old, job));
 }
 

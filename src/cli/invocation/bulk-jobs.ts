@@ -78,7 +78,8 @@ export async function changeMatching(
     if (item.job !== undefined) cli.print(`${item.job}\n`);
     sayAbout(item, cli);
   }
-  if (view.done > 0) cli.say(`${ok} ${plural(view.done, "job")} ${done}.`);
+  const isInDoubt = view.items.some(({ job, warnings }) => job && warnings?.length);
+  if (view.done > 0) cli.say(`${isInDoubt ? "" : `${ok} `}${plural(view.done, "job")} ${done}.`);
   if (view.note !== undefined && view.note !== plan.note) cli.say(view.note);
   suggestRecovery(view, filter, cli);
 }

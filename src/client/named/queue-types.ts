@@ -39,7 +39,7 @@ export interface NamedQueue extends Added<LaterQueueCalls> {
   /**
    * Retries the failed or cancelled jobs that exist now and have no retry yet, oldest first. It refuses a job that a
    * later one with the same id or unique name has superseded, or that was cancelled after it had failed.
-   * A child is left to the retry of its parent. If the jobs have undos, use `recover`.
+   * A child is left to the retry of its parent. After an outage, use `recover` instead.
    * `callTimeout` applies to each request of up to 200 jobs.
    */
   retry(filter?: QueueRetry, options?: NamedCallOptions): Promise<QueueBulkResult>;

@@ -1,6 +1,12 @@
 import { describe, expect, test } from "vitest";
 import type { CallFacts, StepRecord, StepType } from "../../protocol/model/steps.ts";
-import { planTask, replayedFailures, unfinishedInvokes, type RetryMode } from "./retry-plan.ts";
+import {
+  planTask,
+  replayedFailures,
+  retriedFailures,
+  unfinishedInvokes,
+  type RetryMode,
+} from "./retry-plan.ts";
 
 /** Reads "TYPE NAME VALUE" items. With a slash, the name of the outer step comes first. */
 function log(text: string): StepRecord[] {
@@ -134,10 +140,11 @@ describe("a retry from a step", () => {
 });
 
 test.each([
-  ["exhausted a, error a, value b", "error a"],
-  ["wait w, over w wait, wait x, over x wait, stopped x", "over w wait"],
-  ["exhausted a, error a, exhausted b", ""],
-  ["error a, child b 1, over b child", ""],
-])("a plain retry of [%s] would only replay [%s]", (text, replayed) => {
+  ["exhausted a, error a, value b", "error a", ""],
+  ["wait w, over w wait, wait x, over x wait, stopped x", "over w wait", ""],
+  ["exhausted a, error a, exhausted b", "error a", "exhausted b"],
+  ["error a, child b 1, over b child", "error a", "over b child"],
+])("a plain retry of [%s] replays [%s], and retries [%s]", (text, replayed, retried) => {
   expect(shown(replayedFailures(log(text)))).toBe(replayed);
+  expect(shown(retriedFailures(log(text)))).toBe(retried);
 });

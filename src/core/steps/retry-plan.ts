@@ -66,17 +66,19 @@ function namesIn(records: readonly StepRecord[], ...types: StepRecord["type"][])
   return new Set(records.filter(({ type }) => types.includes(type)).map(({ name }) => name));
 }
 
-/**
- * The errors, timeouts and unfinished `once` steps that a plain retry would replay. It is empty if the task has failed in a step that
- * such a retry runs again.
- */
+/** The failed tries and the ends of children whose calls a plain retry makes again. */
+export function retriedFailures(all: readonly StepRecord[]): StepRecord[] {
+  const isDecided = accountsFor(all).step;
+  return all.filter(
+    ({ type, name, value }) =>
+      !isDecided(name) &&
+      (type === "failed" || type === "exhausted" || (type === "over" && value === "child")),
+  );
+}
+
+/** The errors, timeouts and unfinished `once` steps that a plain retry would replay. */
 export function replayedFailures(all: readonly StepRecord[]): StepRecord[] {
   const [finished, stopped] = [namesIn(all, "value", "error"), namesIn(all, "stopped")];
-  const isDecided = accountsFor(all).step;
-  const runsAgain = ({ type, name, value }: StepRecord) =>
-    !isDecided(name) &&
-    (type === "failed" || type === "exhausted" || (type === "over" && value === "child"));
-  if (all.some(runsAgain)) return [];
   return all.filter(
     ({ type, name, value }) =>
       type === "error" ||

@@ -47,6 +47,8 @@ export const bulkSchema = z.object({
       number: z.int().optional(),
       /** With `recover`: the held key in whose line the retry takes a place. Absent if the job was superseded. */
       heldKey: z.string().optional(),
+      /** For a dry run with `recover` and `ids`: all runs of the job's ancestors, which another request may name. */
+      ancestors: z.array(z.string()).optional(),
       /** With `recover`: the job's names. */
       ...namesShape,
     }),

@@ -13,6 +13,7 @@ import { verdict } from "../../lineage/verdict.ts";
 import { decodeJob } from "../../storage/archive/job-json.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { mayHaveUndos, openUndo, openUndos, undoOfTask } from "../records/undo-views.ts";
+import { handledWarning, runsAbove } from "./bulk-ancestors.ts";
 import { tried } from "./bulk.ts";
 import type { Match } from "./list.ts";
 import { seeJob, storedJob } from "./lookup.ts";
@@ -24,13 +25,14 @@ import { checkOnceAfterUndos } from "./retrying/runs.ts";
 type Body = Call<"retryJobs">["body"];
 type Act = (how: BulkChoices) => Promise<Partial<BulkItem>>;
 
-/** Calls `act`, which retries the job or checks that it could, unless an undo rules that out for now. */
+/** Calls `retry`, which retries the job or checks that it could, unless an undo rules that out for now. */
 export async function withFindings(
   context: ApiContext,
   match: Match,
   body: Body,
-  act: Act,
+  retry: Act,
 ): Promise<BulkItem> {
+  const act = warningIfHandled(context, match, retry);
   const { fromStart, recover, restartUndone, overtakenUndos } = body;
   const see = () => seeJob(context, match.number, jobView, viewOfRow);
   if (!recover && !restartUndone && !overtakenUndos) {
@@ -46,6 +48,7 @@ export async function withFindings(
   };
   const how = {
     fromStart,
+    unlessFutile: recover,
     restartUndone: restartUndone && marks.undone,
     unlessSuperseded: !(job.undoOf && overtakenUndos && !marks.cancelled),
   };
@@ -71,12 +74,24 @@ export async function withFindings(
   const isOvertaken = !item.ok && !overtakenUndos && !marks.cancelled && hasOvertaker(lineage);
   // No recovery will retry a superseded job, so no other job should wait for it.
   const heldKey = lineage.job.successor === undefined ? orderedKeyOf(stored.spec) : undefined;
+  const ancestors = body.ids && body.dryRun ? await runsAbove(context, match) : [];
   return {
     ...item,
+    ...(ancestors.length > 0 && { ancestors: ancestors.map(({ id }) => id) }),
     ...about,
     ...(heldKey !== undefined && { heldKey }),
     ...(undos.length > 0 && { undos }),
     ...(job.undoOf && { isUndo: true, ...(isOvertaken && { overtaken: true }) }),
+  };
+}
+
+function warningIfHandled(context: ApiContext, match: Match, retry: Act): Act {
+  return async (how) => {
+    const handled = await handledWarning(context, match);
+    const item = await retry(how);
+    return handled.length > 0
+      ? { ...item, warnings: [...(item.warnings ?? []), ...handled] }
+      : item;
   };
 }
 

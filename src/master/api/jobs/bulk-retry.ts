@@ -4,14 +4,16 @@
 import { invalid, SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
+import { leftToAncestors } from "../../../protocol/routes/bulk-notes.ts";
 import { plural } from "../../../protocol/text.ts";
 import { Sequence } from "../../deciding/loop/sequence.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { requireInScope } from "./app-scope.ts";
+import { withoutDescendants } from "./bulk-ancestors.ts";
 import { hasRetry, withFindings } from "./bulk-recovery.ts";
 import { changeAll, countOwn, fittingJobs, joined, namesValue } from "./bulk.ts";
-import { planned, tried, type Eligible } from "./bulk.ts";
+import { planned, selectionTest, tried, type Eligible } from "./bulk.ts";
 import { liveStates, matchOf, type Match } from "./list.ts";
 import { seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
@@ -94,14 +96,23 @@ async function select(context: ApiContext, call: RetryCall, thisTry: BulkTry): P
     states: skipCancelled ? ["failed"] : ["failed", "cancelled"],
     terms: takesChildren ? [] : [fieldIs("child", "false")],
   };
-  const narrow = (jobs: readonly Match[]) => withoutRetried(context, jobs, body);
+  // An ancestor counts even if it has a retry, which an earlier page or try of this request may have created.
+  const isSelected = selectionTest(context, bearer, filter, [held, ended]);
+  let descendants = 0;
+  const narrow = async (jobs: readonly Match[]) => {
+    const open = await withoutRetried(context, jobs, body);
+    const roots = await withoutDescendants(context, open, isSelected);
+    descendants = open.length - roots.length;
+    return roots;
+  };
   const candidates = { eligible: [held, ended], narrow };
   const selected = await fittingJobs(context, bearer, { ...body, filter }, candidates, thisTry);
-  if (takesChildren || !body.dryRun) return { ...selected, refused: [] };
+  const note = joined(selected.note, leftToAncestors(descendants));
+  if (takesChildren || !body.dryRun) return { ...selected, refused: [], note };
   const terms = [fieldIs("child", "true"), fieldIs("replaced", "false")];
   const children = await countOwn(context, bearer, filter, { ...ended, terms });
   const left = `${plural(children, "child", "children")} matched, and a child is left to the retry of its parent. To select children, add child:true.`;
-  return { ...selected, refused: [], note: joined(selected.note, children > 0 ? left : undefined) };
+  return { ...selected, refused: [], note: joined(note, children > 0 ? left : undefined) };
 }
 
 async function selectByIds(
@@ -128,14 +139,19 @@ async function selectByIds(
   };
   await Promise.all(ids.map((id) => find(id).catch(refuse(id))));
   const open = await withoutRetried(context, [...found.values()], body);
-  const fitting = [...open, ...watched.values()];
+  const roots = await withoutDescendants(context, open, (job) => found.has(job));
+  const descendants = open.length - roots.length;
+  const fitting = [...roots, ...watched.values()];
   await thisTry.begin(fitting.length);
-  const others = new Set(ids).size - refused.length - fitting.length;
+  const others = new Set(ids).size - refused.length - fitting.length - descendants;
   const note = `Skipped ${plural(others, "job")} with nothing to retry, or with a retry already.`;
-  return { fitting, refused, note: others > 0 ? note : undefined };
+  return {
+    fitting,
+    refused,
+    note: joined(others > 0 ? note : undefined, leftToAncestors(descendants)),
+  };
 }
 
-/** The retry of a parent retries its invoked children, and would be refused while their own retries run (Q14). */
 async function withoutRetried(
   context: ApiContext,
   jobs: readonly Match[],
@@ -144,6 +160,5 @@ async function withoutRetried(
   const open: Match[] = [];
   for (const job of jobs)
     if (!job.retriedBy && !(recover && (await hasRetry(context, job)))) open.push(job);
-  const ids = new Set(open.map(({ id }) => id));
-  return open.filter(({ invokedBy = "" }) => !ids.has(invokedBy));
+  return open;
 }

@@ -224,6 +224,26 @@ export async function countOwn(
   return (await listJobs(context, { filter, limit: 1 }, { states, terms: all })).total;
 }
 
+/** Returns a test of whether the bearer's filter takes a job, or would if that had not been retried. */
+export function selectionTest(
+  context: ApiContext,
+  bearer: Bearer,
+  filter: string,
+  eligible: readonly Eligible[],
+) {
+  return async (job: number): Promise<boolean> => {
+    const asked = parseFilter("jobs", filter, context.clock.wall()).filter(
+      ({ field }) => field !== "retried" && field !== "replaced",
+    );
+    const only = { after: job - 1, upTo: job, limit: 1 };
+    for (const { states, terms } of eligible) {
+      const all = [...asked, ...ownTerms(bearer), ...terms];
+      if ((await matchingJobs(context, all, states, only)).length > 0) return true;
+    }
+    return false;
+  };
+}
+
 /** Whether the filter asks for this value by name, or without `value` for any value of the field. */
 export function namesValue({ clock }: ApiContext, filter: string, field: string, value?: string) {
   return parseFilter("jobs", filter, clock.wall()).some(

@@ -14,7 +14,6 @@ import { fieldIs, holds, labelOf, type FieldValue, type Term } from "../../../pr
 import { labelPrefix, phaseWords } from "../../../protocol/filter-fields.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endStates, isEndState, jobPhases, jobStates } from "../../../protocol/model.ts";
-import { stepLabel } from "../../../protocol/model/steps.ts";
 import type { EndState, JobPhase, JobState, PhaseCounts } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsPage, JobsQuery } from "../../storage/archive/archive.ts";
@@ -90,8 +89,8 @@ export async function listJobs(
 export type Match = Pick<JobView, "id" | "number" | "task" | "tasks" | "by" | "retriedBy"> & {
   /** Its phase, or else how it has ended. */
   readonly stage: JobPhase | JobState | undefined;
-  /** The id of its parent, if it has ended and was made by an `invoke`. */
-  readonly invokedBy?: string | undefined;
+  /** It has ended, and is a child or a retry. The manual retry of a child belongs to its original's parent. */
+  readonly mayHaveParent?: boolean;
 };
 
 export interface MatchRange {
@@ -144,9 +143,9 @@ export async function matchingJobs(
 }
 
 export function matchOf(view: JobView): Match {
-  const { id, number, task, tasks, by, retriedBy, labels, childOf, phase, state } = view;
-  const invokedBy = !phase && stepLabel in labels ? childOf?.job : undefined;
-  return { id, number, task, tasks, by, retriedBy, invokedBy, stage: phase ?? state };
+  const { id, number, task, tasks, by, retriedBy, retryOf, childOf, phase, state } = view;
+  const mayHaveParent = !phase && Boolean(childOf ?? retryOf);
+  return { id, number, task, tasks, by, retriedBy, mayHaveParent, stage: phase ?? state };
 }
 
 export function readJobsListing(query: ListQuery, wall: number): Listing {

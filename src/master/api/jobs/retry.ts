@@ -22,7 +22,6 @@ import type { JobJson } from "../../storage/archive/job-json.ts";
 import { withScheduled } from "../../workers/orders.ts";
 import { retryHeldTasks } from "./retry-held.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { fromCommand, onceCondition, replayedBy } from "../records/replay-advice.ts";
 import { resolveAfter } from "./dependencies.ts";
 import { requestKey } from "./idempotency-key.ts";
 import { checkArchived, checkNotDeleted, jobIsGone, seeJob, storedJob } from "./lookup.ts";
@@ -35,6 +34,8 @@ import { loadForRetry } from "./retrying/findings.ts";
 import { stepsText } from "./retrying/once-steps.ts";
 import { failedTasks } from "../../lineage/load.ts";
 import { planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
+import { refuseFutile, replayOf, replayOfHeld, replayWarning } from "./retrying/replays.ts";
+import type { Replay } from "./retrying/replays.ts";
 import { checkChildren, isIncomplete, isInvoked } from "./retrying/runs.ts";
 import { producerWaitMs, StillStopping, whenStopped } from "./retrying/stopping.ts";
 import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
@@ -67,13 +68,18 @@ export interface RetryRequest extends Omit<NonNullable<Call<"retryJob">["body"]>
   readonly caller?: "producer" | "task";
   /** Starts only the undone tasks over, as the retry of a parent does with its children. */
   readonly restartUndone?: boolean | undefined;
+  /** Refuses a retry that could only replay the failure. */
+  readonly unlessFutile?: boolean | undefined;
   /** Set in a bulk retry, which already holds the locks of the job. */
   readonly place?: PlaceInOrder;
   /** Called if the returned job is the retry that another request has created. */
   readonly onAlreadyRetried?: () => void;
 }
 
-export type BulkChoices = Pick<RetryRequest, "fromStart" | "restartUndone" | "unlessSuperseded">;
+export type BulkChoices = Pick<
+  RetryRequest,
+  "fromStart" | "restartUndone" | "unlessSuperseded" | "unlessFutile"
+>;
 
 export async function retry(
   context: ApiContext,
@@ -92,8 +98,10 @@ export async function retry(
     throw new SkeinError("conflict", message, { hint });
   }
   const key = request.keyOf(`${source.spec.namespace} retry`, Buffer.from(`retry ${source.id}`));
+  const warnings = source.ended ? [] : await checkHeld(context, source, request);
   if (await retryHeldTasks(master, { job: number, key, actor: request.actor })) {
-    return seeJob(context, number, jobView, viewOfRow);
+    const view = await seeJob(context, number, jobView, viewOfRow);
+    return warnings.length > 0 ? { ...view, warnings } : view;
   }
   if (!source.ended) {
     throw new SkeinError("conflict", `Job ${source.id} has not finished.`, {
@@ -120,8 +128,7 @@ export async function checkRetry(
   { isBulk = false } = {},
 ): Promise<string[]> {
   const source = await sourceOf(context, number);
-  // Its held tasks are retried in place.
-  if (!source.ended) return [];
+  if (!source.ended) return checkHeld(context, source, choices);
   const checks = { ...choices, mode: modeOf(choices), isRepeat: false, isBulk };
   try {
     return await warningsOf(context, source, await checkedPlan(context, source, checks));
@@ -130,6 +137,17 @@ export async function checkRetry(
     if (error instanceof StillStopping) return [];
     throw error;
   }
+}
+
+/** Held tasks are retried in place, so they need no plan. */
+async function checkHeld(
+  { master }: ApiContext,
+  source: Source,
+  { unlessFutile }: BulkChoices,
+): Promise<string[]> {
+  const replay = await replayOfHeld(master, source);
+  if (replay?.isFutile && unlessFutile) throw refuseFutile(replay, source);
+  return replay ? [replayWarning(replay, source.id)] : [];
 }
 
 async function sourceOf(context: ApiContext, number: number): Promise<JobJson> {
@@ -224,7 +242,10 @@ async function retryEnded(
   return warnings.length > 0 ? { ...view, warnings } : view;
 }
 
-interface RetryChecks extends Pick<RetryRequest, "again" | "unlessSuperseded" | "caller"> {
+interface RetryChecks extends Pick<
+  RetryRequest,
+  "again" | "unlessSuperseded" | "unlessFutile" | "caller"
+> {
   readonly mode: RetryMode;
   readonly isRepeat: boolean;
   readonly isBulk: boolean;
@@ -238,7 +259,13 @@ async function checkedPlan(
   request: RetryChecks,
 ): Promise<Retried> {
   try {
-    return await planAndCheck(context, source, request);
+    const checked = await planAndCheck(context, source, request);
+    const { plan, mode } = checked;
+    if (mode.kind === "from" || mode.kind === "fromStart" || !plan.origin) return checked;
+    const replay = await replayOf(context.master, source, plan.tasks);
+    if (replay?.isFutile && request.unlessFutile && !request.isRepeat)
+      throw refuseFutile(replay, source);
+    return { ...checked, replay };
   } catch (error) {
     await checkNotDeleted(context, source.number);
     throw error;
@@ -336,6 +363,7 @@ interface Retried {
   /** The verdict's warnings. */
   readonly risks: readonly string[];
   readonly replaces?: readonly number[];
+  readonly replay?: Replay | undefined;
   /** The steps with `once` whose failures its children replay. */
   readonly replayedBelow?: readonly string[];
 }
@@ -343,16 +371,10 @@ interface Retried {
 async function warningsOf(
   context: ApiContext,
   { id }: Pick<JobView, "id">,
-  { plan: { source, tasks, origin, lostEvents, once }, mode, risks, replayedBelow = [] }: Retried,
+  { plan: { source, origin, lostEvents, once }, mode, risks, replay, replayedBelow = [] }: Retried,
 ): Promise<string[]> {
-  const { master } = context;
-  const replays = mode.kind === "resume" && tasks.length === 1 && origin && !source.spec.gang;
-  // The job may exist by now, so a failed read must not fail the request.
-  const replayed =
-    replays &&
-    (await replayedBy(master.archive, source.number, tasks[0] ?? 0).catch(() => undefined));
-  const when = id === source.id ? "To avoid that" : "If it fails again";
-  const named = replayed && JSON.stringify(replayed.name);
+  const own = replay?.steps.find(({ job, isOnlyTask }) => job === source.id && isOnlyTask);
+  const named = own && JSON.stringify(own.replayed.name);
   const failed = [...once.replayed.filter((step) => step !== named), ...replayedBelow];
   return [
     once.repeated.length > 0 && `It repeats steps that have \`once\`: ${stepsText(once.repeated)}.`,
@@ -362,8 +384,7 @@ async function warningsOf(
       "It is part of an undo, so it repeats its steps with the same keys.",
     lostEvents.length > 0 &&
       `It does not inherit the events that an undo may have reversed, and needs new ones: ${listed(lostEvents)}.`,
-    replayed &&
-      `It ${replayed.what}. ${replayed.isOnce ? onceCondition : when}, use \`${fromCommand(id, replayed.name)}\`.`,
+    replay && replayWarning(replay, source.id, id),
     failed.length > 0 &&
       `It replays the errors or unknown outcomes of steps that have \`once\`: ${stepsText(failed)}. Only a retry of their own job with --from or --from-start runs them again.`,
     origin?.seed === "" &&

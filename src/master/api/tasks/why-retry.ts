@@ -6,7 +6,7 @@ import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { retryWarningOf } from "../jobs/retrying/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
-import { fromCommand, onceCondition, replayedBy } from "../records/replay-advice.ts";
+import { remedyText, replayedBy } from "../records/replay-advice.ts";
 
 /** An undo is owed until it has run, so a risk that does not rule out its retry comes with the command. */
 export async function retryRiskText(
@@ -40,10 +40,7 @@ export async function withRetryAdvice(
   const replayed = await replayedBy(context.master.archive, job, task).catch(() => undefined);
   if (!replayed) return view;
   const isOnly = tasks - counts.succeeded === 1;
-  const way = isOnly
-    ? `${replayed.isOnce ? onceCondition : "If that is the cause"}, use \`${fromCommand(id, replayed.name)}\`.`
-    : "With several tasks to retry, only --from-start avoids that.";
-  const text = `A plain retry ${replayed.what}. ${way}`;
+  const text = `A plain retry ${replayed.what}. ${remedyText(id, replayed, isOnly)}`;
   return {
     ...view,
     verdict: `${view.verdict} ${text}`,

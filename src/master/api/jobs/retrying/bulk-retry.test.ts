@@ -379,7 +379,12 @@ test("a bulk retry skips the failed child of a parent that has started over and 
   const child = await invoked(id, "mail");
   for (const one of [child, id]) await fail(world, one);
   await succeed(world, await retried(id, { fromStart: true }));
-  expect((await bulk("retry")).items).toMatchObject([{ id: child, code: "conflict" }]);
+  expect(await bulk("retry")).toMatchObject({
+    items: [],
+    note: expect.stringContaining("1 child"),
+  });
+  const { items } = await bulk("retry", { filter: "child:true" });
+  expect(items).toMatchObject([{ id: child, code: "conflict" }]);
 });
 
 async function submitted(parent: string, task: string): Promise<string> {
