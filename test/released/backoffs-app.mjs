@@ -47,5 +47,5 @@ export const wire = defineTask({
 export const reversibleWire = defineTask({
   name: "reversibleWire",
   run: wire.run,
-  undo: (input, _, { begun }) => note(input, `reversed ${begun}`),
+  undo: (input, _, { begun }) => note(input, `reversed ${begun.join()}`),
 });

@@ -35,7 +35,7 @@ const trip = defineTask({
     await ctx.step("ship", () => effect(`ship ${id}`), { once: true, timeout: "1m" });
     return [key === ctx.stepKey("book"), size, paid];
   },
-  undo: ({ id }, _, { begun }) => effect(`undo ${id} ${begun}`),
+  undo: ({ id }, _, { begun }) => effect(`undo ${id} ${begun.join()}`),
   undoRetry: { attempts: Infinity },
 });
 // The deploy that enqueues it leaves it in its step's backoff.
