@@ -23,7 +23,7 @@ const payout = defineTask({
   name: "payout",
   tenant: { from: "seller" },
   concurrency: { key: { from: "seller" }, hold: true },
-  run: (_: { seller: string }) => approved,
+  run: ({ seller }: { seller: string }) => approved.then(() => seller),
 });
 const parent = defineTask({
   name: "parent",

@@ -1,7 +1,7 @@
 // What the leader must know about the submits of a replay to review them when the attempt ends (F16).
 
 import { asError } from "../../../lib/as-error.ts";
-import type { AttemptAccess } from "../../../sdk/flows/slot-transport.ts";
+import type { ReplayEnd } from "../../../protocol/model/steps.ts";
 
 export interface ReplayPorts {
   readonly hasFinished: (step: string) => boolean;
@@ -29,15 +29,15 @@ export class ReplayedSubmits {
   }
 
   /** Returns undefined if there is nothing to review. Never rejects, because a diagnosis must not change an outcome. */
-  review(access: () => Promise<AttemptAccess>, isLast: boolean): Promise<void> | undefined {
+  review(isLast: boolean, ask: (end: ReplayEnd) => Promise<string[]>): Promise<void> | undefined {
     if (this.#submits === 0) return undefined;
     this.#submits = 0;
     const { warn, hasFinished } = this.#ports;
     const finishedSteps = [...this.#steps].filter(hasFinished);
     const end = { isLast, finishedSteps, submitsBeforeResume: this.#submitsBeforeResume };
-    return import("../../../sdk/flows/review-children.ts")
-      .then(async ({ reviewChildren }) => {
-        for (const text of await reviewChildren(await access(), end)) warn(text, true);
+    return ask(end)
+      .then((problems) => {
+        for (const text of problems) warn(text, true);
       })
       .catch((error: unknown) =>
         warn(`The children of this replay could not be checked: ${asError(error).message}`, false),

@@ -388,7 +388,10 @@ export class SlotSkein {
 
   /** Call this before the attempt ends, which must wait for the returned promise. Never rejects. */
   review({ isLast }: { readonly isLast: boolean }): Promise<void> | undefined {
-    return this.#o.replay?.review(() => this.#access(), isLast);
+    return this.#o.replay?.review(isLast, async (end) => {
+      const { reviewChildren } = await import("../../../sdk/flows/review-children.ts");
+      return reviewChildren(await this.#access(), end);
+    });
   }
 
   suspend(): void {
