@@ -167,7 +167,11 @@ test("a refund that looks like another branch still makes the error final", asyn
   const order: Flow = async (ctx, effect) => {
     const limit = pLimit(1);
     const step = (name: string) => limit(() => ctx.step(name, effect(name)));
-    await step("ship").finally(() => step("refund"));
+    try {
+      await step("ship");
+    } finally {
+      await step("refund");
+    }
   };
   expect(await recovered(order)).toEqual({ end: "rejected", effects: ["refund"] });
 });
