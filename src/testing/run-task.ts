@@ -57,7 +57,7 @@ import { undoName } from "../protocol/apps/undos.ts";
 import { attemptsAsNumber, unlimitedAttempts } from "../protocol/model/unlimited-attempts.ts";
 import { undoneTask, type UndoWork } from "../worker/slots/child/undone-task.ts";
 import type { EmittedValue, RanStep, RanTask, RunTaskOptions } from "./run-task-types.ts";
-import { awaitOverdue, graceMs, withinRunTimeout } from "./run-timeout.ts";
+import { awaitOverdue, graceMs, type RunTimeout, withinRunTimeout } from "./run-timeout.ts";
 import { atRealDate, withDateAhead } from "./virtual-date.ts";
 import { undoRetryOf } from "../protocol/policy/policy-spec.ts";
 
@@ -225,7 +225,7 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
     trial.hasStarted = true;
     trial.emitted = trial.emitted.filter(({ step }) => step !== null && port.hasFinished(step));
     try {
-      const run = (timeout: AbortSignal) =>
+      const run = (timeout: RunTimeout | undefined) =>
         asInSlot(skein, () => attempt(trial, given, attempts, timeout));
       result = await trial.atItsDate(() =>
         withinRunTimeout(task.policy, port.watchChildren(), run),
@@ -305,7 +305,7 @@ function attempt(
   trial: Trial,
   { input, parsed }: AttemptInput,
   number: number,
-  timeout: AbortSignal,
+  timeout: RunTimeout | undefined,
 ): Promise<unknown> {
   const { task, base, stop } = trial;
   let forget = () => {};
@@ -322,6 +322,7 @@ function attempt(
     const run: StepRun = new StepRun({
       ...stepHostOf(trial),
       input: parsed,
+      extensions: timeout,
       isStarting: () => isStarting,
       interruption: () => (hasReadSignal && signal.aborted ? asError(signal.reason) : undefined),
       onFail: fail,
@@ -346,7 +347,8 @@ function attempt(
       onAbort(base.signal, () => run.abortSignals(base.signal.reason)),
     ];
     forget = () => stops.forEach((one) => one());
-    timeout.addEventListener("abort", () => abort(abortError(endReasons.runTimeout.text)));
+    if (timeout) timeout.onDeadline = () => run.deadline?.passed();
+    timeout?.signal.addEventListener("abort", () => abort(abortError(endReasons.runTimeout.text)));
     const context = contextOf(trial, run, number, () => {
       hasReadSignal = true;
       return signal;

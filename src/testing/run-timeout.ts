@@ -7,6 +7,7 @@ import { parseDuration } from "../protocol/data/duration.ts";
 import { endReasons } from "../protocol/model.ts";
 import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import { timeSpan } from "../protocol/text.ts";
+import type { RunExtensions } from "../worker/slots/steps/step-port.ts";
 
 const timerMaxMs = 2 ** 31 - 1;
 /** How long an aborted function may clean up. A worker's grace period would exceed the default timeout of a test. */
@@ -19,30 +20,70 @@ export const graceMs = 200;
 export async function withinRunTimeout<T>(
   { timeouts }: TaskPolicy,
   hasSharedThread: () => boolean,
-  attempt: (timeout: AbortSignal) => Promise<T>,
+  attempt: (timeout: RunTimeout | undefined) => Promise<T>,
 ): Promise<T> {
   const runMs = parseDuration(timeouts?.run ?? 0, "timeouts.run");
-  const timeout = new AbortController();
-  if (runMs === 0 || inspectorUrl() !== undefined) return attempt(timeout.signal);
-  const expire = () => {
-    if (hasSharedThread()) return;
-    const error = new Error(`it exceeded its run timeout of ${timeSpan(runMs)}`);
-    timeout.abort(Object.assign(error, { name: endReasons.runTimeout.name }));
-  };
-  const dueAt = performance.now() + runMs;
-  let timer = setTimeout(expire, Math.min(runMs, timerMaxMs));
+  if (runMs === 0 || inspectorUrl() !== undefined) return attempt(undefined);
+  const timeout = new RunTimeout(runMs, hasSharedThread);
+  let timer: NodeJS.Timeout | undefined;
   const givenUp = new Promise<never>((_, reject) => {
     timeout.signal.addEventListener("abort", () => {
-      clearTimeout(timer);
       timer = setTimeout(reject, graceMs, timeout.signal.reason);
     });
   });
-  return Promise.race([attempt(timeout.signal), givenUp]).finally(() => {
-    // Synchronous code keeps the timer from firing.
-    if (performance.now() > dueAt) expire();
+  return Promise.race([attempt(timeout), givenUp]).finally(() => {
+    timeout.end();
     clearTimeout(timer);
     timeout.signal.throwIfAborted();
   });
+}
+
+/** An extension needs no limit here, because the step's own timeout runs on the same thread and releases it. */
+export class RunTimeout implements RunExtensions {
+  readonly #controller = new AbortController();
+  readonly signal: AbortSignal = this.#controller.signal;
+  onDeadline: (() => void) | undefined;
+  readonly #runMs: number;
+  readonly #dueAt: number;
+  readonly #isExempt: () => boolean;
+  readonly #timer: NodeJS.Timeout;
+  readonly #extended = new Set<string>();
+  #hasPassed = false;
+
+  constructor(runMs: number, isExempt: () => boolean) {
+    this.#runMs = runMs;
+    this.#isExempt = isExempt;
+    this.#dueAt = performance.now() + runMs;
+    this.#timer = setTimeout(() => this.#expire(), Math.min(runMs, timerMaxMs));
+  }
+
+  async extend(step: string): Promise<void> {
+    this.#check();
+    this.#extended.add(step);
+  }
+
+  release(step: string): void {
+    if (this.#extended.delete(step)) this.#check();
+  }
+
+  end(): void {
+    clearTimeout(this.#timer);
+    this.#extended.clear();
+    this.#check();
+  }
+
+  /** Synchronous code keeps the timer from firing. */
+  #check(): void {
+    if (this.#hasPassed || performance.now() > this.#dueAt) this.#expire();
+  }
+
+  #expire(): void {
+    if (!this.#hasPassed && this.#isExempt()) return;
+    this.#hasPassed = true;
+    if (this.#extended.size > 0) return this.onDeadline?.();
+    const error = new Error(`it exceeded its run timeout of ${timeSpan(this.#runMs)}`);
+    this.#controller.abort(Object.assign(error, { name: endReasons.runTimeout.name }));
+  }
 }
 
 /** How long a step may then still record a late value, before the next try begins. A worker would end its process instead. */

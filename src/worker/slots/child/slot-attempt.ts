@@ -272,6 +272,7 @@ export function isLastAttempt({ failures, job }: RunnerAttempt): boolean {
 
 export function abortRunning(attempt: RunnerAttempt, message: SlotAbort, files: SlotFiles): void {
   if (attempt.abort) return;
+  if (message.isPostponed) return attempt.steps?.deadline?.passed();
   attempt.abort = message;
   attempt.steps?.abort(abortError(message));
   // This comes first, because a submit that was given `ctx.signal` would otherwise cancel its child.

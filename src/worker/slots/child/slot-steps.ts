@@ -8,7 +8,7 @@ import { endReason, endReasons } from "../../../protocol/model.ts";
 import type { StepTiming } from "../../../protocol/model/steps.ts";
 import { errorJson } from "../common/task-errors.ts";
 import { Halt } from "../steps/step-halts.ts";
-import { Suspended, type Drain } from "../steps/step-port.ts";
+import { Suspended, type Drain, type RunExtensions } from "../steps/step-port.ts";
 import { StepRun } from "../steps/step-run.ts";
 import { doubtWarning, refusedStep } from "../steps/step-texts.ts";
 import { AbandonedFunction } from "./abandoned-functions.ts";
@@ -56,6 +56,7 @@ export function beginSteps(
     attemptsMax: isCurrent && !round ? job.attemptsMax : undefined,
     hasOptions: job.hasStepOptions,
     hasLevel11: (job.featureLevel ?? 0) >= 11,
+    extensions: job.runMs ? extensionsOf(host, attempt) : undefined,
     stalledMs: () => attempt.stalls?.totalMs ?? 0,
     onOverdue(thrown) {
       if (attempt.abort) return;
@@ -92,6 +93,20 @@ export function beginSteps(
   attempt.openSteps = undefined;
   if (host.drain) drainSteps(attempt, host.drain);
   return steps;
+}
+
+function extensionsOf(host: AttemptHost, attempt: RunnerAttempt): RunExtensions {
+  return {
+    async extend(step, timeoutMs) {
+      if (!host.isRunning(attempt)) return;
+      // A worker whose own process is older than 0.11.0 refuses, and aborts the step at the deadline.
+      await host.files.ask({ kind: "extend", step, timeoutMs }, attempt, true).catch(() => {});
+    },
+    release(step) {
+      const question = { kind: "extend", step, timeoutMs: null } as const;
+      host.outbox.send({ kind: "question", id: 0, seq: attempt.seq, question });
+    },
+  };
 }
 
 /** Lingering counts as run time, so an attempt that only waits must be suspended well before its timeout. */

@@ -44,3 +44,18 @@ test("an undo learns which steps with `once` have begun, with or without an outc
   const { begun } = await undoneTask({ origin: { seed: "a", task: 0 }, ...end, records }, reader);
   expect(begun).toEqual(["charge", "publish"]);
 });
+
+test.each([
+  ["an older master", undefined, true],
+  ["unknown code", { code: "", once: [] }, true],
+  ["other code", { code: "old.a.a", once: [] }, true],
+  ["other code in which the step has `once`", { code: "old.a.a", once: ["wire"] }, false],
+  ["its own code on another machine", { code: "new.b.b", once: [] }, false],
+])("whether a step without a record may have run, given %s", async (_, gap, expected) => {
+  const end = { state: "cancelled", error: { name: "cancelled", message: "" } } as const;
+  const evidence = gap && { steps: [], gaps: [gap] };
+  const work = { origin: { seed: "a", task: 0 }, ...end, records: [], evidence };
+  const { mayHaveRun } = await undoneTask(work, reader);
+  expect(mayHaveRun("wire")).toBe(expected);
+  expect(() => mayHaveRun(undefined as never)).toThrow(SkeinError);
+});

@@ -34,6 +34,8 @@ export interface Questions {
   readonly wait: { readonly bytes?: number; readonly stall?: Stall | null };
   /** The attempt continues after a sleep, so its timeouts start again. Nobody waits for the answer. */
   readonly woken: object;
+  /** The run timeout must not abort this step within its own timeout. Null ends the extension, and gets no answer. */
+  readonly extend: { readonly step: string; readonly timeoutMs: number | null };
   /** The attempt has failed, but a step that has timed out is still running, so it must be aborted. Nobody waits for the answer. */
   readonly overdue: { readonly code: number; readonly error: TaskError };
 }
@@ -47,6 +49,9 @@ export interface Stall {
   /** A clause for `skein why`. It is absent while the wait may be just a slow response. */
   readonly why?: string | undefined;
 }
+
+/** An extension outlasts its step's timeout by this much, which covers recording the start and the outcome. */
+export const extensionMarginMs = 1_000;
 
 /** A slot reports a wait once it has lasted this long, so that ordinary requests cost no message. */
 export const stallNoticeMs = 200;
@@ -63,6 +68,7 @@ export interface Answers {
   readonly appPass: AttemptPass;
   readonly wait: null;
   readonly woken: null;
+  readonly extend: null;
   readonly overdue: null;
   readonly uncacheable: null;
 }

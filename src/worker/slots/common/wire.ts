@@ -172,6 +172,8 @@ export interface SlotAbort {
   readonly reason: string;
   /** After this long a command's group is killed; a function's is killed by the worker. */
   readonly graceMs: number;
+  /** Only announces the abort, which follows when the attempt has no extension left (T7). */
+  readonly isPostponed?: true;
 }
 
 export const timeoutCodes = [endReasons.runTimeout.code, endReasons.silenceTimeout.code];

@@ -13,6 +13,7 @@ function running(runMs: number, silenceMs: number) {
   const expired: string[] = [];
   const timers = new AttemptTimers({
     clock,
+    send: () => expired.push("notice"),
     onExpired: (_entry, { code }) => expired.push(endReason(code).name),
   });
   const entry: SentAttempt = {
@@ -88,4 +89,47 @@ test("a stall that begins just before the timeout is still credited", () => {
   timers.stalled(entry, stallNoticeMs);
   clock.pass(60_000);
   expect(expired).toEqual([]);
+});
+
+function inOvertime() {
+  const world = running(1_000, 0);
+  const extend = (step: string, timeoutMs: number | null) =>
+    world.timers.extend(world.entry, { step, timeoutMs });
+  extend("short", 5_000);
+  extend("long", 60_000);
+  world.clock.pass(1_001);
+  expect(world.expired.splice(0)).toEqual(["notice"]);
+  return { ...world, extend };
+}
+
+test("an attempt past its deadline is aborted when its last extension is released", () => {
+  const { clock, expired, extend } = inOvertime();
+  extend("short", null);
+  clock.pass(50_000);
+  expect(expired).toEqual([]);
+  extend("long", null);
+  clock.pass(1);
+  expect(expired).toEqual(["run_timeout"]);
+});
+
+test("an extension expires with its own step's timeout, excluding stalls, and cannot be renewed", () => {
+  const { clock, expired, extend, timers, entry } = inOvertime();
+  extend("long", null);
+  extend("nested", 60_000);
+  timers.stalled(entry, 0);
+  clock.pass(20_000);
+  timers.stalled(entry, undefined);
+  clock.pass(4_998);
+  expect(expired).toEqual([]);
+  clock.pass(2);
+  expect(expired).toEqual(["run_timeout"]);
+});
+
+test("an attempt that returns during its extension has still timed out", () => {
+  const { timers, entry } = inOvertime();
+  timers.ended(entry);
+  expect(entry.verdict).toMatchObject({
+    reason: expect.stringContaining("run timeout"),
+    overSuccess: true,
+  });
 });

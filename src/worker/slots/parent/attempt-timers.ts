@@ -1,11 +1,12 @@
 // The timeouts of a slot's running attempt. The worker keeps them, so a busy loop in the slot cannot delay
 // them (T2). Loading the module and setup() do not count as run time and have separate limits.
-// Neither does the time in which the attempt is stalled (T5).
+// Neither does the time in which the attempt is stalled (T5). A `once` step can postpone the abort at the run timeout (T7).
 
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { stallNoticeMs } from "../common/file-questions.ts";
+import { extensionMarginMs, type Questions, stallNoticeMs } from "../common/file-questions.ts";
 import { phase } from "../common/rows.ts";
+import type { SlotAbort } from "../common/wire.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { timeSpan } from "../../../protocol/text.ts";
 
@@ -18,9 +19,18 @@ export interface TimersOptions {
   readonly clock: Clock;
   /** Called when the attempt times out. */
   readonly onExpired: (entry: SentAttempt, verdict: Verdict) => void;
+  readonly send: (notice: SlotAbort) => void;
 }
 
 export type Wait = "data" | "child" | "cluster";
+
+interface Extensions {
+  readonly entry: SentAttempt;
+  /** When each step's extension expires, by a clock that stops during stalls. */
+  readonly ends: Map<string, number>;
+  /** Set once the run timeout has passed. */
+  verdict?: Verdict;
+}
 
 export class AttemptTimers {
   readonly #options: TimersOptions;
@@ -35,6 +45,7 @@ export class AttemptTimers {
   #stalledSince = 0;
   #resumedAt = -Infinity;
   #stalledMs = 0;
+  #extensions: Extensions | undefined;
   #cancel: CancelTimer | undefined;
 
   constructor(options: TimersOptions) {
@@ -97,7 +108,26 @@ export class AttemptTimers {
     if (this.#entry === entry && this.#phase === phase.run) this.running(entry, phase.run, 0);
   }
 
+  /** This may precede the first call of `running`, which another thread of the slot reports. */
+  extend(entry: SentAttempt, { step, timeoutMs }: Questions["extend"]): void {
+    if (this.#extensions?.entry !== entry) this.#extensions = { entry, ends: new Map() };
+    const { ends, verdict } = this.#extensions;
+    if (timeoutMs === null) ends.delete(step);
+    else if (Number.isFinite(timeoutMs)) {
+      const now = this.#options.clock.now() - (this.#entry === entry ? this.#stalledMs : 0);
+      // After the deadline, nested steps must not prolong the attempt indefinitely.
+      const latest = verdict ? Math.max(...ends.values()) : Infinity;
+      ends.set(step, Math.min(now + timeoutMs + extensionMarginMs, latest));
+    }
+    if (verdict) this.#arm();
+  }
+
   ended(entry: SentAttempt): void {
+    if (this.#extensions?.entry === entry) {
+      // The outcome may have crossed the notice of the deadline.
+      entry.verdict ??= this.#extensions.verdict;
+      this.#extensions = undefined;
+    }
     if (this.#entry === entry) this.stop();
   }
 
@@ -120,8 +150,18 @@ export class AttemptTimers {
       // New output may have extended the silence deadline.
       const now = this.#due(entry);
       if (now && now.at > clock.now()) this.#arm();
-      else if (now && !entry.done && !entry.verdict) this.#options.onExpired(entry, now.verdict);
+      else if (now && !entry.done && !entry.verdict) this.#expire(entry, now.verdict);
     });
+  }
+
+  #expire(entry: SentAttempt, verdict: Verdict): void {
+    const { code, reason, graceMs } = verdict;
+    const own = this.#extensions?.entry === entry ? this.#extensions : undefined;
+    if (!own?.ends.size || own.verdict || code !== endReasons.runTimeout.code)
+      return this.#options.onExpired(entry, verdict);
+    own.verdict = verdict;
+    this.#options.send({ kind: "abort", seq: entry.seq, code, reason, graceMs, isPostponed: true });
+    this.#arm();
   }
 
   /** The earliest deadline. */
@@ -142,8 +182,9 @@ export class AttemptTimers {
       const text = `setup() took longer than ${timeSpan(setupMs)}`;
       return due(this.#since + setupMs, endReasons.runTimeout, text);
     }
+    const own = this.#extensions?.entry === this.#entry ? this.#extensions : undefined;
     const run = due(
-      this.#since + this.#stalledMs + runMs,
+      this.#stalledMs + (own?.verdict ? Math.max(...own.ends.values()) : this.#since + runMs),
       endReasons.runTimeout,
       `it exceeded its run timeout of ${timeSpan(runMs)}`,
     );

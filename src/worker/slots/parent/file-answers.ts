@@ -38,6 +38,7 @@ export interface AnswerHandlers {
   readonly onWaiting: (entry: SentAttempt, isWaiting: boolean) => void;
   readonly onStall?: (entry: SentAttempt, stall: Stall | null) => void;
   readonly onWoken?: (entry: SentAttempt) => void;
+  readonly onExtend?: (entry: SentAttempt, asked: Questions["extend"]) => void;
 }
 
 type HeldInputs = Map<string, Promise<LocalInput>>;
@@ -72,7 +73,7 @@ export class FileAnswers {
   /** Never rejects. */
   async answer(entry: SentAttempt | undefined, { id, question }: SlotQuestion): Promise<void> {
     if (typeof id !== "number") return;
-    const { send, abort, onStall, onWoken } = this.#handlers;
+    const { send, abort, onStall, onWoken, onExtend } = this.#handlers;
     try {
       if (question.kind === "appPass")
         return send({ kind: "answer", id, value: await this.#appPass() });
@@ -80,6 +81,10 @@ export class FileAnswers {
       if (question.kind === "wait" && question.stall !== undefined)
         return onStall?.(entry, question.stall);
       if (question.kind === "woken") return onWoken?.(entry);
+      if (question.kind === "extend") {
+        onExtend?.(entry, question);
+        return question.timeoutMs === null ? undefined : send({ kind: "answer", id, value: null });
+      }
       if (question.kind === "overdue") return abort(entry, overdueVerdict(entry, question));
       if (question.kind === "pass")
         return send({ kind: "answer", id, value: await this.#pass(entry) });
@@ -152,7 +157,7 @@ export class FileAnswers {
 
   async #whileWaiting(
     entry: SentAttempt,
-    question: Exclude<Question, { kind: "appPass" | "pass" | "woken" | "overdue" }>,
+    question: Exclude<Question, { kind: "appPass" | "pass" | "woken" | "extend" | "overdue" }>,
   ): Promise<Answers[keyof Answers]> {
     const held = this.#hold(entry);
     const { onUncacheable } = this.#handlers;

@@ -63,6 +63,7 @@ export class ProcessSlot implements Slot {
     this.#recycleFrom = support.clock.now() + support.recycleAgeMs;
     this.#timers = new AttemptTimers({
       clock: support.clock,
+      send: (notice) => this.#process.child.send(notice),
       onExpired: (entry, verdict) => this.#killer.abort(entry, verdict),
     });
     this.#started = new StartedNotices(support.clock, ({ given }) => handlers.onStarted(given));
@@ -83,6 +84,7 @@ export class ProcessSlot implements Slot {
       onExit: (exit) => void this.#onExit(exit),
       abort: (entry, verdict) => this.#killer.abort(entry, verdict),
       onWaiting: (entry, isWaiting) => this.#timers.waiting(entry, "data", isWaiting),
+      onExtend: (entry, asked) => this.#timers.extend(entry, asked),
       onWoken: (entry) => this.#timers.restart(entry),
       onStalled: (entry, forMs) => this.#timers.stalled(entry, forMs),
     });

@@ -45,6 +45,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
     this.#timeouts = new SharedTimeouts({
       clock,
       open: this.#open,
+      send: (notice) => this.link.send(notice),
       onExpired: (entry, verdict) => this.#abort(entry, verdict),
       onHung: ({ reason }) => this.link.hung?.(reason),
     });
@@ -68,6 +69,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       onStored: (item) => handlers.onOutcomes([item]),
       abort: (entry, verdict) => this.#abort(entry, verdict),
       onWaiting: (entry, isWaiting) => this.#timeouts.waiting(entry, "data", isWaiting),
+      onExtend: (entry, asked) => this.#timeouts.extend(entry, asked),
       onWoken: (entry) => this.#timeouts.restart(entry),
       onStalled: (entry, forMs) => this.#timeouts.stalled(entry, forMs),
       giveUp: ({ seq }, itemOf) => {

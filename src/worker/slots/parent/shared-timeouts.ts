@@ -1,16 +1,14 @@
 // The timeouts of a shared slot's attempts. An attempt's time starts once its task is prepared, because loading the
 // module and `setup` have limits of their own. Most attempts have no timeout, and then no timer.
 
-import type { Clock } from "../../../lib/clock.ts";
+import type { Questions } from "../common/file-questions.ts";
 import { phase } from "../common/rows.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
-import { AttemptTimers, type Wait } from "./attempt-timers.ts";
+import { AttemptTimers, type TimersOptions, type Wait } from "./attempt-timers.ts";
 
-export interface SharedTimeoutsOptions {
-  readonly clock: Clock;
+export interface SharedTimeoutsOptions extends TimersOptions {
   /** The attempts that the process has. */
   readonly open: ReadonlyMap<number, SentAttempt>;
-  readonly onExpired: (entry: SentAttempt, verdict: Verdict) => void;
   /** A module or a `setup` has hung, and all attempts that waited for it have expired. */
   readonly onHung: (verdict: Verdict) => void;
 }
@@ -57,11 +55,12 @@ export class SharedTimeouts {
   }
 
   #begin(name: string): PreparingAttempt | undefined {
-    const { clock, onExpired, onHung } = this.#o;
+    const { clock, send, onExpired, onHung } = this.#o;
     const [first] = this.#attemptsOf(name);
     if (!first) return undefined;
     const timers = new AttemptTimers({
       clock,
+      send,
       onExpired: (_entry, verdict) => {
         for (const entry of this.#attemptsOf(name)) onExpired(entry, verdict);
         onHung(verdict);
@@ -102,9 +101,13 @@ export class SharedTimeouts {
     this.#timers.get(entry)?.restart(entry);
   }
 
+  extend(entry: SentAttempt, asked: Questions["extend"]): void {
+    this.#timers.get(entry)?.extend(entry, asked);
+  }
+
   ended(entry: SentAttempt): void {
     if (this.#timers.size === 0) return;
-    this.#timers.get(entry)?.stop();
+    this.#timers.get(entry)?.ended(entry);
     this.#timers.delete(entry);
   }
 

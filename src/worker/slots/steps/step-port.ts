@@ -89,6 +89,8 @@ export interface StepHost {
   readonly hasOptions?: boolean | undefined;
   /** The masters accept the records and facts of 0.11.0. It is false below feature level 11. */
   readonly hasLevel11?: boolean | undefined;
+  /** Set if the attempt has a run timeout. */
+  readonly extensions?: RunExtensions | undefined;
   /** How long the attempt has waited for the cluster so far. A step's timeout does not count that time. */
   readonly stalledMs?: () => number;
   /** How long a step's function may continue after its timeout. It defaults to the grace period of an attempt. */
@@ -128,6 +130,13 @@ export interface StepHost {
   readonly onFail: (error: unknown) => void;
   /** Called when the function still acts after a halt. `name` is that of a call which a replay can wait for, or empty. */
   readonly onLate: (name: string) => void;
+}
+
+/** Postpones the abort at the run timeout for a step (run-deadline.ts). */
+export interface RunExtensions {
+  /** If the deadline has passed, the steps are told so before this resolves. Never rejects. */
+  extend(step: string, timeoutMs: number): Promise<unknown>;
+  release(step: string): void;
 }
 
 /** The worker wants attempts to end between two steps. */

@@ -16,6 +16,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { inputRecordIn, type SkipCause } from "../../../protocol/model/steps.ts";
 import { afterBurst, CallOrder, keyOf } from "./call-order.ts";
 import { CallSites } from "./call-sites.ts";
+import { RunDeadline } from "./run-deadline.ts";
 import { isBlocked, SuspensionDelay } from "./suspension-delay.ts";
 import { PendingTries } from "./pending-tries.ts";
 import { StepBackoffs } from "./step-backoffs.ts";
@@ -34,6 +35,7 @@ import { droppedText, WithheldSteps } from "./withheld-steps.ts";
 const reportedRefusalsMax = 10;
 
 export class StepRun {
+  readonly deadline: RunDeadline | undefined;
   readonly #host: StepHost;
   readonly #turns: TurnTimer;
   readonly #log: StepLog;
@@ -80,6 +82,7 @@ export class StepRun {
 
   constructor(host: StepHost) {
     this.#host = host;
+    this.deadline = host.extensions && new RunDeadline(host.extensions);
     this.#turns = new TurnTimer(host, () => this.#turn());
     const log = (this.#log = new StepLog(host.port, host.code !== undefined));
     const order = (this.#order = new CallOrder(log, host.code ?? ""));
@@ -163,6 +166,7 @@ export class StepRun {
   /** Call this before the attempt's signal aborts, so that no `catch` can begin a step. */
   abort(error: unknown): void {
     this.#isAborted = true;
+    this.deadline?.aborted();
     this.#condemn(error);
     this.#turns.soon();
   }
@@ -333,7 +337,11 @@ export class StepRun {
     return [...this.#calls, ...this.#work.unrecorded].filter(({ parent }) => !parent);
   }
 
-  async #begin(call: Call): Promise<void> {
+  #begin(call: Call): Promise<void> {
+    return this.deadline?.guard(call, () => this.#beginNow(call)) ?? this.#beginNow(call);
+  }
+
+  async #beginNow(call: Call): Promise<void> {
     const storing = this.#doom || this.isHalted ? undefined : this.#work.recordInput();
     if (storing) await storing;
     const isStep = call.request.type === "step";
