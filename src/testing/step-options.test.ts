@@ -273,3 +273,24 @@ test.each([
   await expect(runTask(task, null, { cancelAt })).rejects.toMatchObject({ code: "task_failed" });
   expect(found).toEqual(expected);
 });
+
+test("an undo can rule out the `once` steps that were withdrawn, stopped or never reached", async () => {
+  let found: string[] = [];
+  const refuse = ({ noEffect }: StepArgument) => Promise.reject(noEffect(new Error("refused")));
+  const options = { once: true, timeout: "1m", retry: { attempts: 3, backoff: "1h" } } as const;
+  const task = defineTask({
+    name: "payout",
+    timeouts: { run: "1m" },
+    async run(_: null, ctx) {
+      await ctx.step("withdrawn", refuse, options).catch(String);
+      await Promise.race([ctx.step("stopped", refuse, options), ctx.sleep("deadline", "1m")]);
+      await ctx.stopWaiting("stopped");
+      await ctx.step("failed", failing, options);
+    },
+    undo(_, _ctx, { mayHaveRun }) {
+      found = ["withdrawn", "stopped", "failed", "unreached"].filter(mayHaveRun);
+    },
+  });
+  await expect(runTask(task, null)).rejects.toThrow("failure 1");
+  expect(found).toEqual(["failed"]);
+});

@@ -3,7 +3,7 @@
 // A step with `once` always leaves a record before it runs. But a deploy may have added that option, and a step without
 // it leaves none if its attempt is cut off. So a missing record proves something only for code in which the step has `once`.
 
-import { begunIn, hasStepValue, type StepRecord } from "./steps.ts";
+import { begunIn, hasStepValue, isStart, type StepRecord } from "./steps.ts";
 
 export interface StepEvidence {
   /** The steps whose records show that they may have run. */
@@ -27,6 +27,8 @@ export function tracedSteps(records: readonly StepRecord[]): string[] {
   /** The starts whose tries have no error yet. Those that were not withdrawn are in `traced` already. */
   const open = new Map<string, StepRecord>();
   const exhausted = new Set<string>();
+  const keyOf = ({ name, call }: StepRecord) => `${call?.code} ${name}`;
+  const hasOnce = new Set(records.filter(isStart).map(keyOf));
   const trace = (name: string, { call }: StepRecord) => {
     const start = open.get(name);
     if (!start || start.call?.code !== call?.code) traced.add(name);
@@ -36,7 +38,7 @@ export function tracedSteps(records: readonly StepRecord[]): string[] {
     if (call?.parent !== undefined) trace(call.parent, record);
     if (type === "started") open.set(name, record);
     else if (hasStepValue(record) || (type === "error" && !exhausted.has(name))) traced.add(name);
-    else if (type === "began") trace(name, record);
+    else if (type === "began" && !hasOnce.has(keyOf(record))) traced.add(name);
     else if (type === "failed" || type === "exhausted") {
       // The error with which `ctx.stopWaiting` ends a step comes from no try.
       const before = records[index - 1];

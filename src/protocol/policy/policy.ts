@@ -27,7 +27,7 @@ export interface TaskNeeds<Cpu = number> {
 export interface TaskTimeouts {
   /** The maximum time that a ready task may wait to start. */
   readonly queued?: Duration | undefined;
-  /** The maximum run time of one attempt. */
+  /** The maximum run time of one attempt. A `once` step that is within its own `timeout` may finish first. */
   readonly run?: Duration | undefined;
   /** The maximum time that an attempt may run without output or progress. */
   readonly idle?: Duration | undefined;

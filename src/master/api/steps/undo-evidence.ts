@@ -1,13 +1,11 @@
-// Collects the evidence for an undo's `mayHaveRun` (Q30). It covers the task and its runs in the job's originals and their
-// other retries, because a retry inherits neither failed tries nor attempts. Whatever cannot be read counts as a gap.
+// Collects the evidence for an undo's `mayHaveRun` (Q30). It covers every run that shares the task's claims,
+// because a retry inherits neither failed tries nor attempts. Whatever cannot be read counts as a gap.
 
 import { isDeclared } from "../../../core/apps/app.ts";
 import { versionOf, versionsWith } from "../../../core/apps/ranks.ts";
 import { workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { taskOrigin } from "../../../core/steps/origin.ts";
 import { isUnstartedEnd } from "../../../core/undos/due.ts";
-import { limits } from "../../../protocol/limits.ts";
 import { endReasons, type JobSpec } from "../../../protocol/model.ts";
 import {
   type EvidenceGap,
@@ -16,9 +14,12 @@ import {
   unknownGap,
 } from "../../../protocol/model/step-evidence.ts";
 import { isStart, type StepRecord } from "../../../protocol/model/steps.ts";
-import { jobWithId, loadAbove, loadBelow } from "../../lineage/load.ts";
+import { EqualRuns } from "../../lineage/equal-runs.ts";
+import type { Member } from "../../lineage/lineage.ts";
+import { jobWithId } from "../../lineage/load.ts";
+import { CachedReads } from "../../lineage/task-calls.ts";
 import type { TaskRecord } from "../../storage/archive/archive.ts";
-import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
+import type { JobJson } from "../../storage/archive/job-json.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { mayHaveLivedInGap } from "../records/whole-records.ts";
 
@@ -69,45 +70,35 @@ export async function evidenceFor(
 
 /** Leaves out what an earlier undo has reversed. Returns undefined if a run cannot be found or read. */
 async function otherRuns(master: Master, own: JobJson, ownTask: number) {
-  const { archive } = master;
+  if (own.spec.retryOf === null && !own.spec.childOf) return [];
+  const { archive, loop } = master;
+  const term = loop.peek((state) => state.term);
+  const equal = await EqualRuns.above(CachedReads.of(archive, term), own);
+  const place = await equal.placeOf(equal.lineage.job, ownTask);
+  const members = await equal.load();
+  if (equal.gone.size > 0) return undefined;
+  const line = equal.lineOf();
+  const reversed = new Set<Member>();
   const runs: Run[] = [];
-  if (own.spec.retryOf === null) return runs;
-  const lineage = await loadAbove(archive, own, { withAncestors: false });
-  await loadBelow(archive, lineage, [...lineage.members.values()], () => ({ retryOf: true }));
-  const reversed = new Set<string | null>();
-  // Each original comes after its retry, and a missing one is named by the oldest that is left.
-  const originals = [...lineage.rows.values()].flatMap(({ spec }) => spec.retryOf ?? []);
-  for (const id of new Set([...originals, ...lineage.members.keys()])) {
-    const retryOf = lineage.members.get(id)?.retryOf ?? null;
-    if (reversed.has(id)) reversed.add(retryOf);
-    if (reversed.has(id) || id === own.id) continue;
-    const [row] = await archive.job(id);
+  for (const member of members.toSorted((a, b) => b.number - a.number)) {
+    if (reversed.has(member)) continue;
+    const job = equal.rowOf(member);
+    const task = await equal.taskAt(member, place);
+    if (task === undefined) continue;
+    const records = job.id === own.id ? [] : await archive.steps(job.number, task, 0);
+    // A job is retried only once the undos of its earlier runs have succeeded (Q19).
+    const isEarlier = line.includes(member) || (job.ended !== null && job.ended < own.created);
+    if (isEarlier && records.some(({ type }) => type === "undo")) {
+      for (const one of equal.lineOf(member)) reversed.add(one);
+      continue;
+    }
+    if (member.retryOf !== null && !equal.lineage.members.has(member.retryOf)) return undefined;
+    if (job.id === own.id) continue;
+    const [row] = await archive.job(job.number);
     if (!row || (await mayHaveLivedInGap(master, row))) return undefined;
-    const job = decodeJob(row.json);
-    const task = sameTaskIn(job, own, ownTask);
-    if (task === "unknown") return undefined;
-    if (task === "absent") continue;
-    const records = await archive.steps(job.number, task, 0);
-    // The undo of another retry may not have run yet, but that of an original has succeeded (Q19).
-    const isReversed = lineage.rows.has(id) && records.some(({ type }) => type === "undo");
-    if (isReversed) reversed.add(retryOf);
-    else runs.push({ job, task, records });
+    runs.push({ job, task, records });
   }
   return runs;
-}
-
-function sameTaskIn(job: JobJson, own: JobJson, ownTask: number): number | "absent" | "unknown" {
-  const wanted = taskOrigin(own, ownTask);
-  if (wanted.seed === "" || taskOrigin(job, 0).seed !== wanted.seed)
-    return job.tasks === 1 ? 0 : "unknown";
-  // Each undo shifts the origin of its task by this limit.
-  const shift = limits.tasksPerJobMax;
-  const unshifted = (task: number) => ((task % shift) + shift) % shift;
-  const offsets = [0, ...(job.spec.origin?.runs ?? []).map(([, offset]) => offset)];
-  const isSame = (task: number) =>
-    task < job.tasks && unshifted(taskOrigin(job, task).task) === unshifted(wanted.task);
-  const candidates = offsets.map((offset) => unshifted(wanted.task - offset));
-  return candidates.find(isSame) ?? "absent";
 }
 
 /** Only a suspension shows that every step has its record. Even an error can end a step without one. */
