@@ -1,7 +1,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { RunDeadline } from "./run-deadline.ts";
-import type { Call } from "./step-work.ts";
+import type { Call } from "./step-call.ts";
 
 const stepWith = (options: unknown) =>
   ({ name: "wire", request: { type: "step", options } }) as Call;

@@ -5,7 +5,7 @@
 
 import { stepPolicyOf } from "./step-options.ts";
 import type { RunExtensions } from "./step-port.ts";
-import type { Call } from "./step-work.ts";
+import type { Call } from "./step-call.ts";
 
 export class RunDeadline {
   readonly #extensions: RunExtensions;
