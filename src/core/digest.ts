@@ -322,6 +322,7 @@ function describeRest(state: State): string {
     queue.waiting,
     queue.jobs,
     ...(hasRetention(queue.settings) ? [queue.settings.keepMs, queue.settings.keepFailedMs] : []),
+    ...(queue.settings.stallAfterMs ? [queue.settings.stallAfterMs] : []),
     ...describeTickets(queue),
   ]);
   return JSON.stringify([

@@ -517,8 +517,8 @@ export interface ReplicaChanged {
 
 export interface QueueSet {
   readonly kind: "queueSet";
-  /** Version 2 has a rate, and version 3 says how long jobs are kept. */
-  readonly v: 1 | 2 | 3;
+  /** Version 2 has a rate, version 3 has retention settings, and version 4 has `stallAfterMs`. */
+  readonly v: 1 | 2 | 3 | 4;
   readonly name: string;
   readonly namespace: string;
   readonly by: string;

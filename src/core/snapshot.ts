@@ -289,6 +289,7 @@ function versionFor(state: State): number {
   if (state.deleting.size > 0) needs(levelOf("jobsDeleted"));
   for (const { settings } of state.queues.values()) {
     if (hasRetention(settings)) needs(levelOf("queueSet", 3));
+    if (settings.stallAfterMs) needs(levelOf("queueSet", 4));
   }
   if (state.hooks.size > 0) needs(levelOf("hookChanged"));
   if (state.kinds.next > 1) needs(levelOf("kindAdded"));

@@ -11,6 +11,7 @@ import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage }
 import { flag, workerId } from "./fields.ts";
 import { rateSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
+import { pastLimits } from "./limits/past.ts";
 import { incidentRoutes } from "./past/incident-routes.ts";
 import { drillRoutes } from "./past/drill-routes.ts";
 import { whatIfRoutes } from "./past/what-if-routes.ts";
@@ -573,7 +574,7 @@ export const routes = {
     path: "/v1/queues/:queue",
     may: [...may.operate, "app"],
     only: "An app may change only the queues that its token lists.",
-    summary: "Change a queue: weight, limits, rate, retention, pause",
+    summary: "Change a queue: weight, limits, rate, retention, stall bound, pause",
     params: z.object({ queue: name }),
     body: z.strictObject({
       weight: z.int().min(1).max(1_000_000).optional(),
@@ -588,6 +589,13 @@ export const routes = {
       keepMs: keep.nullable().optional(),
       /** The same for failed jobs. With null they follow `keepMs`. */
       keepFailedMs: keep.nullable().optional(),
+      /** How long due work may go without advancing before the status is bad. Null restores ten minutes. */
+      stallAfterMs: z
+        .int()
+        .min(pastLimits.stallMs)
+        .max(pastLimits.stallAfterMaxMs)
+        .nullable()
+        .optional(),
       paused: z.boolean().optional(),
       pausedReason: z.string().max(200).optional(),
     }),

@@ -113,6 +113,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const settings = { weight: 1000, runningMax: 0, queuedMax: 0, keepMs: 3_600_000 };
   const kept = { name: "kept", namespace: "default", by: "token", paused: false, pausedReason: "" };
   add(term, { kind: "queueSet", v: 3, ...kept, settings });
+  add(term, { kind: "queueSet", v: 4, ...kept, settings: { ...settings, stallAfterMs: 120_000 } });
   tellOfHosted(state, (turn) => made.push(encodeTurn(made.at(-1) ?? last, turn)));
   add(term, { kind: "moved", v: 1, cluster: "cdf818194e3a8c32", prefix: "/skein" });
   add(term, { kind: "workerForgotten", v: 1, worker: lost?.number ?? 0 });

@@ -26,6 +26,8 @@ import { table, type Column } from "../text/render.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { limits } from "../../protocol/limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
+import { stallAfterText } from "../../protocol/apps/stall-after-text.ts";
 import { countsText, notReadyPhases, unfinishedTasks } from "../../protocol/states/shown-states.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
@@ -145,6 +147,7 @@ interface SetOptions extends ClusterOptions {
   readonly rate?: string;
   readonly keep?: string;
   readonly keepFailed?: string;
+  readonly stallAfter?: string;
   readonly dryRun?: boolean;
 }
 
@@ -154,6 +157,7 @@ function defineSet(set: Command, cli: Cli): void {
     "skein queue set night --running-max 4 --queued-max 0",
     "skein queue set api --rate 100/1m",
     "skein queue set mail --keep 1d --keep-failed 14d",
+    "skein queue set payments --stall-after 2m",
   ]);
   clusterOptions(
     jsonOption(
@@ -169,7 +173,8 @@ function defineSet(set: Command, cli: Cli): void {
           )
           .option("--rate <n/time>", "rate limit for starts, evenly spaced: 100/1m, or none")
           .option("--keep <time>", "retention of finished jobs: 1h to 30d, or default")
-          .option("--keep-failed <time>", "retention of failed jobs; default follows --keep"),
+          .option("--keep-failed <time>", "retention of failed jobs; default follows --keep")
+          .option("--stall-after <time>", "when a stall is critical: 1m to 30d, or default (10m)"),
       ),
     ),
   ).action(async (name: string, options: SetOptions) => {
@@ -177,6 +182,7 @@ function defineSet(set: Command, cli: Cli): void {
     const rate = options.rate === undefined ? undefined : rateOf(options.rate);
     const keepMs = keepOf(options.keep, "--keep");
     const keepFailedMs = keepOf(options.keepFailed, "--keep-failed");
+    const stallAfterMs = stallAfterOf(options.stallAfter);
     const body = {
       ...(options.weight === undefined ? {} : { weight: weightOf(options.weight) }),
       ...(runningMax === undefined ? {} : { runningMax }),
@@ -184,11 +190,12 @@ function defineSet(set: Command, cli: Cli): void {
       ...(rate === undefined ? {} : { rate }),
       ...(keepMs === undefined ? {} : { keepMs }),
       ...(keepFailedMs === undefined ? {} : { keepFailedMs }),
+      ...(stallAfterMs === undefined ? {} : { stallAfterMs }),
     };
     if (Object.keys(body).length === 0) {
       throw usageError(
         "Nothing to set.",
-        "Specify --weight, --running-max, --queued-max, --rate, --keep or --keep-failed.",
+        "Specify --weight, --running-max, --queued-max, --rate, --keep, --keep-failed or --stall-after.",
       );
     }
     const said = [
@@ -202,6 +209,7 @@ function defineSet(set: Command, cli: Cli): void {
       keepFailedMs === undefined
         ? []
         : `keeps failed jobs ${keepFailedMs ? `for ${options.keepFailed}` : "as long as other jobs"}`,
+      stallAfterMs === undefined ? [] : stallAfterText(stallAfterMs),
     ].flat();
     await change(name, body, said.join(", "), options, cli);
   });
@@ -214,6 +222,17 @@ function keepOf(text: string | undefined, flag: string): number | null | undefin
   if (ms >= limits.keepMsMin && ms <= limits.archiveMs) return ms;
   const advice = "Specify a duration from 1h to 30d. `skein job delete` removes jobs immediately.";
   throw usageError(`${flag}: ${text} is not a valid retention period.`, advice);
+}
+
+function stallAfterOf(text: string | undefined): number | null | undefined {
+  if (text === undefined) return undefined;
+  if (text === "default") return null;
+  const ms = parseDuration(text, "--stall-after");
+  if (ms >= pastLimits.stallMs && ms <= pastLimits.stallAfterMaxMs) return ms;
+  throw usageError(
+    `--stall-after: ${text} is out of range.`,
+    "Specify a duration from 1m to 30d, or default.",
+  );
 }
 
 function rateOf(text: string): Rate | null {

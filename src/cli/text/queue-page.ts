@@ -3,7 +3,7 @@
 import type { QueueView } from "../../client/index.ts";
 import { rateText } from "../../protocol/data/rate.ts";
 import { paceOf, paceText, shownTotals, type QueueActivity } from "../../protocol/summary-text.ts";
-import { age, count, thousandths } from "../../protocol/text.ts";
+import { age, count, duration, thousandths } from "../../protocol/text.ts";
 import { fieldList, sparkline, state, table } from "./render.ts";
 import type { Style } from "./style.ts";
 import { keepText } from "../../protocol/apps/keep-text.ts";
@@ -35,6 +35,7 @@ export function queuePage(
       ["weight", thousandths(queue.weight)],
       ["limits", limits.join(", ")],
       ["retention", (queue.keepMs ?? queue.keepFailedMs) ? keepText(queue) : undefined],
+      ["stall after", queue.stallAfterMs ? duration(queue.stallAfterMs) : undefined],
       ["tasks", paintedCounts(unfinishedTasks(queue, queue.phases), style)],
       ["jobs", [unfinishedText(queue.jobs, queue.phases, style), ...ended].join(", ")],
     ],

@@ -189,12 +189,21 @@ export interface QueueChange {
   readonly keep?: Duration | null | undefined;
   /** The same for failed jobs, which otherwise follow `keep`. */
   readonly keepFailed?: Duration | null | undefined;
+  /** How long due work may go without advancing before the status is bad: "1m" to "30d". Defaults to "10m". */
+  readonly stallAfter?: Duration | null | undefined;
 }
 
 /** The settings that a queue has. */
 export type QueueSettingsView = Pick<
   QueueView,
-  "paused" | "pausedReason" | "runningMax" | "queuedMax" | "rate" | "keepMs" | "keepFailedMs"
+  | "paused"
+  | "pausedReason"
+  | "runningMax"
+  | "queuedMax"
+  | "rate"
+  | "keepMs"
+  | "keepFailedMs"
+  | "stallAfterMs"
 >;
 
 /** The result of a `cancel`, `retry` or `delete` of many jobs. */

@@ -47,9 +47,10 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
         runningMax: 0,
         queuedMax: 0,
       },
-    async set({ keep, keepFailed, ...rest }, options) {
+    async set({ keep, keepFailed, stallAfter, ...rest }, options) {
       const kept = { keepMs: msOf(keep, "keep"), keepFailedMs: msOf(keepFailed, "keepFailed") };
-      await change("PATCH", path, { ...kept, ...rest }, options);
+      const stallAfterMs = msOf(stallAfter, "stallAfter");
+      await change("PATCH", path, { ...kept, stallAfterMs, ...rest }, options);
     },
     retry: async ({ fromStart, dryRun, ...given } = {}, options) =>
       retryJobs(calls, within(given), { ...options, fromStart, dryRun }),

@@ -1,5 +1,6 @@
 // Creates and configures queues. A queue is created automatically by its first job (K9).
 
+import { pastLimits } from "../../protocol/limits/past.ts";
 import type { JobSpec, Rate } from "../../protocol/model.ts";
 import type { QueueSettings } from "../../protocol/model/cluster.ts";
 import type { Effect } from "../effect.ts";
@@ -15,10 +16,13 @@ import { levelOf } from "../masters/level-table.ts";
 const defaultQueueSettings: QueueSettings = { weight: 1000, runningMax: 0, queuedMax: 0 };
 
 /** The settings to change. Null removes a setting that a queue may lack. */
-export type QueueChange = Partial<Omit<QueueSettings, "rate" | "keepMs" | "keepFailedMs">> & {
+export type QueueChange = Partial<
+  Omit<QueueSettings, "rate" | "keepMs" | "keepFailedMs" | "stallAfterMs">
+> & {
   readonly rate?: Rate | null;
   readonly keepMs?: number | null;
   readonly keepFailedMs?: number | null;
+  readonly stallAfterMs?: number | null;
 };
 
 export interface SetQueueRequest {
@@ -35,15 +39,16 @@ export function setQueue(turn: Turn, request: SetQueueRequest): Answer {
   const before = turn.state.queues.get(request.name);
   const paused = request.paused ?? before?.paused ?? false;
   const wanted = { ...defaultQueueSettings, ...before?.settings, ...request.settings };
-  const { rate, keepMs, keepFailedMs, ...others } = wanted;
+  const { rate, keepMs, keepFailedMs, stallAfterMs: boundMs, ...others } = wanted;
   const settings = {
     ...others,
     ...(rate && { rate }),
     ...(keepMs ? { keepMs } : {}),
     ...(keepFailedMs ? { keepFailedMs } : {}),
+    ...(boundMs ? { stallAfterMs: boundMs } : {}),
   };
-  const v = hasRetention(settings) ? 3 : rate ? 2 : 1;
-  const what = v === 3 ? "queue retention settings" : "rates";
+  const v = boundMs ? 4 : hasRetention(settings) ? 3 : rate ? 2 : 1;
+  const what = v === 4 ? "stallAfter settings" : v === 3 ? "queue retention settings" : "rates";
   const tooEarly = checkLevel(turn.state, levelOf("queueSet", v), what);
   if (tooEarly) return tooEarly;
   emit(turn, {
@@ -61,6 +66,11 @@ export function setQueue(turn: Turn, request: SetQueueRequest): Answer {
 
 export function hasRetention({ keepMs, keepFailedMs }: QueueSettings): boolean {
   return keepMs !== undefined || keepFailedMs !== undefined;
+}
+
+/** How long the queue's due work may go without advancing before the status is bad. */
+export function stallAfterMs(state: State, queue: string): number {
+  return state.queues.get(queue)?.settings.stallAfterMs ?? pastLimits.stallAfterMs;
 }
 
 /** Creates the job's queue with default limits if it does not exist. */

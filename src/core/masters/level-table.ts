@@ -50,7 +50,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   forgotten: { 1: 1 },
   keptLonger: { 1: 8 },
   jobsDeleted: { 1: 7 },
-  queueSet: { 1: 1, 2: 5, 3: 7 },
+  queueSet: { 1: 1, 2: 5, 3: 7, 4: 11 },
   keysForgotten: { 1: 1, 2: 5 },
   keyPaused: { 1: 7 },
   keyResumed: { 1: 7 },

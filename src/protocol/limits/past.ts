@@ -83,6 +83,18 @@ export const pastLimits = {
    * @user
    */
   stallUnknownMs: 900_000,
+  /**
+   * How long due work can go without advancing, without a worker or with only failures before it is critical. A
+   * queue's `stallAfter` overrides it.
+   * @reached The status is bad, and `skein doctor` fails. The work is not interrupted.
+   * @user
+   */
+  stallAfterMs: 600_000,
+  /**
+   * Maximum `stallAfter` of a queue. The minimum is `stallMs`.
+   * @reached The setting is rejected.
+   */
+  stallAfterMaxMs: 30 * 86_400_000,
 
   // Troubles and incidents
 

@@ -5,6 +5,7 @@ import { Link } from "@tanstack/react-router";
 import { useState, type ReactNode } from "react";
 import type { QueueView } from "../../../../src/client/index.ts";
 import { keepText } from "../../../../src/protocol/apps/keep-text.ts";
+import { stallAfterText } from "../../../../src/protocol/apps/stall-after-text.ts";
 import { rateText } from "../../../../src/protocol/data/rate.ts";
 import type { QueueActivity } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
@@ -45,6 +46,7 @@ export function Queues() {
     { does: "Set its share of the cluster", command: "skein queue set NAME --weight 2" },
     { does: "Set a rate limit", command: "skein queue set NAME --rate 100/1m" },
     { does: "Keep its jobs for a day", command: "skein queue set NAME --keep 1d" },
+    { does: "Alert sooner on a stall", command: "skein queue set NAME --stall-after 2m" },
   ]);
   if (queues.error && !queues.data) return <Trouble error={queues.error} what="The queues" />;
   if (!queues.data) return <Loading what="queues" />;
@@ -148,6 +150,7 @@ function QueueCard(props: {
             {queue.queuedMax > 0 ? `, at most ${count(queue.queuedMax)} waiting` : ""}
             {queue.rate ? `, rate limit ${rateText(queue.rate)}` : ""}
             {(queue.keepMs ?? queue.keepFailedMs) ? `, keeps jobs ${keepText(queue)}` : ""}
+            {queue.stallAfterMs ? `, ${stallAfterText(queue.stallAfterMs)}` : ""}
           </p>
         </div>
       </div>

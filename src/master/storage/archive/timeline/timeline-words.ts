@@ -19,6 +19,7 @@ import { serviceWords } from "./service-words.ts";
 import { troubleWords } from "./trouble-words.ts";
 import type { AppNote } from "../../../../core/apps/app.ts";
 import { keepText } from "../../../../protocol/apps/keep-text.ts";
+import { stallAfterText } from "../../../../protocol/apps/stall-after-text.ts";
 import { hookWords } from "./hook-words.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
@@ -138,7 +139,13 @@ function held(tasks: number): string {
 }
 
 /** What is worth saying of a new queue. */
-const unset = { paused: false, rate: undefined, keepMs: undefined, keepFailedMs: undefined };
+const unset = {
+  paused: false,
+  rate: undefined,
+  keepMs: undefined,
+  keepFailedMs: undefined,
+  stallAfterMs: undefined,
+};
 
 function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts): TimelineEvent {
   const changes =
@@ -163,6 +170,7 @@ function changesOf(before: QueueFacts, after: QueueFacts): string[] {
   if (after.queuedMax !== before.queuedMax) changes.push(`queues ${atMost(after.queuedMax)}`);
   if (starts(after) !== starts(before)) changes.push(starts(after));
   if (keepText(after) !== keepText(before)) changes.push(`retains jobs ${keepText(after)}`);
+  if (after.stallAfterMs !== before.stallAfterMs) changes.push(stallAfterText(after.stallAfterMs));
   return changes;
 }
 
