@@ -362,7 +362,7 @@ describe("the claim of a step", () => {
     async (level) => {
       holdLevel(level);
       const id = await failed(await submit("post"), start);
-      await world.clock.advance(5);
+      world.clock.pass(5);
       const released = await failed((await retry(id, { from: "publish" })).id);
       holdLevel(11);
       expect(await claim(await restartInBulk(released))).toBe("granted");
