@@ -24,6 +24,7 @@ export { isTask } from "./task.ts";
 export type { CommandOptions, TaskOptions } from "./define-task.ts";
 export type {
   EnvironmentOptions,
+  OnceStepOptions,
   StepOptions,
   StepRetryOptions,
   TaskConcurrency,

@@ -2,7 +2,7 @@
 
 import type { Added } from "../protocol/added.ts";
 import type { TaskError } from "../protocol/model.ts";
-import type { StepOptions } from "../protocol/policy/policy.ts";
+import type { OnceStepOptions, StepOptions } from "../protocol/policy/policy.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { Task } from "./task.ts";
@@ -60,14 +60,15 @@ export interface StepContext {
    * await ctx.step("publish", () => publish(post), { once: true });
    */
   readonly step: {
-    <Value>(
+    // The parameters of a method are bivariant, so a hand-written `step` may accept only `StepOptions`.
+    step<Value>(
       name: string,
       // With a rest parameter, a hand-written `step` can still call `run` without an argument.
       run: (...step: StepArgument[]) => Value,
-      options: StepOptions,
+      options: StepOptions | OnceStepOptions,
     ): Promise<StepValue<Awaited<Value>>>;
-    <Value>(name: string, run: () => Value): Promise<StepValue<Awaited<Value>>>;
-  };
+    step<Value>(name: string, run: () => Value): Promise<StepValue<Awaited<Value>>>;
+  }["step"];
   /**
    * Returns the idempotency key of the step with this name, as a UUID. It is the same in every attempt and in every
    * retry of the job, and differs between tasks. It changes only in a retry from the start, and when a retry

@@ -89,10 +89,16 @@ export type StepOptions = {
        * except through `noEffect`. If it times out, or its outcome was not recorded, the step throws a `SkeinError` with the code `outcome_unknown`.
        */
       readonly once: boolean | undefined;
-      /** The retry policy for the tries that have called `noEffect`. */
-      readonly retry?: StepRetryOptions | undefined;
+      readonly retry?: undefined;
     }
 );
+
+/** The options of a step that has both `once` and its own retry policy. */
+export interface OnceStepOptions extends Pick<StepOptions, "timeout"> {
+  readonly once: boolean | undefined;
+  /** It applies only to the tries that call `noEffect`. */
+  readonly retry?: StepRetryOptions | undefined;
+}
 
 /** A limit that all jobs with the same key share. */
 export interface TaskConcurrency {
