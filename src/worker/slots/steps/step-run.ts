@@ -165,8 +165,8 @@ export class StepRun {
 
   /** Call this before the attempt's signal aborts, so that no `catch` can begin a step. */
   abort(error: unknown): void {
-    this.#isAborted = true;
     this.deadline?.aborted();
+    this.#isAborted = true;
     this.#condemn(error);
     this.#turns.soon();
   }
