@@ -11,7 +11,7 @@ import { withheldKey, type Loss } from "./loss.ts";
 
 /** Exposes all jobs so far to the loss that this trouble describes. */
 export function addLoss(
-  { losses, nextJob }: State,
+  { losses, nextJob, onceTasks }: State,
   { about, facts, since }: Trouble,
   more?: Pick<Loss, "unreported">,
 ): void {
@@ -25,7 +25,7 @@ export function addLoss(
   );
   for (const other of losses.known)
     if (!kept.includes(other)) loss.fromWall = Math.min(loss.fromWall, other.fromWall);
-  losses.known = [...kept, { ...loss, ...more }];
+  losses.known = [...kept, { ...loss, hadOnceTasks: onceTasks.size > 0, ...more }];
   losses.needsReview = true;
 }
 

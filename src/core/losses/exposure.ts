@@ -5,8 +5,7 @@
 
 import { undoneName } from "../../protocol/apps/undos.ts";
 import type { JobSpec } from "../../protocol/model.ts";
-import type { Actor } from "../audit.ts";
-import type { SubmitRequest } from "../jobs/create.ts";
+import type { AttemptName } from "../flows/flow.ts";
 import { eleventhLevel } from "../masters/feature-level.ts";
 import { idAbove } from "../settling/settled.ts";
 import type { Job, State } from "../state.ts";
@@ -44,11 +43,17 @@ export function mayLackStarts({ losses }: State, job: Job): boolean {
   });
 }
 
+/** The fields of a submit that say where its job comes from. */
+interface NewJob {
+  readonly spec: JobSpec;
+  readonly parent?: AttemptName | undefined;
+  readonly actor?: { readonly pass?: AttemptName | undefined } | undefined;
+  readonly replaces?: readonly number[] | undefined;
+  readonly trigger?: { readonly wall: number; readonly job?: string } | undefined;
+}
+
 /** Returns the spec of a new job, with `datesFrom` if it is exposed. */
-export function datedSpec(
-  state: State,
-  request: SubmitRequest & { readonly actor?: Actor | undefined },
-): JobSpec {
+export function datedSpec(state: State, request: NewJob): JobSpec {
   const { spec, trigger } = request;
   const { known } = state.losses;
   if (state.featureLevel < eleventhLevel) return spec;

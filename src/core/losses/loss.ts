@@ -24,7 +24,9 @@ export interface Loss {
   readonly fromWall: number;
   readonly untilWall: number;
   readonly isAcknowledged: boolean;
-  /** The trouble of a restore. It begins only when some task is known to use `once`. */
+  /** Whether any task was known to use `once` when it was recorded. */
+  readonly hadOnceTasks: boolean;
+  /** The trouble of a restore, until it begins. Without `hadOnceTasks`, that is when the loss first holds something back. */
   readonly unreported?: Trouble;
 }
 

@@ -11,6 +11,7 @@ import { undoable, UndoCluster } from "../undos/undos.fixture.ts";
 import { blockingLoss, mayLackStarts } from "./exposure.ts";
 import { checkUndoMayRun } from "./withhold.ts";
 import { onceProtocol } from "../../protocol/model/steps.ts";
+import { addLoss } from "./apply.ts";
 
 const oldStart = { type: "started", name: "wire", value: "" } as const;
 const start = { ...oldStart, mayWait: true } as const;
@@ -140,3 +141,20 @@ test("a loss that was recorded at level 10 holds nothing after the upgrade", () 
   cluster.state.featureLevel = 11;
   expect(cluster.begins(cluster.payout)).toBe(true);
 });
+
+test.each(["a start in the backup", "a withheld start", "a withheld undo"])(
+  "a restore opens its trouble for %s, and not for a new job's start",
+  (cause) => {
+    const cluster = new LossCluster();
+    const isKnown = cause === "a start in the backup" && cluster.begins(cluster.payout);
+    const words = { name: lossTrouble, about: "7", text: "", hint: null };
+    const unreported = { ...words, level: "bad", since: 0 } as const;
+    addLoss(cluster.state, unreported, { unreported });
+    const job = cluster.reload(cluster.payout);
+    expect(cluster.begins(cluster.submit({ spec: undoable }))).toBe(true);
+    expect(cluster.state.troubles.size).toBe(Number(isKnown));
+    if (cause === "a withheld start") cluster.begins(job);
+    else cluster.end(job, endReasons.finalError.code);
+    expect([...cluster.state.troubles.keys()]).toEqual(["BatchesLost 7"]);
+  },
+);

@@ -12,10 +12,8 @@ import { lossWaitText } from "../explain/losses.ts";
 import { present } from "../invariants.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
-import { addRecords } from "../steps/record.ts";
 import { stepsOf } from "../steps/steps.ts";
-import { setTrouble } from "../troubles/set-trouble.ts";
-import type { Turn } from "../turn.ts";
+import { emit, type Turn } from "../turn.ts";
 import { blockingLoss, lossBlockingUndo } from "./exposure.ts";
 import { withheldOf, type Loss } from "./loss.ts";
 
@@ -37,6 +35,7 @@ export function withholdStarts(
   const loss = blockingLoss(turn.state, job);
   if (!loss) return { ok: true, asks };
   const starts = asks.filter(isStart);
+  if (starts.length > 0) reportLoss(turn, loss);
   withhold(turn, job, task, starts);
   // The members of a gang cannot be suspended, so its round ends instead.
   const mayWait = starts.every((ask) => "mayWait" in ask && !job.gang);
@@ -48,7 +47,13 @@ function withhold(turn: Turn, job: Job, task: number, steps: readonly { name: st
   const records = steps.flatMap(({ name }): StepRecord[] =>
     known.has(name) ? [] : [{ type: "withheld", name, value: "" }],
   );
-  if (records.length > 0) addRecords(turn, { job: job.number, task, records });
+  if (records.length > 0) record(turn, job.number, task, records);
+}
+
+/** These records belong to no request, so a refused start that is sent again is decided again. */
+function record(turn: Turn, job: number, task: number, records: readonly StepRecord[]): void {
+  const unasked = { attempt: 0, request: 0, payloads: [], blobs: [] };
+  emit(turn, { kind: "stepsAdded", v: 4, job, task, records, ...unasked });
 }
 
 function refusalFor(loss: Loss): Refusal {
@@ -69,26 +74,32 @@ export function heedRefusal(turn: Turn, job: Job, item: CheckedItem): CheckedIte
   const { lacked, ...end } = item;
   const { task } = item;
   if (job.gang || job.stopping || lacked) return item;
-  if (job.spec.undoOf && lossBlockingUndo(state, job)) withhold(turn, job, task, [{ name: "" }]);
+  const loss = job.spec.undoOf && lossBlockingUndo(state, job);
+  if (loss) {
+    reportLoss(turn, loss);
+    withhold(turn, job, task, [{ name: "" }]);
+  }
   if (!withheldOf(state, job.number, task)) return item;
   const suspension = { seen: stepsOf(job, task)?.count ?? 0 };
   return { ...end, code: endReasons.suspended.code, suspension };
 }
 
-/** Begins the trouble of a restore once it matters, and wakes the tasks that no loss blocks anymore. */
+/** Begins the trouble of a restore, and wakes the tasks that no loss blocks anymore. */
 export function reviewLosses(turn: Turn): void {
   const { state } = turn;
   const { losses } = state;
-  for (const { unreported } of losses.known) {
-    if (!unreported || state.onceTasks.size === 0) continue;
-    const trouble = { ...unreported, since: turn.wall };
-    setTrouble(turn, { kind: "setTrouble", trouble, until: null });
-  }
+  for (const loss of losses.known) if (loss.hadOnceTasks) reportLoss(turn, loss);
   let left = releasesPerTurn;
   for (const { job, task } of losses.withheld.values()) {
     if (blockingLoss(state, present(state.jobs.peek(job), "a withheld job"))) continue;
     if (left-- === 0) return;
-    addRecords(turn, { job, task, records: [releaseRecord] });
+    record(turn, job, task, [releaseRecord]);
   }
   losses.needsReview = false;
+}
+
+/** Call this before a loss holds anything back, so that nothing waits without a trouble. */
+export function reportLoss(turn: Turn, { unreported }: Loss): void {
+  if (!unreported) return;
+  emit(turn, { kind: "troubleSet", v: 2, ...unreported, since: turn.wall, until: null });
 }

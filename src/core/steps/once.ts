@@ -28,7 +28,6 @@ export function markOnce(state: State, job: Job): void {
 }
 
 function noteUse(state: State, { spec: { task } }: Job, use: OnceUse): void {
-  if (state.onceTasks.size === 0 && state.losses.known.length > 0) state.losses.needsReview = true;
   if (onceUseOf(state, task) !== "below") state.onceTasks.set(task, use);
 }
 

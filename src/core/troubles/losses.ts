@@ -13,6 +13,7 @@ import type { Election, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { lossTrouble, troubleKey, type Trouble } from "./trouble.ts";
 import { addLoss, updateLoss } from "../losses/apply.ts";
+import { reportLoss } from "../losses/withhold.ts";
 
 /** A batch that a witness has seen. A master's files do not name the leader's incarnation. */
 interface SeenBatch extends Omit<JournalPosition, "incarnation"> {
@@ -70,8 +71,7 @@ export function acknowledgeLoss(
 ): Answer {
   const { state } = turn;
   const about = String(batch);
-  const unreported = state.losses.known.find((loss) => loss.batch === batch)?.unreported;
-  if (unreported) emit(turn, { kind: "troubleSet", v: 2, ...unreported, until: null });
+  for (const loss of state.losses.known) if (loss.batch === batch) reportLoss(turn, loss);
   const open = state.troubles.get(troubleKey({ name: lossTrouble, about }));
   if (!open) return checkLossKnown(state, batch) ?? { ok: true };
   const facts = { ...open.facts, isAcknowledged: true };

@@ -14,6 +14,7 @@ import type { Turn } from "../turn.ts";
 import { originOfUndo } from "../steps/origin.ts";
 import { retryOfUndo } from "../apps/policy.ts";
 import { lossBlockingUndo } from "../losses/exposure.ts";
+import { reportLoss } from "../losses/withhold.ts";
 
 /** An input has up to 16 KiB, and they all go into one batch. */
 const undosPerTurn = 200;
@@ -22,7 +23,9 @@ export function startUndos(turn: Turn): void {
   let left = undosPerTurn;
   for (const [steps, job] of turn.state.undosReady) {
     const { task } = steps;
-    if (lossBlockingUndo(turn.state, job)) {
+    const loss = lossBlockingUndo(turn.state, job);
+    if (loss) {
+      reportLoss(turn, loss);
       // The acknowledgement adds it again.
       turn.state.undosReady.delete(steps);
       continue;
