@@ -38,6 +38,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfSharing(cluster);
   tellOfSteps(cluster);
   tellOfWithdrawal(cluster);
+  tellOfLoss(cluster);
   tellOfSuspensions(cluster);
   tellOfUndos(cluster);
   tellOfOrderedKeys(cluster);
@@ -72,6 +73,24 @@ function tellOfWithdrawal(cluster: GangCluster): void {
     { type: "exhausted", name: "wire", value: "{}", call: { ...call, tries: 1 } },
   ] as const;
   cluster.ask({ ...from, request: 2, asks });
+  cluster.end(job);
+}
+
+/** A loss withholds the start of a `once` step until it is acknowledged. */
+function tellOfLoss(cluster: GangCluster): void {
+  const job = cluster.submit({ spec: here });
+  const { wall: since } = cluster.state;
+  const facts = { witness: "a client", leader: "", untilWall: since };
+  const words = { name: "BatchesLost", about: "7", text: "Changes were lost.", hint: null };
+  cluster.ask({
+    kind: "setTrouble",
+    trouble: { ...words, level: "bad", facts, since },
+    until: null,
+  });
+  const asks = [{ type: "started", name: "wire", value: "", mayWait: true }] as const;
+  const from = { job: job.number, task: 0, attempt: 1, request: 1 };
+  cluster.ask({ kind: "recordSteps", ...from, asks, payloads: [] });
+  cluster.ask({ kind: "acknowledgeLoss", batch: 7 });
   cluster.end(job);
 }
 

@@ -183,8 +183,7 @@ test("after a restore, once steps and undos wait for the acknowledgement, even i
     },
     undo: (id, _, undone) => void effects.push(`undo ${id} ${undone.mayHaveRun("wire")}`),
   });
-  const open = () =>
-    createWorker({ app: "bank", url: url(), token, version: "1", concurrency: 1 }).handle(payout);
+  const open = () => createWorker({ app: "bank", url: url(), token, version: "1" }).handle(payout);
   const held = ["plain", "nested", "unawaited", "cancelled", "paid"];
   const job = (id: string) => producer().job("payout", id);
   const areSuspended = async (ids: string[]) => {

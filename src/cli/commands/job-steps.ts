@@ -13,6 +13,7 @@ import { shellWord } from "../../protocol/command-line.ts";
 import { table, type Column } from "../text/render.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { shownStepState } from "../../protocol/states/shown-states.ts";
+import { lossWait } from "../../protocol/past/loss-words.ts";
 
 const shownMax = 30;
 const valueCharsMax = 60;
@@ -38,6 +39,7 @@ export async function stepsOfJob(
 
 /** What a suspended task waits for. */
 export function waitsText(waits: readonly WaitView[], now: number): string {
+  if (waits.length === 0) return lossWait;
   const words = { event: "the event", sleep: "the sleep", child: "the child job" };
   const texts = waits.map(({ name, kind, until, isBackoff }) => {
     const end = until === null ? "" : ` until ${until} (${fromNow(until, now)})`;

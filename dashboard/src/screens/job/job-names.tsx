@@ -7,6 +7,7 @@ import { shortId } from "../../../../src/protocol/text.ts";
 import { isMounted } from "../../api/mount.ts";
 import { exactTime } from "../../ui/format.ts";
 import { Copy, Fact, Name } from "../../ui/parts.tsx";
+import { lossWait } from "../../../../src/protocol/past/loss-words.ts";
 
 const waitWords = {
   sleep: "Suspended in",
@@ -57,6 +58,7 @@ export function NamedFacts({ job }: { readonly job: JobView }) {
           </Link>
         </Fact>
       )}
+      {suspended?.waits.length === 0 ? <Fact name="Waiting for">{lossWait}</Fact> : null}
       {suspended?.waits.map(({ name, kind, until, isBackoff }) => (
         <Fact key={name} name={isBackoff ? "Backoff of step" : waitWords[kind]}>
           <Name text={name} />
