@@ -72,7 +72,7 @@ interface TaskCalls extends StepContext {
   readonly queue: string;
   /** When the job was created. */
   readonly enqueuedAt: Date;
-  /** The failures that count against `maxAttempts` so far. A finished step resets it to 0. */
+  /** The failures that count against `maxAttempts` so far. A finished step resets it to 0, except inside a step that has failed. */
   readonly failures: number;
   /** The job's `retry.attempts`. In an undo with `undoRetry`, it is that policy's, which may be `Infinity`. */
   readonly maxAttempts: number;

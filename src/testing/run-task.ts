@@ -47,6 +47,7 @@ import {
 } from "../worker/slots/steps/step-port.ts";
 import { StepRun } from "../worker/slots/steps/step-run.ts";
 import { refusedStep } from "../worker/slots/steps/step-texts.ts";
+import { failuresIn } from "../worker/slots/steps/step-work.ts";
 import { fakeTaskContext, fileInMemory } from "./fakes.ts";
 import { checkInputKeys } from "./job-keys.ts";
 import { activeResources, lateCallOf, quietMs } from "./late-calls.ts";
@@ -405,8 +406,8 @@ function contextOf(trial: Trial, run: StepRun, number: number, readSignal: () =>
   const getters = {
     signal: readSignal,
     isLastAttempt: () => run.currentStep?.isLastTry ?? port.failures + 1 >= attemptsMax,
-    failures: () => run.currentStep?.own?.failures ?? port.failures,
-    maxAttempts: () => run.currentStep?.own?.attempts ?? attemptsAsNumber(attemptsMax),
+    failures: () => failuresIn(run.currentStep, port.failures),
+    maxAttempts: () => run.currentStep?.ownAttempts ?? attemptsAsNumber(attemptsMax),
   };
   for (const [name, get] of Object.entries(getters)) {
     const set = (value: unknown) => Object.defineProperty(context, name, { value, writable: true });

@@ -37,6 +37,7 @@ import { stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
 import { never } from "../steps/step-port.ts";
 import { beginSteps } from "./slot-steps.ts";
 import type { StepRun } from "../steps/step-run.ts";
+import { failuresIn } from "../steps/step-work.ts";
 import { attemptsAsNumber } from "../../../protocol/model/unlimited-attempts.ts";
 
 /** A task definition, and what its `setup` has returned. */
@@ -117,12 +118,12 @@ export class SlotTaskContext {
   }
 
   get failures(): number {
-    return this.#attempt.steps?.currentStep?.own?.failures ?? this.#attempt.failures;
+    return failuresIn(this.#attempt.steps?.currentStep, this.#attempt.failures);
   }
 
   get maxAttempts(): number {
-    const own = this.#attempt.steps?.currentStep?.own;
-    return own?.attempts ?? attemptsAsNumber(known("maxAttempts", this.#attempt.job.attemptsMax));
+    const own = this.#attempt.steps?.currentStep?.ownAttempts;
+    return own ?? attemptsAsNumber(known("maxAttempts", this.#attempt.job.attemptsMax));
   }
 
   /** Aborted when the attempt is cancelled or times out. A grace period follows. */

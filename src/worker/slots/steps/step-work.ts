@@ -53,8 +53,15 @@ export interface StepWorkOptions {
 export interface CurrentStep {
   readonly name: string;
   readonly isLastTry: boolean;
+  readonly failures: number;
   /** Set if the step does not use the task's attempts. */
-  readonly own: { readonly failures: number; readonly attempts: number } | undefined;
+  readonly ownAttempts: number | undefined;
+}
+
+/** `ctx.failures`. The task's count can be below its step's, because a wait or a sibling that ends resets it. */
+export function failuresIn(step: CurrentStep | undefined, taskFailures: number): number {
+  if (!step) return taskFailures;
+  return step.ownAttempts === undefined ? Math.max(step.failures, taskFailures) : step.failures;
 }
 
 /** The step whose function is running. What that function has left behind keeps this context. */
@@ -97,9 +104,8 @@ export class StepWork {
     const { name } = call;
     // With `once`, `retry` applies if the function withdraws its start, which only it can know.
     const attempts = call.policy?.retry ? call.policy.retry.attempts : ownAttemptsOf(call);
-    const own =
-      attempts === undefined ? attempts : { failures: this.#o.log.triesOf(name), attempts };
-    return { name, isLastTry: this.#isLastTry(call, attempts), own };
+    const failures = this.#o.log.triesOf(name);
+    return { name, isLastTry: this.#isLastTry(call, attempts), failures, ownAttempts: attempts };
   }
 
   abortSignals(reason: unknown): void {
