@@ -25,6 +25,10 @@ export const exemptions = {
     "reference/steps.md",
     "A wait can end late while the cluster has no leader, or while the task's worker is being replaced.",
   ],
+  "backoff in runTask": [
+    "reference/steps.md",
+    "It never ends while a step is running, so `ctx.failures` can be lower than on a cluster after that step has thrown `ctx.retryAfter`.",
+  ],
   "unrecorded input": [
     "reference/steps.md",
     "If such a part differs, the job continues with the new value, its log names the field, and a hosted worker emits a `problem`.",
@@ -49,7 +53,11 @@ export const exemptions = {
   ],
   "caught error": [
     "reference/apps.md",
-    "A retry replays the errors that the function caught, and the waits that timed out.",
+    "A retry replays the final errors, and the waits that timed out.",
+  ],
+  "futile retry": [
+    "reference/apps.md",
+    "If the job has failed with such an error, a retry warns, and a recovery skips the job.",
   ],
   "once repeated by id": [
     "reference/apps.md",
@@ -90,9 +98,17 @@ export const exemptions = {
     "reference/backups.md",
     "Do so as well for effects that were undone since the backup, because the service ignores their repetition.",
   ],
+  "acknowledged loss": [
+    "reference/backups.md",
+    "A start that was lost cannot keep its step from running again. So until the loss is acknowledged, these jobs begin no `once` step",
+  ],
+  "begun is incomplete": [
+    "reference/steps.md",
+    "`begun` lists only the recorded starts that were not withdrawn, so a name's absence there proves nothing.",
+  ],
   "unreported loss": [
     "reliability.md",
-    "The loss is not reported if no process remembers the newer batches.",
+    "a step with `once` that began in the lost period can run again until the loss is reported.",
   ],
 
   // The cluster
@@ -125,6 +141,10 @@ export const exemptions = {
     "reference/schedules.md",
     "If it jumps back by up to an hour, schedules wait, and no run is repeated.",
   ],
+  "clock set far back": [
+    "reliability.md",
+    "If the leader's clock jumps back by more than an hour, a schedule can repeat runs.",
+  ],
   "one copy": [
     "large-files.md",
     "If there is no second location, one copy is accepted, and `skein status` reports that.",
@@ -136,7 +156,7 @@ export const exemptions = {
   "stop first": ["services.md", "The service is then unavailable until the new version is ready."],
   "no room for a replica": [
     "services.md",
-    "If a new replica fits nowhere, an old one stops early to make room, unless it is the last healthy one.",
+    "If a new replica fits nowhere, an old one stops early to make room, unless it is the last healthy one and its worker is staying.",
   ],
 } as const satisfies Record<string, Quote>;
 

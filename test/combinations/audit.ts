@@ -1,18 +1,11 @@
 // The oracle. It checks the providers' ledger against what the API said about the customer's jobs.
-//
-// The manual exempts an order from some checks, depending on what was done to it:
-// - "erased": a deletion does not run `undo`, and takes the job's children with it.
-// - "repeated": `--from-start`, `--again` and `--later repeat` rerun steps with new keys.
-// - "revived": a retry by id runs the job that it names, even if that is stale.
-// - "retried": a retry is a new job, so it waits for an ordered key behind later orders.
-// - "resent": a bulk retry with `--from-start` has restarted a submitted child itself.
-// - "discarded": `--from` discards the children of its steps, and what the order has noted about others.
-// - "rewound": a restore forgets what happened after the backup. Only the keys of steps stay the same.
-//
-// Only a restore, or a retry by id whose response names the step, excuses a repeated `once` step.
+// Each exemption goes through `exempt`, which ties it to a sentence of the manual.
 
+import { exempt } from "../exemptions.ts";
 import { checkGift, checkReceipts } from "./audit-gifts.ts";
 import { checkPosts } from "./audit-posts.ts";
+import { checkRaces } from "./audit-races.ts";
+import { checkBonds, checkRecovery } from "./audit-recovery.ts";
 import { checkTries } from "./audit-tries.ts";
 import { has, keyOf, supersedes, taskOf } from "./customers.ts";
 import type { Desk, Findings } from "./desk.ts";
@@ -37,43 +30,56 @@ export function* audit(desk: Desk, ledger: readonly Entry[]): Findings {
   if (has(customer, "inputKeys")) yield* checkKeys(desk);
   if (customer.posting) yield* checkPosts(desk, ledger);
   if (customer.screening) yield* checkTries(desk, customer.screening, ledger);
+  if (customer.race) yield* checkRaces(desk, customer.race, ledger);
+  if (customer.batch) yield* checkBonds(desk, ledger);
+  yield* checkRecovery(desk);
 }
 
 function* checkEntry(desk: Desk, entry: Entry, before: readonly Entry[]): Findings {
   const { order } = entry;
-  const isRewound = desk.was(order, "rewound");
   if (entry.kind === "refund") {
     const first = reversalOf(entry.of, before);
     // After a restore, a child that had been undone may succeed, so that its parent's undo refunds instead.
-    if (first && !(isRewound && first.task !== entry.task))
+    if (first && !exempt("lost work", desk.isLost(first) && first.task !== entry.task))
       yield ["refunded twice", order, `payment ${entry.of}`];
   } else if (entry.kind === "charge") {
-    const [first] = standing("charge", order, before);
     // A restore may lose a schedule's run, the need for an undo, or the version that chose the step's name.
     const isDeployed = [...before, entry].some(({ caller }) => caller?.version === 2);
-    const isNewWork =
-      isRewound && (has(order.customer, "schedule") || desk.was(order, "retried") || isDeployed);
-    if (first && !isNewWork && !desk.was(order, "repeated"))
+    const isNewWork = has(order.customer, "schedule") || desk.was(order, "retried") || isDeployed;
+    const [first, ...others] = standing("charge", order, before).filter(
+      (one) => !exempt("new keys after a restore", isNewWork && desk.isLost(one)),
+    );
+    if (first && !exempt("started over", others.length < desk.timesOf(order, "repeated").length))
       yield ["billed twice", order, `payments ${first.key} and ${entry.key}`];
   } else if (entry.kind === "ship") {
     const { ticket = wholeTicket, payments } = entry;
     if (ticket !== wholeTicket) yield ["partial answer", order, `shipped "${ticket}"`];
-    const unpaid = payments.find((payment) => !isStanding(payment, before));
-    if (unpaid && !isRewound) yield ["shipped unpaid", order, `payment ${unpaid}`];
+    const unpaid = payments.find(
+      (payment) => !isStanding(payment, withoutLostReversals(desk, before)),
+    );
+    if (unpaid) yield ["shipped unpaid", order, `payment ${unpaid}`];
     yield* checkReceipts(desk, entry, before);
   } else if (entry.kind === "gift") {
     yield* checkGift(desk, entry, before);
   }
 }
 
+function withoutLostReversals(desk: Desk, ledger: readonly Entry[]): Entry[] {
+  return ledger.filter(
+    (entry) => !exempt("undone since the backup", "of" in entry && desk.isLost(entry)),
+  );
+}
+
 /** A job, its plain retries and its undo all work with one input. */
 function* checkInputs(desk: Desk, ledger: readonly Entry[]): Findings {
   const { drawing } = desk.customer;
-  for (const { input, order, job, caller } of ledger) {
-    if (!drawing || !input || desk.was(order, "rewound")) continue;
-    const first = ledger.find((entry) => entry.input?.of === input.of)?.input?.drawn;
+  const kept = ledger.filter((entry) => !exempt("lost work", desk.isLost(entry)));
+  for (const { input, order, job, caller } of kept) {
+    if (!drawing || !input) continue;
+    const first = kept.find((entry) => entry.input?.of === input.of)?.input?.drawn;
     if (first === input.drawn) continue;
-    if (drawingOf(drawing).mayOnlyWarn && caller?.jobsWithProblems.has(job)) continue;
+    const isReported = drawingOf(drawing).mayOnlyWarn && caller?.jobsWithProblems.has(job);
+    if (exempt("unrecorded input", isReported === true)) continue;
     yield ["input changed", order, `${drawing} drew ${first}, and then ${input.drawn}`];
   }
 }
@@ -85,12 +91,19 @@ function* checkSuccesses(desk: Desk, ledger: readonly Entry[]): Findings {
     const result = job.values?.result;
     if (result !== wholeTicket)
       yield ["partial answer", order, `returned ${JSON.stringify(result)}`];
-    if (desk.was(order, "rewound")) continue;
-    const lacks = (kind: Entry["kind"]) => standing(kind, order, ledger).length === 0;
+    const count = (kind: Entry["kind"]) =>
+      standing(kind, order, withoutLostReversals(desk, ledger)).length;
+    const lacks = (kind: Entry["kind"]) => count(kind) === 0;
+    if (count("fee") < (desk.customer.batch?.sellers ?? 0))
+      yield ["work missing", order, "succeeded without all fees"];
     if (lacks("charge")) yield ["shipped unpaid", order, "succeeded without a charge"];
     if (lacks("hold")) yield ["seat lost", order, "succeeded without a seat"];
     if (lacks("ship")) yield ["work missing", order, "succeeded without a shipment"];
-    if (has(desk.customer, "children") && lacks("mail") && !desk.was(order, "erased"))
+    if (
+      has(desk.customer, "children") &&
+      lacks("mail") &&
+      !exempt("deleted", desk.was(order, "erased"))
+    )
       yield ["work missing", order, "succeeded without a receipt"];
   }
 }
@@ -99,9 +112,17 @@ function* checkSuccesses(desk: Desk, ledger: readonly Entry[]): Findings {
 function* checkRefunds(desk: Desk, ledger: readonly Entry[]): Findings {
   const hasFailed = ({ job }: Entry) =>
     ["failed", "cancelled"].includes(desk.seen.get(job)?.state ?? "");
-  for (const { kind, key, order } of ledger) {
+  for (const payment of ledger) {
+    const { kind, key, order } = payment;
     if (kind !== "charge" && kind !== "deposit") continue;
-    if (reversalOf(key, ledger) || desk.was(order, "erased", "rewound")) continue;
+    if (reversalOf(key, ledger) || exempt("deleted", desk.was(order, "erased"))) continue;
+    if (exempt("lost work", desk.isLost(payment))) continue;
+    // The provider ignores the repetition of these, even if that names another payment.
+    const isIgnored = (one: Entry) =>
+      ["ship", "recall", "refund"].includes(one.kind) &&
+      one.order.id === order.id &&
+      desk.isLost(one);
+    if (exempt("undone since the backup", ledger.some(isIgnored))) continue;
     const isEarned = standing("ship", order, ledger).some(
       (shipment) =>
         shipment.kind === "ship" && shipment.payments.includes(key) && !hasFailed(shipment),
@@ -116,21 +137,28 @@ function* checkSeat(desk: Desk, ledger: readonly Entry[]): Findings {
   for (const entry of ledger) {
     if (entry.kind === "hold") hold = entry;
     if (entry.kind !== "release" || !hold || reversalOf(hold.key, ledger)) continue;
-    if ([entry, hold].some(({ order }) => desk.was(order, "revived", "rewound", "erased")))
-      continue;
+    if ([entry, hold].some((one) => isOutOfTurn(desk, one, entry.at))) continue;
     yield ["seat lost", hold.order, `released by ${entry.order.id}`];
   }
 }
 
+function isOutOfTurn(desk: Desk, entry: Entry, at: number): boolean {
+  const { order } = entry;
+  return (
+    exempt("superseded job retried by id", desk.wasBefore({ order, at }, "revived")) ||
+    exempt("deleted", desk.wasBefore({ order, at }, "erased")) ||
+    exempt("lost work", desk.isLost(entry))
+  );
+}
+
 function* checkLastUpdateWins(desk: Desk, ledger: readonly Entry[]): Findings {
-  // Without an undo or a key, a cancelled attempt may still be running beside its successor.
   const mayOverlap = !has(desk.customer, "undo", "key", "orderedKey");
   const updates = ledger.filter(
-    ({ kind, order }) =>
-      (kind === "hold" || kind === "ship") && !desk.was(order, "revived", "rewound", "erased"),
+    (one) => (one.kind === "hold" || one.kind === "ship") && !isOutOfTurn(desk, one, one.at),
   );
   for (const [late, newer] of inversions(updates)) {
-    if (mayOverlap && desk.seen.get(late.job)?.state !== "succeeded") continue;
+    if (exempt("cancelled attempt", mayOverlap && desk.seen.get(late.job)?.state !== "succeeded"))
+      continue;
     yield ["stale update", late.order, `${late.kind} after ${newer.order.id}`];
   }
 }
@@ -138,8 +166,10 @@ function* checkLastUpdateWins(desk: Desk, ledger: readonly Entry[]): Findings {
 /** All effects of an order, including those of its children and its undo, precede those of the next. */
 function* checkOrderedKey(desk: Desk, ledger: readonly Entry[]): Findings {
   const effects = ledger.filter(
-    ({ kind, order }) =>
-      !["deposit", "wish", "mark"].includes(kind) && !desk.was(order, "retried", "rewound"),
+    (entry) =>
+      !["deposit", "wish", "mark"].includes(entry.kind) &&
+      !exempt("retry joins the line", desk.wasBefore(entry, "retried")) &&
+      !exempt("lost work", desk.isLost(entry)),
   );
   for (const [late, newer] of inversions(effects))
     yield ["key violated", late.order, `${late.kind} after ${newer.order.id}`];

@@ -1,6 +1,8 @@
 // The operations on the cluster and its processes.
 
-import { isUnfinished, type Desk, type World } from "./desk.ts";
+import { has } from "./customers.ts";
+import { isUnfinished, type Desk, type Loss, type World } from "./desk.ts";
+import { choicesFor, operate } from "./job-operations.ts";
 import type { Operation } from "./pairs.ts";
 import { pause } from "./virtual-time.ts";
 
@@ -41,6 +43,7 @@ export async function restart(world: World, desk: Desk): Promise<void> {
 export async function restore(world: World, desk: Desk): Promise<void> {
   const { cluster, providers, random, report } = world;
   const backup = cluster.backUp();
+  const backupAt = Date.now();
   const known = new Set(providers.ledger.filter((entry) => !desk.unacknowledged.has(entry)));
   const withdrawn = new Set(desk.withdrawn);
   report.say("a backup is taken");
@@ -48,10 +51,33 @@ export async function restore(world: World, desk: Desk): Promise<void> {
   await desk.depositsSent();
   cluster.destroy();
   report.say("the cluster is lost, and its backup is restored");
-  for (const entry of providers.ledger) if (!known.has(entry)) desk.note(entry.order, "rewound");
+  const entries = new Set(providers.ledger.filter((entry) => !known.has(entry)));
+  const loss: Loss = { backupAt, restoredAt: Date.now(), entries };
+  desk.losses.push(loss);
   desk.withdrawn = withdrawn;
-  await cluster.restore(backup);
+  const isReported = reportsLosses(world, desk);
+  const batch = await cluster.restore(backup, isReported ? backupAt : undefined);
   await hitUnfinished(world, desk, "restore");
+  if (isReported) loss.acknowledged = await acknowledge(world, desk, batch);
+}
+
+export function reportsLosses({ without }: World, { customer }: Desk): boolean {
+  return has(customer, "once") && !without.includes("knownLoss");
+}
+
+/** Gives the jobs time to reach their posts, and perhaps an undo, before it releases them. */
+async function acknowledge(world: World, desk: Desk, batch: number) {
+  const { cluster, random, report } = world;
+  const job = (await desk.listOrders()).findLast(isUnfinished);
+  const cancel = job && choicesFor(world, desk, job).find(([name]) => name === "cancel");
+  if (cancel && random.chance(0.4)) await operate(world, desk, job, cancel);
+  if (job) while (desk.wasDisrupted(Date.now(), Date.now())) await pause(500);
+  await pause(random.pick([500, 4_000, 8_000]));
+  const jobs = (await cluster.client.loss(batch)).items.map(({ id }) => id);
+  const at = Date.now();
+  report.say(`the loss is acknowledged, which releases ${jobs.join(", ") || "nothing"}`);
+  await cluster.client.acknowledgeLoss(batch);
+  return { at, jobs };
 }
 
 async function hitUnfinished({ report }: World, desk: Desk, operation: Operation): Promise<void> {

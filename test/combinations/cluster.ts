@@ -21,6 +21,8 @@ interface Connected {
 }
 
 export class Cluster {
+  /** The periods in which a job may have had no leader or no live worker. */
+  readonly disruptions: { readonly from: number; readonly until: number }[] = [];
   /** The processes that have not been told to stop, oldest first. */
   hosts: Host[] = [];
   /** The version of the code that a new process gets. */
@@ -63,6 +65,7 @@ export class Cluster {
   drain(host: Host, graceMs: number): void {
     this.#report.say(`${host.id} drains within ${graceMs} ms`);
     this.hosts = this.hosts.filter((other) => other !== host);
+    void this.#disrupt();
     host.close(graceMs);
   }
 
@@ -71,6 +74,7 @@ export class Cluster {
     const { server, port } = this.#now.master;
     this.#report.say(`${host.id} crashes`);
     this.hosts = this.hosts.filter((other) => other !== host);
+    void this.#disrupt();
     server.close();
     await host.crash();
     server.listen(port);
@@ -87,6 +91,7 @@ export class Cluster {
   async failOver(): Promise<void> {
     const { store, master } = this.#now;
     if (!this.#standby) throw new Error("there is no standby");
+    void this.#disrupt();
     master.kill();
     this.#now = await connect(store, this.#standby);
     this.#standby = undefined;
@@ -94,6 +99,7 @@ export class Cluster {
 
   async restartMaster(): Promise<void> {
     const { master, store } = this.#now;
+    void this.#disrupt();
     master.kill();
     await pause(100);
     this.#now = await lead(store, this.#report, master.parts.identity.id, master.port);
@@ -106,19 +112,60 @@ export class Cluster {
 
   /** Every process dies. Nothing that the workers still do reaches a master or a provider. */
   destroy(): void {
+    void this.#disrupt();
     this.#now.master.kill();
     for (const host of this.#allHosts) host.isDead = true;
     for (const host of this.hosts.splice(0)) host.close(0);
   }
 
-  async restore(backup: MemoryStore): Promise<void> {
+  /** With `lostSince`, the loss is reported before a worker connects, as by a witness. Returns the first lost batch. */
+  async restore(backup: MemoryStore, lostSince?: number): Promise<number> {
+    const batch = backup.head.index + 1;
     this.#now = await lead(backup, this.#report);
+    if (lostSince !== undefined) {
+      const since = Date.now();
+      const facts = { witness: "w1", leader: "m1", fromWall: lostSince, untilWall: since };
+      const words = {
+        name: "BatchesLost",
+        level: "bad",
+        text: "Batches were lost.",
+        hint: "",
+      } as const;
+      const trouble = { ...words, about: String(batch), facts, since };
+      const { loop } = this.#now.master.parts;
+      await new Promise((done) =>
+        loop.request({ kind: "setTrouble", trouble, until: null }, 0, done),
+      );
+    }
     await this.addHost();
+    return batch;
   }
 
   /** Runs the retention of queues as if `ms` had passed. */
   async expire(ms: number): Promise<void> {
     await expireByQueue(this.#now.master.parts, Date.now() + ms);
+  }
+
+  /** It only reads the leader's state, so it changes no seed's events. */
+  async #disrupt(): Promise<void> {
+    const period = { from: Date.now(), until: Infinity };
+    this.disruptions.push(period);
+    do await pause(500);
+    while (!this.#isIntact());
+    period.until = Date.now();
+  }
+
+  /** Whether a leader has exactly the live workers, including one with the newest code. */
+  #isIntact(): boolean {
+    const { loop } = this.#now.master.parts;
+    if (!loop.leads || !this.hosts.some(({ version }) => version === this.version)) return false;
+    return loop.peek(({ workers, term }) =>
+      [...workers.values()].every((worker) =>
+        this.hosts.some(({ id }) => id === worker.info.id)
+          ? worker.state === "active" && worker.term === term
+          : ["drained", "lost", "gone"].includes(worker.state),
+      ),
+    );
   }
 
   async stop(): Promise<void> {

@@ -4,7 +4,7 @@
 import type { NamedJobOptions } from "../../src/client/named/types.ts";
 import type { Overlap } from "../../src/protocol/model.ts";
 import type { Random } from "../simulator/random.ts";
-import { earlySubmits, type Feature } from "./pairs.ts";
+import { earlySubmits, type Feature, type Part } from "./pairs.ts";
 import { drawingOf, drawingNames, type DrawingName } from "./schemas.ts";
 
 /** This is also the input of the customer's jobs. */
@@ -18,6 +18,8 @@ export interface Customer {
   readonly gifts?: Gifts;
   readonly screening?: Screening;
   readonly posting?: Posting;
+  readonly batch?: Batch;
+  readonly race?: Race;
   /** With "inputKeys", the concurrency key comes from this. Each order sends it as a number or as a string. */
   readonly account?: number | string;
   readonly drawing?: DrawingName;
@@ -61,6 +63,28 @@ export interface Posting {
   readonly isOptional: boolean;
   /** Whether version 2 has an ordinary step in its place. */
   readonly losesOption: boolean;
+  /** Whether the undo asks `mayHaveRun`, instead of reading `begun`. */
+  readonly asks?: boolean;
+  /** Whether a slow step precedes it, so that a child can fail or be running before it has posted. */
+  readonly uploads?: boolean;
+  /** With "withdrawals", the step may have its own attempts. */
+  readonly attempts?: number | undefined;
+}
+
+export interface Batch {
+  readonly sellers: number;
+  readonly concurrency: number;
+  /** A `catch` is around each seller's fee, or around the entire batch. */
+  readonly compensates: "nothing" | "each" | "all";
+}
+
+export interface Race extends Pick<Screening, "attempts" | "delaysMs"> {
+  readonly by: "order" | "invoke";
+  /** Whose `retry` has the attempts and the delays. */
+  readonly policy: "step" | "task";
+  readonly rival: "sleep" | "event";
+  readonly rivalMs: number;
+  readonly stopsWaiting: boolean;
 }
 
 export interface Order {
@@ -99,7 +123,10 @@ export function drawCustomer(name: string, random: Random, without: readonly str
     hasGifts && !without.includes("submits")
       ? withGifts(drawing, random.fork("gifts"), without)
       : drawing;
-  return withOptions(giving, random.fork("options"), without);
+  const withAll = withOptions(giving, random.fork("options"), without);
+  return has(customer, "steps")
+    ? withRecoveries(withAll, random.fork("recoveries"), without)
+    : withAll;
 }
 
 function withDrawing(customer: Customer, random: Random): Customer {
@@ -192,6 +219,55 @@ function drawPosting(random: Random): Posting {
     when: random.pick(["afterHold", "afterHold", "afterPayment"]),
     isOptional: random.chance(0.5),
     losesOption: random.chance(0.25),
+  };
+}
+
+/** Adds the features in which `once`, retries and recoveries meet. */
+function withRecoveries(customer: Customer, random: Random, without: readonly string[]): Customer {
+  const draws = (part: Part, chance: number) => random.chance(chance) && !without.includes(part);
+  const { posting } = customer;
+  const chances: [Feature, number][] = [
+    // An order that was undone starts over, so it replays no error.
+    ["limiter", has(customer, "undo") ? 0.2 : 0.55],
+    ["race", 0.35],
+    ["withdrawals", posting ? 0.5 : 0],
+    ["addedOnce", posting && !posting.losesOption ? 0.5 : 0],
+  ];
+  const chosen = chances.flatMap(([feature, chance]) => (draws(feature, chance) ? feature : []));
+  const result = { ...customer, features: [...customer.features, ...chosen] };
+  const variants = {
+    ...((draws("mayHaveRun", 0.5) || has(result, "addedOnce")) && { asks: true }),
+    ...(draws("retryBoth", 0.7) && posting?.by !== "order" && { uploads: true }),
+    ...(has(result, "withdrawals") && { attempts: random.chance(0.5) ? 2 : undefined }),
+  };
+  return {
+    ...result,
+    ...(posting && { posting: { ...posting, ...variants } }),
+    ...(has(result, "limiter") && { batch: drawBatch(random) }),
+    ...(has(result, "race") && { race: drawRace(result, random, draws("stopWaiting", 0.4)) }),
+  };
+}
+
+function drawBatch(random: Random): Batch {
+  return {
+    sellers: random.between(3, 5),
+    concurrency: random.between(1, 3),
+    compensates: random.pick(["nothing", "nothing", "each", "all"]),
+  };
+}
+
+function drawRace(customer: Customer, random: Random, stopsWaiting: boolean): Race {
+  const policy = random.pick(["step", "step", "task"] as const);
+  // An order has its own policy, and one with a key may have to wait for that when it wakes.
+  const needsChild = policy === "task" || has(customer, "key");
+  return {
+    by: needsChild ? "invoke" : random.pick(["order", "order", "invoke"]),
+    policy,
+    attempts: random.between(2, 4),
+    delaysMs: random.pick([[4_000], [9_000], [300, 9_000]]),
+    rival: random.pick(["sleep", "event"]),
+    rivalMs: random.pick([300, 1_000, 1_000, 5_500]),
+    stopsWaiting,
   };
 }
 

@@ -25,22 +25,33 @@ export interface World {
 
 export type Findings = Iterable<readonly [kind: FaultKind, order: Order, text: string]>;
 
-/** What people did to an order. audit.ts says which promises each of these voids. */
+/** What people did to an order. ../exemptions.ts has what the manual says about each. */
 export type Intervention =
   /** One of its jobs was retried, in any way. */
   | "retried"
   /** Its steps were rerun with new keys, although no undo had reversed them. */
   | "repeated"
-  /** One of its submitted children was retried from the start. */
-  | "resent"
+  /** One of its submitted children was retried from the start, without the order. */
+  | "child restarted"
   /** It was retried from a step that precedes or contains a submit. */
   | "discarded"
   /** It or its undo was retried by id, although a later order existed. */
   | "revived"
   /** It was deleted by id, or while it was unfinished. */
-  | "erased"
-  /** It was active after the backup that was later restored. */
-  | "rewound";
+  | "erased";
+
+/** A restore. */
+export interface Loss {
+  readonly backupAt: number;
+  readonly restoredAt: number;
+  /** What the providers did in between. */
+  readonly entries: ReadonlySet<Entry>;
+  /** Only a loss that was reported has this, with the jobs that were listed just before. */
+  acknowledged?: { readonly at: number; readonly jobs: readonly string[] };
+}
+
+/** On an undisturbed cluster, an outcome is recorded within this time. */
+const recordMs = 500;
 
 /** A retry by id, with the number of posts before its request and after its response. */
 interface RetryWarning {
@@ -61,11 +72,17 @@ export class Desk {
   /** The jobs that a bulk retry or a recovery has created. */
   readonly bulkRetries = new Set<string>();
   readonly warnings: RetryWarning[] = [];
+  readonly losses: Loss[] = [];
+  /** By job: when it accepted the event that ends its race. It is undefined until then. */
+  readonly closings = new Map<string, number | undefined>();
+  /** The recovery after the outages, with the jobs that preceded it. */
+  lastRecovery: { readonly known: ReadonlySet<string>; readonly response: string } | undefined;
   #depositsInFlight = 0;
   readonly #world: World;
   readonly #runSeconds = new Set<number>();
   #startSecond = 0;
-  readonly #interventions = new Set<`${string} ${Intervention}`>();
+  /** When each was requested. */
+  readonly #interventions = new Map<`${string} ${Intervention}`, number[]>();
 
   constructor(world: World, customer: Customer) {
     this.#world = world;
@@ -137,7 +154,7 @@ export class Desk {
     const send = async () => {
       await pause(afterMs);
       const key = random.hex(12);
-      const entry = { kind: "deposit", order, job, task: "web", key } as const;
+      const entry = { kind: "deposit", order, job, task: "web", key, at: Date.now() } as const;
       ledger.push(entry);
       this.unacknowledged.add(entry);
       const { outcome } = await cluster.client
@@ -149,6 +166,18 @@ export class Desk {
     };
     this.#depositsInFlight++;
     void send().finally(() => this.#depositsInFlight--);
+  }
+
+  /** Sends the event that ends the job's race, once. */
+  async closeAuction(job: string, afterMs: number): Promise<void> {
+    if (this.closings.has(job)) return;
+    this.closings.set(job, undefined);
+    await pause(afterMs);
+    const { cluster, report } = this.#world;
+    // The job or its master may be gone. The wait then times out, and the oracle has no deadline for it.
+    const sent = await cluster.client.sendEvent(job, "closing", { value: true }).catch(() => {});
+    report.say(`    closing to ${job.slice(0, 6)}: ${sent?.outcome ?? "not sent"}`);
+    if (sent?.outcome === "accepted") this.closings.set(job, Date.now());
   }
 
   /** Await this before the master dies. After a lost response, "duplicate" would not say whose event was kept. */
@@ -189,12 +218,45 @@ export class Desk {
     return `${this.orderOf(job).id} ${job.task} ${job.id.slice(0, 6)}${origin} is ${job.phase ?? job.state}${error}`;
   }
 
-  note({ id }: Order, intervention: Intervention): void {
-    this.#interventions.add(`${id} ${intervention}`);
+  note(order: Order, intervention: Intervention, requestedAt: number): void {
+    const times = [...this.timesOf(order, intervention), requestedAt];
+    this.#interventions.set(`${order.id} ${intervention}`, times);
   }
 
-  was({ id }: Order, ...any: Intervention[]): boolean {
-    return any.some((intervention) => this.#interventions.has(`${id} ${intervention}`));
+  timesOf({ id }: Order, intervention: Intervention): readonly number[] {
+    return this.#interventions.get(`${id} ${intervention}`) ?? [];
+  }
+
+  was(order: Order, intervention: Intervention): boolean {
+    return this.timesOf(order, intervention).length > 0;
+  }
+
+  wasBefore({ order, at }: Pick<Entry, "order" | "at">, intervention: Intervention): boolean {
+    return this.timesOf(order, intervention).some((time) => time <= at);
+  }
+
+  lossOf(entry: Entry | undefined): Loss | undefined {
+    return entry && this.losses.find(({ entries }) => entries.has(entry));
+  }
+
+  /** Whether it happened after a backup that was then restored. */
+  isLost(entry: Entry | undefined): boolean {
+    return this.lossOf(entry) !== undefined;
+  }
+
+  areLostTogether(one: Entry, other: Entry): boolean {
+    return this.lossOf(one)?.entries.has(other) ?? false;
+  }
+
+  wasDisrupted(begin: number, end: number): boolean {
+    return this.#world.cluster.disruptions.some(({ from, until }) => from <= end && begin <= until);
+  }
+
+  /** Whether an outcome of that time may have died with its process, or may be missing from a restored backup. */
+  mayBeUnrecorded({ caller }: Entry, at: number): boolean {
+    if (this.losses.some((loss) => loss.backupAt < at + recordMs && at <= loss.restoredAt))
+      return true;
+    return caller?.leftAt !== Infinity && this.wasDisrupted(at, at + recordMs);
   }
 
   /** Whether a retry by id has named the step, or its deleted job, between the posts with these indexes. */
@@ -204,7 +266,8 @@ export class Desk {
     return this.warnings.some(
       ({ order, text, from, until }) =>
         order.id === post.order.id &&
-        names.some((name) => text.includes(name)) &&
+        // The leader cannot know that a deploy has given the step `once`.
+        (!post.isOnce || names.some((name) => text.includes(name))) &&
         until > first &&
         from <= second,
     );

@@ -4,11 +4,13 @@ import type { QueueRecovery } from "../../src/client/named/queue-types.ts";
 import type { NamedRetryOptions } from "../../src/client/named/types.ts";
 import { SkeinError } from "../../src/protocol/errors.ts";
 import type { JobView } from "../../src/protocol/views.ts";
+import { exempt } from "../exemptions.ts";
 import { mayRepeatPost } from "./audit-posts.ts";
+import { wasCompensated } from "./audit-recovery.ts";
 import { has, supersedes, taskOf, type Customer } from "./customers.ts";
 import { isGift, isNotice, isRetriable, isUnfinished, type Desk, type World } from "./desk.ts";
 import type { Operation } from "./pairs.ts";
-import { entriesOf } from "./providers.ts";
+import { entriesOf, postRefused } from "./providers.ts";
 
 /** Resolves to whether it has affected a job. */
 type Act = (world: World, desk: Desk, job: JobView) => Promise<boolean>;
@@ -42,28 +44,35 @@ function retryWith(
 ): Act {
   return async ({ cluster, providers: { ledger }, report }, desk, job) => {
     const order = desk.orderOf(job);
+    const at = Date.now();
     const from = entriesOf("post", ledger).length;
     const { warnings = [] } = await cluster.client.retryJob(job.id, options);
     const text = warnings.filter((one) => one.includes("repeat")).join(" ");
     if (text && desk.customer.posting) report.say(`warned: ${text}`);
     if (options.from ?? options.fromStart ?? options.again)
       desk.warnings.push({ order, text, from, until: entriesOf("post", ledger).length });
-    desk.note(order, "retried");
+    desk.note(order, "retried", at);
+    if (options.fromStart && isGift(job)) noteRestart(desk, job, at);
     if (!job.undoOf) desk.withdrawn.delete(order.id);
     const discardsGifts = options.from !== undefined && !isLate(desk.customer, options.from);
-    if (discardsGifts) desk.note(order, "discarded");
+    if (discardsGifts) desk.note(order, "discarded", at);
     const repeatsPayment =
       (options.fromStart && !isGift(job) && !isNotice(job)) ||
       (discardsGifts && options.later === "repeat");
     if (options.again || (repeatsPayment && !has(desk.customer, "undo")))
-      desk.note(order, "repeated");
+      desk.note(order, "repeated", at);
     await desk.list();
     const isStale = [...desk.seen.values()].some(
       (other) => desk.orderOf(other).placedAt > order.placedAt,
     );
-    if (isStale) desk.note(order, "revived");
+    if (isStale) desk.note(order, "revived", at);
     return true;
   };
+}
+
+/** The undo of a child has already reversed what a restart repeats. */
+function noteRestart(desk: Desk, child: JobView, at: number): void {
+  if (!has(desk.customer, "childUndo")) desk.note(desk.orderOf(child), "child restarted", at);
 }
 
 /** Whether the step follows the order's payments and gifts. */
@@ -99,21 +108,50 @@ const cancelFailed: Act = async ({ cluster }, desk, job) => {
 };
 
 /** It uses either the producer's call or the request of `skein job retry --filter`. */
-const bulkRetry: Act = async (world, desk, job) => {
-  const { cluster, random, report } = world;
-  const known = new Set(desk.seen.keys());
-  const state = job.state === "failed" ? "failed" : "cancelled";
-  const way = random.pick(["queue", "filter", "fromStart"]);
-  const fromStart = way === "fromStart";
-  const filter = `queue:${job.queue} state:failed,cancelled`;
-  const { done } =
-    way === "queue"
-      ? await cluster.jobs.queue(job.queue).retry({ state })
-      : await cluster.client.retryJobs({ filter, fromStart });
-  report.say(`retried ${done} (${way})`);
-  await noteRetries(world, desk, known, fromStart);
-  return done > 0;
-};
+const bulkRetry: Act = (world, desk, job) =>
+  retryInBulk(world.random.pick(["queue", "filter", "fromStart"]))(world, desk, job);
+
+function retryInBulk(way: "queue" | "filter" | "fromStart", ...terms: string[]): Act {
+  return async (world, desk, job) => {
+    const { cluster, report } = world;
+    const fromStart = way === "fromStart";
+    const request = { known: new Set(desk.seen.keys()), at: Date.now(), fromStart };
+    const state = job.state === "failed" ? "failed" : "cancelled";
+    const filter = [`queue:${job.queue} state:failed,cancelled`, ...terms].join(" ");
+    const { done } =
+      way === "queue"
+        ? await cluster.jobs.queue(job.queue).retry({ state })
+        : await cluster.client.retryJobs({ filter, fromStart });
+    report.say(`retried ${done} (${[way, ...terms].join(" ")})`);
+    await noteRetries(world, desk, request);
+    return done > 0;
+  };
+}
+
+/** Retries a child and its parent in either order, so that the requests or the new jobs overlap. */
+export function retryBoth(child: JobView): Choice {
+  const act: Act = async (world, desk, parent) => {
+    const { random } = world;
+    const areConcurrent = random.chance(0.25);
+    let isAnyRetried = false;
+    const retry = async (job: JobView) => {
+      const fromStart = random.chance(0.5);
+      const choice: Choice =
+        areConcurrent || random.chance(0.3)
+          ? [
+              job === child ? "retryChild" : fromStart ? "retryFromStart" : "retry",
+              retryWith({ fromStart }),
+            ]
+          : ["bulkRetry", retryInBulk(fromStart ? "fromStart" : "filter", `task:${job.task}`)];
+      if (await operate(world, desk, job, choice)) isAnyRetried = true;
+    };
+    const jobs = random.chance(0.75) ? [child, parent] : [parent, child];
+    if (areConcurrent) await Promise.all(jobs.map(retry));
+    else for (const job of jobs) await retry(job);
+    return isAnyRetried;
+  };
+  return ["retryBoth", act];
+}
 
 const recover: Act = async (world, desk, job) => {
   const { done, undos } = await recoverWith(world, desk, {
@@ -130,24 +168,39 @@ export async function recoverAll(world: World, desk: Desk): Promise<void> {
   const failed = (await desk.listOrders()).filter(({ state }) => state === "failed");
   // Without superseding orders, each has its own seat, so a late undo is harmless.
   const overtakenUndos = !supersedes(customer) && !has(customer, "orderedKey");
-  await recoverWith(world, desk, { restartUndone: true, overtakenUndos, timeout: "5m" });
-  if (!overtakenUndos) return;
+  const known = new Set(desk.seen.keys());
+  const result = await recoverWith(world, desk, {
+    restartUndone: true,
+    overtakenUndos,
+    timeout: "5m",
+  });
+  desk.lastRecovery = { known, response: JSON.stringify(result) };
+  const orders = new Set([...desk.seen.values()].map((job) => desk.orderOf(job).id));
+  if (exempt("left by a recovery", !overtakenUndos && orders.size > 1)) return;
   for (const job of await desk.listOrders()) {
     const order = desk.orderOf(job);
     if (!isRetriable(job) || !failed.some(({ id }) => id === job.id)) continue;
-    if (desk.withdrawn.has(order.id) || desk.was(order, "erased", "rewound")) continue;
+    if (exempt("deleted", desk.was(order, "erased"))) continue;
     // The manual retry of a child ends the withdrawal, but not the order's own cancel.
-    if (job.cancelledAfterFailure) continue;
-    if (mayRepeatPost(order, world.providers.ledger)) continue;
+    const isCancelled = desk.withdrawn.has(order.id) || Boolean(job.cancelledAfterFailure);
+    if (exempt("cancelled after its failure", isCancelled)) continue;
+    const refusal = result.refused.find(({ jobId }) => jobId === job.id);
+    const isAdvised = JSON.stringify(refusal ?? "").includes("--from ");
+    if (exempt("futile retry", isAdvised && wasCompensated(desk, job))) continue;
+    const isWithdrawn = desk.describe(job).endsWith(postRefused) && job.retryOf === null;
+    if (
+      exempt("once refused in bulk", !isWithdrawn && mayRepeatPost(order, world.providers.ledger))
+    )
+      continue;
     world.report.fault("not recovered", desk.describe(job));
   }
 }
 
 async function recoverWith(world: World, desk: Desk, request: QueueRecovery) {
-  const known = new Set(desk.seen.keys());
+  const bulk = { known: new Set(desk.seen.keys()), at: Date.now(), fromStart: false };
   const result = await world.cluster.jobs.queue(desk.customer.name).recover(request);
   world.report.say(`recovered with ${JSON.stringify(request)}: ${JSON.stringify(result)}`);
-  const jobs = await noteRetries(world, desk, known, false);
+  const jobs = await noteRetries(world, desk, bulk);
   for (const { jobId, outcome } of result.undos) {
     const undo = jobs.find(({ id }) => id === jobId);
     if (undo && outcome === "succeeded" && undo.state !== "succeeded")
@@ -160,17 +213,21 @@ async function recoverWith(world: World, desk: Desk, request: QueueRecovery) {
 async function noteRetries(
   { report }: World,
   desk: Desk,
-  known: ReadonlySet<string>,
-  fromStart: boolean,
+  { known, at, fromStart }: { known: ReadonlySet<string>; at: number; fromStart: boolean },
 ): Promise<readonly JobView[]> {
   const all = await desk.list();
   const retries = all.filter(({ id, retryOf }) => retryOf !== null && !known.has(id));
   for (const retry of retries) {
     const order = desk.orderOf(retry);
     desk.bulkRetries.add(retry.id);
-    desk.note(order, "retried");
-    if (fromStart && !has(desk.customer, "undo")) desk.note(order, "repeated");
-    if (fromStart && isGift(retry) && !has(desk.customer, "childUndo")) desk.note(order, "resent");
+    desk.note(order, "retried", at);
+    if (fromStart && !isGift(retry) && !isNotice(retry) && !has(desk.customer, "undo"))
+      desk.note(order, "repeated", at);
+    // A parent that starts over resumes no child, so the request itself has selected this one.
+    const parent = desk.seen.get(retry.retryOf ?? "")?.childOf?.job;
+    if (fromStart && !retry.undoOf && retries.some(({ retryOf }) => retryOf === parent))
+      report.fault("retried with its parent", desk.describe(retry));
+    else if (fromStart && isGift(retry)) noteRestart(desk, retry, at);
     if (desk.withdrawn.has(order.id) && !retry.undoOf)
       report.fault("cancel ignored", desk.describe(retry));
   }
@@ -183,18 +240,20 @@ async function noteRetries(
 }
 
 const erase: Act = async ({ cluster }, desk, job) => {
+  const at = Date.now();
   const { jobs } = await cluster.client.deleteJob(job.id);
-  desk.note(desk.orderOf(job), "erased");
+  desk.note(desk.orderOf(job), "erased", at);
   return jobs > 0;
 };
 
 const bulkDelete: Act = async ({ cluster }, desk, { queue, task }) => {
+  const at = Date.now();
   const { items, done } = await cluster.client.deleteJobs({
     filter: `queue:${queue} task:${task} state:unfinished`,
   });
   for (const { id, ok } of items) {
     const job = desk.seen.get(id);
-    if (ok && job) desk.note(desk.orderOf(job), "erased");
+    if (ok && job) desk.note(desk.orderOf(job), "erased", at);
   }
   return done > 0;
 };
@@ -259,17 +318,20 @@ function allChoicesFor({ customer }: Desk, job: JobView): readonly Choice[] {
   return [...retries, ...retries, ...removals, ["delete", erase]];
 }
 
+/** Resolves to whether the operation has affected a job. */
 export async function operate(
   world: World,
   desk: Desk,
   job: JobView,
   [operation, act]: Choice,
-): Promise<void> {
+): Promise<boolean> {
   const { report } = world;
   const { customer } = desk;
   report.say(`${operation}: ${desk.describe(job)}`);
   try {
-    if (await act(world, desk, job)) report.hit(operation, customer.features);
+    const isHit = await act(world, desk, job);
+    if (isHit) report.hit(operation, customer.features);
+    return isHit;
   } catch (error) {
     const isRefusal =
       error instanceof SkeinError &&
@@ -279,5 +341,6 @@ export async function operate(
     // Skein must refuse to resume a job that was undone, so this pair cannot occur in any other way.
     if (operation === "retryFromStep" && error.code === "conflict" && has(customer, "undo"))
       report.hit(operation, ["undo"]);
+    return false;
   }
 }

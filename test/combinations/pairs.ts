@@ -24,6 +24,11 @@ export const features = [
   "backoffList",
   "inputKeys",
   "longestWait",
+  "limiter",
+  "race",
+  // These are variants of "once".
+  "withdrawals",
+  "addedOnce",
 ] as const;
 
 export const operations = [
@@ -39,6 +44,7 @@ export const operations = [
   "retryAgain",
   "retryUndo",
   "retryChild",
+  "retryBoth",
   "bulkRetry",
   "recover",
   "cancelFailed",
@@ -59,6 +65,9 @@ export type Pair = `${Feature} × ${Operation}`;
 /** A variant of "submits" with "drawnInput". It can be left out like a feature, but is too rare to meet every operation. */
 export const earlySubmits = "earlySubmits";
 
+/** What a seed can leave out. The last three are variants of "race", "once" and "restore". */
+export type Part = Feature | Operation | "stopWaiting" | "mayHaveRun" | "knownLoss";
+
 export const optionFeatures: readonly Feature[] = [
   "stepRetry",
   "stepTimeout",
@@ -69,12 +78,22 @@ export const optionFeatures: readonly Feature[] = [
 ];
 
 /** Without the entries of one of these lists, a seed plays exactly as it did before they were added. */
-export const addedWithStepOptions: readonly (Feature | Operation)[] = [
+export const addedAfter0100: readonly Part[] = [
+  "limiter",
+  "race",
+  "withdrawals",
+  "addedOnce",
+  "retryBoth",
+  "mayHaveRun",
+  "knownLoss",
+];
+export const addedWithStepOptions: readonly Part[] = [
+  ...addedAfter0100,
   ...optionFeatures,
   "crash",
   "failover",
 ];
-export const addedAfter090: readonly (Feature | Operation)[] = [
+export const addedAfter090: readonly Part[] = [
   "drawnInput",
   "submits",
   "retryChild",

@@ -6,7 +6,7 @@ import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
 import { has, type Order } from "./customers.ts";
 import { stepTimeoutMs } from "./fraud-check.ts";
-import type { Connect } from "./providers.ts";
+import { postRefused, type Connect } from "./providers.ts";
 
 type Context = TaskContext<undefined>;
 
@@ -17,20 +17,36 @@ export function postsOf(connect: Connect, version: number) {
     const { customer } = order;
     const providers = connect(order, ctx);
     const key = ctx.stepKey(step);
-    const isOnce = version === 1 || !customer.posting?.losesOption;
+    const isOnce = has(customer, "addedOnce")
+      ? version > 1
+      : version === 1 || !customer.posting?.losesOption;
     const send = () => providers.post(key, { step, isOnce }, () => ctx.retryAfter("100ms"));
     const timeout = has(customer, "stepTimeout") ? stepTimeoutMs : undefined;
+    if (step === "announce" && customer.posting?.uploads)
+      await ctx.step("upload", () => providers.upload(ctx.stepKey("upload")));
     providers.mark("reached", key);
     try {
-      await (isOnce ? ctx.step(step, send, { once: true, timeout }) : ctx.step(step, send));
+      if (!isOnce) await ctx.step(step, send);
+      else if (has(customer, "withdrawals"))
+        await sendOrWithdraw(step, send, { timeout, attempts: customer.posting?.attempts }, ctx);
+      else await ctx.step(step, send, { once: true, timeout });
+      providers.mark("posted", key);
     } catch (error) {
       if (step === "announce" && !customer.posting?.isOptional) throw error;
     }
   }
 
   async function apologize(order: Order, ctx: Context, undone: UndoneTask): Promise<void> {
-    const isTold = undone.begun.includes("announce");
-    connect(order, ctx).mark(isTold ? "told" : "untold", undone.keyOf("announce"));
+    const { customer } = order;
+    if (has(customer, "addedOnce") && version === 1) return;
+    const providers = connect(order, ctx);
+    const key = undone.keyOf("announce");
+    const hasBegun = undone.begun.includes("announce");
+    // 0.10.0 has only `begun`.
+    const { mayHaveRun }: Partial<UndoneTask> = undone;
+    const isTold = customer.posting?.asks && mayHaveRun ? mayHaveRun("announce") : hasBegun;
+    providers.mark(isTold ? "told" : "untold", key);
+    if (hasBegun && undone.error.message === postRefused) providers.mark("told of a refusal", key);
     if (isTold) await post("apologize", order, ctx);
   }
 
@@ -50,4 +66,29 @@ export function postsOf(connect: Connect, version: number) {
   }
 
   return { tasks, announce, apologize };
+}
+
+/** Only a refusal withdraws the start. After any other error, a nested step raises the signal, which must not reach this one. */
+function sendOrWithdraw(
+  step: string,
+  send: () => Promise<string>,
+  { timeout, attempts }: { timeout: number | undefined; attempts: number | undefined },
+  ctx: Context,
+): Promise<unknown> {
+  const run = (own: Withdrawing) =>
+    send().catch((error: unknown) => {
+      if (Object(error).message === postRefused) return withdraw(own, error);
+      return ctx.step(`${step}:look up`, (nested) => withdraw(nested, error), { once: true });
+    });
+  const retry = attempts === undefined ? undefined : { attempts, backoff: 400 };
+  return ctx.step(step, run, { once: true, timeout, retry });
+}
+
+/** 0.10.0 has no such signal. */
+interface Withdrawing {
+  readonly noEffect?: (error: unknown) => unknown;
+}
+
+function withdraw({ noEffect }: Withdrawing, error: unknown): never {
+  throw noEffect ? noEffect(error) : error;
 }

@@ -10,6 +10,8 @@ import { pause } from "./virtual-time.ts";
 
 export const wholeTicket = "admit one to row seven";
 export const screeningFailed = "the screening failed";
+export const feesDown = "no fee can be paid";
+export const postRefused = "the connection was refused";
 
 export interface Caller {
   readonly id: string;
@@ -50,10 +52,9 @@ interface Post {
   readonly isOnce: boolean;
 }
 
-/** One try of the fraud check. `abortedAt` and `isAborted` are about the signal of its step. */
+/** One try of the fraud check or of a bid. `abortedAt` and `isAborted` are about the signal of its step. */
 interface Try {
   readonly id: string;
-  readonly beganAt: number;
   abortedAt?: number;
   end?: {
     readonly at: number;
@@ -65,19 +66,35 @@ interface Try {
 
 /**
  * An observation by a task, not an effect. It has "reached" or "passed" a post, and "accepted" or "waived" a fraud
- * check. Its undo was "told" that the post may have been made, or was left "untold".
+ * check. Its undo was "told" that the post may have been made, or was left "untold". It has paid the fees that
+ * are "bonded". The last five are the stages of a race.
  */
-type Mark = "reached" | "passed" | "accepted" | "waived" | "told" | "untold";
+type Mark =
+  | "reached"
+  | "passed"
+  | "accepted"
+  | "waived"
+  | "told"
+  | "untold"
+  | "posted"
+  | "told of a refusal"
+  | "bonded"
+  | "racing"
+  | "closed"
+  | "bid ended"
+  | "bid dropped"
+  | "bid kept";
 
 /** A payment, a hold and a shipment are identified by the keys that created them. */
 type Action =
-  | { readonly kind: "hold" | "charge" | "deposit" | "mail" }
-  | { readonly kind: "refund" | "release" | "recall"; readonly of: string }
+  | { readonly kind: "hold" | "charge" | "deposit" | "mail" | "bond" | "fee" | "upload" }
+  | { readonly kind: "refund" | "release" | "recall" | "unbond"; readonly of: string }
   | { readonly kind: "gift"; readonly friend: string }
   | { readonly kind: "wish"; readonly friend: string; readonly owner: string }
   | { readonly kind: "mark"; readonly what: Mark }
   | ({ readonly kind: "post" } & Post)
   | ({ readonly kind: "try" } & Try)
+  | ({ readonly kind: "bid" } & Try)
   | ({
       readonly kind: "ship";
       readonly payments: readonly string[];
@@ -85,7 +102,7 @@ type Action =
     } & PackingList);
 
 export type Entry = Action &
-  Omit<Source, "caller"> & { readonly key: string; readonly caller?: Caller };
+  Omit<Source, "caller"> & { readonly key: string; readonly at: number; readonly caller?: Caller };
 export type EntryOf<Kind> = Entry & { readonly kind: Kind };
 export type ProviderClient = ReturnType<Providers["clientFor"]>;
 export type Connect = (
@@ -93,8 +110,8 @@ export type Connect = (
   ctx: TaskContext<undefined>,
   input?: Source["input"],
 ) => ProviderClient;
-/** The first three reject calls, and the last makes the model slower than the timeout of a job. */
-export type Outage = "charge" | "ship" | "refund" | "write";
+/** The last makes the model slower than the timeout of a job, and the others reject calls. */
+export type Outage = "charge" | "ship" | "refund" | "fee" | "upload" | "post" | "bid" | "write";
 
 export class Providers {
   readonly ledger: Entry[] = [];
@@ -114,6 +131,7 @@ export class Providers {
   /** It sees each call and each mark. */
   watcher: ((source: Source, kind: string) => void) | undefined;
   onCall: (source: Source, kind: Action["kind"] | "write") => void = () => {};
+  onRace: (source: Source) => void = () => {};
   readonly #random: Random;
   readonly #report: Report;
 
@@ -129,11 +147,17 @@ export class Providers {
       hold: (key: string) => call(key, { kind: "hold" }),
       charge: (key: string) => call(key, { kind: "charge" }),
       mail: (key: string) => call(key, { kind: "mail" }),
+      upload: (key: string) => call(key, { kind: "upload" }),
+      bond: (key: string) => call(key, { kind: "bond" }),
+      unbond: (key: string, of: string) => call(key, { kind: "unbond", of }),
+      fee: (key: string) => call(key, { kind: "fee" }),
+      bid: (key: string, attempt: AbortSignal) =>
+        this.#serve(source, "bid", () => this.#bid(source, key, attempt)),
       gift: (key: string, friend: string) =>
         this.#serve(source, "gift", () => this.#deliver(source, key, friend)),
       wish: (key: string, friend: string, owner: string) => {
         if (source.caller.isDead || this.ledger.some((entry) => entry.key === key)) return;
-        this.ledger.push({ ...source, kind: "wish", key, friend, owner });
+        this.ledger.push({ ...source, kind: "wish", key, friend, owner, at: Date.now() });
       },
       ship: (key: string, payments: readonly string[], ticket?: string, list?: PackingList) =>
         call(key, { kind: "ship", payments, ticket, ...list }),
@@ -148,7 +172,9 @@ export class Providers {
         this.#serve(source, "try", () => this.#screen(source, key, attempt, step)),
       mark: (what: Mark, key: string) => {
         if (source.caller.isDead) return;
-        this.ledger.push({ ...source, kind: "mark", what, key });
+        this.ledger.push({ ...source, kind: "mark", what, key, at: Date.now() });
+        if (what === "racing") this.onRace(source);
+        if (/^(racing|closed|bid)/.test(what)) this.#say(source, what);
         this.watcher?.(source, what);
       },
     };
@@ -171,13 +197,13 @@ export class Providers {
     const text = `${action.kind} ${key.slice(0, 6)}${"friend" in action ? ` for ${action.friend}` : of}`;
     if (this.outages.some((outage) => outage === action.kind)) {
       this.#say(source, `${text}: the provider is down`);
-      throw new Error("the provider is down");
+      throw new Error(action.kind === "fee" ? feesDown : "the provider is down");
     }
     const isKnown = (wanted: string) => this.ledger.some((entry) => entry.key === wanted);
     const hasEffect = !isKnown(key) && (!("of" in action) || isKnown(action.of));
-    if (hasEffect) this.ledger.push({ ...source, ...action, key });
+    if (hasEffect) this.ledger.push({ ...source, ...action, key, at: Date.now() });
     this.#say(source, hasEffect ? text : `${text}: no effect`);
-    await pause(this.#random.pick([5, 5, 30, 150, 500]));
+    await pause(this.#random.pick(latenciesOf(action)));
     const isLost = this.losesCharges && action.kind === "charge" && this.outages.includes("refund");
     if (!this.#random.chance(this.lossRate) && !isLost) return key;
     this.#say(source, `${text}: the response is lost`);
@@ -207,9 +233,14 @@ export class Providers {
     return words.join(" ");
   }
 
-  /** Whatever goes wrong, the post has been made. */
+  /** Unless the connection is refused, the post has been made. */
   async #post(source: Source, post: Post & { key: string }, busyError: () => unknown) {
-    this.ledger.push({ ...source, ...post, kind: "post" });
+    if (this.outages.includes("post")) {
+      this.#say(source, `${post.step} ${post.key.slice(0, 6)}: refused`);
+      await pause(this.#random.pick([5, 30, 150]));
+      throw new Error(postRefused);
+    }
+    this.ledger.push({ ...source, ...post, kind: "post", at: Date.now() });
     const trouble =
       this.#random.chance(this.troubleRate / 2) && this.#random.pick(["lost", "busy", "slow"]);
     this.#say(source, `${post.step} ${post.key.slice(0, 6)}${trouble ? `: ${trouble}` : ""}`);
@@ -228,7 +259,7 @@ export class Providers {
     step: AbortSignal | undefined,
   ): Promise<string> {
     const id = `try ${entriesOf("try", this.ledger).length + 1}`;
-    const entry: EntryOf<"try"> = { ...source, kind: "try", key, id, beganAt: Date.now() };
+    const entry: EntryOf<"try"> = { ...source, kind: "try", key, id, at: Date.now() };
     this.ledger.push(entry);
     const isTimed = has(source.order.customer, "stepTimeout");
     const troubles = isTimed ? ["fails", "fails slowly", "stops", "lingers"] : ["fails"];
@@ -244,17 +275,47 @@ export class Providers {
     else await Promise.race([pause(1_200), trouble === "lingers" ? never() : aborted]);
     const hasThrown = trouble.startsWith("fails");
     const isAborted = step?.aborted === true;
-    const end = { at: Date.now(), hasThrown, isAborted, isAttemptAborted: attempt.aborted };
-    entry.end = end;
-    // An abort that arrives while the failure is being recorded decides how the attempt ends.
-    void pause(100).then(() => (end.isAttemptAborted = attempt.aborted));
+    endTry(entry, { hasThrown, isAborted }, attempt);
     if (hasThrown) throw new Error(screeningFailed);
+    return id;
+  }
+
+  async #bid(source: Source, key: string, attempt: AbortSignal): Promise<string> {
+    const id = `bid ${entriesOf("bid", this.ledger).length + 1}`;
+    const entry: EntryOf<"bid"> = { ...source, kind: "bid", key, id, at: Date.now() };
+    this.ledger.push(entry);
+    const hasThrown = this.outages.includes("bid") && this.#random.chance(0.8);
+    const ms = this.#random.pick([5, 30, 600]);
+    this.#say(source, `${id} ${hasThrown ? "fails" : "succeeds"} in ${ms} ms`);
+    await pause(ms);
+    endTry(entry, { hasThrown, isAborted: false }, attempt);
+    if (hasThrown) throw new Error("the bid failed");
     return id;
   }
 
   #say({ order, task, job, caller }: Source, text: string): void {
     this.#report.say(`    ${order.id} ${task} ${job.slice(0, 6)} on ${caller.id}: ${text}`);
   }
+}
+
+/** A batch must fit into its order's timeout, and an upload leaves time for a second retry. */
+function latenciesOf({ kind }: Action): readonly number[] {
+  if (kind === "bond" || kind === "fee") return [5, 20, 60];
+  return kind === "upload" ? [30, 900] : [5, 5, 30, 150, 500];
+}
+
+function endTry(
+  entry: Try,
+  how: { hasThrown: boolean; isAborted: boolean },
+  attempt: AbortSignal,
+): void {
+  const end = { ...how, at: Date.now(), isAttemptAborted: attempt.aborted };
+  entry.end = end;
+  // An abort that arrives while the failure is being recorded decides how the attempt ends. A suspension also aborts
+  // the signal, but only after the record.
+  void pause(100).then(() => {
+    end.isAttemptAborted ||= attempt.aborted && !/suspend/i.test(String(attempt.reason));
+  });
 }
 
 /** The order's entries of one kind that have not been reversed. */

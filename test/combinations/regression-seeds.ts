@@ -1,7 +1,13 @@
 // The seeds of the gate, most of which have found a fault. A new feature or operation changes what a seed plays, so each group leaves out
 // those that were added after it was recorded.
 
-import { addedAfter090, addedWithStepOptions, earlySubmits, optionFeatures } from "./pairs.ts";
+import {
+  addedAfter090,
+  addedAfter0100,
+  addedWithStepOptions,
+  earlySubmits,
+  optionFeatures,
+} from "./pairs.ts";
 
 const groups = [
   {
@@ -27,16 +33,20 @@ const groups = [
     ],
   },
   {
-    without: optionFeatures,
+    without: [...optionFeatures, ...addedAfter0100],
     seeds: [
       // Equal submits swapped their results, because a deploy between them had changed their options.
       102,
     ],
   },
   // A `once` step meets an undo, a bulk retry and a crash.
-  { without: [], seeds: [104, 106] },
+  { without: addedAfter0100, seeds: [104, 106] },
   // The warning of a retry named only the last of the deleted children that it might repeat.
-  { without: [], seeds: [20_103] },
+  { without: addedAfter0100, seeds: [20_103] },
+  // A bulk retry restarted a child together with its parent, and a second one repeated the child's `once` step.
+  { without: addedAfter0100, seeds: [230_469_715_080] },
+  // Mutants depend on these.
+  { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.
   { without: addedWithStepOptions, seeds: Array.from({ length: 16 }, (_, i) => i + 1) },
 ];

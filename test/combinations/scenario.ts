@@ -4,11 +4,18 @@
 import type { Random } from "../simulator/random.ts";
 import { ambush } from "./ambushes.ts";
 import { audit } from "./audit.ts";
-import { deploy, drain, restart, restore, rollOut } from "./cluster-operations.ts";
+import { deploy, drain, reportsLosses, restart, restore, rollOut } from "./cluster-operations.ts";
 import { Cluster } from "./cluster.ts";
 import { drawCustomer, has } from "./customers.ts";
-import { Desk, isRetriable, isUnfinished, type World } from "./desk.ts";
-import { choicesFor, operate, recoverAll, retryAgain, retryUndo } from "./job-operations.ts";
+import { Desk, isGift, isNotice, isRetriable, isUnfinished, type World } from "./desk.ts";
+import {
+  choicesFor,
+  operate,
+  recoverAll,
+  retryAgain,
+  retryBoth,
+  retryUndo,
+} from "./job-operations.ts";
 import { Providers, type Caller, type Outage } from "./providers.ts";
 import type { Report } from "./report.ts";
 import { shopTasks } from "./shop.ts";
@@ -51,6 +58,7 @@ export async function play(
       await pause(random.between(1, random.pick([50, 600, 1_500, 3_000])));
       await move(world, desk);
     }
+    if (has(customer, "limiter", "race", "withdrawals")) await placeLastOrder(world, desk);
     await endOutages(world, desk);
     await settle(world, desk);
     if (has(customer, "submits", "once") && random.chance(0.25)) await repeatSuccess(world, desk);
@@ -62,6 +70,9 @@ export async function play(
 }
 
 function watchCalls({ providers, cluster, random, report }: World, desk: Desk): void {
+  const { race } = desk.customer;
+  if (race?.rival === "event")
+    providers.onRace = ({ job }) => void desk.closeAuction(job, race.rivalMs);
   providers.onCall = ({ order, job }, kind) => {
     const { features } = order.customer;
     if (new Set(cluster.hosts.map(({ version }) => version)).size > 1)
@@ -74,7 +85,13 @@ function watchCalls({ providers, cluster, random, report }: World, desk: Desk): 
 async function move(world: World, desk: Desk): Promise<void> {
   const { random } = world;
   if (await ambush(world, desk)) return;
+  if (await overlapRetries(world, desk)) return;
   if (has(desk.customer, "submits", "once") && (await replayParent(world, desk))) return;
+  if (reportsLosses(world, desk) && desk.losses.length === 0 && random.chance(0.04)) {
+    // The backup then has the order, but not its post.
+    await desk.placeOrder();
+    return restore(world, desk);
+  }
   const percent = random.between(1, 100);
   if (percent <= 1) return restart(world, desk);
   if (percent <= 3) return restore(world, desk);
@@ -88,12 +105,31 @@ async function move(world: World, desk: Desk): Promise<void> {
   await operate(world, desk, job, random.pick(choicesFor(world, desk, job)));
 }
 
+/** Ends the outage that has failed a child and its parent, and retries both. Returns whether it found such jobs. */
+async function overlapRetries(world: World, desk: Desk): Promise<boolean> {
+  const { random, providers, without } = world;
+  if (without.includes("retryBoth") || !has(desk.customer, "submits", "once")) return false;
+  if (!random.chance(0.35)) return false;
+  const jobs = (await desk.list()).filter((job) => isRetriable(job) && !job.undoOf);
+  for (const child of jobs.filter((job) => isNotice(job) || isGift(job))) {
+    const parent = jobs.find(({ id }) => id === child.childOf?.job);
+    if (!parent) continue;
+    providers.outages = [];
+    await operate(world, desk, parent, retryBoth(child));
+    return true;
+  }
+  return false;
+}
+
 /** The usual moves rarely deploy or retry after a child has run or a post was made. Returns whether this one did. */
 async function replayParent(world: World, desk: Desk): Promise<boolean> {
   const { random, cluster, providers } = world;
   const effects = providers.ledger.filter(({ kind }) => kind === "gift" || kind === "post");
   if (effects.length === 0 || !random.chance(0.4)) return false;
-  if (has(desk.customer, "changedOptions") && cluster.hosts.some(({ version }) => version === 1)) {
+  if (
+    has(desk.customer, "changedOptions", "addedOnce") &&
+    cluster.hosts.some(({ version }) => version === 1)
+  ) {
     await rollOut(world);
     return true;
   }
@@ -117,7 +153,22 @@ function changeOutages({ providers, random, report }: World, { customer }: Desk)
     if (random.chance(0.4)) providers.outages = [random.pick(["ship", "ship", "write"])];
   }
   if (customer.screening ?? customer.posting) providers.troubleRate = random.pick([0, 0.4, 0.8]);
+  const own: Outage[] = [];
+  if (customer.batch && random.chance(0.5)) own.push("fee");
+  if (customer.race && random.chance(0.8)) own.push("bid");
+  if (customer.posting?.uploads && random.chance(0.4)) own.push("upload");
+  if (has(customer, "withdrawals") && random.chance(0.5)) own.push("post");
+  providers.outages = [...providers.outages, ...own];
   report.say(`outages: ${providers.outages.join(", ") || "none"}`);
+}
+
+/** No operation hits this order, so that its race is decided and its failure is left for the recovery. */
+async function placeLastOrder({ providers, report }: World, desk: Desk): Promise<void> {
+  providers.outages = ["bid", "fee"];
+  if (has(desk.customer, "withdrawals")) providers.outages = [...providers.outages, "post"];
+  report.say(`outages: ${providers.outages.join(", ")}`);
+  await desk.placeOrder();
+  await pause(8_000);
 }
 
 async function endOutages({ cluster, providers, report }: World, desk: Desk): Promise<void> {
@@ -131,7 +182,9 @@ async function endOutages({ cluster, providers, report }: World, desk: Desk): Pr
 
 async function settle(world: World, desk: Desk): Promise<void> {
   const { cluster, providers, report } = world;
-  let mustRecover = !world.without.includes("recover") && world.random.chance(0.5);
+  let mustRecover =
+    !world.without.includes("recover") &&
+    (world.random.chance(0.5) || has(desk.customer, "limiter", "withdrawals"));
   const deadline = Date.now() + settleMsMax;
   for (let pollMs = 1_000; Date.now() < deadline; pollMs += 1_000) {
     await pause(pollMs);

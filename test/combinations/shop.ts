@@ -4,11 +4,13 @@
 import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
+import { payFees } from "./batches.ts";
 import { concurrencyOf, has, orderOf, type Customer, type Order } from "./customers.ts";
 import { screenForFraud } from "./fraud-check.ts";
 import { beginGifts, giftTasks, sendGifts, type Sender } from "./gifts.ts";
 import { postsOf, type Posts } from "./posts.ts";
 import type { Caller, Connect, Providers } from "./providers.ts";
+import { auctionOf, type Auction } from "./races.ts";
 import { drawingOf, schemaOf, textOf } from "./schemas.ts";
 
 type Context = TaskContext<undefined>;
@@ -18,6 +20,7 @@ interface Shop extends ReturnType<typeof childTasks> {
   readonly connect: Connect;
   readonly gifts: Sender["tasks"];
   readonly posts: Posts;
+  readonly auction: Auction | undefined;
 }
 
 export function shopTasks(caller: Caller, providers: Providers, given: Customer): object[] {
@@ -27,7 +30,8 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
   const children = childTasks(connect);
   const gifts = giftTasks(connect);
   const posts = postsOf(connect, caller.version);
-  const shop = { ...children, gifts, posts, connect, version: caller.version };
+  const auction = given.race && auctionOf(connect, given.race);
+  const shop = { ...children, gifts, posts, auction, connect, version: caller.version };
   const order = {
     // The cast selects the overload without a schema, so that `run` gets a `Customer` in both cases.
     ...((drawing && { input: schemaOf(drawing) }) as object | undefined),
@@ -39,6 +43,7 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
     ...Object.values(children),
     ...Object.values(gifts),
     ...(has(given, "once") ? Object.values(posts.tasks) : []),
+    ...(auction ? [auction.task] : []),
     defineTask({ ...order, name: "finalOrder" }),
     defineTask({
       ...order,
@@ -102,6 +107,8 @@ async function book(shop: Shop, { drawn, ...customer }: Customer, ctx: Context):
   const isPrepaid = shop.version > 1 && terms > 1;
   const payments: string[] = [];
   await step("hold", (key) => providers.hold(key));
+  if (shop.auction) await shop.auction.enter(order, ctx);
+  if (customer.batch) await payFees(customer.batch, providers, ctx);
   if (customer.screening) await screenForFraud(customer, customer.screening, providers, ctx);
   if (customer.posting?.when === "afterHold") await shop.posts.announce(order, ctx);
   if (isPrepaid) payments.push(await pay("prepay"));

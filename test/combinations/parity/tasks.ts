@@ -3,8 +3,9 @@
 import { defineTask } from "../../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../../src/sdk/task-context.ts";
 import type { Task } from "../../../src/sdk/task.ts";
+import { exempt } from "../../exemptions.ts";
 import { pause } from "../virtual-time.ts";
-import type { Call, Program, Step } from "./programs.ts";
+import type { Call, Program, Race, Step } from "./programs.ts";
 
 /** What each step and each undo has seen, in the order of its calls. */
 export type Observations = Record<string, unknown[]>;
@@ -16,6 +17,12 @@ interface Scope {
   readonly seen: Observations;
   /** A step beside another one takes longer, so that their order does not depend on the network. */
   readonly workMs: number;
+}
+
+/** The argument of a step's function. Only a step with `once` can withdraw. */
+interface Own {
+  readonly signal: AbortSignal;
+  readonly noEffect?: (error: unknown) => unknown;
 }
 
 const workMs = 200;
@@ -34,6 +41,7 @@ export function taskOf({ name, retry, calls }: Program, seen: Observations): Tas
   );
   const make = (call: Call, ctx: Context): Promise<unknown> => {
     if (call.kind === "step") return runStep(call, { ctx, seen, workMs });
+    if (call.kind === "race") return runRace(call, { ctx, seen, workMs });
     if (call.kind === "sleep") return ctx.sleep(call.name, "6s").then(() => "slept");
     if (call.kind === "parallel") {
       const scopeOf = (i: number) => ({ ctx, seen, workMs: workMs * (1 + 4 * i) });
@@ -59,12 +67,28 @@ export function taskOf({ name, retry, calls }: Program, seen: Observations): Tas
   return { task, all: [task, ...children.values()] };
 }
 
+async function runRace({ step, rival, rivalMs, afterwards }: Race, scope: Scope): Promise<unknown> {
+  const { ctx } = scope;
+  const [name, timeout] = [`${step.name}-rival`, `${rivalMs}ms`] as const;
+  const tries = runStep(step, scope);
+  const wait: Promise<unknown> =
+    rival === "sleep" ? ctx.sleep(name, timeout) : ctx.waitFor(name, { timeout });
+  const winner = await Promise.race([tries, wait.then(() => rival)]);
+  // Otherwise, whether the undo sees the wait's end would depend on the duration of the later steps.
+  if (winner !== rival) await wait;
+  if (afterwards === "returns") return winner;
+  return [
+    winner,
+    await (afterwards === "stops" && winner === rival ? ctx.stopWaiting(step.name) : tries),
+  ];
+}
+
 async function runStep(step: Step, scope: Scope): Promise<unknown> {
   const { name, retry, isOnce, isTimed, isCaught } = step;
   const timeout = isTimed ? 2 * scope.workMs : undefined;
-  const options = isOnce ? ({ once: true, timeout } as const) : { retry, timeout };
+  const options = isOnce ? ({ once: true, timeout, retry } as const) : { retry, timeout };
   try {
-    return await scope.ctx.step(name, (own) => act(step, scope, () => own.signal), options);
+    return await scope.ctx.step(name, (own) => act(step, scope, own), options);
   } catch (error) {
     if (!isCaught) throw error;
     const { name: type, message, code } = Object(error);
@@ -72,18 +96,21 @@ async function runStep(step: Step, scope: Scope): Promise<unknown> {
   }
 }
 
-async function act(step: Step, scope: Scope, signal: () => AbortSignal): Promise<unknown> {
+async function act(step: Step, scope: Scope, own: Own): Promise<unknown> {
   const { ctx, seen } = scope;
   const calls = (seen[step.name] ??= []);
   const does = step.script[calls.length] ?? "returns";
-  const call = { does, isLast: ctx.isLastAttempt, failures: ctx.failures };
+  const hasDeferred = step.script[calls.length - 1]?.endsWith("defers") === true;
+  const mayDiffer = hasDeferred && scope.workMs > workMs && !step.retry;
+  const failures = exempt("backoff in runTask", mayDiffer) ? undefined : ctx.failures;
+  const call = { does, isLast: ctx.isLastAttempt, failures };
   const text = `${step.name} #${calls.push(call)}`;
   const inner = step.nested && (await runStep(step.nested, scope));
-  const watched = does.endsWith("late") ? signal() : undefined;
+  const watched = does.endsWith("late") ? own.signal : undefined;
   await pause(watched || does === "returns blindly" ? 2 * scope.workMs + 50 : scope.workMs);
   if (watched) Object.assign(call, { isAborted: watched.aborted });
-  if (does === "defers") throw ctx.retryAfter("50ms");
-  if (does === "throws finally") throw Object.assign(new Error(text), { final: true });
-  if (does.startsWith("throws")) throw new Error(text);
-  return inner === undefined ? text : [text, inner];
+  if (does.startsWith("returns")) return inner === undefined ? text : [text, inner];
+  const error = does.endsWith("defers") ? ctx.retryAfter("50ms") : new Error(text);
+  if (does.endsWith("finally")) Object.assign(error, { final: true });
+  throw does.startsWith("withdraws") ? own.noEffect?.(error) : error;
 }

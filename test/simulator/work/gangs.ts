@@ -5,6 +5,7 @@ import type { Assigned, Entry } from "../../../src/core/entry.ts";
 import type { AttemptName } from "../../../src/core/flows/flow.ts";
 import type { RoundEnded } from "../../../src/core/gangs/gang.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
+import { exempt } from "../../exemptions.ts";
 import type { Process } from "../process.ts";
 import type { SimWork } from "../world.ts";
 
@@ -131,7 +132,7 @@ export class SimGangs {
     for (const { name, isRunning } of before ? this.#membersOf({ job, task: 0, ...before }) : []) {
       const member = `${job}/${name.task}#${name.attempt}`;
       this.#check(
-        !isRunning() || this.#lost.has(member),
+        !isRunning() || exempt("lost worker", this.#lost.has(member)),
         `R6: ${member} runs beside round ${attempt}`,
       );
     }

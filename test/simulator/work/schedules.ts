@@ -125,8 +125,8 @@ export class SimSchedules {
     if (!known) return this.#work.world.fail(`C1: there is no schedule ${name} to change`);
     known.isPaused = change.kind === "paused";
     if (known.isPaused) return;
-    // Only a clock that was wrong by more than an hour may let a time come again.
-    if (Math.max(known.latestWall, ...known.walls) - wall > limits.scheduleStepBackMs) {
+    const backMs = Math.max(known.latestWall, ...known.walls) - wall;
+    if (exempt("clock set far back", backMs > limits.scheduleStepBackMs)) {
       known.walls.clear();
       known.latestWall = wall;
     } else known.latestWall = Math.max(known.latestWall, wall);
