@@ -1,6 +1,6 @@
 // Decides what the retry of one task takes over. The retries of jobs and of invoked children all come through here.
 
-import type { StepRecord } from "../../protocol/model/steps.ts";
+import { begunIn, type StepRecord } from "../../protocol/model/steps.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import { recordsForRetry } from "./copy.ts";
 import { rewind, type Rewind } from "./rewind.ts";
@@ -51,27 +51,16 @@ export function unfinishedInvokes(records: readonly StepRecord[]): StepRecord[] 
   return records.filter(({ type, name }) => type === "invoked" && !failed.has(name));
 }
 
-/** Tells which steps a task with these records does not run again, and which children it does not create again. */
-export function accountsFor(records: readonly StepRecord[]) {
-  const steps = namesIn(records, "value", "error", "started");
-  const children = namesIn(records, "invoked");
-  return {
-    step: (name: string) => steps.has(name),
-    child: ({ name, call }: StepRecord) =>
-      children.has(name) || steps.has(call?.submit?.step ?? name),
-  };
-}
-
 function namesIn(records: readonly StepRecord[], ...types: StepRecord["type"][]): Set<string> {
   return new Set(records.filter(({ type }) => types.includes(type)).map(({ name }) => name));
 }
 
 /** The failed tries and the ends of children whose calls a plain retry makes again. */
 export function retriedFailures(all: readonly StepRecord[]): StepRecord[] {
-  const isDecided = accountsFor(all).step;
+  const decided = new Set([...namesIn(all, "value", "error"), ...begunIn(all)]);
   return all.filter(
     ({ type, name, value }) =>
-      !isDecided(name) &&
+      !decided.has(name) &&
       (type === "failed" || type === "exhausted" || (type === "over" && value === "child")),
   );
 }
