@@ -68,11 +68,12 @@ export function retriedFailures(all: readonly StepRecord[]): StepRecord[] {
 /** The errors, timeouts and unfinished `once` steps that a plain retry would replay. */
 export function replayedFailures(all: readonly StepRecord[]): StepRecord[] {
   const [finished, stopped] = [namesIn(all, "value", "error"), namesIn(all, "stopped")];
+  const begun = new Set(begunIn(all));
   return all.filter(
     ({ type, name, value }) =>
       type === "error" ||
       type === "passed" ||
-      (type === "started" && !finished.has(name)) ||
+      (type === "started" && begun.has(name) && !finished.has(name)) ||
       (type === "over" && value === "wait" && !stopped.has(name)),
   );
 }

@@ -138,6 +138,12 @@ describe("a job's own step", () => {
     expect(await retryInBulk(other, body)).toMatchObject({ ok: true });
   });
 
+  test("a plain retry does not warn about it once its start is withdrawn", async () => {
+    const withdrawal = { type: "withdrawn", name: "publish", value: "", call } as const;
+    const id = await failed(await submit("post"), start, thrown(), withdrawal);
+    expect((await retry(id)).warnings).toBeUndefined();
+  });
+
   test("nothing suggests that an undone job start over without naming it", async () => {
     const id = await undone(await submit("ship"), start);
     const why = (await world.get(`/v1/jobs/${id}/tasks/0/why`)).json;
