@@ -5,19 +5,17 @@
 import { lasting, plural } from "../../protocol/text.ts";
 import { slotCount } from "../accounting.ts";
 import { classFor } from "../classes.ts";
-import { sinceOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { competeOn, placesOf } from "../hosted/places.ts";
 import { waitsAsSuspect } from "../hosted/suspects.ts";
-import { tasksOn } from "../on-worker.ts";
 import { hasRoom } from "../placement/choose.ts";
 import { isEligible } from "../placement/filters.ts";
 import { roomBesideGang } from "../placement/gang-reservation.ts";
-import { allowancesOf } from "../placement/gang-room.ts";
+import { allowancesOf, type Allowance } from "../placement/gang-room.ts";
 import { perSlotOf } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
-import type { InLine } from "./in-line.ts";
+import { occupantsOf, type Occupant, type Situation } from "./occupants.ts";
 
 export interface Forecast {
   /** Null if no estimate is possible. */
@@ -32,12 +30,6 @@ const alikeMax = 1_000;
 const overdueFactor = 3;
 const startMs = 5_000;
 
-interface Situation {
-  readonly line: InLine;
-  readonly suitable: readonly Worker[];
-  readonly time: number;
-}
-
 /** Task name → mean run time in microseconds, from the newest job that has one. */
 type RunTimes = ReadonlyMap<string, number>;
 
@@ -48,13 +40,12 @@ export function forecast(state: State, job: Job, { line, suitable, time }: Situa
   if (takers.length === 0 || roomBesideGang(state, job) === 0)
     return heldBack(state, job, suitable);
   if (waitsAsSuspect(job)) return { ms: null, text: "No estimate: suspects run one at a time." };
-  const limit = fullLimitOf(state, job);
-  if (line.tasks === 0 && limit === Infinity && takers.some((worker) => hasRoom(worker, job))) {
+  const isLimited = fullLimitsOf(state, job).length > 0;
+  if (line.tasks === 0 && !isLimited && takers.some((worker) => hasRoom(worker, job))) {
     return { ms: 0, text: "It will start immediately." };
   }
   const all = takers.reduce((sum, worker) => sum + capacityOf(worker, job), 0);
   if (all === 0) return { ms: null, text: "No estimate: its concurrency is 0 on every worker." };
-  const slots = Math.max(1, Math.min(all, limit));
   const known = runTimes(state, takers);
   const usual = meanMicros(job, known);
   let work = 0;
@@ -68,7 +59,8 @@ export function forecast(state: State, job: Job, { line, suitable, time }: Situa
     if (left === undefined) return unmeasured(job);
     work += left;
   }
-  if (takers.every((worker) => isFullOfOverdue(state, job, worker, { known, time }))) {
+  const slots = usablePlaces(state, job, takers, { known, time });
+  if (slots <= 0) {
     const text =
       "No estimate: the running tasks that it waits for are taking much longer than usual.";
     return { ms: null, text };
@@ -105,10 +97,9 @@ function heldBack(state: State, job: Job, suitable: readonly Worker[]): Forecast
   return { ms: null, text: `No estimate: ${what}.` };
 }
 
-/** The lowest limit of the job's queue and key that is reached, or Infinity. */
-function fullLimitOf(state: State, job: Job): number {
-  const full = allowancesOf(state, job).filter(({ limit, running }) => running >= limit);
-  return Math.min(...full.map(({ limit }) => limit));
+/** The limits of the job's queue and key that are reached. */
+function fullLimitsOf(state: State, job: Job): Allowance[] {
+  return allowancesOf(state, job).filter(({ limit, running }) => running >= limit);
 }
 
 /** Older jobs may have ended, but they have left the state. */
@@ -158,24 +149,36 @@ function leftOn(state: State, waiting: Job, worker: Worker, known: RunTimes): nu
   return micros;
 }
 
-/** Whether only overdue attempts keep the job off the worker. The mean run time says nothing about their end. */
-function isFullOfOverdue(
+/** The places that the job can count on. The mean run time says nothing about the end of an overdue attempt. */
+function usablePlaces(
   state: State,
-  waiting: Job,
-  worker: Worker,
+  job: Job,
+  takers: readonly Worker[],
   { known, time }: { readonly known: RunTimes; readonly time: number },
-): boolean {
-  if (hasRoom(worker, waiting)) return false;
-  let hasOverdue = false;
-  for (const { job: number, first, count } of tasksOn(state, worker)) {
-    const job = state.jobs.get(number);
-    if (!job || !competeOn(worker, waiting, job)) continue;
-    const meanMs = (meanMicros(job, known) ?? meanMicros(waiting, known) ?? Infinity) / 1_000;
-    for (let task = first; task < first + count; task++)
-      if (time - sinceOf(job, task) <= overdueFactor * meanMs + startMs) return false;
-    hasOverdue = true;
+): number {
+  const isOverdue = (one: Occupant) => {
+    const meanMs = (meanMicros(one.job, known) ?? meanMicros(job, known) ?? Infinity) / 1_000;
+    return time - one.since > overdueFactor * meanMs + startMs;
+  };
+  let places = 0;
+  const lost = { queue: 0, key: 0 };
+  for (const worker of takers) {
+    const all = occupantsOf(state, job, worker);
+    const awake = all.filter(({ isAsleep }) => !isAsleep);
+    const overdue = awake.filter(isOverdue);
+    const capacity = capacityOf(worker, job);
+    if (hasRoom(worker, job)) places += Math.max(1, capacity - overdue.length);
+    else if (awake.length > 0) {
+      // Attempts differ in size, so their share is a better guide than their number.
+      places += Math.ceil((capacity * (awake.length - overdue.length)) / awake.length);
+    } else if (all.length === 0 || !all.every(isOverdue)) places += capacity;
+    for (const { job: other } of overdue) {
+      if (other.spec.queue === job.spec.queue) lost.queue++;
+      if (other.spec.concurrency?.key === job.spec.concurrency?.key) lost.key++;
+    }
   }
-  return hasOverdue;
+  const allowed = fullLimitsOf(state, job).map(({ of, limit }) => limit - lost[of]);
+  return Math.min(places, ...allowed);
 }
 
 /** The weight of the job's queue, and the total weight of all unpaused queues with ready tasks. */

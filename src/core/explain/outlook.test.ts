@@ -75,6 +75,37 @@ describe("the forecast", () => {
     expect(outlook(cluster.state, job, 0, cluster.time, { wall }).forecast?.ms).toBe(25_000);
   });
 
+  it.each([
+    ["its worker", 10_000, 0],
+    ["its queue's limit", 64_000, 10],
+  ])("leaves out the hung places of %s", (_, cpu, runningMax) => {
+    const cluster = new Cluster();
+    cluster.setQueue({ runningMax });
+    const worker = cluster.worker("w", { cpu });
+    const first = cluster.submit({ tasks: 111 });
+    cluster.wait(60_000);
+    cluster.report(worker, first, [{ task: 0, micros: 2_000_000 }]);
+    expect(look(cluster, cluster.submit()).forecast).toEqual({
+      ms: 210_000,
+      text: expect.stringContaining("1 slot,"),
+    });
+  });
+
+  it("promises no start while higher priorities overtake it", () => {
+    const cluster = new Cluster();
+    const worker = cluster.worker("w");
+    const urgent = cluster.submit({ tasks: 2, spec: { priority: 9 } });
+    const job = cluster.submit({ tasks: 2 });
+    cluster.wait(10_000);
+    cluster.report(worker, urgent, [{ task: 0, micros: 10_000_000 }]);
+    expect(look(cluster, job, 1).forecast).toEqual({
+      ms: null,
+      text: expect.stringContaining("higher priority"),
+    });
+    cluster.report(worker, urgent, [{ task: 1, micros: 10_000_000 }]);
+    expect(look(cluster, job, 1).forecast?.ms).toBe(5_000);
+  });
+
   it("counts only its queue's share of the slots", () => {
     const cluster = new Cluster();
     const worker = cluster.worker("w");

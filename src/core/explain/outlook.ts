@@ -12,6 +12,7 @@ import type { WorkerFacts } from "./explain.ts";
 import { forecast, forecastIn, type Forecast } from "./forecast.ts";
 import { gangChange } from "./gangs.ts";
 import { inLine, type InLine } from "./in-line.ts";
+import { isOvertaken } from "./occupants.ts";
 import { rateForecast } from "./rates.ts";
 import { waitLeft } from "./wait-left.ts";
 import { pauseForecast } from "./retry-later.ts";
@@ -59,7 +60,12 @@ export function outlook(
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   const held = paused || takers.length === 0;
   if (held) return { line, change, forecast: null };
-  const bySlots = forecast(state, job, { line, suitable: takers, time });
+  const situation = { line, suitable: takers, time };
+  if (isOvertaken(state, job, situation)) {
+    const text = "No estimate: tasks with a higher priority keep overtaking it.";
+    return { line, change, forecast: { ms: null, text } };
+  }
+  const bySlots = forecast(state, job, situation);
   const byRates = rateForecast(state, job, { line, time, bySlots });
   return { line, change, forecast: pauseForecast(state, job, time, byRates) };
 }

@@ -39,6 +39,7 @@ import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
 import { withCache } from "./why-cache.ts";
 import { withDependency } from "./why-dependency.ts";
+import { failingTaskOf, whileFailing } from "./why-failing.ts";
 import { withStall, type StallFacts } from "./why-stalled.ts";
 import { withUndo } from "./why-undo.ts";
 import { withRetryAdvice } from "./why-retry.ts";
@@ -127,8 +128,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         stall: progress.judge(state, time, found, task),
         hasInheritedStall: inheritedStalls(state, progress).has(found.spec.queue),
         ...phaseView(found, task),
-        ...said,
-        ...ahead,
+        ...whileFailing({ ...said, ...ahead }, failingTaskOf(master, state, found)),
       };
     },
     ({ id }) => id,
