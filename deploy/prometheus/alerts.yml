@@ -189,6 +189,14 @@ groups:
         annotations:
           summary: 'Most of the recent jobs of task {{ $labels.task }} have failed.'
           runbook_url: docs/runbooks.md#skeintaskfailing
+      - alert: SkeinTaskDown
+        expr: max by (task) (skein_task_down{job="skein"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Work is waiting for task {{ $labels.task }}, which has no worker or only failures.'
+          runbook_url: docs/runbooks.md#skeintaskdown
       - alert: SkeinUndoFailing
         expr: max by (task) (skein_undo_failing{job="skein"}) > 0
         for: 1m

@@ -24,8 +24,3 @@ export function archiveLevel(behind: number): HealthLevel {
   if (behind >= archiveBadBatches) return "bad";
   return behind > pastLimits.archiveBehindBatches ? "warn" : "ok";
 }
-
-/** Rates a cluster that has no active worker, by the number of waiting tasks. */
-export function noWorkerLevel(waiting: number): Exclude<HealthLevel, "ok"> {
-  return waiting > 0 ? "bad" : "warn";
-}

@@ -197,11 +197,15 @@ test("a page ends at 100 jobs or 4 MiB, and a result that is too large is marked
 
 test("settings change one by one, and null removes one", async () => {
   const queue = jobs.queue("set");
-  await queue.set({ runningMax: 5, rate: "100/1m", keep: "1d", paused: true });
+  await queue.set({ runningMax: 5, rate: "100/1m", keep: "1d", paused: true, stallAfter: "2m" });
   await queue.set({ rate: null, keepFailed: "2d" });
   const settings = await queue.settings();
   expect(settings).toMatchObject({ paused: true, runningMax: 5, keepMs: 86_400_000 });
   expect([settings.rate, settings.keepFailedMs]).toEqual([undefined, 172_800_000]);
+  expect(settings.stallAfterMs).toBe(120_000);
+  await expect(queue.set({ stallAfter: "5s" })).rejects.toThrow("stallAfter");
+  await queue.set({ stallAfter: null });
+  expect(await queue.settings()).not.toHaveProperty("stallAfterMs");
 });
 
 test("a deletion takes all its jobs and no later one, even if a response is lost", async () => {

@@ -269,7 +269,7 @@ const rows: readonly Row[] = [
   [
     "work without workers",
     reported.checkWorkers([], { tasks: counts({ ready: 3 }) }),
-    "bad",
+    "warn",
     "none is active",
   ],
   [

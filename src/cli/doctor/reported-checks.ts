@@ -2,7 +2,7 @@
 // leads, who is away and who is lost, and protocol/health.ts judges its numbers. Old masters report the same fields.
 
 import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
-import { archiveLevel, clockLevel, noWorkerLevel } from "../../protocol/health.ts";
+import { archiveLevel, clockLevel } from "../../protocol/health.ts";
 import { count, duration, listed, plural, raiseLevelAdvice } from "../../protocol/text.ts";
 import { bad, judged, ntp, ok, warn, type Finding } from "./finding.ts";
 
@@ -45,9 +45,10 @@ export function checkWorkers(
   const active = of("active").length;
   const waiting = tasks.ready + tasks.waiting + tasks.backoff;
   const start = "skein worker, skein up --workers 2, or your application if it hosts a worker";
-  if (active === 0 && noWorkerLevel(waiting) === "bad") {
+  if (active === 0 && waiting > 0) {
     const why = `${plural(waiting, "task")} waiting, with no worker to run on.`;
-    return bad("workers", "none is active", why, start);
+    // Only the masters know whether this has outlasted a deploy, so `checkAttention` decides whether it fails.
+    return warn("workers", "none is active", why, start);
   }
   // A hosted worker returns under another id. The masters report it if its app has not returned.
   const gone = of("lost", "suspect")

@@ -48,6 +48,7 @@ export function wireTroubles(wiring: Wiring): Troubles {
       stranded.look(state, clock.now());
       stallWarnings.look(state, clock.now(), blockingStalls(state, loop.time(), progress));
     },
+    failingTasks: () => parts().archive.failingTasks,
     live: () => standbysOf(parts()),
     problems: (state) => watchedProblems(parts(), state, loop.time()),
   });

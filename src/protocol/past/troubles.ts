@@ -8,6 +8,7 @@ export const troubleSubjects = {
   WorkerAiling: "worker",
   WorkerFailing: "worker",
   TaskFailing: "task",
+  TaskDown: "task",
   ManyTasksFailing: "cluster",
   UndoFailing: "task",
   UndoFailed: "task",
@@ -76,6 +77,8 @@ export interface FactsOf {
     readonly workers: number;
     readonly firstWorker: string;
   };
+  /** With a worker, the task has had only failures. `job` is the last that failed, or else the first that waits. */
+  readonly TaskDown: { readonly hasWorker: boolean; readonly queue: string; readonly job: string };
   /** `wall` and `by` are absent if no master saw the pause. `by` is empty in a cluster without an audit. */
   readonly QueuePaused: { readonly reason: string; readonly wall?: number; readonly by?: string };
   /** The oldest attempt in the way. `attempt` is 0 if the job has none, and `app` is empty unless the job is named. */

@@ -145,7 +145,7 @@ function deploysOf({ apps }: State, only: string | undefined) {
 
 export function addTaskGauges(
   { registry, named }: Metrics,
-  master: Pick<Master, "loop" | "archive" | "clock">,
+  master: Pick<Master, "loop" | "archive" | "clock" | "troubles">,
 ): void {
   const same = "Identical on all up-to-date masters; aggregate with max.";
   registry.gauge(
@@ -167,6 +167,17 @@ export function addTaskGauges(
         .peek((state) => stillFailing(state, master.archive.failingTasks, master.clock.wall()))
         .slice(0, limits.tasksShownMax)
         .map(({ task }) => [1, task]),
+  );
+  registry.gauge(
+    {
+      name: "skein_task_down",
+      help: `1 for each task with waiting work that has had no worker, or only failures, for its queue's stallAfter. ${same} At most ${limits.tasksShownMax} are reported.`,
+      labels: ["task"],
+    },
+    () =>
+      master.troubles.evidence.outages.tasks
+        .slice(0, limits.tasksShownMax)
+        .map((task) => [1, task]),
   );
   registry.gauge(
     {

@@ -39,6 +39,7 @@ export async function handleBeginDrill(
 function isOfApp({ name, facts }: Pick<Trouble, "name" | "facts">): boolean {
   if (name === "TaskFailing") return facts?.["isNamed"] === true;
   return (
+    name === "TaskDown" ||
     name === "ManyTasksFailing" ||
     name === "UndoFailing" ||
     name === "UndoFailed" ||

@@ -136,7 +136,7 @@ describe("the overview", () => {
   test("says what is wrong, what would mend it, and what runs", async () => {
     const job = await world.submit([1, 2]);
     const alone = overviewSchema.parse((await world.get("/v1/overview")).json);
-    expect(alone.level).toBe("bad");
+    expect(alone.level).toBe("warn");
     expect(alone.attention).toMatchObject([{ hint: "skein worker", link: "/workers" }]);
     const worker = await world.register("w1");
     await expect.poll(() => world.assigned(worker, job).length).toBe(2);

@@ -267,6 +267,11 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (about, was) => `Task ${listed(about)} ${was} waiting for a worker that can run it`,
     remedy: ({ about }, { remedies }) => about.flatMap((task) => remedies.get(task) ?? []),
   },
+  TaskDown: {
+    sentence: (about, was) => `Task ${listed(about)} ${was} down`,
+    blocksTasks: true,
+    remedy: ({ hint }) => [say("Find out why the task has no worker, or why it fails.", hint)],
+  },
   WorkStalled: {
     sentence: (about, was) => `Work in queue ${listed(about)} ${was} stalled`,
     blocksTasks: true,

@@ -142,10 +142,10 @@ test("held tasks are named, with the command that retries them", async () => {
   await expect.poll(verdict).toMatch(/^Healthy/);
 });
 
-test("a cluster without a worker keeps its released level while its tasks are only delayed", async () => {
+test("a cluster without a worker is a warning while its tasks are only delayed", async () => {
   await world.submit([1, 2], {}, { delayMs: 3_600_000 });
   expect(await verdict()).toContain("No worker is active, and 2 tasks will need a worker.");
-  expect((await world.get("/v1/overview")).json["level"]).toBe("bad");
+  expect((await world.get("/v1/overview")).json["level"]).toBe("warn");
 });
 
 test("workers that all take nothing new, a paused queue and a full disk are no health", async () => {

@@ -80,29 +80,37 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     standbys: found.standbys,
     unreachable: master.settings.publicUrl ? [] : ofUnreachable(master.presence?.standbys ?? []),
     workers: found.workers,
-    ailing: found.ailing.slice(0, eachMax),
+    ailing: worstFew(found.ailing),
     services: found.services,
-    schedules: found.schedules.slice(0, eachMax),
+    schedules: worstFew(found.schedules),
     outbox: found.outbox,
-    hooks: found.hooks.slice(0, eachMax),
+    hooks: worstFew(found.hooks),
     results: found.results,
     blocked: found.blocked,
     data: found.data,
     blobs: blobProblems(master, state),
-    stuck: found.stuck.slice(0, eachMax),
+    down: worstFew(found.down),
+    stuck: worstFew(found.stuck),
     stalled: worstStalls(found.stalled, eachMax),
-    failures: found.failures.slice(0, eachMax),
-    undos: found.undos.slice(0, eachMax),
+    failures: worstFew(found.failures),
+    undos: worstFew(found.undos),
     keys: ofKeys(state).slice(0, eachMax),
     lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),
-    queues: found.queues.slice(0, eachMax),
+    queues: worstFew(found.queues),
     fullQueues: ofFullQueues(state).slice(0, eachMax),
     floods: floodProblems(state, master.clock.wall()).slice(0, eachMax),
     retention: found.retention,
-    tokens: found.tokens.slice(0, eachMax),
+    tokens: worstFew(found.tokens),
     held: ofHeldTasks(state),
   };
   return Object.values(all).flat().filter(isShown);
+}
+
+/** Warnings must not displace a bad problem, because the status and `skein doctor` take their level from this list. */
+function worstFew(problems: readonly Problem[]): Problem[] {
+  return problems
+    .toSorted((a, b) => Number(b.level === "bad") - Number(a.level === "bad"))
+    .slice(0, eachMax);
 }
 
 /** The problems that the state alone shows, in the same order. */
@@ -161,6 +169,7 @@ function findWatched(master: Master, state: State, time: number) {
     results: ofResults(master, state),
     data: unreadableBlobs(master),
     blocked: master.troubles.blocked.problems(state),
+    down: evidence.outages.problems(),
     stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
     stalled: ofProgress(state, time, master.troubles.progress),
     failures: ofFailures(state, evidence.attempts.failing(state), master.clock.now(), named),

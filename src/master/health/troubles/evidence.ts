@@ -13,9 +13,11 @@ import type { Standby } from "../../masters/peers/peers.ts";
 import type { AbsenceReason } from "./of-standbys.ts";
 import type { Pause } from "./of-tasks.ts";
 import { RecentAttempts } from "./recent-attempts.ts";
+import { TaskOutages } from "./task-outages.ts";
 
 export class Evidence {
   readonly attempts: RecentAttempts;
+  readonly outages: TaskOutages;
   readonly pauses = new Map<string, Pause>();
   readonly #clock: Clock;
   /** The masters that resigned or said goodbye: when each was last missed, and when its excuse ends. */
@@ -27,10 +29,12 @@ export class Evidence {
   constructor(clock: Clock, state: State) {
     this.#clock = clock;
     this.attempts = new RecentAttempts(clock);
+    this.outages = new TaskOutages(clock);
     if (state.leader === null) this.#vacated(state);
   }
 
   performed(state: State, effects: readonly Effect[]): void {
+    this.outages.performed(state, effects);
     for (const effect of effects) {
       if (effect.kind === "note") this.#noted(state, effect.note);
       else this.attempts.performed(state, effect);

@@ -8,7 +8,6 @@ import { mayHoldData } from "../../../core/data/holders.ts";
 import { brakeText, silenceOf } from "../../../core/explain/silence.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
-import { noWorkerLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { drillQueue, isDrillWorker } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
@@ -84,25 +83,24 @@ function isRestarted({ hosted, info, lostTime }: Worker, workers: readonly Worke
   return hosted !== null && workers.some(isSuccessor);
 }
 
-/** Reports that no worker is active. `resting` lists the workers that are draining or drained. */
+/** Warns that no worker is active, which becomes `TaskDown` if it lasts. `resting` lists the draining and drained workers. */
 function ofNone(state: State, resting: readonly string[], isScaled: boolean): Problem[] {
   const { waiting } = inQueues(state);
   const { ready } = clusterWork(state).tasks;
   const later = waiting > 0 ? `, and ${plural(waiting, "task")} will need a worker` : "";
   const wait = ready > 0 ? `, and ${tasksWait(ready)}` : later;
-  const level = noWorkerLevel(waiting);
   const apps = appsToStart(state);
   const [todo, command] =
     apps.length > 0
       ? [`Start the process of app ${listed(apps)}.`, "skein app list"]
       : ['Start one: "skein worker".', "skein worker"];
   const text = `No worker is active${wait}. ${todo}`;
-  let problem: Problem = { level, text, hint: command, link: "/workers" };
+  let problem = warn(text, command, "/workers");
   if (resting.length > 0) {
     const are = resting.length === 1 ? "is" : "are";
     const none = `No worker is accepting work: ${listed(resting)} ${are} draining or drained`;
     const hint = `skein worker uncordon ${resting.slice(0, 5).join(" ")}`;
-    problem = { level, text: `${none}${wait}.`, hint, link: placeOf(resting) };
+    problem = warn(`${none}${wait}.`, hint, placeOf(resting));
   }
   // A cluster that has neither workers nor work is only idle.
   if (waiting === 0) return resting.length > 0 ? [problem] : [];

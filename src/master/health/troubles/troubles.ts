@@ -6,6 +6,7 @@ import { isLinux } from "../../../lib/platform.ts";
 import type { Metrics } from "../metrics/metrics.ts";
 import type { ProgressWatch } from "../progress/progress-watch.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
+import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import { DiskSpace, type Folders } from "./disk-space.ts";
 import { Evidence } from "./evidence.ts";
 import { BlockedTasks } from "./blocked-tasks.ts";
@@ -29,6 +30,7 @@ export interface TroublesOptions extends Folders, Pick<WatchPorts, "loop" | "log
   readonly progress: ProgressWatch;
   /** Is called once per second, so that its caller needs no timer of its own. */
   readonly sample: (state: State) => void;
+  readonly failingTasks: () => readonly FailingTask[];
   readonly live: () => readonly Standby[];
   /** The problems that may be troubles. `skein status` shows the same ones. */
   readonly problems: (state: State) => readonly Problem[];
@@ -45,6 +47,7 @@ export function watchTroubles(options: TroublesOptions): Troubles {
     metrics.lookAtSpeed();
     options.sample(state);
     evidence.standBy(live());
+    evidence.outages.look(state, options.failingTasks());
     const found = problems(state).flatMap(({ troubles = [] }) => troubles);
     disk.look(found.some(({ name, about }) => name === "DiskFull" && about === own));
     return [...found, ...stalls.found(state)];

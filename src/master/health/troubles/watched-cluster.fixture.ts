@@ -145,6 +145,7 @@ export class WatchedCluster extends Cluster {
       ...ofAiling(state, ailing),
       ...ofSchedules(state, this.clock.wall()),
       ...ofUndos(state, time),
+      ...evidence.outages.problems(),
       ...ofStuck(state, time, ailing, isScaled),
       ...ofFailures(state, evidence.attempts.failing(state), this.clock.now(), named),
       ...ofQueues(state, evidence.pauses),
@@ -201,6 +202,7 @@ export class WatchedCluster extends Cluster {
       ...ports,
       find: (state) => {
         this.evidence.standBy(this.live);
+        this.evidence.outages.look(state, this.named.failingTasks);
         const found = this.problems(state).flatMap(({ troubles = [] }) => troubles);
         return [...found, ...this.stalls.found(state)];
       },
