@@ -109,8 +109,10 @@ export interface WorkerProgress {
   readonly tasks: readonly TaskProgress[];
   /** Only for orders with `stepsVersion: 2`. */
   readonly steps?: readonly LongStepOfTask[];
-  /** Attempts that have shown progress since the last list: output, CPU use, or a transfer or build for them. */
+  /** Attempts that have shown activity since the last list: output, CPU use, or a transfer or build for them. */
   readonly active?: readonly AttemptRange[];
+  /** Those of `active` that have done more than print. Workers before 0.11.0 omit it. */
+  readonly advanced?: readonly AttemptRange[];
   readonly load: WorkerLoad;
 }
 

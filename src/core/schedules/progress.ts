@@ -4,10 +4,11 @@
 // Lost runs alone prove nothing, because a schedule whose runs take longer than its interval loses some all the time.
 // So the record also keeps how long its runs take. Cluster time measures the wait, because it excludes outages.
 
-import { limits } from "../../protocol/limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 import { endReasons } from "../../protocol/model.ts";
+import { namesakesOf } from "../flows/unique.ts";
 import { ninthLevel } from "../masters/feature-level.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, ScannedJob, State } from "../state.ts";
 import type { Outstanding, Schedule, ScheduleFired } from "./schedule.ts";
 
 /** A run may take this many intervals, and this many times as long as the longest recent one. */
@@ -18,14 +19,26 @@ const dayMs = 86_400_000;
 /** Long enough for a schedule that has one slow run each night. */
 const longestKeptMs = 2 * dayMs;
 
-/** Returns the outstanding times if the schedule has stalled. */
+/** Returns the outstanding times if the schedule is overdue. The leader then judges whether its run advances (X29). */
 export function stallOf({ time }: State, schedule: Schedule): Outstanding | undefined {
   const { outstanding, longestRun, settings } = schedule;
   if (!outstanding) return undefined;
   const waitedMs = time - outstanding.sinceTime - settings.spec.delayMs;
   const intervalsMax = longestRun || waitedMs > dayMs ? slack : firstSlack;
-  const waitMaxMs = Math.max(limits.scheduleStallMs, slack * (longestRun?.ms ?? 0));
+  const waitMaxMs = Math.max(pastLimits.stallMs, slack * (longestRun?.ms ?? 0));
   return outstanding.times > intervalsMax && waitedMs >= waitMaxMs ? outstanding : undefined;
+}
+
+/** A job that only shares the unique name of the runs blocks them too. */
+export function oldestUnfinishedRun(state: State, schedule: Schedule): ScannedJob | undefined {
+  const { name, settings, outstanding, last } = schedule;
+  const { spec, overlap } = settings;
+  const unique = spec.unique ?? name;
+  const namesakes = overlap === "allow" ? [] : namesakesOf(state, { ...spec, unique });
+  const runs = [outstanding?.job, last?.job].map((id) =>
+    state.jobs.peek(state.jobNumbers.get(id ?? "") ?? 0),
+  );
+  return [...namesakes, ...runs].find((job) => job?.ended === "");
 }
 
 /** Counts a time that has come due. A refused run is reported for its own reason. */

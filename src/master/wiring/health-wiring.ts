@@ -24,7 +24,7 @@ export function wireTroubles(wiring: Wiring): Troubles {
   const [stranded, stallWarnings] = [new StrandedJobs(send), new StallWarnings(send)];
   const progress = new ProgressWatch({
     clock,
-    activeAt: (...attempt) => parts().sessions.activity.lastAt(...attempt),
+    signsOf: (...attempt) => parts().sessions.activity.signsOf(...attempt),
     isStarted: (...attempt) => parts().sessions.isStarted(...attempt),
     awaitedBy: (...task) => parts().waits.awaitedBy(...task),
     ailing: (state) => parts().sessions.conditions.ailing(state),

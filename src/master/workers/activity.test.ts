@@ -22,7 +22,8 @@ beforeEach(() => {
 
 const active = (job: Job, count = 1, from = worker) =>
   activity.take(from, { tasks: [], active: [{ job: job.number, first: 0, count, attempt: 1 }] });
-const lastAt = (job: Job, task = 0) => activity.lastAt(worker, job.number, task);
+const lastAt = (job: Job, task = 0) => activity.signsOf(worker, job.number, task).advancedAt;
+const signs = (job: Job) => activity.signsOf(worker, job.number, 0);
 
 describe("the last progress of an attempt", () => {
   it("is the time at which its worker last listed it", () => {
@@ -32,6 +33,24 @@ describe("the last progress of an attempt", () => {
     active(job, 1);
     now = 90_000;
     expect([0, 1, 2].map((task) => lastAt(job, task))).toEqual([9_000, 1_000, undefined]);
+  });
+
+  it("is not its output, even in a shared slot of a 0.10.0 worker", () => {
+    const [own, shared] = [cluster.submit(), cluster.submit({ spec: { perSlot: 4 } })];
+    const range = { job: own.number, first: 0, count: 1, attempt: 1 };
+    activity.take(worker, { tasks: [], active: [range], advanced: [] });
+    active(shared);
+    expect([own, shared].map(signs)).toEqual([{ printedAt: 1_000 }, { printedAt: 1_000 }]);
+  });
+
+  it("is its highest percentage", () => {
+    const job = cluster.submit();
+    const advances = [0, 10, 10, 5, 10, 10.5].filter((percent) => {
+      now += 1_000;
+      activity.take(worker, { tasks: [{ job: job.number, task: 0, attempt: 1, percent }] });
+      return lastAt(job) === now;
+    });
+    expect(advances).toEqual([10, 10.5]);
   });
 
   it("survives a reconnect", () => {
@@ -81,15 +100,15 @@ describe("on a worker that is too old to report activity", () => {
     expect(lastAt(job)).toBe(90_000);
   });
 
-  it("an attempt in a shared slot progresses with ctx.progress and with its output", () => {
+  it("an attempt in a shared slot progresses with ctx.progress, and prints with its pushed logs", () => {
     const job = cluster.submit({ spec: { perSlot: 4 } });
     expect([cluster.letters(job), lastAt(job)]).toEqual(["a", undefined]);
     activity.take(worker, { tasks: [{ job: job.number, task: 0, attempt: 1, percent: 5 }] });
     now = 90_000;
     expect(lastAt(job)).toBe(1_000);
     activity.takeOutput([{ job: job.id, task: 0, attempt: 2 }]);
-    expect(lastAt(job)).toBe(1_000);
+    expect(signs(job).printedAt).toBe(1_000);
     activity.takeOutput([{ job: job.id, task: 0, attempt: 1 }]);
-    expect(lastAt(job)).toBe(90_000);
+    expect(signs(job)).toEqual({ advancedAt: 1_000, printedAt: 90_000 });
   });
 });

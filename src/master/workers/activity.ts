@@ -1,28 +1,50 @@
-// When each running attempt last showed progress that only its worker can see: `ctx.progress`, output, CPU use, or
-// a transfer or build on its behalf. The leader's rule of progress reads this. Nothing here is journaled.
+// What only its worker can see of each running attempt. A higher percentage, CPU use, and a transfer or build on its
+// behalf are advances, and output is not. The leader's rule of progress reads this. Nothing here is journaled.
 //
 // - An entry belongs to one attempt. It says nothing about the task's next attempt, or about another worker's.
 // - Unlike a hint, an entry is never evicted while its attempt runs, because that would raise a false alarm. The
 //   entries of ended attempts are swept when their worker next reports, or dropped with the worker.
 // - Workers before 0.10.0 report neither CPU use nor output, so an attempt in its own process always counts as
 //   progressing there. In a shared slot, it has `ctx.progress`, its pushed logs, and the time of its builds.
+// - Workers of 0.10.0 report both as one. That counts as an advance wherever it may have been CPU use or a build.
 
 import type { State } from "../../core/state.ts";
-import { attemptOf, workerOf } from "../../core/columns.ts";
+import { attemptOf, sinceOf, workerOf } from "../../core/columns.ts";
 import { isCurrent } from "../../core/tasks.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { LogPiece } from "../../protocol/log-push.ts";
-import type { WorkerProgress, WorkerRegister } from "../../protocol/messages.ts";
+import type { AttemptRange, WorkerProgress, WorkerRegister } from "../../protocol/messages.ts";
 import type { Loop } from "../deciding/loop/loop.ts";
 
 /** A busy worker sends ten messages per second, and a sweep visits all of its entries. */
 const sweepMs = 5_000;
 
-interface Entry {
+/** A slot reports a running step every 10 s. */
+const stepKeptMs = 25_000;
+/** A retry reports the percentages of its earlier tries again, until it gets to where they failed. */
+const replayMs = 10_000;
+
+/** The times are by the leader's clock, and absent if it has seen no such sign from the current attempt. */
+export interface Signs {
+  readonly advancedAt?: number | undefined;
+  readonly printedAt?: number | undefined;
+  /** The longest timeout of the steps that are running. */
+  readonly stepTimeoutMs?: number | undefined;
+}
+
+interface AttemptId {
   readonly job: number;
   readonly task: number;
   readonly attempt: number;
-  readonly at: number;
+}
+
+interface Entry extends AttemptId {
+  advancedAt?: number;
+  printedAt?: number;
+  /** The highest so far, and when the first was reported. */
+  percent?: number;
+  firstPercentAt?: number;
+  step?: { readonly timeoutMs: number; readonly at: number };
 }
 
 interface WorkerActivity {
@@ -32,7 +54,7 @@ interface WorkerActivity {
   isBuilding: boolean;
 }
 
-interface ActivityReport extends Pick<WorkerProgress, "tasks" | "active"> {
+interface ActivityReport extends Pick<WorkerProgress, "tasks" | "steps" | "active" | "advanced"> {
   readonly load?: Pick<WorkerProgress["load"], "preparing">;
 }
 
@@ -49,16 +71,17 @@ export class Activity {
     this.#ports = ports;
   }
 
-  /** When the task's current attempt last showed progress, or undefined if this leader has seen none. */
-  lastAt(worker: number, job: number, task: number): number | undefined {
+  signsOf(worker: number, job: number, task: number): Signs {
     const own = this.#workers.get(worker);
-    if (!own) return undefined;
-    const entry = own.entries.get(keyOf(job, task));
-    if (!entry && own.reportsActivity) return undefined;
+    const entry = own?.entries.get(keyOf(job, task));
+    if (!own || (!entry && own.reportsActivity)) return {};
+    const now = this.#ports.clock.now();
     return this.#ports.loop.peek((state) => {
       if (!own.reportsActivity && isUnobserved(state, worker, { job, task }, own))
-        return this.#ports.clock.now();
-      return entry && isRunning(state, worker, entry) ? entry.at : undefined;
+        return { advancedAt: now };
+      if (!entry || !isRunning(state, worker, entry)) return {};
+      const { advancedAt, printedAt } = entry;
+      return { advancedAt, printedAt, stepTimeoutMs: stepTimeoutOf(entry, now) };
     });
   }
 
@@ -74,19 +97,27 @@ export class Activity {
     this.#workers.set(worker, { reportsActivity: reportsActivity === true, entries, ...fresh });
   }
 
-  take(worker: number, { tasks, active = [], load }: ActivityReport): void {
+  take(worker: number, { tasks, steps = [], active = [], advanced, load }: ActivityReport): void {
     const own = this.#workers.get(worker);
     if (own) own.isBuilding = load?.preparing !== undefined;
-    if (!own || own.entries.size + tasks.length + active.length === 0) return;
+    if (!own || own.entries.size + tasks.length + steps.length + active.length === 0) return;
     const at = this.#ports.clock.now();
     this.#ports.loop.peek((state) => {
-      const note = (entry: Entry): void => {
-        if (isRunning(state, worker, entry)) own.entries.set(keyOf(entry.job, entry.task), entry);
-      };
-      for (const { job, task, attempt } of tasks) note({ job, task, attempt, at });
-      for (const { job, first, count, attempt } of active) {
-        for (let task = first; task < first + count; task++) note({ job, task, attempt, at });
+      const entriesIn = (ranges: readonly AttemptRange[]) =>
+        [...attemptsIn(ranges)].flatMap((id) => this.#entryOf(state, worker, id) ?? []);
+      for (const { percent, ...id } of tasks) {
+        const entry = this.#entryOf(state, worker, id);
+        if (entry) takePercent(state, entry, percent, at);
       }
+      for (const { timeoutMs = 0, ...id } of steps) {
+        const entry = timeoutMs > 0 && this.#entryOf(state, worker, id);
+        if (entry && timeoutMs >= (stepTimeoutOf(entry, at) ?? 0)) entry.step = { timeoutMs, at };
+      }
+      for (const entry of entriesIn(active)) {
+        entry.printedAt = at;
+        if (!advanced && isUnobserved(state, worker, entry, own)) entry.advancedAt = at;
+      }
+      for (const entry of entriesIn(advanced ?? [])) entry.advancedAt = at;
       if (at - own.sweptAt < sweepMs) return;
       own.sweptAt = at;
       for (const [key, entry] of own.entries) {
@@ -103,9 +134,12 @@ export class Activity {
       for (const { job: id, task, attempt } of pieces) {
         const job = state.jobs.get(state.jobNumbers.get(id) ?? 0);
         if (!job || task >= job.tasks.count) continue;
-        const [worker, entry] = [workerOf(job.tasks, task), { job: job.number, task, attempt, at }];
-        if (isRunning(state, worker, entry))
-          this.#workers.get(worker)?.entries.set(keyOf(job.number, task), entry);
+        const entry = this.#entryOf(state, workerOf(job.tasks, task), {
+          job: job.number,
+          task,
+          attempt,
+        });
+        if (entry) entry.printedAt = at;
       }
     });
   }
@@ -117,13 +151,45 @@ export class Activity {
   clear(): void {
     this.#workers.clear();
   }
+
+  /** Returns undefined unless the attempt runs on that worker. */
+  #entryOf(state: State, worker: number, { job, task, attempt }: AttemptId): Entry | undefined {
+    const entries = this.#workers.get(worker)?.entries;
+    const known = entries?.get(keyOf(job, task));
+    const entry = known?.attempt === attempt ? known : { job, task, attempt };
+    if (!entries || !isRunning(state, worker, entry)) return undefined;
+    entries.set(keyOf(job, task), entry);
+    return entry;
+  }
+}
+
+function* attemptsIn(ranges: readonly AttemptRange[]): Generator<AttemptId> {
+  for (const { job, first, count, attempt } of ranges)
+    for (let task = first; task < first + count; task++) yield { job, task, attempt };
+}
+
+/** A call of `ctx.progress` that reports no more than before is only output. */
+function takePercent(state: State, entry: Entry, percent: number, at: number): void {
+  const job = state.jobs.get(entry.job);
+  // An earlier leader may have heard the same percentage.
+  const isInherited = job && sinceOf(job, entry.task) < (state.leader?.electedAt ?? 0);
+  const before = entry.percent ?? (isInherited ? percent : 0);
+  entry.firstPercentAt ??= at;
+  const isReplay = entry.attempt > 1 && at - entry.firstPercentAt < replayMs;
+  if (percent > before && !isReplay) entry.advancedAt = at;
+  entry.percent = Math.max(before, percent);
+  entry.printedAt = at;
+}
+
+function stepTimeoutOf({ step }: Entry, now: number): number | undefined {
+  return step && now - step.at < stepKeptMs ? step.timeoutMs : undefined;
 }
 
 function keyOf(job: number, task: number): string {
   return `${job}/${task}`;
 }
 
-function isRunning(state: State, worker: number, entry: Omit<Entry, "at">): boolean {
+function isRunning(state: State, worker: number, entry: AttemptId): boolean {
   const job = state.jobs.get(entry.job);
   if (!job || job.ended !== "" || entry.task >= job.tasks.count) return false;
   return isCurrent(job, entry.task, entry.attempt, worker);

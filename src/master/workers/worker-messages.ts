@@ -244,7 +244,8 @@ function checkBlock(block: Fields): void {
 
 function checkProgress(progress: Fields): void {
   checkRanges(list(progress, "started"), "started");
-  if (progress["active"] !== undefined) checkRanges(list(progress, "active"), "active");
+  for (const name of ["active", "advanced"])
+    if (progress[name] !== undefined) checkRanges(list(progress, name), name);
   for (const task of list(progress, "tasks")) {
     const of = asFields(task, "tasks");
     for (const name of ["job", "task", "attempt"]) checkWhole(of, name);
@@ -257,6 +258,7 @@ function checkProgress(progress: Fields): void {
   for (const step of progress["steps"] === undefined ? [] : list(progress, "steps")) {
     const of = asFields(step, "steps");
     for (const name of ["job", "task", "attempt", "afterMs", "runMs"]) checkWhole(of, name);
+    if (of["timeoutMs"] !== undefined) checkWhole(of, "timeoutMs");
     checkText(of, "name", limits.stepNameCharsMax);
   }
   const load = asFields(progress["load"], "load");

@@ -71,7 +71,7 @@ export const pastLimits = {
    */
   stallMs: 60_000,
   /**
-   * The same, as a multiple of the task's usual duration, which is the 95th percentile of its recent attempts. The
+   * The same, as a multiple of the task's usual duration, which is the median of its recent attempts. The
    * longer of the two applies.
    * @reached `skein status` reports a stall.
    * @user
@@ -83,6 +83,11 @@ export const pastLimits = {
    * @user
    */
   stallUnknownMs: 900_000,
+  /**
+   * How long output can postpone `WorkStalled` for a task whose usual duration is unknown.
+   * @reached The stall becomes a trouble although the task still prints.
+   */
+  stallOutputMs: 3_600_000,
   /**
    * How long due work can go without advancing, without a worker or with only failures before it is critical. A
    * queue's `stallAfter` overrides it.

@@ -13,12 +13,6 @@ export const triggerLimits = {
    */
   schedulesMax: 10_000,
   /**
-   * Minimum time without a finished run before a schedule counts as stopped, so that a short interval tolerates a
-   * restart. A schedule with a longer interval or slower runs gets more time.
-   * @reached `ScheduleStopped` is raised.
-   */
-  scheduleStallMs: 30_000,
-  /**
    * Minimum interval of a schedule. Each run is a job in the journal.
    * @reached A shorter interval is rejected with `invalid`.
    * @user

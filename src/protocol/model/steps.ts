@@ -278,6 +278,8 @@ export interface StepTiming {
 /** A step whose function is still running, with its run time so far. It is a hint, and is not recorded. */
 export interface LongStep extends StepTiming {
   readonly name: string;
+  /** Absent if the step has no timeout, and before 0.11.0. */
+  readonly timeoutMs?: number;
 }
 
 export interface LongStepOfTask extends LongStep {

@@ -119,7 +119,7 @@ export class FakeSlot implements Slot {
 
   /** Says that the running attempt has printed or used the CPU. */
   works(): void {
-    if (this.running) this.#handlers.onActive?.(this.running);
+    if (this.running) this.#handlers.onActive?.(this.running, "hasAdvanced");
   }
 
   transfers(on: boolean): void {

@@ -325,18 +325,20 @@ export class WorkerAttempts {
     return { held, started };
   }
 
-  /** Lists the attempts that have shown progress since the last call. */
-  takeActive(): AttemptRange[] {
-    const active = new RangeList();
+  /** Lists the attempts that have shown activity since the last call, and those of them that did more than print. */
+  takeActive(): Record<"active" | "advanced", AttemptRange[]> {
+    const [active, advanced] = [new RangeList(), new RangeList()];
     const isMoving = this.#o.haveTransfersAdvanced?.() === true;
     const visit = (one: AssignedAttempt, isFetching: boolean): void => {
       const isServed = isMoving && (isFetching || one.transfers > 0);
-      if (one.isActive || isServed) active.add(one.job.number, one.attempt, one.task);
-      one.isActive = false;
+      const hasAdvanced = one.hasAdvanced || isServed;
+      if (hasAdvanced) advanced.add(one.job.number, one.attempt, one.task);
+      if (hasAdvanced || one.hasPrinted) active.add(one.job.number, one.attempt, one.task);
+      one.hasAdvanced = one.hasPrinted = false;
     };
     this.#lanes.each(visit);
     this.#shared.each(visit);
-    return active.take();
+    return { active: active.take(), advanced: advanced.take() };
   }
 
   /** Whether an attempt is here and has not ended. It may still be waiting for a slot. */

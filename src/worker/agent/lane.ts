@@ -183,8 +183,9 @@ export interface AssignedAttempt extends SlotAttempt {
   readonly suspectPerSlot: number | undefined;
   /** The slot reported that the attempt is running. */
   started: boolean;
-  /** It has shown progress that the leader has not been told of. */
-  isActive: boolean;
+  /** Its activity that the leader has not been told of. */
+  hasPrinted: boolean;
+  hasAdvanced: boolean;
   /** The number of its slot's waits for the worker to fetch or store data. */
   transfers: number;
   /** If the slot drops the attempt, it returns to the leader instead of the queue. */
@@ -212,7 +213,8 @@ export function assigned(
     weight,
     suspectPerSlot,
     started: false,
-    isActive: false,
+    hasPrinted: false,
+    hasAdvanced: false,
     transfers: 0,
     recalled: false,
     cancelCode: undefined,

@@ -76,9 +76,9 @@ export class SlotLanes {
         onDropped: (attempts) => this.#dropped(lane, attempts),
         onStarted: (given) => this.#started(lane, given),
         onProgress: (given, percent, message) => options.events.progress(given, percent, message),
-        onActive: (given) => {
+        onActive: (given, sign) => {
           const found = lane.findAny(given);
-          if (found) found.isActive = true;
+          if (found) found[sign] = true;
         },
         onTransfer: (given, on) => {
           const found = lane.findAny(given);

@@ -4,7 +4,7 @@
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { JobNumber } from "../../protocol/ids.ts";
-import type { AttemptRange, TaskProgress } from "../../protocol/messages.ts";
+import type { TaskProgress } from "../../protocol/messages.ts";
 import type { WorkerLoad, WorkerProgress } from "../../protocol/messages.ts";
 import type { LongStepOfTask } from "../../protocol/model/steps.ts";
 import { RangeList } from "../reports/ranges.ts";
@@ -22,10 +22,12 @@ interface Notice {
   sentAt: number;
 }
 
+type ActiveAttempts = Pick<WorkerProgress, "active" | "advanced">;
+
 export interface ProgressPorts {
   readonly clock: Clock;
   readonly load: () => WorkerLoad;
-  readonly takeActive: () => readonly AttemptRange[];
+  readonly takeActive: () => ActiveAttempts;
   readonly send: (message: WorkerProgress) => void;
 }
 
@@ -112,7 +114,7 @@ export class ProgressHints {
     });
   }
 
-  #flush(always: boolean, active: readonly AttemptRange[] = []): void {
+  #flush(always: boolean, activity: ActiveAttempts = {}): void {
     this.#isLoadDue = false;
     const now = this.#clock.now();
     const tasks: TaskProgress[] = [];
@@ -132,7 +134,7 @@ export class ProgressHints {
     if (!always && started.length + tasks.length + this.#steps.length === 0) return;
     const steps = this.#steps.length > 0 && { steps: this.#steps.splice(0) };
     const { send, load } = this.#ports;
-    const more = { ...steps, ...(active.length > 0 && { active }) };
+    const more = { ...steps, ...(activity.active?.length && activity) };
     send({ kind: "progress", started, tasks, ...more, load: load() });
   }
 }

@@ -79,7 +79,7 @@ export class EnvironmentSlot implements Slot {
       given,
       done,
       print: (bytes) => this.#print(given, bytes),
-      advanced: () => this.#handlers.onActive?.(given),
+      advanced: () => this.#handlers.onActive?.(given, "hasAdvanced"),
     });
     this.#held.set(given, leave);
     if (!leave && !this.#real) this.#start();

@@ -56,7 +56,7 @@ export interface SlotHandlers {
   readonly onStarted: (given: SlotAttempt) => void;
   readonly onProgress: (given: SlotAttempt, percent: number, message?: string) => void;
   /** The attempt has printed or used the CPU, or a build for it has advanced. This may be very frequent. */
-  readonly onActive?: (given: SlotAttempt) => void;
+  readonly onActive?: (given: SlotAttempt, sign: "hasPrinted" | "hasAdvanced") => void;
   /** The attempt begins or ends a wait for the worker to fetch or store data. Such waits may overlap. */
   readonly onTransfer?: (given: SlotAttempt, on: boolean) => void;
   /** Repeated while a step's function runs, from its first second on. */

@@ -17,7 +17,7 @@ import type { World } from "../world.ts";
 export function wireProgress(clock: Clock, sessions: WorkerSessions): ProgressWatch {
   return new ProgressWatch({
     clock,
-    activeAt: (...attempt) => sessions.activity.lastAt(...attempt),
+    signsOf: (...attempt) => sessions.activity.signsOf(...attempt),
     isStarted: (...attempt) => sessions.isStarted(...attempt),
     // No simulated attempt waits through a producer.
     awaitedBy: () => [],

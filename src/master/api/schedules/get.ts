@@ -12,7 +12,7 @@ import { shownKind } from "../../../protocol/model.ts";
 import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { calendar, warningOf } from "../../controllers/schedules/calendar.ts";
-import { stopFinder, type Stop } from "../../health/troubles/of-schedules.ts";
+import { stopFinder, type RunClocks, type Stop } from "../../health/troubles/of-schedules.ts";
 import { afterCursor, cursorOf } from "../data/by-name.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
@@ -33,7 +33,9 @@ export async function handleSchedules(
   const owner = bearer.scope ? bearer.name : undefined;
   // A bad cursor must be rejected here, because the loop may call a read later.
   afterCursor(query.cursor);
-  const page = await readState(master, (state) => selectPage(state, query, clock.wall(), owner));
+  const page = await readState(master, (state) =>
+    selectPage(state, query, clock.wall(), owner, master.troubles.progress),
+  );
   return schedulesPage(page, clock.wall());
 }
 
@@ -42,13 +44,14 @@ export function selectPage(
   { limit, cursor, prefix = "" }: Call<"schedules">["query"],
   wall: number,
   owner?: string,
+  clocks?: RunClocks,
 ): ListPage<JudgedSchedule> {
   const after = afterCursor(cursor);
   const names = sortedNames(state, owner);
   const first = firstWhere(names, (name) => name >= prefix);
   const end = firstWhere(names, (name) => name >= prefix && !name.startsWith(prefix));
   const from = firstWhere(names, (name) => name >= prefix && name > after);
-  const stopOf = stopFinder(state, wall);
+  const stopOf = stopFinder(state, wall, clocks);
   const items = names.slice(from, Math.min(from + limit, end)).map(({ name, stored }) => {
     const schedule = present(state.schedules.get(stored), `schedule ${stored}`);
     return { ...schedule, name, stop: stopOf(schedule) };
@@ -57,9 +60,14 @@ export function selectPage(
   return { items, total: end - first, nextCursor: last ? cursorOf(last.name) : null };
 }
 
-export function withStop(state: State, name: string, wall: number): JudgedSchedule | undefined {
+export function withStop(
+  state: State,
+  name: string,
+  wall: number,
+  clocks?: RunClocks,
+): JudgedSchedule | undefined {
   const schedule = state.schedules.get(name);
-  return schedule && { ...schedule, stop: stopFinder(state, wall)(schedule) };
+  return schedule && { ...schedule, stop: stopFinder(state, wall, clocks)(schedule) };
 }
 
 export async function schedulesPage(
@@ -78,7 +86,7 @@ export async function handleSchedule(
   { bearer, params: { schedule: name } }: Pick<Call<"schedule">, "bearer" | "params">,
 ): Promise<ScheduleView> {
   const schedule = await readState(master, (state) =>
-    withStop(state, storedName(state, bearer.name, name), clock.wall()),
+    withStop(state, storedName(state, bearer.name, name), clock.wall(), master.troubles.progress),
   );
   return { ...wholeScheduleView(name, schedule, clock.wall()), name };
 }

@@ -7,18 +7,19 @@ import { stopFinder } from "../../health/troubles/of-schedules.ts";
 
 export function addScheduleMetrics(
   registry: Registry,
-  { loop, planner, clock }: Pick<Master, "loop" | "planner" | "clock">,
+  master: Pick<Master, "loop" | "planner" | "clock" | "troubles">,
 ): void {
+  const { loop, planner, clock } = master;
   registry.gauge(
     {
       name: "skein_schedules",
-      help: "Schedules: ok, paused, failing (the last run failed), refused (its runs cannot be submitted), stalled (its runs do not finish), or restored (still paused after a restore). Identical on all up-to-date masters; aggregate with max.",
+      help: "Schedules: ok, paused, failing (the last run failed), refused (its runs cannot be submitted), stalled (its runs do not finish), or restored (still paused after a restore). A standby learns of a stall from its trouble; aggregate with max.",
       labels: ["state"],
     },
     () =>
       loop.peek((state) => {
         const counts = { ok: 0, paused: 0, failing: 0, refused: 0, stalled: 0, restored: 0 };
-        const stopOf = stopFinder(state, clock.wall());
+        const stopOf = stopFinder(state, clock.wall(), master.troubles.progress);
         for (const schedule of state.schedules.values()) {
           const stop = stopOf(schedule);
           if (stop) counts[stop.kind]++;

@@ -14,7 +14,7 @@ export function withStall(view: WhyView, { stall, hasInheritedStall }: StallFact
   const isForecast = view.state === "ready" && view.forecast !== null;
   const forecast = { ms: null, text: "No estimate: work in its queue is stalled." };
   if (!stall) return hasInheritedStall && isForecast ? { ...view, forecast } : view;
-  const { attempt, isDeadlock } = stall;
+  const { attempt, cause } = stall;
   const text = `It is stalled: ${silenceText(stall)}.`;
   const workers = attempt ? [attempt.worker.info.id] : [];
   return {
@@ -27,6 +27,6 @@ export function withStall(view: WhyView, { stall, hasInheritedStall }: StallFact
       text: "No estimate: the work ahead of it is stalled.",
     },
     // More places would only fill up with more attempts that hang.
-    change: attempt || isDeadlock ? [remedyOf(stall)] : view.change,
+    change: attempt || cause === "deadlock" ? [remedyOf(stall)] : view.change,
   };
 }

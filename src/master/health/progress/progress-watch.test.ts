@@ -11,13 +11,15 @@ import { ProgressCluster } from "./progress.fixture.ts";
 const hour = 3_600;
 const step = (name: string) => ({ type: "value", name, value: "1" }) as const;
 
-/** One hosted worker with two places in the queue `mail`, whose tasks usually take 5 ms. */
+/** One hosted worker with two places in the queue `mail`, whose tasks usually take 5 ms. The bound is a minute. */
 function shop(
   limits: Parameters<ProgressCluster["host"]>[0] = { queues: { mail: 2 } },
   teaches = true,
 ) {
   const cluster = new ProgressCluster();
   const worker = cluster.host(limits);
+  for (const queue of ["mail", "default", "a", "b", "c"])
+    cluster.setQueue({ stallAfterMs: 60_000 }, null, queue);
   for (const task of teaches ? ["send", "digest", "resize"] : []) cluster.teach(task);
   const one = (...[task, given]: [string, Parameters<ProgressCluster["enqueue"]>[2]?]) =>
     cluster.enqueue(task, 1, given)[0] as Job;
@@ -53,7 +55,7 @@ describe("work that waits for a hung attempt is a trouble that names it", () => 
       {
         level: "bad",
         text: expect.stringMatching(/^Work in queue "mail" is stalled: .* usually takes 5 ms/),
-        hint: `skein job cancel ${oldest.id.slice(0, 8)}`,
+        hint: `skein why ${oldest.id.slice(0, 8)}`,
         troubles: [{ name: "WorkStalled", about: "mail", facts: { app: "shop", job: oldest.id } }],
       },
     ]);
@@ -148,12 +150,12 @@ describe("work that waits for a hung attempt is a trouble that names it", () => 
     expect(cluster.problems()[0]?.hint).not.toContain("cancel");
   });
 
-  test("as the rest of a map, whose remedy cancels only the task", () => {
+  test("as the rest of a map, whose command names the task", () => {
     const { cluster } = farm();
     const map = cluster.submit({ tasks: 10, spec: command });
     cluster.run(910);
     expect(cluster.problems()).toMatchObject([
-      { level: "bad", hint: `skein task cancel ${map.id.slice(0, 8)}/0` },
+      { level: "bad", hint: `skein why ${map.id.slice(0, 8)}/0` },
     ]);
   });
 
@@ -230,7 +232,7 @@ describe("other stalls", () => {
     expect([cluster.run(59), cluster.run(5)]).toEqual([[], ["warn"]]);
   });
 
-  test("an attempt that replaces a hung one starts over, and so does one that was cancelled", () => {
+  test("an attempt that replaces a hung one starts over, but a cancel is no advance", () => {
     const { cluster, worker, one } = shop();
     const job = one("send");
     expect(cluster.run(300)).toEqual(["warn"]);
@@ -238,7 +240,7 @@ describe("other stalls", () => {
     cluster.host();
     expect([cluster.run(55), cluster.run(15)]).toEqual([[], ["warn"]]);
     cluster.cancel(job);
-    expect([cluster.run(55), cluster.run(15)]).toEqual([[], ["warn"]]);
+    expect(cluster.run(1)).toEqual(["warn"]);
   });
 
   test("the status counts the stalls that it has no room for", () => {
@@ -251,20 +253,10 @@ describe("other stalls", () => {
     ]);
   });
 
-  test("an attempt is reported once its worker has failed to enforce its timeouts.run", () => {
+  test("a timeout does not hide an attempt that hangs", () => {
     const { cluster, one } = shop();
     one("send", { timeouts: { runMs: 600_000 } });
-    expect(cluster.run(650)).toEqual([]);
-    expect(cluster.run(20)).toEqual(["warn"]);
-  });
-
-  test("its timeouts.run starts again after a short sleep", () => {
-    const { cluster, one } = shop();
-    const job = one("send", { timeouts: { runMs: 600_000 } });
-    cluster.run(500);
-    expect(cluster.record(job, { type: "sleep", name: "nap", ms: 0 }).ok).toBe(true);
-    expect(cluster.run(650)).toEqual([]);
-    expect(cluster.run(20)).toEqual(["warn"]);
+    expect([cluster.run(59), cluster.run(900)]).toEqual([[], ["warn"]]);
   });
 
   test("a slow task gets several times its usual duration", () => {
@@ -299,20 +291,15 @@ describe("other stalls", () => {
   });
 });
 
-describe("no alarm is false", () => {
-  test.each(["reports progress or uses CPU", "has timeouts.run"])(
-    "for a backlog of three-hour renders, each of which %s",
-    (how) => {
-      const { cluster } = farm();
-      const runMs = how === "has timeouts.run" ? 4 * hour * 1_000 : 0;
-      const timeouts = { queuedMs: 0, runMs, silenceMs: 0 };
-      const film = cluster.submit({ tasks: 100, spec: { ...command, timeouts } });
-      if (runMs === 0) cluster.active.add(film);
-      // A quick first frame must not set the standard for the others.
-      cluster.succeed(film, 10, 0);
-      expect(cluster.run(3 * hour)).toEqual([]);
-    },
-  );
+describe("nothing is reported", () => {
+  test("for a backlog of three-hour renders, each of which reports progress or uses CPU", () => {
+    const { cluster } = farm();
+    const film = cluster.submit({ tasks: 100, spec: command });
+    cluster.active.add(film);
+    // A quick first frame must not set the standard for the others.
+    cluster.succeed(film, 10, 0);
+    expect(cluster.run(3 * hour)).toEqual([]);
+  });
 
   test("for attempts that only record steps, save checkpoints, or finish children", () => {
     const { cluster } = farm(8);
@@ -356,7 +343,7 @@ describe("no alarm is false", () => {
     expect(cluster.letters(holder)).toBe("b");
   });
 
-  test("for a delay, a backoff and a paused queue, and for the attempts and jobs that wait only for them", () => {
+  test("for a delay, a backoff and a paused queue, and for the attempts that await them", () => {
     const { cluster, one } = shop({ queues: { mail: 3 } });
     cluster.setQueue({}, true, "paused");
     const retry = { attempts: 2, backoffMs: 7_200_000, backoffMaxMs: 7_200_000 };
@@ -364,9 +351,10 @@ describe("no alarm is false", () => {
     cluster.end(retrying, endReasons.error.code);
     const notDue = [one("resize", { delayMs: 1e9 }), retrying, one("resize", { queue: "paused" })];
     for (const awaited of notDue) cluster.awaits.set(one("send"), [awaited]);
-    const behind = one("digest");
     expect(cluster.run(1_800)).toEqual([]);
-    expect(cluster.letters(behind)).toBe("r");
+    // Other work is not excused by the backoff.
+    one("digest");
+    expect([cluster.run(59), cluster.run(2)]).toEqual([[], ["bad"]]);
   });
 
   test("for an attempt that continues after a long wait", () => {

@@ -1,29 +1,29 @@
-// Applies the rule of progress: work is stalled if it is due, and neither it nor anything that it waits for has made
-// progress for a minute and for several times its usual duration (X29). The rule asks for no cause, so it also finds
-// the stalls that no diagnosis knows. It only reports.
+// Applies the rule of progress: a line of waiting work is stalled if neither it nor anything that it waits for advances
+// (X29). The rule asks for no cause, so it also finds the stalls that no diagnosis knows. It only reports.
 //
 // Owns: the stalls of the latest look. Only the leader looks.
-//
-// - A look starts from the attempts, and from the first job of each line. It never walks along a line, so waiting jobs
-//   cost nothing. That reaches every cycle, because the core refuses those that need neither of the two (F14).
-// - A stall with no attempt to blame has no silence to go by. It counts once every look has found it for long enough.
+// Does not own: what a line is (lines.ts), what an advance is (advances.ts), or the limits (line-clocks.ts).
 
-import { policyOf } from "../../../core/apps/policy.ts";
+import { isEnded, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Effect } from "../../../core/effect.ts";
-import { frontOf, jobsIn } from "../../../core/job-line.ts";
-import { lineOf } from "../../../core/settling/ordered-keys.ts";
-import { jobAbove, jobsAbove } from "../../../core/settling/settled.ts";
-import { isEnded, stateOf } from "../../../core/columns.ts";
+import { pauseOf } from "../../../core/rates/key-pauses.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import { pastLimits } from "../../../protocol/limits/past.ts";
-import { taskState } from "../../../protocol/model.ts";
-import { drillQueue } from "../../../protocol/model/drills.ts";
-import { firstFew, Silences, silentMsOf, type Attempt, type AttemptSignals } from "./silences.ts";
+import { endReasons, taskState } from "../../../protocol/model.ts";
+import { Advances, hasOwnEnd, isAdvance, nothingAdvanced, type Advanced } from "./advances.ts";
+import { LineClocks, type LineClock, type StallLevel } from "./line-clocks.ts";
+import { LineFinder, linesOf, scheduleLine, type Line } from "./lines.ts";
+import {
+  Silences,
+  silentMsOf,
+  startReportedMs,
+  type Attempt,
+  type AttemptSignals,
+} from "./silences.ts";
 import { UsualDurations, type RecallDuration } from "./usual-durations.ts";
-import { stalledIn, type Cause } from "./wait-graph.ts";
-import { servedMs, WaitsFor, type Node } from "./waits-for.ts";
+import { WaitGraph, type NodeStatus } from "./wait-graph.ts";
+import { WaitsFor, type Node } from "./waits-for.ts";
 
 export interface ProgressPorts extends AttemptSignals {
   readonly clock: Pick<Clock, "now">;
@@ -33,16 +33,20 @@ export interface ProgressPorts extends AttemptSignals {
 }
 
 export interface WorkStall {
-  /** The job to blame, with its oldest attempt in the way if it has one. */
+  readonly level: StallLevel;
+  readonly line: Line["kind"];
+  /** For how long the line has not advanced. */
+  readonly stalledMs: number;
+  /** The front of the line, and the number of its tasks. Undefined for an attempt with nothing behind it. */
+  readonly blocked: Job | undefined;
+  readonly waiting: number;
+  readonly cause: "attempt" | "deadlock" | "backoff" | "pause" | "unstarted" | "overtaken";
+  /** The job in the way, with its oldest attempt in the way if it has one. */
   readonly job: Job;
   readonly attempt: Attempt | undefined;
-  readonly isDeadlock: boolean;
   /** The first job that the attempt is waiting for. */
   readonly awaited: Job | undefined;
-  readonly silentMs: number;
   readonly usualMs: number | null;
-  /** Work that waits for it. Undefined for an attempt with nothing behind it. */
-  readonly blocked: Job | undefined;
 }
 
 /** A look that is later than this follows a sleep or a standstill of this master, which is no attempt's fault. */
@@ -50,26 +54,34 @@ const gapMs = 5_000;
 /** The pause after a look grows with the attempts and jobs that it has visited, so a huge cluster is checked less often. */
 const restMsPerVisit = 0.1;
 const restMaxMs = 10_000;
+/** Most attempts end or advance sooner, and so cost no search for the lines behind them. */
+const suspectAfterMs = 2_000;
+const suspectsMax = 1_000;
 
 export class ProgressWatch {
   readonly #ports: ProgressPorts;
   readonly #silences: Silences;
   readonly #usual: UsualDurations;
+  readonly #clocks: LineClocks;
+  readonly #suspects = new Set<number>();
+  #finder = new LineFinder();
+  #advances = new Advances();
   #found: readonly WorkStall[] = [];
-  /** By job: for how long it has been stalled with no attempt to blame. */
-  #stuckFor = new Map<number, { readonly ms: number; readonly attempts: number }>();
+  #hung = new Set<string>();
   #term = 0;
   #tickedAt = 0;
   #passedMs = 0;
+  #ledMs = 0;
   #restMs = 0;
 
   constructor(ports: ProgressPorts) {
     this.#ports = ports;
     this.#silences = new Silences(ports);
     this.#usual = new UsualDurations(ports.recallDuration);
+    this.#clocks = new LineClocks(this.#usual);
   }
 
-  /** Those that block other work come first. */
+  /** Pages come first, then the other stalls that block work, and among equals the longest. */
   get found(): readonly WorkStall[] {
     return this.#found;
   }
@@ -77,9 +89,7 @@ export class ProgressWatch {
   performed(state: State, effects: readonly Effect[]): void {
     for (const effect of effects) {
       this.#usual.performed(state, effect);
-      if (effect.kind !== "outcomes" || this.#silences.isEmpty) continue;
-      const parent = state.jobs.peek(effect.job)?.spec.childOf;
-      if (parent) this.#silences.progressed(state.jobNumbers.get(parent.job) ?? 0, parent.task);
+      if (this.#term !== 0) this.#note(state, effect);
     }
   }
 
@@ -93,143 +103,147 @@ export class ProgressWatch {
     const passedMs = now - this.#tickedAt;
     this.#tickedAt = now;
     if (term !== this.#term) {
-      this.#silences.clear();
-      [this.#term, this.#found, this.#stuckFor] = [term, [], new Map()];
-      this.#passedMs = this.#restMs = 0;
+      for (const one of [this.#silences, this.#clocks.byName, this.#suspects, this.#hung])
+        one.clear();
+      [this.#term, this.#found] = [term, []];
+      [this.#finder, this.#advances] = [new LineFinder(), new Advances()];
+      this.#passedMs = this.#restMs = this.#ledMs = 0;
     } else if (canCommit && passedMs <= gapMs) this.#passedMs += passedMs;
     if (term === 0 || this.#passedMs < this.#restMs) return;
     state.jobs.read(() => this.#look(state, time, this.#passedMs));
     this.#passedMs = 0;
   }
 
-  /** Whether this leader is still giving the attempt its time, and has seen no progress from it. */
-  isUndecided(state: State, job: Job, task: number): boolean {
-    const silence = this.#silences.of(job.number, task);
-    if (stateOf(job.tasks, task) !== taskState.assigned || silence?.hasProgressed) return false;
-    return !silence || !this.#isOverdue(state, { job, silence });
+  /** Whether the task's attempt is stalled, so that nobody can say when its place will be free. */
+  isHung(job: number, task: number): boolean {
+    return this.#hung.has(`${job}/${task}`);
   }
 
-  /** Judges one task now, for `skein why`. */
+  /** Whether a line that an earlier leader may have reported, blaming this job, has still not advanced. */
+  isUndecided(queue: string, blamed: string): boolean {
+    if (this.#term === 0) return true;
+    // At first, attempts that were sent ahead cannot be told from those that run.
+    const isEarly = this.#ledMs <= startReportedMs;
+    const waitingIn = (clock: LineClock) => (isEarly ? clock.front.node.job : blockedIn(clock));
+    const lines = [...this.#clocks.byName.values()].filter(
+      (clock) => clock.isInherited && waitingIn(clock)?.spec.queue === queue,
+    );
+    const isBehind = ({ verdict }: LineClock) =>
+      verdict?.node.kind !== "group" && verdict?.node.job.id === blamed;
+    // The other lines of the queue must not keep the trouble open once this one has advanced.
+    if (!isEarly && lines.some(isBehind))
+      for (const clock of lines) clock.isInherited = isBehind(clock);
+    return lines.length > 0;
+  }
+
+  /** The clock of the times that wait for a schedule's run. Undefined if this master has none. */
+  ofSchedule(name: string): Pick<LineClock, "still" | "isInherited"> | undefined {
+    return this.#clocks.byName.get(scheduleLine(name).name);
+  }
+
+  /** Returns the stall that one task is part of or waits for, for `skein why`. */
   judge(state: State, time: number, job: Job, task: number): WorkStall | undefined {
     const isRetrying = stateOf(job.tasks, task) === taskState.backoff && !isSuspended(job, task);
-    if (this.#term === 0 || isEnded(job.tasks, task) || isRetrying) return undefined;
+    if (this.#found.length === 0 || isEnded(job.tasks, task) || isRetrying) return undefined;
+    const stallAt = (node: Node) =>
+      (node.kind === "group" ? [] : linesOf(state, node))
+        .flatMap(({ name }) => this.#clocks.byName.get(name) ?? [])
+        .flatMap((clock) => this.#stall(state, clock) ?? [])[0];
     return state.jobs.read(() => {
-      const attempts = this.#silences.attempts(state);
-      const graph = this.#graph(state, time, attempts);
-      const own = attempts.find((one) => one.job.number === job.number && one.task === task);
+      const waits = this.#waits(state, time, this.#silences.attempts(state), nothingAdvanced);
+      const [own] = waits.attemptsIn(`attempt ${job.number}/${task}`);
       const isReady = stateOf(job.tasks, task) === taskState.ready;
-      const start = own ? graph.attempt(own) : isReady ? graph.ready(job) : graph.job(job);
-      const cause = stalledIn(graph, [start]).get(start);
-      return cause && this.#stall(state, start, cause);
+      const start = own ? waits.attempt(own) : isReady ? waits.ready(job) : waits.job(job);
+      const statusOf = (node: Node): NodeStatus<Node> => {
+        const status = waits.statusOf(node);
+        if (status.is !== "notDue" && stallAt(node)) return { is: "stuck" };
+        return status.is === "stuck" ? { is: "moving" } : status;
+      };
+      const verdict = new WaitGraph({ statusOf, compare: waits.compare }, [start]).verdictOf(start);
+      return verdict?.is === "stuck" ? stallAt(verdict.node) : undefined;
     });
+  }
+
+  #note(state: State, effect: Effect): void {
+    if (effect.kind !== "outcomes" && effect.kind !== "steps" && effect.kind !== "attempt") return;
+    const job = state.jobs.peek(effect.job);
+    if (!job) return;
+    if (effect.kind === "steps") {
+      if (!effect.records.some(isAdvance)) return;
+      this.#advances.note(job, workerOf(job.tasks, effect.task));
+      this.#silences.advanced(job.number, effect.task);
+    } else if (effect.kind === "outcomes" && hasOwnEnd(effect.block)) {
+      this.#advances.note(job, effect.worker);
+      const parent = job.spec.childOf;
+      if (parent) this.#silences.advanced(state.jobNumbers.get(parent.job) ?? 0, parent.task);
+    } else if (effect.kind === "attempt" && effect.reason === endReasons.suspended.code) {
+      // The task may have left its worker by the time its records were durable.
+      if (this.#advances.has(job.number)) this.#advances.note(job, effect.worker);
+    } else if (this.#suspects.size < suspectsMax) this.#suspects.add(job.number);
   }
 
   #look(state: State, time: number, passedMs: number): void {
-    const attempts = this.#silences.look(state, passedMs);
-    const graph = this.#graph(state, time, attempts);
-    const overdue = attempts.filter((one) => !one.isQueued && this.#isOverdue(state, one));
-    const queued = overdue.length > 0 ? attempts.filter(({ isQueued }) => isQueued) : [];
-    const suspected = [...this.#stuckFor.keys()].flatMap((number) => state.jobs.get(number) ?? []);
-    const starts = new Set([
-      ...[...overdue, ...queued].map((one) => graph.attempt(one)),
-      ...waitersOf(state, graph, new Set(overdue.map(({ job }) => job))),
-      // A cancellation also counts as serving a class, so all classes are checked while an attempt is overdue.
-      ...frontsOf(state, overdue.length > 0 ? Infinity : time).map((job) => graph.ready(job)),
-      ...suspected.map((job) => graph.job(job)),
-    ]);
-    const causes = stalledIn(graph, starts);
-    this.#countStuck(causes.values(), passedMs);
-    const stalls = [...starts].flatMap((start) => {
-      const cause = causes.get(start);
-      return cause ? [{ start, cause }] : [];
-    });
-    this.#found = stalls
-      .toSorted((a, b) => graph.compare(a.cause.node, b.cause.node))
-      .flatMap(({ start, cause }) => this.#stall(state, start, cause) ?? [])
-      .toSorted((a, b) => Number(!a.blocked) - Number(!b.blocked));
-    this.#restMs = Math.min(restMaxMs, (attempts.length + graph.visits) * restMsPerVisit);
-  }
-
-  #graph(state: State, time: number, attempts: readonly Attempt[]): WaitsFor {
-    const isOverdue = (attempt: Attempt) => this.#isOverdue(state, attempt);
-    return new WaitsFor({ state, time, attempts, isOverdue, ailing: this.#ports.ailing(state) });
-  }
-
-  #isOverdue(state: State, { job, silence }: Pick<Attempt, "job" | "silence">): boolean {
-    const silentMs = silentMsOf(silence);
-    // Asking a little early gives the archive time to supply a history.
-    if (!silence || silentMs < pastLimits.stallMs / 2) return false;
-    if (silentMs < this.#allowedMs(job)) return false;
-    // The worker starts the timeout a little later, and needs time to enforce it.
-    const { runMs } = policyOf(state, job.spec).timeouts;
-    return runMs === 0 || silence.attemptMs >= runMs + pastLimits.stallMs;
-  }
-
-  #allowedMs(job: Job): number {
-    const usualMs = this.#usual.of(job);
-    if (usualMs === null) return pastLimits.stallUnknownMs;
-    return Math.max(pastLimits.stallMs, pastLimits.stallFactor * usualMs);
-  }
-
-  #countStuck(causes: Iterable<Cause<Node>>, passedMs: number): void {
-    const before = this.#stuckFor;
-    this.#stuckFor = new Map();
-    for (const { node } of causes) {
-      if (node.kind !== "job" && node.kind !== "ready") continue;
-      const { number, attempts } = node.job;
-      const known = before.get(number);
-      const ms = known?.attempts === attempts ? known.ms + passedMs : 0;
-      this.#stuckFor.set(number, { ms, attempts });
-    }
-  }
-
-  #stall(state: State, start: Node, { node, isCycle }: Cause<Node>): WorkStall | undefined {
-    if (node.kind === "group" || start.kind === "group") return undefined;
-    const { job } = node;
-    const attempt = node.kind === "attempt" ? node.attempt : undefined;
-    const silentMs = attempt
-      ? silentMsOf(attempt.silence)
-      : (this.#stuckFor.get(job.number)?.ms ?? 0);
-    if (!attempt && (silentMs < pastLimits.stallMs / 2 || silentMs < this.#allowedMs(job)))
-      return undefined;
-    const isAlone = start.kind === "attempt" && !isWaiting(start.attempt);
-    const blocked = isAlone ? undefined : start.job;
-    const awaited = state.jobs.get(attempt?.silence?.awaited[0] ?? 0);
-    const usualMs = this.#usual.of(job);
-    return { job, attempt, isDeadlock: isCycle, awaited, silentMs, usualMs, blocked };
-  }
-}
-
-function isWaiting({ isQueued, silence }: Attempt): boolean {
-  return isQueued || (silence?.awaited.length ?? 0) > 0;
-}
-
-/** The next job of each class that has had to wait. */
-function frontsOf({ classes }: State, time: number): Job[] {
-  return [...classes.values()].flatMap((own) => {
-    const job = time - own.headSince >= servedMs && (frontOf(own.open) ?? frontOf(own));
-    return job && !job.spec.serves && own.queue !== drillQueue ? [job] : [];
-  });
-}
-
-/** The first of the work that waits for these jobs or those above them: parents, dependents, and jobs with their keys. */
-function waitersOf(state: State, graph: WaitsFor, jobs: ReadonlySet<Job>): Node[] {
-  const parents = [...jobs].flatMap(({ spec }) => (spec.childOf && jobAbove(state, spec)) ?? []);
-  const withAbove = new Set([...jobs].flatMap((job) => [job, ...jobsAbove(state, job.spec)]));
-  const followers = [...withAbove].flatMap((job) => {
-    const { concurrency } = job.spec;
-    const lines = concurrency ? (state.keyLines.get(concurrency.key)?.values() ?? []) : [];
-    const ready = [...lines].flatMap((line) => frontOf(line) ?? []);
-    // The first job behind it may be delayed, so several are tried.
-    const keyLine = lineOf(state, job);
-    const dependents = firstFew(job.dependents).flatMap((number) => state.jobs.get(number) ?? []);
-    const blocked = [...firstFew(keyLine ? jobsIn(keyLine) : []), ...dependents].filter(
-      (other) => other !== job && (other.tasks.counts[taskState.waiting] ?? 0) > 0,
+    const ledMs = (this.#ledMs += passedMs);
+    const attempts = this.#silences.look(state, passedMs, this.#advances);
+    const advanced = this.#advances.take(state);
+    const waits = this.#waits(state, time, attempts, advanced);
+    const silent = attempts.filter(
+      ({ isQueued, silence }) => isQueued || silentMsOf(silence) >= Math.min(ledMs, suspectAfterMs),
     );
-    return [...ready.map((one) => graph.ready(one)), ...blocked.map((one) => graph.job(one))];
-  });
-  return [
-    ...parents.filter(({ ended }) => ended === "").map((one) => graph.job(one)),
-    ...followers,
-  ];
+    const lines = this.#finder.find(state, silent, this.#suspects);
+    this.#clocks.look(lines, { waits, advanced, passedMs, ledMs });
+    this.#suspects.clear();
+    const found: WorkStall[] = [];
+    this.#hung = new Set();
+    for (const clock of this.#clocks.byName.values()) {
+      const stall = this.#stall(state, clock);
+      if (!stall) continue;
+      found.push(stall);
+      const { node } = clock.front;
+      if (node.kind === "attempt") this.#hung.add(`${node.job.number}/${node.attempt.task}`);
+    }
+    this.#found = found.toSorted((a, b) => rankOf(a) - rankOf(b) || b.stalledMs - a.stalledMs);
+    this.#restMs = Math.min(restMaxMs, (attempts.length + waits.visits) * restMsPerVisit);
+  }
+
+  #waits(state: State, time: number, attempts: readonly Attempt[], advanced: Advanced): WaitsFor {
+    return new WaitsFor({ state, time, attempts, advanced, ailing: this.#ports.ailing(state) });
+  }
+
+  /** Schedules have a report of their own. */
+  #stall(state: State, clock: LineClock): WorkStall | undefined {
+    const { line, front, verdict, still, overtaker } = clock;
+    if (line.kind === "schedule" || !(still.level ?? overtaker)) return undefined;
+    const blocked = blockedIn(clock);
+    const about = (job: Job, attempt?: Attempt) => {
+      const awaited = state.jobs.get(attempt?.silence?.awaited[0] ?? 0);
+      const usualMs = this.#usual.of(job.kind);
+      return { line: line.kind, blocked, waiting: front.size, job, attempt, awaited, usualMs };
+    };
+    if (!still.level || !verdict || verdict.node.kind === "group") {
+      const stalledMs = clock.overtakenMs;
+      return overtaker && { ...about(overtaker.job), level: "warn", cause: "overtaken", stalledMs };
+    }
+    const { node, is } = verdict;
+    const attempt = node.kind === "attempt" ? node.attempt : undefined;
+    const unstarted = pauseOf(state, node.job) ? "pause" : "unstarted";
+    const own = attempt ? "attempt" : is === "retrying" ? "backoff" : unstarted;
+    return {
+      ...about(node.job, attempt),
+      level: blocked ? still.level : "warn",
+      cause: is === "cycle" ? "deadlock" : own,
+      stalledMs: still.ms,
+    };
+  }
+}
+
+function blockedIn({ line, front: { node } }: LineClock): Job | undefined {
+  const isAwaiting = node.kind === "attempt" && Boolean(node.attempt.silence?.awaited.length);
+  const isAlone = line.kind === "schedule" || (line.kind === "attempt" && !isAwaiting);
+  return isAlone ? undefined : node.job;
+}
+
+function rankOf({ level, blocked, cause }: WorkStall): number {
+  if (level === "bad") return 0;
+  return !blocked ? 3 : cause === "overtaken" ? 2 : 1;
 }

@@ -10,8 +10,9 @@ import type { Problem } from "../troubles/problem.ts";
 import { ProgressWatch } from "./progress-watch.ts";
 
 export class ProgressCluster extends HostedCluster {
-  /** The jobs whose attempts have output, report progress or use CPU all the time. */
+  /** The jobs whose attempts report more progress or use CPU all the time, and those that print. */
   readonly active = new Set<Job>();
+  readonly printing = new Set<Job>();
   /** What the attempts of each job await through a producer. */
   readonly awaits = new Map<Job, Job[]>();
   readonly archived = new Map<string, number>();
@@ -58,7 +59,10 @@ export class ProgressCluster extends HostedCluster {
     const jobOf = (number: number) => this.job(number);
     return new ProgressWatch({
       clock: { now: () => this.time },
-      activeAt: (_worker, job) => (this.active.has(jobOf(job)) ? this.time : undefined),
+      signsOf: (_worker, job) => ({
+        advancedAt: this.active.has(jobOf(job)) ? this.time : undefined,
+        printedAt: this.printing.has(jobOf(job)) ? this.time : undefined,
+      }),
       // A worker reports its starts with a delay, so the leader never hears of a short attempt.
       isStarted: (worker, [job, task]) =>
         this.workerOf(worker).active.has(job) && this.time > sinceOf(jobOf(job), task),

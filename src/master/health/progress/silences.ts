@@ -5,21 +5,20 @@
 // - A new attempt starts over. The silence of its lost predecessors is summed separately, because a worker that keeps
 //   taking work and losing it would otherwise look busy forever.
 
-import { attemptOf, isEnded, stateOf } from "../../../core/columns.ts";
+import { attemptOf, stateOf } from "../../../core/columns.ts";
 import { isAsleep } from "../../../core/flows/families.ts";
 import { ownResult } from "../../../core/flows/flow.ts";
-import { placesOf } from "../../../core/hosted/places.ts";
 import { regularWorkers, tasksOn } from "../../../core/on-worker.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
-import { stepsOf } from "../../../core/steps/steps.ts";
 import type { StartedAttempt } from "../../../core/workers/worker.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { taskState } from "../../../protocol/model.ts";
+import type { Signs } from "../../workers/activity.ts";
+import { placesKey, type Advances } from "./advances.ts";
 
 /** What the leader hears from workers and producers, and the journal does not hold. */
 export interface AttemptSignals {
-  /** When the attempt last had output, reported progress or used CPU, by the leader's clock. */
-  readonly activeAt: (worker: number, job: number, task: number) => number | undefined;
+  readonly signsOf: (worker: number, job: number, task: number) => Signs;
   readonly isStarted: (worker: number, attempt: StartedAttempt) => boolean;
   /** The jobs that the attempt awaits through a producer. */
   readonly awaitedBy: (job: number, task: number) => Iterable<number>;
@@ -27,23 +26,23 @@ export interface AttemptSignals {
 
 export interface Silence {
   attempt: number;
-  /** For how long the current attempt has been seen, and for how much of that its run timeout can have counted. */
+  /** For how long the current attempt has been seen. */
   assignedMs: number;
-  attemptMs: number;
   /** For how long it has run without progress, and how many attempts in a row have made none. */
   ms: number;
   attempts: number;
   /** The silence of the attempts before it, without the first few. */
   lostMs: number;
-  hasProgressed: boolean;
+  /** What it did in the interval before the latest look, and whether an effect has shown an advance since. */
+  hasAdvanced: boolean;
+  hasPrinted: boolean;
+  isAdvancing: boolean;
   /** The unfinished jobs that it waits for, and the time since it last said so. */
   awaited: readonly number[];
   awaitedAgeMs: number;
-  /** Changes with each recorded step or checkpoint, and with the outcome of a task that is still being stopped. */
-  recorded: string;
-  /** Changes when a wait ends. The run timeout may then start again (Q5). */
-  lastEnd: number;
-  activeAt: number | undefined;
+  /** Changes with each checkpoint. */
+  saved: string;
+  signs: Signs;
   look: number;
 }
 
@@ -63,7 +62,7 @@ const awaitedMax = 100;
 /** After this many consecutive attempts without progress, their silences add up. */
 const freshAttemptsMax = 3;
 /** Workers report their starts with a delay, and never those of short attempts. */
-const startReportedMs = 5_000;
+export const startReportedMs = 5_000;
 
 export class Silences {
   readonly #signals: AttemptSignals;
@@ -74,10 +73,6 @@ export class Silences {
     this.#signals = signals;
   }
 
-  get isEmpty(): boolean {
-    return this.#byJob.size === 0;
-  }
-
   clear(): void {
     this.#byJob = new Map();
   }
@@ -86,9 +81,9 @@ export class Silences {
     return this.#byJob.get(job)?.get(task);
   }
 
-  progressed(job: number, task: number): void {
+  advanced(job: number, task: number): void {
     const silence = this.#byJob.get(job)?.get(task);
-    if (silence) reset(silence);
+    if (silence) silence.isAdvancing = true;
   }
 
   /** The attempts of this moment, without replicas and drills. */
@@ -98,11 +93,13 @@ export class Silences {
     return busy.flatMap((worker) => this.#attemptsOn(state, worker));
   }
 
-  /** Adds the time since the last look to every attempt that has made no progress in it. */
-  look(state: State, passedMs: number): Attempt[] {
+  /** Adds the time since the last look to every attempt that has made no progress in it, and notes the others. */
+  look(state: State, passedMs: number, advances: Advances): Attempt[] {
     this.#looks++;
     const attempts = this.attempts(state).map((one) => {
-      return { ...one, silence: this.#measure(state, one, passedMs) };
+      const silence = this.#measure(state, one, passedMs, advances);
+      if (silence.hasAdvanced) advances.note(one.job, one.worker.number);
+      return { ...one, silence };
     });
     for (const [number, tasks] of this.#byJob) {
       for (const [task, { look }] of tasks)
@@ -123,7 +120,7 @@ export class Silences {
         const silence = known?.attempt === attempt ? known : undefined;
         const isQueued =
           worker.aheadCount > 0 &&
-          (silence?.assignedMs ?? 0) >= startReportedMs &&
+          hasSettled(silence) &&
           !this.#signals.isStarted(worker.number, [number, task, attempt]);
         found.push({ job, task, worker, isQueued, silence });
       }
@@ -131,38 +128,53 @@ export class Silences {
     if (!found.some(({ isQueued }) => isQueued)) return found;
     // If nothing has started in its places, an attempt has nothing to wait for.
     const awake = found.filter(({ job, task, isQueued }) => !isQueued && !isAsleep(job, task));
-    const taken = new Set(awake.map(({ job }) => placesKey(worker, job)));
+    const taken = new Set(awake.map(({ job }) => placesKey(worker, job.spec)));
     return found.map((one) => {
-      return { ...one, isQueued: one.isQueued && taken.has(placesKey(worker, one.job)) };
+      return { ...one, isQueued: one.isQueued && taken.has(placesKey(worker, one.job.spec)) };
     });
   }
 
-  #measure(state: State, { job, task, worker, isQueued }: Attempt, passedMs: number): Silence {
+  #measure(
+    state: State,
+    { job, task, worker, isQueued }: Attempt,
+    passedMs: number,
+    advances: Advances,
+  ): Silence {
     const attempt = attemptOf(job.tasks, task);
-    const recorded = recordedBy(job, task);
-    const activeAt = this.#signals.activeAt(worker.number, job.number, task);
-    const lastEnd = stepsOf(job, task)?.lastEnd ?? 0;
+    const save = job.saves?.byTask.get(task)?.at(-1);
+    const saved = save ? `${save.attempt}.${save.step}` : "";
+    const signs = this.#signals.signsOf(worker.number, job.number, task);
     const silence = this.#silenceOf(job.number, task);
     const isNew = silence.attempt === 0;
     const isReplaced = silence.attempt !== attempt;
     if (isReplaced) {
       silence.attempts++;
-      Object.assign(silence, { attempt, assignedMs: 0, attemptMs: 0, awaited: [] });
-    } else {
-      silence.assignedMs += passedMs;
-      silence.attemptMs =
-        isQueued || lastEnd !== silence.lastEnd ? 0 : silence.attemptMs + passedMs;
-    }
+      Object.assign(silence, { attempt, assignedMs: 0, awaited: [] });
+    } else silence.assignedMs += passedMs;
     const silentMs = silence.ms + passedMs;
     if (isQueued) silence.lostMs = 0;
     else if (isReplaced && silence.attempts > freshAttemptsMax) silence.lostMs += silentMs;
     silence.ms = isReplaced || isQueued ? 0 : silentMs;
-    const hasProgressed =
-      (!isNew && recorded !== silence.recorded) ||
-      (activeAt !== undefined && activeAt !== silence.activeAt) ||
-      silence.awaited.some((number) => state.jobs.peek(number)?.ended !== "");
-    if (hasProgressed) reset(silence);
-    Object.assign(silence, { recorded, lastEnd, activeAt, look: this.#looks });
+    const isFresh = (sign: keyof Signs) =>
+      signs[sign] !== undefined && signs[sign] !== silence.signs[sign];
+    const ended = silence.awaited.filter((number) => state.jobs.peek(number)?.ended !== "");
+    const hasAdvanced =
+      silence.isAdvancing ||
+      (!isNew && saved !== "" && saved !== silence.saved) ||
+      isFresh("advancedAt") ||
+      ended.some((number) => advances.has(number));
+    // However its wait has ended, the attempt needs time to continue.
+    if (hasAdvanced || ended.length > 0)
+      Object.assign(silence, { ms: 0, lostMs: 0, attempts: 1, awaited: [] });
+    const hasPrinted = isFresh("printedAt");
+    Object.assign(silence, {
+      saved,
+      signs,
+      hasAdvanced,
+      hasPrinted,
+      isAdvancing: false,
+      look: this.#looks,
+    });
     const awaited = firstFew(this.#awaitedBy(job, task));
     silence.awaitedAgeMs = awaited.length > 0 ? 0 : silence.awaitedAgeMs + passedMs;
     // A wait that has timed out may be repeated, and otherwise the attempt needs time to continue.
@@ -188,9 +200,9 @@ export function silentMsOf(silence: Readonly<Silence> | undefined): number {
   return silence ? Math.max(silence.ms, silence.lostMs) : 0;
 }
 
-/** Equal for the attempts that compete for the same capacity of a worker. */
-export function placesKey({ number, hosted }: Worker, job: Job): string {
-  return `places ${number} ${hosted ? placesOf(hosted, job).key : ""}`;
+/** Whether the attempt has lasted long enough for the leader to know whether it has started. */
+export function hasSettled(silence: Readonly<Silence> | undefined): boolean {
+  return (silence?.assignedMs ?? 0) >= startReportedMs;
 }
 
 /** The first of the items that fit, as far as they can stand for the rest. */
@@ -201,21 +213,9 @@ export function firstFew<T>(items: Iterable<T>, fits: (item: T) => boolean = () 
 }
 
 function newSilence(): Silence {
-  const times = { assignedMs: 0, attemptMs: 0, ms: 0, lostMs: 0, awaitedAgeMs: 0 };
-  const signs = { recorded: "", lastEnd: 0, activeAt: undefined, hasProgressed: false };
+  const times = { assignedMs: 0, ms: 0, lostMs: 0, awaitedAgeMs: 0 };
+  const signs = { saved: "", signs: {}, hasAdvanced: false, hasPrinted: false, isAdvancing: false };
   return { attempt: 0, attempts: 0, awaited: [], look: 0, ...times, ...signs };
-}
-
-function reset(silence: Silence): void {
-  Object.assign(silence, { ms: 0, lostMs: 0, attempts: 1, hasProgressed: true, awaited: [] });
-}
-
-/** An event adds to the records of a task too, so only the requests of its attempts count. */
-function recordedBy(job: Job, task: number): string {
-  const steps = stepsOf(job, task);
-  const save = job.saves?.byTask.get(task)?.at(-1);
-  const recorded = steps?.request ? `${steps.attempt}.${steps.request}` : "";
-  return `${recorded} ${save?.attempt}.${save?.step} ${isEnded(job.tasks, task)}`;
 }
 
 function isReady({ jobs }: State, number: number, task: number): boolean {

@@ -1,15 +1,16 @@
 // Learns how long an attempt of each task usually takes. Every master counts the durable batches, so a new leader
 // knows what the old one knew.
 //
-// - "Usually" is the 95th percentile. The mean would make every slow input look like a hang, and the maximum would
-//   let one hang that ended well hide the next.
+// - "Usually" is the median. One hang can release more attempts than the whole history has, so overdue attempts that
+//   overlap count once. That weight doubles until an attempt is on time, so a task that has become slow is soon learned.
 // - Only attempts that succeeded or were suspended count, because a failure is often much quicker.
 
 import type { Effect } from "../../../core/effect.ts";
 import { noPhaseCounts } from "../../../core/jobs/phases.ts";
-import type { Job, Kind, State } from "../../../core/state.ts";
+import type { Kind, State } from "../../../core/state.ts";
 import { dropOldest } from "../../../lib/drop-oldest.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
 import { addDuration, quantileMs, type Durations } from "../../storage/archive/named/durations.ts";
@@ -25,13 +26,16 @@ export async function archivedDuration(
 ): Promise<number | null> {
   const tasks = [{ task, app: "", failing: null, unfinished: noPhaseCounts() }];
   const { items } = await archive.taskActivity({ tasks, span: "24h", now, limit: 1 });
-  return items[0]?.run.p95 ?? null;
+  return items[0]?.run.p50 ?? null;
 }
 
 interface History {
   durations: Durations;
   runs: number;
   isRecalled?: true;
+  /** When the last overdue attempt that counted ended, and the weight of the next. */
+  overdueTime: number;
+  overdueWeight: number;
 }
 
 /** At this many runs, the weight of all earlier ones is halved. */
@@ -51,19 +55,19 @@ export class UsualDurations {
     if (effect.kind === "attempt") {
       if (effect.reason !== endReasons.suspended.code) return;
       const job = state.jobs.peek(effect.job);
-      if (job) addRuns(this.#historyOf(job.kind), effect.micros, 1);
+      if (job) learn(this.#historyOf(job.kind), state.time, effect.micros, 1);
     } else if (effect.kind === "outcomes" && effect.worker !== 0) {
       const job = state.jobs.peek(effect.job);
       if (!job) return;
       const history = this.#historyOf(job.kind);
       countEnds(effect.block, (code, micros, times) => {
-        if ((code & ~storedBit) === 0) addRuns(history, micros, times);
+        if ((code & ~storedBit) === 0) learn(history, state.time, micros, times);
       });
     }
   }
 
   /** Returns null without a history. After a restart, the archive supplies that of a named task a moment later. */
-  of({ kind }: Job): number | null {
+  of(kind: Kind): number | null {
     const { code, task } = kind.spec;
     const history = this.#historyOf(kind);
     if (code.kind === "app" && history.runs === 0 && !history.isRecalled) {
@@ -74,18 +78,40 @@ export class UsualDurations {
         () => delete history.isRecalled,
       );
     }
-    return quantileMs(history.durations, 0.95);
+    return quantileMs(history.durations, 0.5);
+  }
+
+  /** For how long such work may go without an advance before the status says so. */
+  allowedMs(kind: Kind): number {
+    return allowedAfter(this.of(kind));
   }
 
   #historyOf(kind: Kind): History {
     const { code, task } = kind.spec;
     const known = code.kind === "app" ? this.#named.get(task) : this.#submitted.get(kind);
     if (known) return known;
-    const history = { durations: [], runs: 0 };
+    const history = { durations: [], runs: 0, overdueTime: -Infinity, overdueWeight: 1 };
     if (code.kind === "app") this.#named.set(task, history);
     else this.#submitted.set(kind, history);
     dropOldest(this.#named, limits.activeTasksMax);
     return history;
+  }
+}
+
+function allowedAfter(usualMs: number | null): number {
+  if (usualMs === null) return pastLimits.stallUnknownMs;
+  return Math.max(pastLimits.stallMs, pastLimits.stallFactor * usualMs);
+}
+
+function learn(history: History, time: number, micros: number, count: number): void {
+  const ms = micros / 1_000;
+  if (ms < pastLimits.stallMs || ms < allowedAfter(quantileMs(history.durations, 0.5))) {
+    history.overdueWeight = 1;
+    addRuns(history, micros, count);
+  } else if (time - ms / 2 >= history.overdueTime) {
+    addRuns(history, micros, history.overdueWeight);
+    history.overdueTime = time;
+    history.overdueWeight *= 2;
   }
 }
 

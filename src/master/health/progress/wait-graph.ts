@@ -1,20 +1,17 @@
-// Judges a graph in which each node waits for others. It knows nothing about jobs.
+// A graph in which each node waits for others. It knows nothing about jobs.
 //
-// A node is stalled unless something that it waits for, directly or not, is moving. It is also not stalled if it waits
-// for something that is not due, and for nothing that is stuck. So a cycle with no way out is stalled.
-//
-// Each node is visited once, however many others wait for it.
+// Every question is answered for all nodes at once, in one pass, however many nodes wait for the same one.
 
 export interface NodeStatus<Node> {
   /** Absent if that depends only on what it waits for. */
-  readonly is?: "moving" | "notDue" | "stuck" | undefined;
+  readonly is?: "moving" | "stuck" | "retrying" | "notDue" | undefined;
   readonly waitsFor?: readonly Node[];
 }
 
-export interface Cause<Node> {
+export interface Verdict<Node> {
+  readonly is: NonNullable<NodeStatus<Node>["is"]> | "cycle";
+  /** The node that decides. In a cycle, it is the first of those that wait for each other. */
   readonly node: Node;
-  /** Nothing is stuck by itself, and `node` is only the first of those that wait for each other. */
-  readonly isCycle: boolean;
 }
 
 export interface Graph<Node> {
@@ -23,52 +20,88 @@ export interface Graph<Node> {
   readonly compare: (a: Node, b: Node) => number;
 }
 
-/** Returns the stalled nodes among `starts` and all that they wait for. */
-export function stalledIn<Node>(
-  { statusOf, compare }: Graph<Node>,
-  starts: Iterable<Node>,
-): Map<Node, Cause<Node>> {
-  const waiters = new Map<Node, Node[]>();
-  for (const start of starts) waiters.set(start, []);
-  const sources = { moving: [] as Node[], notDue: [] as Node[], stuck: [] as Node[] };
-  // The loop also visits the nodes that it adds.
-  for (const node of waiters.keys()) {
-    const { is, waitsFor = [] } = statusOf(node);
-    if (is) sources[is].push(node);
-    for (const awaited of waitsFor) {
-      const known = waiters.get(awaited);
-      if (known) known.push(node);
-      else waiters.set(awaited, [node]);
-    }
-  }
-  const judged = new Set<Node>();
-  /** Returns the source and all that wait for it, except those that an earlier call has judged. */
-  const behind = (source: Node) => {
-    const reached = judged.has(source) ? [] : [source];
-    judged.add(source);
-    for (const node of reached) {
-      for (const waiter of waiters.get(node) ?? []) {
-        if (!judged.has(waiter)) reached.push(waiter);
-        judged.add(waiter);
+/** A node gets the first of these that applies to it or to anything that it waits for, directly or not. */
+const precedence = ["moving", "stuck", "retrying", "notDue"] as const;
+
+export class WaitGraph<Node> {
+  readonly #waiters = new Map<Node, Node[]>();
+  readonly #statuses = new Map<Node, NodeStatus<Node>>();
+  readonly #verdicts = new Map<Node, Verdict<Node>>();
+
+  /** Visits `starts` and all that they wait for. */
+  constructor({ statusOf, compare }: Graph<Node>, starts: Iterable<Node>) {
+    const waiters = this.#waiters;
+    for (const start of starts) waiters.set(start, []);
+    // The loop also visits the nodes that it adds.
+    for (const node of waiters.keys()) {
+      const status = statusOf(node);
+      this.#statuses.set(node, status);
+      for (const awaited of status.waitsFor ?? []) {
+        const known = waiters.get(awaited);
+        if (known) known.push(node);
+        else waiters.set(awaited, [node]);
       }
     }
-    return reached;
-  };
-  const stalled = new Map<Node, Cause<Node>>();
-  const blame = (nodes: readonly Node[], isCycle: boolean) => {
-    for (const node of nodes.toSorted(compare))
-      for (const waiter of behind(node)) stalled.set(waiter, { node, isCycle });
-  };
-  sources.moving.forEach(behind);
-  blame(sources.stuck, false);
-  sources.notDue.forEach(behind);
-  blame(inCycles(waiters, judged), true);
-  return stalled;
+    const decide = (is: Verdict<Node>["is"], nodes: readonly Node[]) => {
+      for (const node of nodes.toSorted(compare)) this.#spread(this.#verdicts, node, { is, node });
+    };
+    const all = [...waiters.keys()];
+    for (const is of precedence)
+      decide(
+        is,
+        all.filter((node) => this.statusOf(node).is === is),
+      );
+    decide(
+      "cycle",
+      inCycles(
+        waiters,
+        all.filter((node) => !this.#verdicts.has(node)),
+      ),
+    );
+  }
+
+  statusOf(node: Node): NodeStatus<Node> {
+    return this.#statuses.get(node) ?? {};
+  }
+
+  verdictOf(node: Node): Verdict<Node> | undefined {
+    return this.#verdicts.get(node);
+  }
+
+  /** Returns a lazy lookup of the greatest value among a node and all that it waits for. */
+  greatest(
+    valueOf: (node: Node) => number | undefined,
+  ): (start: Node) => { readonly node: Node; readonly value: number } | undefined {
+    let found: Map<Node, { node: Node; value: number }> | undefined;
+    return (start) => {
+      if (found) return found.get(start);
+      found = new Map();
+      const valued = [...this.#waiters.keys()].flatMap((node) => {
+        const value = valueOf(node);
+        return value === undefined ? [] : { node, value };
+      });
+      for (const one of valued.toSorted((a, b) => b.value - a.value))
+        this.#spread(found, one.node, one);
+      return found.get(start);
+    };
+  }
+
+  /** Gives the answer to the source and all that wait for it, except those that already have one. */
+  #spread<T>(answers: Map<Node, T>, source: Node, answer: T): void {
+    const reached = [source];
+    for (const node of reached) {
+      if (answers.has(node)) continue;
+      answers.set(node, answer);
+      for (const waiter of this.#waiters.get(node) ?? []) reached.push(waiter);
+    }
+  }
 }
 
 /** Every node that is left waits for a cycle. This strips those that are not needed to close one. */
-function inCycles<Node>(waiters: ReadonlyMap<Node, readonly Node[]>, judged: Set<Node>): Node[] {
-  const left = [...waiters.keys()].filter((node) => !judged.has(node));
+function inCycles<Node>(
+  waiters: ReadonlyMap<Node, readonly Node[]>,
+  left: readonly Node[],
+): Node[] {
   const awaited = new Map(left.map((node) => [node, [] as Node[]]));
   const waiterCounts = new Map(left.map((node) => [node, 0]));
   for (const node of left) {

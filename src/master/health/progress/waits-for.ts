@@ -22,27 +22,30 @@ import { awaitedUndoIn } from "../../../core/settling/successors.ts";
 import type { Amount, Job, State, Worker } from "../../../core/state.ts";
 import { allSteps, suspendedIn, undosIn } from "../../../core/steps/steps.ts";
 import { taskState } from "../../../protocol/model.ts";
-import { firstFew, placesKey, type Attempt } from "./silences.ts";
+import { groupsOf, placesKey, type Advanced } from "./advances.ts";
+import { firstFew, type Attempt } from "./silences.ts";
 import type { Graph, NodeStatus } from "./wait-graph.ts";
 import { lossBlockingUndo } from "../../../core/losses/exposure.ts";
 
-export type Node =
+export type WorkNode =
   | { readonly kind: "attempt"; readonly job: Job; readonly attempt: Attempt }
-  | { readonly kind: "job" | "ready"; readonly job: Job }
+  | { readonly kind: "job" | "ready"; readonly job: Job };
+
+export type Node =
+  | WorkNode
   | { readonly kind: "group"; readonly attempts: readonly Attempt[]; readonly isMoving: boolean };
 
 export interface Moment {
   readonly state: State;
   readonly time: number;
   readonly attempts: readonly Attempt[];
-  /** Whether the attempt has been silent for longer than it may. */
-  readonly isOverdue: (attempt: Attempt) => boolean;
+  readonly advanced: Advanced;
   /** Workers that cannot start anything: worker number → reason. */
   readonly ailing: ReadonlyMap<number, string>;
 }
 
 /** A class that has had an assignment this recently is being served. */
-export const servedMs = 3_000;
+const servedMs = 3_000;
 
 const moving = { is: "moving" } as const;
 const notDue = { is: "notDue" } as const;
@@ -60,16 +63,28 @@ export class WaitsFor implements Graph<Node> {
     this.#moment = moment;
   }
 
-  attempt(attempt: Attempt): Node {
+  get state(): State {
+    return this.#moment.state;
+  }
+
+  get time(): number {
+    return this.#moment.time;
+  }
+
+  attemptsIn(group: string): readonly Attempt[] {
+    return (this.#byGroup ??= byGroup(this.#moment.attempts)).get(group) ?? [];
+  }
+
+  attempt(attempt: Attempt): WorkNode {
     const { job, task } = attempt;
     return this.#node(`attempt ${job.number}/${task}`, () => ({ kind: "attempt", job, attempt }));
   }
 
-  job(job: Job): Node {
+  job(job: Job): WorkNode {
     return this.#node(`job ${job.number}`, () => ({ kind: "job", job }));
   }
 
-  ready(job: Job): Node {
+  ready(job: Job): WorkNode {
     return this.#node(`ready ${job.number}`, () => ({ kind: "ready", job }));
   }
 
@@ -94,10 +109,10 @@ export class WaitsFor implements Graph<Node> {
   };
 
   #ofAttempt(attempt: Attempt): NodeStatus<Node> {
-    const { state, isOverdue } = this.#moment;
+    const { state, advanced } = this.#moment;
     const { job, task, worker, isQueued, silence } = attempt;
-    if (isQueued) return waitingFor(this.#groups(placesKey(worker, job)));
-    if (!isOverdue(attempt)) return moving;
+    if (isQueued) return waitingFor(this.#groups(placesKey(worker, job.spec)));
+    if (silence?.hasAdvanced || (job.gang && advanced.jobs.has(job.number))) return moving;
     const awaited = this.#jobs(silence?.awaited ?? []);
     if (awaited.length > 0) return { waitsFor: awaited };
     // It may be polling its children, or waiting for the other members of its gang.
@@ -108,7 +123,8 @@ export class WaitsFor implements Graph<Node> {
   }
 
   #ofJob(job: Job): NodeStatus<Node> {
-    const { state } = this.#moment;
+    const { state, advanced } = this.#moment;
+    if (advanced.jobs.has(job.number)) return moving;
     const attempts = this.#groups(`job ${job.number}`);
     if (job.ended !== "") {
       if (isSettled(state, job)) return moving;
@@ -122,27 +138,27 @@ export class WaitsFor implements Graph<Node> {
     if (has(taskState.ready)) parts.push({ waitsFor: [this.ready(job)] });
     if (has(taskState.backoff)) parts.push(this.#ofBackoff(job));
     if (has(taskState.waiting)) parts.push(this.#ofWaiting(job));
+    if (parts.includes(moving)) return moving;
+    const waitsFor = parts.flatMap((part) => part.waitsFor ?? []);
+    if (parts.some(({ is }) => is === "retrying")) return { is: "retrying", waitsFor };
     const isExcused = job.open || parts.some(({ is }) => is === "notDue");
-    return waitingFor(
-      parts.flatMap(({ waitsFor = [] }) => waitsFor),
-      isExcused,
-    );
+    return waitingFor(waitsFor, isExcused);
   }
 
-  /** Only a wait for a child is due. A retry, a manual retry, a sleep and a wait for an event are not. */
+  /** A wait for a child is due. A sleep and a wait for an event are not. */
   #ofBackoff(job: Job): NodeStatus<Node> {
     const waits = firstFew(allSteps(job), (one) => one.isSuspended).flatMap((one) => one.waits);
     const children = waits.flatMap(({ child }) => child || []);
     const isRetrying = (job.tasks.counts[taskState.backoff] ?? 0) > suspendedIn(job);
-    return waitingFor(
-      this.#jobs(children),
-      isRetrying || waits.length === 0 || children.length < waits.length,
-    );
+    if (isRetrying || waits.some(({ type }) => type === "backoff"))
+      return { is: "retrying", waitsFor: this.#jobs(children) };
+    return waitingFor(this.#jobs(children), waits.length === 0 || children.length < waits.length);
   }
 
   #ofWaiting(job: Job): NodeStatus<Node> {
-    const { state, time } = this.#moment;
+    const { state, time, advanced } = this.#moment;
     if (job.wakeTime > time || awaitsInputs(job)) return notDue;
+    if (firstFew(job.waitsFor, (number) => advanced.jobs.has(number)).length > 0) return moving;
     const blocks = (number: number) => {
       const other = state.jobs.get(number);
       return (
@@ -151,6 +167,7 @@ export class WaitsFor implements Graph<Node> {
     };
     const upstream = [job.waitsFor, job.pairedWith].flatMap((all) => firstFew(all, blocks));
     const holder = awaitsPairedEnd(state, job) ? undefined : keyBlockerOf(state, job);
+    if (holder && advanced.groups.has(`key ${holder.spec.concurrency?.key}`)) return moving;
     return { waitsFor: [...this.#jobs(upstream), ...(holder ? [this.job(holder)] : [])] };
   }
 
@@ -162,7 +179,9 @@ export class WaitsFor implements Graph<Node> {
     if (!queue || queue.paused || queue.pace?.waits || job.outgrown?.halts) return notDue;
     const key = concurrency ? [`key ${concurrency.key}`] : [];
     if (concurrency) {
-      if (state.keyPauses.has(concurrency.key) || keyPaceOf(state, job)?.waits) return notDue;
+      if (state.keyPauses.has(concurrency.key))
+        return { is: "stuck", waitsFor: this.#groups(...key) };
+      if (keyPaceOf(state, job)?.waits) return notDue;
       const holder = holderAheadOf(state, job);
       if (holder) return { waitsFor: [this.job(holder)] };
       if (keyLimitRoom(state, job) === 0) return waitingFor(this.#groups(...key));
@@ -177,7 +196,6 @@ export class WaitsFor implements Graph<Node> {
     if (isStuck(state, job, this.#moment.ailing)) return notDue;
     // A gang needs room for all members, so any attempt that shares a limit or a worker with it may be in the way.
     const { is, waitsFor = [] } = this.#ofWorkers(job);
-    if (is === "moving") return moving;
     const isPaced = queue.pace !== null || Boolean(keyPaceOf(state, job));
     const sharing = this.#groups(`queue ${name}`, ...key);
     return waitingFor([...waitsFor, ...sharing], is === "notDue" || isPaced);
@@ -202,9 +220,10 @@ export class WaitsFor implements Graph<Node> {
       if (barredUntil > time) hasBackoff = true;
       else if (filter || job.gang) {
         const inTheWay = this.#inTheWay(job, worker, filter?.name);
-        if (inTheWay.some((one) => one.kind === "group" && one.isMoving)) return moving;
+        if (inTheWay.some((one) => one.kind === "group" && one.isMoving))
+          return { waitsFor: inTheWay };
         waitsFor.push(...inTheWay);
-      } else if (time - own.headSince < servedMs) return moving;
+      } else if (time - own.headSince < servedMs) return notDue;
     }
     // Work that no worker fits has its own report.
     return waitingFor(waitsFor, !fits || hasBackoff);
@@ -232,7 +251,9 @@ export class WaitsFor implements Graph<Node> {
     const scarce = job.amounts.find(
       (one) => !worker.hosted && !isLendable(one[0]) && isLacking(one),
     );
-    return this.#groups(scarce ? `amount ${worker.number} ${scarce[0]}` : placesKey(worker, job));
+    return this.#groups(
+      scarce ? `amount ${worker.number} ${scarce[0]}` : placesKey(worker, job.spec),
+    );
   }
 
   #jobs(numbers: readonly number[]): Node[] {
@@ -240,22 +261,18 @@ export class WaitsFor implements Graph<Node> {
     return jobs.map((job) => this.job(job));
   }
 
-  /** Leaves out the groups that have no attempt. */
+  /** Leaves out the groups that have no attempt, unless one has just finished. */
   #groups(...names: readonly string[]): Node[] {
-    const { attempts: all, isOverdue } = this.#moment;
-    const byGroup = (this.#byGroup ??= groupsOf(all));
     return names.flatMap((name) => {
-      const attempts = byGroup.get(name);
-      if (!attempts) return [];
-      return this.#node(`group ${name}`, () => {
-        const isMoving = attempts.some((one) => !one.isQueued && !isOverdue(one));
-        return { kind: "group", attempts, isMoving };
-      });
+      const [attempts, isMoving] = [this.attemptsIn(name), this.#moment.advanced.groups.has(name)];
+      if (attempts.length === 0 && !isMoving) return [];
+      return this.#node<Node>(`group ${name}`, () => ({ kind: "group", attempts, isMoving }));
     });
   }
 
-  #node(key: string, create: () => Node): Node {
-    const node = this.#nodes.get(key) ?? create();
+  #node<T extends Node>(key: string, create: () => T): T {
+    // A key begins with the kind of its node.
+    const node = (this.#nodes.get(key) as T | undefined) ?? create();
     this.#nodes.set(key, node);
     return node;
   }
@@ -267,20 +284,13 @@ function waitingFor(waitsFor: readonly Node[], isExcused = false): NodeStatus<No
   return waitsFor.length > 0 ? { waitsFor } : { is: "stuck" };
 }
 
-function groupsOf(attempts: readonly Attempt[]): Map<string, Attempt[]> {
+function byGroup(attempts: readonly Attempt[]): Map<string, Attempt[]> {
   const groups = new Map<string, Attempt[]>();
   for (const attempt of attempts) {
     const { job, task, worker, isQueued } = attempt;
-    const { queue, concurrency } = job.spec;
-    const names = [`job ${job.number}`, `worker ${worker.number}`];
-    if (concurrency) names.push(`key ${concurrency.key}`);
-    for (const [name] of isQueued ? [] : job.amounts)
-      if (!isLendable(name)) names.push(`amount ${worker.number} ${name}`);
-    // An attempt that sleeps has lent its place.
-    if (!isAsleep(job, task)) {
-      names.push(`queue ${queue}`);
-      if (!isQueued) names.push(placesKey(worker, job));
-    }
+    const names = groupsOf(job.spec, worker, { isQueued, isAsleep: isAsleep(job, task) });
+    names.push(`job ${job.number}`, `attempt ${job.number}/${task}`);
+    if (isQueued) names.push(`queued ${placesKey(worker, job.spec)}`);
     for (const name of names) {
       const group = groups.get(name);
       if (group) group.push(attempt);

@@ -153,7 +153,7 @@ function findWatched(master: Master, state: State, time: number) {
     workers: ofWorkers(state, time, isScaled),
     ailing: ofAiling(state, ailing),
     services: serviceProblems(master, state, time),
-    schedules: ofSchedules(state, master.clock.wall()),
+    schedules: ofSchedules(state, master.clock.wall(), master.troubles.progress),
     outbox: master.outbox ? ofOutbox(master.outbox.facts) : [],
     hooks: ofHooks(state, master.token, master.clock.wall()),
     tokens: ofTokens(state, master.clock.wall()),

@@ -1,5 +1,5 @@
-// Describes the stalls that the rule of progress has found (X29). One that blocks other work is a trouble of the queue
-// whose work waits. An attempt that hangs with nothing behind it is only a warning.
+// Describes the stalls that the rule of progress has found (X29). A stalled line is a warning at first, and later a
+// trouble of the queue whose work waits. No rule can tell a hang from slow work, so no command here destroys anything.
 
 import { attemptOf, isTerminating, peekFirstReady } from "../../../core/columns.ts";
 import { explain } from "../../../core/explain/explain.ts";
@@ -8,27 +8,37 @@ import type { Trouble } from "../../../core/troubles/trouble.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, duration, listed, shortId } from "../../../protocol/text.ts";
 import type { ProgressWatch, WorkStall } from "../progress/progress-watch.ts";
-import { asTrouble, bad, warn, type Observation, type Problem } from "./problem.ts";
+import { silentMsOf } from "../progress/silences.ts";
+import { asTrouble, bad, tasksWait, warn, type Observation, type Problem } from "./problem.ts";
 
 export function ofProgress(state: State, time: number, watch: ProgressWatch): Problem[] {
-  const byQueue = new Map<string, WorkStall>();
+  const byQueue = new Map<string, { readonly worst: WorkStall; waiting: number }>();
   const blamed = new Set<string>();
   const byTask = new Map<string, { readonly oldest: WorkStall; all: number }>();
   for (const stall of watch.found) {
     const { task } = stall.job.spec;
     if (stall.blocked) {
-      blamed.add(task);
-      if (!byQueue.has(stall.blocked.spec.queue)) byQueue.set(stall.blocked.spec.queue, stall);
+      const { queue } = stall.blocked.spec;
+      const lines = byQueue.get(queue) ?? { worst: stall, waiting: 0 };
+      byQueue.set(queue, lines);
+      // Lines of different kinds may contain the same tasks.
+      if (stall.line === lines.worst.line && stall.cause === lines.worst.cause)
+        lines.waiting += stall.waiting;
+      if (stall.attempt) blamed.add(task);
     } else if (!blamed.has(task)) {
       const hung = byTask.get(task) ?? { oldest: stall, all: 0 };
       if (hung.all++ === 0) byTask.set(task, hung);
     }
   }
-  const inherited = [...inheritedStalls(state, watch)].filter(([queue]) => !byQueue.has(queue));
+  const isPaged = (queue: string) => byQueue.get(queue)?.worst.level === "bad";
+  const inherited = [...inheritedStalls(state, watch)].filter(([queue]) => !isPaged(queue));
+  for (const [queue] of inherited) byQueue.delete(queue);
   const first = <T>(all: Iterable<T>) => [...all].slice(0, pastLimits.troublesEachMax);
   return [
-    ...first(byQueue).map(([queue, stall]) => blocking(state, time, queue, stall)),
     ...inherited.map(([, problem]) => problem),
+    ...first(byQueue).map(([queue, { worst, waiting }]) =>
+      blocking(state, time, queue, { ...worst, waiting }),
+    ),
     ...first(byTask.values()).map(({ oldest, all }) => hanging(oldest, all)),
   ];
 }
@@ -44,7 +54,7 @@ export function worstStalls(stalls: readonly Problem[], most: number): Problem[]
   return [...stalls.slice(0, most), { ...next, text, hint: null, link: "/queues" }];
 }
 
-/** The stalls that block other work now. Their troubles stay open for a minute longer. */
+/** The stalls that page now. Their troubles stay open for a minute longer. */
 export function blockingStalls(state: State, time: number, watch: ProgressWatch): Observation[] {
   return ofProgress(state, time, watch).flatMap(({ troubles = [] }) => troubles);
 }
@@ -56,11 +66,16 @@ function blamedName({ job, attempt }: WorkStall): string {
 
 /** "job 4f2a (charge) has made no progress for 1m 10s on worker w1, and usually takes 5 ms" */
 export function silenceText(stall: WorkStall): string {
-  const { job, attempt, awaited, silentMs, usualMs, isDeadlock } = stall;
+  const { job, attempt, awaited, usualMs, cause } = stall;
   const what = attempt && job.tasks.count > 1 ? "task" : "job";
+  const name = `${what} ${blamedName(stall)} (${job.spec.task})`;
+  if (cause === "overtaken") return `work of a higher priority, such as ${name}, takes every place`;
+  if (cause === "backoff") return `${name} is in the way, and is waiting to be retried`;
+  if (cause === "pause") return `the key of ${name} is paused by ctx.retryAfter`;
   const where = attempt ? ` on worker ${attempt.worker.info.id}` : "";
-  const silent = `${what} ${blamedName(stall)} (${job.spec.task}) has made no progress for ${duration(silentMs)}${where}`;
-  if (isDeadlock) {
+  const silentMs = attempt ? silentMsOf(attempt.silence) : stall.stalledMs;
+  const silent = `${name} has made no progress for ${duration(silentMs)}${where}`;
+  if (cause === "deadlock") {
     const other = awaited ? `job ${shortId(awaited.id)} (${awaited.spec.task})` : "work";
     return `${silent}. It is in a deadlock: it is waiting for ${other}, which cannot finish before it does`;
   }
@@ -74,42 +89,53 @@ export interface Remedy {
   readonly command: string;
 }
 
+/** For `skein why`, so its command is the next one to look at. */
 export function remedyOf(stall: WorkStall): Remedy {
-  const { job, attempt, isDeadlock } = stall;
-  const name = blamedName(stall);
-  const cancel = `skein ${name.includes("/") ? "task" : "job"} cancel ${name}`;
-  const worker = attempt?.worker.info.id;
-  const restart = (text: string) => ({ text, command: `skein worker get ${worker}` });
-  if (attempt && isTerminating(job.tasks, attempt.task))
-    return restart(
-      `Restart worker ${worker}, because it has not stopped ${name}, which has ended.`,
-    );
-  if (job.spec.undoOf && attempt) {
-    const first = isDeadlock
-      ? "Cancel the job that it is waiting for"
-      : "If it hangs, restart its worker, and set timeouts.run";
-    return restart(
-      `${first}. Do not cancel ${name}: it is an undo, so its work would stay unreversed.`,
-    );
-  }
-  if (isDeadlock) {
-    const text = `Cancel ${name}. If a limit blocks the awaited job, raise it, or wait with ctx.invoke, which holds no place.`;
-    return { text, command: cancel };
-  }
-  if (!attempt) return { text: `Find out why ${name} cannot start.`, command: `skein why ${name}` };
-  const [limit, report] =
-    job.spec.code.kind === "command"
-      ? ["--timeout", "print its progress"]
-      : ["timeouts.run", "call ctx.progress"];
-  const text = `If ${name} hangs, restart its worker to run it again, or cancel it, which runs its undo if it has one. Then set ${limit}. If it is only slow, have it ${report}.`;
-  return { text, command: cancel };
+  const { job, attempt } = stall;
+  const isOfWorker = attempt && isTerminating(job.tasks, attempt.task);
+  const command = isOfWorker
+    ? `skein worker get ${attempt.worker.info.id}`
+    : `skein logs ${blamedName(stall)}`;
+  return { text: adviceFor(stall), command };
 }
 
+function adviceFor(stall: WorkStall): string {
+  const { job, attempt, cause } = stall;
+  const name = blamedName(stall);
+  if (cause === "overtaken") return "Add capacity, or give the waiting work a queue of its own.";
+  if (cause === "backoff") return `Fix what makes ${name} fail.`;
+  if (cause === "pause") return "Check the quota of the service that its task calls.";
+  if (attempt && isTerminating(job.tasks, attempt.task))
+    return `Restart worker ${attempt.worker.info.id}, because it has not stopped ${name}, which has ended.`;
+  const keepUndo = ` Do not cancel ${name}: it is an undo, so its work would stay unreversed.`;
+  const caution = job.spec.undoOf ? keepUndo : "";
+  if (cause === "deadlock")
+    return `If a limit blocks the awaited job, raise it, or wait with ctx.invoke, which holds no place. Otherwise, cancel one of the two.${caution}`;
+  if (!attempt) return `Find out why ${name} cannot start.`;
+  const restart = job.hasOnce
+    ? "A restart of its worker does not repeat a step with once, which then fails with an unknown outcome."
+    : "If it hangs, restart its worker to run it again.";
+  return `Check what ${name} is waiting for, because it may only be slow. ${restart}${caution}`;
+}
+
+const waitsFor: Partial<Record<WorkStall["line"], string>> = {
+  key: " for a key",
+  parent: " for a child",
+  dependent: " for another job",
+  attempt: " for another job",
+};
+
 function blocking(state: State, time: number, queue: string, stall: WorkStall): Problem {
-  const { job, attempt, isDeadlock } = stall;
-  const { text: remedy, command } = remedyOf(stall);
-  const advice = attempt || isDeadlock ? remedy : whyNotStarted(state, time, job);
-  const text = `Work in queue "${queue}" is stalled: ${silenceText(stall)}. ${advice}`;
+  const { job, attempt, cause, blocked = job, level } = stall;
+  const advice = cause === "unstarted" ? whyNotStarted(state, time, job) : adviceFor(stall);
+  const command = `skein why ${cause === "overtaken" ? shortId(blocked.id) : blamedName(stall)}`;
+  const waiting = tasksWait(stall.waiting) + (waitsFor[stall.line] ?? "");
+  const fact = `has not advanced for ${duration(stall.stalledMs)}, and ${waiting}`;
+  if (level === "warn") {
+    const text = `Work in queue "${queue}" ${fact}: ${silenceText(stall)}. ${advice}`;
+    return { ...warn(text, command, linkTo(stall)), isOfOneTask: true };
+  }
+  const text = `Work in queue "${queue}" is stalled: ${silenceText(stall)}. The work ${fact}. ${advice}`;
   const facts = {
     app: appOf(state, job),
     waitingApp: appOf(state, stall.blocked),
@@ -133,33 +159,32 @@ function whyNotStarted(state: State, time: number, { number }: Job): string {
 }
 
 function hanging(oldest: WorkStall, all: number): Problem {
-  const remedy = remedyOf(oldest).text;
-  // Nothing waits for it, and it may only be slow, so the hint is not the command that cancels it.
+  const remedy = adviceFor(oldest);
   const command = `skein why ${blamedName(oldest)}`;
   const silent = silenceText(oldest).replace(/^./, (first) => first.toUpperCase());
   const others = all > 1 ? ` In all, ${count(all)} attempts of this task are stalled.` : "";
   return { ...warn(`${silent}.${others} ${remedy}`, command, linkTo(oldest)), isOfOneTask: true };
 }
 
-/** By queue. A new leader measures every silence from its election, which must not make a hung attempt look healthy. */
+/** By queue. A new leader starts every clock at its election, which must not make a stalled line look healthy. */
 export function inheritedStalls(state: State, watch: ProgressWatch): Map<string, Problem> {
   const open = [...state.troubles.values()].filter(({ name }) => name === "WorkStalled");
   return new Map(
-    open.flatMap((trouble) => continued(state, watch, trouble).map((one) => [trouble.about, one])),
+    open.flatMap((trouble) => continued(watch, trouble).map((one) => [trouble.about, one])),
   );
 }
 
-function continued(state: State, watch: ProgressWatch, trouble: Trouble): Problem[] {
-  const { about, text, hint, facts = {} } = trouble;
+function continued(watch: ProgressWatch, trouble: Trouble): Problem[] {
+  const { about, text, facts = {} } = trouble;
   const [id, task, attempt] = [
     String(facts["job"]),
     Number(facts["task"]),
     Number(facts["attempt"]),
   ];
-  const job = state.jobs.get(state.jobNumbers.get(id) ?? 0);
-  if (!job || attemptOf(job.tasks, task) !== attempt || !watch.isUndecided(state, job, task))
-    return [];
+  if (!watch.isUndecided(about, id)) return [];
   const known = { ...facts, app: String(facts["app"]), job: id, task, attempt };
+  // A leader of 0.10.0 has recorded a cancel as the hint.
+  const hint = trouble.hint?.replace(/^skein \w+ cancel/, "skein why") ?? null;
   return [asTrouble(bad(text, hint, `/jobs/${id}`), { name: "WorkStalled", about, facts: known })];
 }
 

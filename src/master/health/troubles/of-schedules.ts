@@ -2,21 +2,24 @@
 // views of schedules all ask here. A run that fails is a job like any other, and does not stop its schedule.
 
 import { shellOperand } from "../../../protocol/command-line.ts";
-import { namesakesOf } from "../../../core/flows/unique.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
+import { stallAfterMs } from "../../../core/jobs/queue.ts";
 import { isPacked } from "../../../core/packing/scanned.ts";
 import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
-import { stallOf } from "../../../core/schedules/progress.ts";
+import { oldestUnfinishedRun, stallOf } from "../../../core/schedules/progress.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
 import { keyBlockerOf } from "../../../core/settling/ordered-keys.ts";
 import { unfinishedIn } from "../../../core/settling/settled.ts";
 import { undoingPredecessorsOf } from "../../../core/settling/successors.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import { vouchingCommand } from "../../../core/tokens/token-table.ts";
+import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { count, lasting, shortId } from "../../../protocol/text.ts";
+import type { StallLevel } from "../progress/line-clocks.ts";
+import type { ProgressWatch } from "../progress/progress-watch.ts";
 import { coversOf, type Cover } from "./of-owners.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 import { restoredText } from "./sentences.ts";
@@ -30,26 +33,36 @@ export interface Stop {
   readonly job?: string;
 }
 
-/** The problems of a restore come last, because they are only warnings. */
-export function ofSchedules(state: State, wall: number): Problem[] {
+/** Absent for a past state. */
+export type RunClocks = Pick<ProgressWatch, "ofSchedule"> | undefined;
+
+/** Warnings come last. */
+export function ofSchedules(state: State, wall: number, clocks?: RunClocks): Problem[] {
   if (state.schedules.size === 0) return [];
-  const stopOf = stopFinder(state, wall);
+  const stopOf = stopFinder(state, wall, clocks);
+  const warnings: Problem[] = [];
   const problems: Problem[] = [];
   const restored: string[] = [];
   for (const [about, schedule] of state.schedules) {
     if (problems.length === pastLimits.troublesEachMax) break;
     const stop = stopOf(schedule);
     if (stop?.kind === "restored") restored.push(about);
-    else if (stop) {
-      const link = stop.job ? `/jobs/${stop.job}` : "/schedules";
-      const problem = bad(`Schedule ${about} ${stop.what}`, stop.hint, link);
-      problems.push(asTrouble(problem, { name: "ScheduleStopped", about }));
+    else if (stop)
+      problems.push(asTrouble(problemOf(about, stop), { name: "ScheduleStopped", about }));
+    else if (warnings.length < pastLimits.troublesEachMax) {
+      const slow = whyStalled(state, schedule, clocks, "warn");
+      if (slow) warnings.push({ ...problemOf(about, slow), level: "warn", isOfOneTask: true });
     }
   }
+  problems.push(...warnings);
   const [about] = restored;
   if (about === undefined) return problems;
   const paused = warn(restoredText("Schedule", restored), byRestore.hint, "/schedules");
   return [...problems, asTrouble(paused, { name: "ScheduleStopped", about })];
+}
+
+function problemOf(name: string, { what, hint, job }: Stop): Problem {
+  return bad(`Schedule ${name} ${what}`, hint, job ? `/jobs/${job}` : "/schedules");
 }
 
 const byRestore: Stop = {
@@ -59,7 +72,11 @@ const byRestore: Stop = {
 };
 
 /** Returns a function that says why a schedule has stopped, if it has. */
-export function stopFinder(state: State, wall: number): (schedule: Schedule) => Stop | undefined {
+export function stopFinder(
+  state: State,
+  wall: number,
+  clocks?: RunClocks,
+): (schedule: Schedule) => Stop | undefined {
   const covers = coversOf(state, wall);
   return (schedule) => {
     const { name, paused, settings } = schedule;
@@ -67,7 +84,10 @@ export function stopFinder(state: State, wall: number): (schedule: Schedule) => 
       return refused(`is paused: ${paused}.`, `skein schedule get ${shellOperand(name)}`);
     if (hasEnded(schedule)) return undefined;
     if (paused !== null) return paused === restoredReason ? byRestore : undefined;
-    return whyRefused(schedule, covers.get(settings.spec.by)) ?? whyStalled(state, schedule);
+    return (
+      whyRefused(schedule, covers.get(settings.spec.by)) ??
+      whyStalled(state, schedule, clocks, "bad")
+    );
   };
 }
 
@@ -91,10 +111,35 @@ function whyRefused(schedule: Schedule, cover: Cover | undefined): Stop | undefi
   );
 }
 
-function whyStalled(state: State, schedule: Schedule): Stop | undefined {
+/** Applies the rule of progress (X29) to a schedule that has gone without a finished run for this long. */
+function levelOf(
+  state: State,
+  schedule: Schedule,
+  waitedMs: number,
+  clocks: RunClocks,
+): StallLevel | undefined {
+  const { name, settings } = schedule;
+  const utmost = waitedMs >= stallAfterMs(state, settings.spec.queue) ? "bad" : "warn";
+  // The progress of a run is lost when the next one replaces it.
+  if (settings.overlap === "replace" || !oldestUnfinishedRun(state, schedule)) return utmost;
+  const clock = clocks?.ofSchedule(name);
+  // Only the leader sees progress, and only since its election.
+  const isOpen = state.troubles.has(troubleKey({ name: "ScheduleStopped", about: name }));
+  if (isOpen && (clock?.isInherited ?? true)) return utmost;
+  return clock?.still.level === "bad" ? utmost : clock?.still.level;
+}
+
+function whyStalled(
+  state: State,
+  schedule: Schedule,
+  clocks: RunClocks,
+  level: StallLevel,
+): Stop | undefined {
   const stall = stallOf(state, schedule);
-  const cause = stall && causeOf(state, schedule);
-  if (!stall || !cause) return undefined;
+  if (!stall || schedule.paused !== null || hasEnded(schedule)) return undefined;
+  const waitedMs = state.time - stall.sinceTime - schedule.settings.spec.delayMs;
+  const cause = levelOf(state, schedule, waitedMs, clocks) === level && causeOf(state, schedule);
+  if (!cause) return undefined;
   const { text, job } = cause;
   const waited = lasting(state.time - stall.sinceTime);
   const what = `was due ${count(stall.times)} times in ${waited}, but no run has finished. ${text}`;
@@ -107,7 +152,7 @@ function whyStalled(state: State, schedule: Schedule): Stop | undefined {
 /** Returns undefined if nothing is in the way of the next run any longer. */
 function causeOf(state: State, schedule: Schedule): { text: string; job?: string } | undefined {
   const { settings, outstanding, last, skipped, setWall, dueWall } = schedule;
-  const oldest = oldestUnfinished(state, schedule);
+  const oldest = oldestUnfinishedRun(state, schedule);
   if (oldest) {
     const job = blockerOf(state, oldest) ?? oldest;
     const phase = phaseOf(job) ?? "waiting for its undo";
@@ -121,18 +166,6 @@ function causeOf(state: State, schedule: Schedule): { text: string; job?: string
   if (skipped?.kind === "late") return { text: `The last run was skipped. ${skipped.why}` };
   if (!outstanding?.job || last?.ended !== "failed") return undefined;
   return { text: `Job ${shortId(last.job)} failed before it could start.`, job: last.job };
-}
-
-/** A job that only shares the unique name of the runs blocks them too. */
-function oldestUnfinished(state: State, schedule: Schedule): ScannedJob | undefined {
-  const { name, settings, outstanding, last } = schedule;
-  const { spec, overlap } = settings;
-  const unique = spec.unique ?? name;
-  const namesakes = overlap === "allow" ? [] : namesakesOf(state, { ...spec, unique });
-  const runs = [outstanding?.job, last?.job].map((id) =>
-    state.jobs.peek(state.jobNumbers.get(id ?? "") ?? 0),
-  );
-  return [...namesakes, ...runs].find((job) => job?.ended === "");
 }
 
 /** A run that waits for an undo or an ordered key is not at fault, and the next run may soon replace it. */

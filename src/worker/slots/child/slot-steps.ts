@@ -45,7 +45,7 @@ export function beginSteps(
   attempt.context = context;
   const steps = new StepRun({
     port: skeinOf(host, attempt).stepPort(),
-    timeStep: isCurrent ? (name) => timeStep(host, attempt, name) : undefined,
+    timeStep: isCurrent ? (...step) => timeStep(host, attempt, ...step) : undefined,
     code: isCurrent ? host.scope.codeOf(job) : undefined,
     encode: (value) => encodeFor(task, value),
     decode: (json): unknown => (codec ? codec.decode(json, host.files.makeFile) : JSON.parse(json)),
@@ -122,7 +122,12 @@ function runsAgain(attempt: RunnerAttempt): boolean {
   return retry && !(charged && isLastAttempt(attempt));
 }
 
-function timeStep(host: AttemptHost, attempt: RunnerAttempt, name: string): () => StepTiming {
+function timeStep(
+  host: AttemptHost,
+  attempt: RunnerAttempt,
+  name: string,
+  timeoutMs?: number,
+): () => StepTiming {
   // An application's tests may replace the clock under a hosted worker.
   const elapsedMs = () => Math.max(0, Math.round(performance.now() - attempt.startedAt));
   const afterMs = elapsedMs();
@@ -133,7 +138,8 @@ function timeStep(host: AttemptHost, attempt: RunnerAttempt, name: string): () =
   });
   const report = () => {
     if (!host.isRunning(attempt)) return;
-    host.outbox.send({ kind: "longStep", seq: attempt.seq, step: { name, ...timing() } });
+    const step = { name, ...timing(), ...(timeoutMs && { timeoutMs: Math.ceil(timeoutMs) }) };
+    host.outbox.send({ kind: "longStep", seq: attempt.seq, step });
     timer = setTimeout(report, longStepRepeatMs).unref();
   };
   let timer = setTimeout(report, longStepMs).unref();

@@ -226,7 +226,7 @@ export class ProcessSlot implements Slot {
       }
       case "computing": {
         const entry = this.#queue.find(message.seq);
-        return entry && this.#handlers.onActive?.(entry.given);
+        return entry && this.#handlers.onActive?.(entry.given, "hasAdvanced");
       }
       case "leaving":
         this.#leaving ??= message.reason;
@@ -284,7 +284,7 @@ export class ProcessSlot implements Slot {
   #print(entry: SentAttempt | undefined, record: LogEntry): void {
     if (!entry) return;
     this.#timers.moved();
-    this.#handlers.onActive?.(entry.given);
+    this.#handlers.onActive?.(entry.given, "hasPrinted");
     this.#process.services.print(entry, record);
   }
 

@@ -230,7 +230,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
     const entry = this.#open.get(seq);
     if (!entry) return;
     this.#timeouts.moved(entry);
-    this.#handlers.onActive?.(entry.given);
+    this.#handlers.onActive?.(entry.given, "hasPrinted");
     this.link.services.print(entry, record);
   }
 

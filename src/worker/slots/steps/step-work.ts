@@ -190,7 +190,7 @@ export class StepWork {
     }
     call.overdue = parent?.overdue;
     const given = call.policy ? [this.#beginTry(call, call.policy).argument] : [];
-    const stopTiming = this.#o.host.timeStep?.(name);
+    const stopTiming = this.#o.host.timeStep?.(name, call.policy?.timeoutMs);
     this.running.add(call);
     const ending = endOf(call, () => act(...given));
     const end = await (call.overdue ? Promise.race([ending, call.overdue]) : ending);

@@ -1,0 +1,99 @@
+// Collects what has advanced since the previous look, by the names of the groups that the work belongs to. Most attempts
+// begin and end between two looks, so only their effects show that a line is moving.
+
+import { isLendable } from "../../../core/accounting.ts";
+import { jobsAbove } from "../../../core/settling/settled.ts";
+import type { JobSettings, ScannedJob, State, Worker } from "../../../core/state.ts";
+import { placesFor } from "../../../protocol/apps/places.ts";
+import { endReason, endReasons } from "../../../protocol/model.ts";
+import type { StepRecord, StepType } from "../../../protocol/model/steps.ts";
+import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
+
+export interface Advanced {
+  readonly jobs: ReadonlySet<number>;
+  readonly groups: ReadonlySet<string>;
+}
+
+export const nothingAdvanced: Advanced = { jobs: new Set(), groups: new Set() };
+
+export class Advances {
+  #jobs = new Set<number>();
+  /** Plain jobs share their settings, so their names are built once per look. */
+  #workers = new Map<JobSettings, Set<number>>();
+
+  has(job: number): boolean {
+    return this.#jobs.has(job);
+  }
+
+  note({ number, spec }: ScannedJob, worker: number): void {
+    this.#jobs.add(number);
+    const workers = this.#workers.get(spec);
+    if (workers) workers.add(worker);
+    else this.#workers.set(spec, new Set([worker]));
+  }
+
+  take(state: State): Advanced {
+    const [jobs, groups] = [this.#jobs, new Set<string>()];
+    for (const [spec, workers] of this.#workers) {
+      groups.add(taskGroup(spec));
+      for (const worker of workers)
+        for (const name of groupsOf(spec, state.workers.get(worker))) groups.add(name);
+      for (const above of jobsAbove(state, spec)) {
+        jobs.add(above.number);
+        if (above.spec.concurrency?.hold) groups.add(`key ${above.spec.concurrency.key}`);
+      }
+    }
+    [this.#jobs, this.#workers] = [new Set(), new Map()];
+    return { jobs, groups };
+  }
+}
+
+/** The limits that an attempt counts toward. One that is queued has no place yet, and one that sleeps has lent it. */
+export function groupsOf(
+  spec: JobSettings,
+  worker: Worker | undefined,
+  { isQueued = false, isAsleep = false } = {},
+): string[] {
+  const names = isAsleep ? [] : [`queue ${spec.queue}`];
+  if (spec.concurrency) names.push(`key ${spec.concurrency.key}`);
+  if (!worker) return names;
+  names.push(`worker ${worker.number}`);
+  if (isQueued) return names;
+  for (const [name, amount] of Object.entries(spec.needs.amounts))
+    if (amount > 0 && !isLendable(name)) names.push(`amount ${worker.number} ${name}`);
+  return isAsleep ? names : [...names, placesKey(worker, spec)];
+}
+
+/** Equal for the attempts that compete for the same capacity of a worker. */
+export function placesKey({ number, hosted }: Worker, spec: JobSettings): string {
+  return `places ${number} ${hosted ? placesFor(hosted.limits, spec).key : ""}`;
+}
+
+/** Stands for a queue's line while there are no attempts in its way to go by. */
+export function taskGroup({ queue, priority, task }: JobSettings): string {
+  return `task ${queue} ${priority} ${task}`;
+}
+
+/** The function has got past a call, or has reached a new wait. The records of tries and backoffs are absent. */
+const advancing = new Set<StepType>(["value", "error", "sleep", "wait", "child", "received"]);
+
+export function isAdvance({ type }: StepRecord): boolean {
+  return advancing.has(type);
+}
+
+const { error, runTimeout, silenceTimeout, queueTimeout, poison, markedFailed } = endReasons;
+const imposed = new Set<number>(
+  [runTimeout, silenceTimeout, queueTimeout, poison, markedFailed].map(({ code }) => code),
+);
+
+/** Whether any of these tasks has finished by itself, even with a failure. */
+export function hasOwnEnd(block: Uint8Array): boolean {
+  let [hasEnd, hasError] = [false, false];
+  countEnds(block, (stored) => {
+    const code = stored & ~storedBit;
+    if (code === error.code) hasError = true;
+    else hasEnd ||= code === 0 || (endReason(code).state === "failed" && !imposed.has(code));
+  });
+  // The timeout of a step has no end reason of its own.
+  return hasEnd || (hasError && !Buffer.from(block).includes('"name":"TimeoutError"'));
+}

@@ -1,0 +1,203 @@
+// Finds the lines: the work that waits in one queue at one priority for the same workers, or for one key, child,
+// dependency or schedule. A line is represented by its front, so its length costs nothing.
+//
+// Keys and dependencies can number in the millions. They are therefore found from the jobs that have not advanced, and by
+// a slow scan, which covers a job that has been in a backoff since before its line formed or this leader was elected.
+
+import { keyOfClass } from "../../../core/classes.ts";
+import { attemptOf } from "../../../core/columns.ts";
+import { frontOf, jobsIn } from "../../../core/job-line.ts";
+import { keyLimitRoom } from "../../../core/placement/filters.ts";
+import { oldestUnfinishedRun } from "../../../core/schedules/progress.ts";
+import { lineNameOf, turnOf } from "../../../core/settling/ordered-keys.ts";
+import { jobAbove, jobsAbove } from "../../../core/settling/settled.ts";
+import type { Job, ScannedJob, State } from "../../../core/state.ts";
+import { taskState } from "../../../protocol/model.ts";
+import { drillQueue } from "../../../protocol/model/drills.ts";
+import { placesKey } from "./advances.ts";
+import { firstFew, type Attempt } from "./silences.ts";
+import type { WaitsFor, WorkNode } from "./waits-for.ts";
+
+export interface Line {
+  /** An attempt is a line of its own, so that one that hangs with nothing behind it is found too. */
+  readonly kind: "queue" | "key" | "parent" | "dependent" | "schedule" | "attempt";
+  readonly name: string;
+  /** Returns undefined while nothing waits. A line outlives a state, so it refers to jobs by number. */
+  readonly front: (graph: WaitsFor) => Front | undefined;
+}
+
+export interface Front {
+  readonly node: WorkNode;
+  /** The number of tasks that wait. */
+  readonly size: number;
+}
+
+/** The entries of each index that one look scans. */
+const scannedMax = 100;
+
+export class LineFinder {
+  readonly #ordered = new Scan<string | number>();
+  readonly #paused = new Scan<string>();
+  readonly #read = new Scan<string>();
+
+  /** May return a line more than once. `suspects` have lost an attempt, or have ended without an advance. */
+  *find(state: State, silent: readonly Attempt[], suspects: Iterable<number>): Generator<Line> {
+    for (const { key, queue } of state.classes.values())
+      if (queue !== drillQueue) yield classLine(key);
+    for (const attempt of silent) yield attemptLine(attempt);
+    const read = this.#read.next(state.readers).map((id) => state.jobNumbers.get(id) ?? 0);
+    const retrying = read.filter((number) => isInBackoff(state.jobs.peek(number)));
+    for (const number of new Set([
+      ...silent.map(({ job }) => job.number),
+      ...suspects,
+      ...retrying,
+    ])) {
+      const job = state.jobs.get(number);
+      if (job) yield* linesBehind(state, job);
+    }
+    for (const name of this.#ordered.next(state.orderedKeys)) {
+      const holder = state.orderedKeys.get(name)?.holder;
+      if (holder?.startedWall) yield* linesBehind(state, holder);
+    }
+    for (const key of this.#paused.next(state.keyPauses)) yield* keyLines(state, key);
+    for (const [name, { outstanding, paused }] of state.schedules)
+      if (paused === null && outstanding && outstanding.times > 1) yield scheduleLine(name);
+  }
+}
+
+/** The lines in which this work may be waiting. */
+export function linesOf(state: State, node: WorkNode): Line[] {
+  const { job } = node;
+  if (node.kind === "attempt") return [attemptLine(node.attempt)];
+  if (node.kind === "ready")
+    return [isKeyFull(state, job) ? keyLine(job) : classLine(keyOfClass(job))];
+  const held = waitingIn(job) > 0 ? lineNameOf(state, job) : undefined;
+  const own = [parentLine(job.number, 0), dependentLine(job.number)];
+  return held === undefined ? own : [heldLine(held), ...own];
+}
+
+function* linesBehind(state: State, job: Job): Generator<Line> {
+  const parent = job.spec.childOf && job.ended === "" && jobAbove(state, job.spec);
+  if (parent) yield parentLine(parent.number, job.number);
+  for (const one of [job, ...jobsAbove(state, job.spec)]) {
+    if (one.spec.concurrency) yield* keyLines(state, one.spec.concurrency.key);
+    const held = lineNameOf(state, one);
+    if (held !== undefined) yield heldLine(held);
+    yield* firstFew(one.dependents).map(dependentLine);
+  }
+}
+
+function classLine(key: string): Line {
+  const front: Line["front"] = (graph) => {
+    const own = graph.state.classes.get(key);
+    const job = own && frontOf(own.open);
+    return job && !job.spec.serves ? { node: graph.ready(job), size: own.ready } : undefined;
+  };
+  return { kind: "queue", name: `class ${key}`, front };
+}
+
+/** The attempts that were sent ahead for the same places form one line. */
+function attemptLine({ job, task, worker, isQueued }: Attempt): Line {
+  const [number, attempt] = [job.number, attemptOf(job.tasks, task)];
+  const places = placesKey(worker, job.spec);
+  const front: Line["front"] = (graph) => {
+    const all = graph.attemptsIn(isQueued ? `queued ${places}` : `attempt ${number}/${task}`);
+    const [first] = all;
+    const isSame = isQueued || (!first?.isQueued && first?.silence?.attempt === attempt);
+    return first && isSame ? { node: graph.attempt(first), size: all.length } : undefined;
+  };
+  return isQueued
+    ? { kind: "queue", name: `queued ${places}`, front }
+    : { kind: "attempt", name: `attempt ${number}/${task}/${attempt}`, front };
+}
+
+function keyLines(state: State, key: string): Line[] {
+  return [...(state.keyLines.get(key)?.values() ?? [])]
+    .flatMap((one) => frontOf(one) ?? [])
+    .map(keyLine);
+}
+
+function keyLine({ spec: { concurrency, queue, priority } }: Job): Line {
+  const key = concurrency?.key ?? "";
+  const front: Line["front"] = (graph) => {
+    const { state } = graph;
+    const parts = [...(state.keyLines.get(key)?.values() ?? [])].filter(
+      ({ own }) => own.queue === queue && own.priority === priority,
+    );
+    const job = parts.map(frontOf).find((one) => one && isKeyFull(state, one));
+    if (!job) return undefined;
+    const others = parts.reduce((sum, { size }) => sum + size, -1);
+    return { node: graph.ready(job), size: others + (job.tasks.counts[taskState.ready] ?? 0) };
+  };
+  return { kind: "key", name: `key ${queue} ${priority} ${key}`, front };
+}
+
+function heldLine(name: string | number): Line {
+  const front: Line["front"] = (graph) => {
+    const line = graph.state.orderedKeys.get(name);
+    if (!line) return undefined;
+    // The first jobs behind the holder may be delayed.
+    for (const job of jobsIn(line, scannedMax)) {
+      if (job !== turnOf(line) && waitingIn(job) > 0 && job.wakeTime <= graph.time)
+        return { node: graph.job(job), size: line.size - 1 };
+    }
+    return undefined;
+  };
+  return { kind: "key", name: `held ${JSON.stringify(name)}`, front };
+}
+
+function parentLine(number: number, child: number): Line {
+  const front: Line["front"] = (graph) => {
+    const { jobs } = graph.state;
+    const job = jobs.peek(child)?.ended === "" ? jobs.get(number) : undefined;
+    return job?.ended === "" ? { node: graph.job(job), size: 1 } : undefined;
+  };
+  return { kind: "parent", name: `parent ${number}`, front };
+}
+
+function dependentLine(number: number): Line {
+  const front: Line["front"] = (graph) => {
+    const job = graph.state.jobs.get(number);
+    return job && waitingIn(job) > 0 ? { node: graph.job(job), size: waitingIn(job) } : undefined;
+  };
+  return { kind: "dependent", name: `dependent ${number}`, front };
+}
+
+export function scheduleLine(name: string): Line {
+  const front: Line["front"] = (graph) => {
+    const { state } = graph;
+    const schedule = state.schedules.get(name);
+    const run = schedule?.outstanding && oldestUnfinishedRun(state, schedule);
+    const job = run && state.jobs.get(run.number);
+    return job && { node: graph.job(job), size: 1 };
+  };
+  return { kind: "schedule", name: `schedule ${name}`, front };
+}
+
+/** This includes a job that is suspended, whose child may be the one that fails. */
+function isInBackoff(job: ScannedJob | undefined): boolean {
+  return (job?.tasks.counts[taskState.backoff] ?? 0) > 0;
+}
+
+function isKeyFull(state: State, job: Job): boolean {
+  return job.spec.concurrency !== null && keyLimitRoom(state, job) === 0;
+}
+
+function waitingIn({ tasks }: Job): number {
+  return tasks.counts[taskState.waiting] ?? 0;
+}
+
+/** Cycles through the keys of a map that changes meanwhile. */
+class Scan<Key> {
+  #map: ReadonlyMap<Key, unknown> | undefined;
+  #keys: Iterator<Key> | undefined;
+
+  next(map: ReadonlyMap<Key, unknown>): Key[] {
+    const keys = (map === this.#map && this.#keys) || map.keys();
+    const found: Key[] = [];
+    for (let next = keys.next(); !next.done; next = keys.next())
+      if (found.push(next.value) === scannedMax) break;
+    [this.#map, this.#keys] = [map, found.length === scannedMax ? keys : undefined];
+    return found;
+  }
+}
