@@ -223,6 +223,21 @@ test("the figures, the verdict and the metrics tell failed attempts from failed 
   );
 });
 
+test("why does not advise more capacity for a task that is failing", async () => {
+  await deploy([{ name: "pay", retry: { ...retry, attempts: 1 } }]);
+  await world.call("PATCH", "/v1/queues/default", { body: '{"runningMax":1}' });
+  const jobs: string[] = [];
+  for (let n = 0; n < 5; n++) jobs.push(await submitAs(world, own, named("pay")));
+  const why = async () => (await world.get(`/v1/jobs/${jobs[4]}/tasks/0/why`)).json;
+  expect((await why())["change"]).toHaveLength(1);
+  for (const job of jobs.slice(0, 3)) await fail(world, job);
+  await world.master.archive.flush();
+  expect(await why()).toMatchObject({
+    verdict: expect.stringContaining("Task pay is failing."),
+    change: [],
+  });
+});
+
 test("the rate of a task excludes the time before the first deploy", async () => {
   await deploy(["order"]);
   await submitAs(world, own, named("order"));
