@@ -6,6 +6,7 @@ const suspensions = "src/core/steps/suspensions.ts";
 const record = "src/core/steps/record.ts";
 const run = "src/worker/slots/steps/step-run.ts";
 const work = "src/worker/slots/steps/step-work.ts";
+const recorder = "src/worker/slots/steps/step-recorder.ts";
 const order = "src/worker/slots/steps/call-order.ts";
 const patience = "src/worker/slots/steps/suspension-delay.ts";
 
@@ -61,7 +62,7 @@ export const stepMutants: readonly Mutant[] = [
     "false",
     3046,
   ),
-  one("the loser of a race leaves no trace", work, "other.hasRecord ||", "true ||", 147_238),
+  one("the loser of a race leaves no trace", recorder, "other.hasRecord ||", "true ||", 147_238),
   one(
     "a poll overtakes the response to a record",
     run,

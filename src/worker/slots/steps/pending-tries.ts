@@ -1,41 +1,104 @@
-// Moves the steps that are between two tries, and the calls of `ctx.stopWaiting` that end them. step-backoffs.ts says
-// what is due, and step-run.ts gives this a part in each of its turns.
+// Moves the steps that wait for a try, and the calls of `ctx.stopWaiting` that end them. Such a step is either between two
+// tries (step-backoffs.ts), or the leader has withheld its start because of a loss (X31). Its call stays pending like a
+// wait, so other branches continue, and the attempt suspends when nothing else is left.
 
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
+import { isRelease } from "../../../protocol/model/steps.ts";
 import { isFinalError } from "../common/task-errors.ts";
-import type { CallOrder } from "./call-order.ts";
-import type { StepBackoffs } from "./step-backoffs.ts";
-import type { Call } from "./step-call.ts";
-import type { StepErrors } from "./step-errors.ts";
-import type { StepLog } from "./step-log.ts";
-import { nodeTimers, type FunctionEnd, type StepHost } from "./step-port.ts";
-import { cannotStop } from "./step-texts.ts";
+import type { RunParts } from "./run-parts.ts";
+import { stepsAround, type Call } from "./step-call.ts";
+import { handedOver, suspended } from "./step-halts.ts";
+import { nodeTimers, type FunctionEnd } from "./step-port.ts";
+import type { StepRecorder } from "./step-recorder.ts";
+import { cannotStop, droppedInLoss } from "./step-texts.ts";
 import type { StepWork } from "./step-work.ts";
 
-export interface PendingTriesOptions {
-  readonly host: StepHost;
-  readonly log: StepLog;
-  readonly order: CallOrder;
-  readonly errors: StepErrors;
-  readonly backoffs: StepBackoffs;
+export interface PendingTriesOptions extends RunParts {
   readonly work: StepWork;
-  /** The unsettled calls, except for the steps that are running. */
-  readonly calls: Set<Call>;
-  readonly begin: (call: Call) => Promise<void>;
-  readonly whileBusy: (act: () => Promise<unknown>) => Promise<void>;
-  readonly condemn: (error: unknown) => void;
+  readonly recorder: StepRecorder;
+  readonly beginAgain: (call: Call) => void;
+  /** The number of running steps and in-flight requests for records. */
+  readonly busy: () => number;
+  /** Whether an outcome is ready for a nested call, or for one of the function itself. */
+  readonly hasOutcome: (isNested: boolean) => boolean;
+  readonly suspend: () => void;
 }
 
 export class PendingTries {
   readonly #o: PendingTriesOptions;
   #cancelYield: (() => void) | undefined;
+  /** The number of settled calls, as of the last sleep or event that reached the function. */
+  #settledAtWait = 0;
+  /** Most attempts neither delay nor stop a step, and need not scan their calls. */
+  isUsed = false;
 
   constructor(options: PendingTriesOptions) {
     this.#o = options;
   }
 
-  get steps(): Call[] {
-    return [...this.#o.calls].filter(({ state }) => state === "failed" || state === "parked");
+  add(call: Call, state: "parked" | "failed" | "withheld" | "stopping"): void {
+    this.isUsed = true;
+    call.state = state;
+    if (state === "parked" || state === "failed") call.hasRecord = true;
+  }
+
+  #callsIn(...states: Call["state"][]): Call[] {
+    return this.isUsed ? [...this.#o.calls].filter(({ state }) => states.includes(state)) : [];
+  }
+
+  get #steps(): Call[] {
+    return this.#callsIn("failed", "parked");
+  }
+
+  /** Whether a call waits for a record from the leader. */
+  get isWaiting(): boolean {
+    return this.#callsIn("failed", "parked", "withheld").length > 0;
+  }
+
+  /** Call this when a sleep or an event reaches the function. */
+  noteWait(position: number, settled: number): void {
+    this.#settledAtWait = settled;
+    this.#o.backoffs.noteWait(position, this.#steps);
+  }
+
+  /** Returns true if the turn is over, because the attempt fails or halts for a pending step. */
+  beginTurn(end: FunctionEnd | undefined): boolean {
+    if (!this.isUsed) return false;
+    this.#recordStops();
+    return (end !== undefined && this.#endForRetry(end)) || this.#suspendForLoss();
+  }
+
+  #endForRetry(end: FunctionEnd): boolean {
+    const { log, busy, halt } = this.#o;
+    this.#afterEnd(end);
+    if (busy() > 0) return false;
+    const names = this.#steps.map(({ name }) => name);
+    if (this.#callsIn("held").some(({ hasRecord }) => hasRecord)) halt(handedOver());
+    else if (names.length === 0) return false;
+    else if (!this.failAttempt()) halt(suspended(names, { seen: log.count }));
+    return true;
+  }
+
+  /** Suspends the attempt where a running step or the function's end would otherwise prevent that. */
+  #suspendForLoss(): boolean {
+    const { host, log, work, busy, hasEnded, hasOutcome } = this.#o;
+    const withheld = this.#callsIn("withheld");
+    if (withheld.length === 0) return false;
+    const release = log.records.findLast(isRelease)?.n ?? 0;
+    const released = withheld.filter(({ withheldAfter = 0 }) => withheldAfter < release);
+    for (const call of released) this.#o.beginAgain(call);
+    // These steps cannot finish, so they are abandoned, and run again later.
+    const enclosing = new Set(withheld.flatMap(stepsAround).filter((one) => work.running.has(one)));
+    if (busy() > enclosing.size || hasOutcome(true)) return false;
+    const haveLostRaces = withheld.every((call) => call.settledBefore < this.#settledAtWait);
+    if (enclosing.size === 0 && hasEnded() && haveLostRaces) {
+      for (const { name } of withheld) host.warn(droppedInLoss(name), true);
+      return false;
+    }
+    if (!hasEnded() && (enclosing.size === 0 || hasOutcome(false))) return false;
+    for (const step of enclosing) step.try?.stop();
+    this.#o.suspend();
+    return true;
   }
 
   /** Takes over a `stopWaiting` if it names a step. @throws SkeinError `not_yet` */
@@ -48,7 +111,7 @@ export class PendingTries {
     if (!isStep || log.find("event", name) || log.find("wait", name)) return false;
     if (!host.hasLevel11) throw cannotStop(name);
     work.stopped.add(name);
-    stop.state = "stopping";
+    this.add(stop, "stopping");
     return true;
   }
 
@@ -59,23 +122,23 @@ export class PendingTries {
   }
 
   /** Records each stop whose step is not running. */
-  recordStops(): void {
-    const { calls, work, whileBusy } = this.#o;
+  #recordStops(): void {
+    const { calls, recorder, whileBusy } = this.#o;
     for (const stop of calls) {
       const step = stop.state === "stopping" && this.#stepNamed(stop.name);
       if (step === false || step?.state === "new" || step?.state === "held") continue;
       // It may have run in the lost batches, so it is awaited like a running try.
-      if (step?.withheldAfter !== undefined) continue;
+      if (step?.state === "withheld") continue;
       if (step) step.state = "open";
       stop.state = "new";
-      void whileBusy(() => work.recordStop(stop, step).then(() => (stop.state = "open")));
+      void whileBusy(() => recorder.recordStop(stop, step).then(() => (stop.state = "open")));
     }
   }
 
   /** Call this when the running function has received every outcome that it can. Returns true if it has acted. */
   advance(): boolean {
     const { host, backoffs } = this.#o;
-    const due = this.steps.filter((step) => backoffs.isDue(step));
+    const due = this.#steps.filter((step) => backoffs.isDue(step));
     const ready = due.filter((step) => step.failure ?? !backoffs.mustYield(step));
     if (ready.length === due.length) this.stopYielding();
     else {
@@ -89,7 +152,7 @@ export class PendingTries {
   /** Call this when the function has nothing else to do, so that no try needs to yield. Returns true if any was due. */
   retryDue(): boolean {
     this.stopYielding();
-    return this.#retry(this.steps.filter((step) => this.#o.backoffs.isDue(step)));
+    return this.#retry(this.#steps.filter((step) => this.#o.backoffs.isDue(step)));
   }
 
   stopYielding(): void {
@@ -98,28 +161,25 @@ export class PendingTries {
   }
 
   /** Fails the attempt if one of these steps has failed in it, and says so. */
-  failAttempt(steps: readonly Call[] = this.steps): boolean {
+  failAttempt(steps: readonly Call[] = this.#steps): boolean {
     const failure = steps.find((step) => step.failure)?.failure;
-    if (failure) this.#o.condemn(failure.error);
+    if (failure) this.#o.doom.condemn(failure.error);
     return failure !== undefined;
   }
 
   #retry(steps: readonly Call[]): boolean {
     if (this.failAttempt(steps)) return true;
-    for (const step of steps) {
-      step.state = "new";
-      void this.#o.whileBusy(() => this.#o.begin(step));
-    }
+    for (const step of steps) this.#o.beginAgain(step);
     return steps.length > 0;
   }
 
   /** Call this in each turn after the function has ended. The job must wait for the steps that this leaves pending. */
-  afterEnd(end: FunctionEnd): void {
-    const { calls, log, backoffs, work, whileBusy } = this.#o;
-    for (const step of this.steps) {
+  #afterEnd(end: FunctionEnd): void {
+    const { calls, log, backoffs, recorder, whileBusy } = this.#o;
+    for (const step of this.#steps) {
       const isDropped = backoffs.isOvertaken(step);
       if (isDropped && !log.pendingRetry(step.name)?.wasDropped)
-        void whileBusy(() => work.mark(step, "dropped"));
+        void whileBusy(() => recorder.mark(step, "dropped"));
       if (isDropped || this.#isRetried(end)) calls.delete(step);
     }
     this.retryDue();

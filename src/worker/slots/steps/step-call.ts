@@ -26,9 +26,10 @@ export interface Call {
   readonly settledBefore: number;
   /**
    * A held call may not begin yet. An open one only waits for its record, or for its turn. A step between two tries is
-   * failed or parked (step-backoffs.ts), and a `stopWaiting` is stopping until its step has an outcome.
+   * failed or parked (step-backoffs.ts), and a `stopWaiting` is stopping until its step has an outcome. A withheld
+   * call waits for the acknowledgement of a loss.
    */
-  state: "new" | "held" | "open" | "failed" | "parked" | "stopping";
+  state: "new" | "held" | "open" | "failed" | "parked" | "withheld" | "stopping";
   /** The error of a failed step. */
   failure?: Doom;
   /** The position of the last sleep or event that has reached the function during this step's backoff. */
@@ -61,4 +62,9 @@ export type Outcome = { readonly value: unknown } | { readonly errorOf: () => un
 /** The innermost comes first. */
 export function stepsAround({ parent }: Call): Call[] {
   return parent ? [parent, ...stepsAround(parent)] : [];
+}
+
+export function isWithinOnce(call: Call | undefined): boolean {
+  if (call === undefined) return false;
+  return (call.policy?.once === true && !call.isWithdrawn) || isWithinOnce(call.parent);
 }

@@ -14,23 +14,28 @@ import { checkStepName, isStepName } from "../../../protocol/apps/step-name.ts";
 import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { inputRecordIn, type SkipCause } from "../../../protocol/model/steps.ts";
-import { afterBurst, CallOrder, keyOf } from "./call-order.ts";
+import { CallOrder, keyOf } from "./call-order.ts";
+import { CallOutcomes } from "./call-outcomes.ts";
 import { CallSites } from "./call-sites.ts";
+import { Divergence } from "./divergence.ts";
+import { ErrorMarks } from "./error-marks.ts";
+import { IdleAttempt } from "./idle-attempt.ts";
+import { InvokeInputs } from "./invoke-inputs.ts";
+import type { RunParts } from "./run-parts.ts";
 import { RunDeadline } from "./run-deadline.ts";
-import { isBlocked, SuspensionDelay } from "./suspension-delay.ts";
 import { PendingTries } from "./pending-tries.ts";
 import { StepBackoffs } from "./step-backoffs.ts";
 import type { Call, CallRequest } from "./step-call.ts";
-import { StepErrors, type Gap } from "./step-errors.ts";
+import { StepErrors } from "./step-errors.ts";
 import { StepLog } from "./step-log.ts";
-import { handedOver, lacksRecords, suspended, type Halt } from "./step-halts.ts";
+import { handedOver, lacksRecords, type Halt } from "./step-halts.ts";
 import { never, suspensionBehind } from "./step-port.ts";
 import type { Doom, Drain, FunctionEnd, Invocation, StepHost, StepVerdict } from "./step-port.ts";
+import { StepRecorder } from "./step-recorder.ts";
 import * as texts from "./step-texts.ts";
 import { finalIfLasting } from "./step-values.ts";
 import { StepWork } from "./step-work.ts";
 import { TurnTimer } from "./turn-timer.ts";
-import { droppedText, WithheldSteps } from "./withheld-steps.ts";
 
 const reportedRefusalsMax = 10;
 
@@ -40,27 +45,26 @@ export class StepRun {
   readonly #turns: TurnTimer;
   readonly #log: StepLog;
   readonly #order: CallOrder;
-  readonly #patience: SuspensionDelay;
+  readonly #idle: IdleAttempt;
   readonly #errors: StepErrors;
   readonly #work: StepWork;
-  readonly #withheld: WithheldSteps;
+  readonly #recorder: StepRecorder;
+  readonly #outcomes: CallOutcomes;
+  readonly #marks: ErrorMarks;
+  readonly #divergence: Divergence;
   readonly #backoffs: StepBackoffs;
-  /** Most attempts neither retry nor stop a step. */
-  #pending: PendingTries | undefined;
+  readonly #pending: PendingTries;
   readonly #sites = new CallSites();
   /** The unsettled calls, except for the steps whose function is currently running. */
   readonly #calls = new Set<Call>();
   /** Callbacks that reject the calls made by the app's `wrap`. */
   readonly #refusalsOfWrap: (() => void)[] = [];
-  /** The steps whose errors have caused a warning. */
-  readonly #warned = new Set<string>();
   #doom: Doom | undefined;
   /** A turn has passed since the doom, so a further call does not come directly from a `catch`. */
   #hasReactedToDoom = false;
   #refusals = 0;
   /** The number of running steps and in-flight requests for records. */
   #busy = 0;
-  #marking: Promise<unknown> | undefined;
   #settled = 0;
   #hasCheckedInput = false;
   /** The attempt has halted because it began with another input than the recorded one. */
@@ -69,11 +73,8 @@ export class StepRun {
   /** False while these steps have served only to read or record the input. */
   #hasCalls = false;
   #isSettling = false;
-  #isPolling = false;
   #drain: Drain | undefined;
   #isAborted = false;
-  /** The function has been inactive for `quietMs`, so it is assumed to have no read in progress. */
-  #isQuiet = false;
   /** Set once the function has returned or thrown. */
   #onIdle: (() => void) | undefined;
   #end: FunctionEnd | undefined;
@@ -86,20 +87,55 @@ export class StepRun {
     this.#turns = new TurnTimer(host, () => this.#turn());
     const log = (this.#log = new StepLog(host.port, host.code !== undefined));
     const order = (this.#order = new CallOrder(log, host.code ?? ""));
-    this.#withheld = new WithheldSteps(log);
-    this.#patience = new SuspensionDelay(log, (name) => order.hasReached(name));
-    const errors = (this.#errors = new StepErrors(host.errors, (gap) => this.#onGap(gap)));
+    const errors = (this.#errors = new StepErrors(host.errors, (gap) =>
+      this.#divergence.onGap(gap),
+    ));
     const doom = {
       error: () => this.#doom,
       condemn: (error: unknown, cause?: Call) => this.#condemn(error, cause),
     };
-    const state = {
+    const openCalls = () => this.#openCalls();
+    const backoffs = (this.#backoffs = new StepBackoffs(host, log, openCalls));
+    const parts: RunParts = {
+      host,
+      log,
+      order,
+      errors,
+      backoffs,
+      doom,
+      openCalls,
+      calls: this.#calls,
       isAborted: () => this.#isAborted,
       isStopped: () => this.#isStopped || this.isHalted,
-      openCalls: () => this.#openCalls(),
+      hasEnded: () => this.#end !== undefined,
+      whileBusy: (act) => this.#whileBusy(act),
+      halt: (halt) => this.#halt(halt),
+      broke: (error) => this.#broke(error),
     };
-    const backoffs = (this.#backoffs = new StepBackoffs(host, log, state.openCalls));
-    this.#work = new StepWork({ host, log, order, errors, backoffs, doom, ...state });
+    const inputs = new InvokeInputs(host, log);
+    const recorder = (this.#recorder = new StepRecorder(parts));
+    const work = (this.#work = new StepWork(parts, recorder, inputs));
+    this.#outcomes = new CallOutcomes(parts, recorder, inputs);
+    this.#marks = new ErrorMarks(parts);
+    this.#divergence = new Divergence(parts);
+    this.#pending = new PendingTries({
+      ...parts,
+      work,
+      recorder,
+      beginAgain: (call) => this.#beginAgain(call),
+      busy: () => this.#busy,
+      hasOutcome: (isNested) => this.#firstEnded(isNested) !== undefined,
+      suspend: () => this.#idle.suspend(),
+    });
+    this.#idle = new IdleAttempt({
+      ...parts,
+      turns: this.#turns,
+      pending: this.#pending,
+      divergence: this.#divergence,
+      settled: () => this.#settled,
+      turn: () => this.#turn(),
+      skipMissed: (names) => this.#skip(names, "missed", this.#firstEnded(false)?.n ?? log.count),
+    });
   }
 
   step(name: string, act: unknown, options?: unknown): Promise<unknown> {
@@ -150,7 +186,7 @@ export class StepRun {
     if (this.#beforeSubmit) return this.#beforeSubmit;
     const recording = this.#log.open().then(async () => {
       if (!this.#hasCheckedInput) this.#checkInput();
-      if (!this.isHalted) await this.#work.recordInput();
+      if (!this.isHalted) await this.#recorder.recordInput();
       return !this.#isRestarting;
     });
     void this.#whileBusy(() => recording);
@@ -160,7 +196,7 @@ export class StepRun {
   /** A submitted child may be a compensation, so it must wait until the function's errors are marked. */
   passErrors(): Promise<void> | undefined {
     if (!this.#errors.hasUnmarked || this.isHalted) return undefined;
-    return this.#survivesErrors().then(async () => void (await this.#marking));
+    return this.#marks.markUnlessFailing().then(async () => void (await this.#marks.recording));
   }
 
   /** Call this before the attempt's signal aborts, so that no `catch` can begin a step. */
@@ -205,8 +241,8 @@ export class StepRun {
     const interruption = "value" in end && this.#host.interruption?.();
     if (interruption) this.#condemn(interruption);
     if (interruption && !this.#hasCalls) this.#host.warn(texts.interruptedResult(interruption));
-    this.#checkEnd(end);
-    if ("value" in end) this.#markErrors();
+    this.#divergence.checkEnd(end);
+    if ("value" in end) this.#marks.mark();
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
       this.#end = end;
@@ -217,7 +253,7 @@ export class StepRun {
     const isSpared = this.#isAborted && !this.#hasCalls && !interruption;
     if (this.#doom && !isSpared) throw this.#doom.error;
     if ("value" in end) return end.value;
-    if (this.#errors.stemsFromMarked(end.error)) await this.#markSiblings();
+    if (this.#errors.stemsFromMarked(end.error)) await this.#marks.markSiblings();
     throw this.#errors.failureOf(end.error);
   }
 
@@ -285,44 +321,25 @@ export class StepRun {
     const call: Call = { name, key, request, parent, burst, settledBefore, state: "new", ...ends };
     if (parent) parent.hasNested = true;
     if (others.length > 0) for (const one of [call, ...others]) one.isConcurrent = true;
-    this.#isQuiet = false;
+    this.#idle.isQuiet = false;
     this.#calls.add(call);
     const failed = parent ? undefined : this.#errors.lastUnmarked;
     const isNextBranch = failed !== undefined && this.#sites.startsBranch(name, failed);
-    if (!this.#onIdle && !isNextBranch) this.#markErrors();
+    if (!this.#onIdle && !isNextBranch) this.#marks.mark();
     const passing = this.#host.port.pass?.(() => this.#sites.startsBranch(name));
     void this.#whileBusy(async () => {
-      if (isNextBranch && !(await this.#survivesErrors())) return this.#dropBranch(call, failed);
+      if (isNextBranch && !(await this.#marks.markUnlessFailing()))
+        return this.#marks.dropBranch(call, failed);
       await this.#log.open();
       if (!this.#hasCheckedInput) this.#checkInput();
-      await this.#marking;
+      await this.#marks.recording;
       if (passing) await passing;
       const isNew = !this.#log.has(type, name);
-      if (burst && burst.cause === undefined) this.#patience.readEnded(isNew);
+      if (burst && burst.cause === undefined) this.#idle.patience.readEnded(isNew);
       if (!isNew) Object.assign(call, { state: "open", hasRecord: true });
-      else if (this.#backoffs.mustPark(call)) this.#awaitRetry(call, "parked");
+      else if (this.#backoffs.mustPark(call)) this.#pending.add(call, "parked");
       else await this.#begin(call);
     });
-  }
-
-  #awaitRetry(step: Call, state: "parked" | "failed"): void {
-    Object.assign(step, { state, hasRecord: true });
-    this.#pendingTries();
-  }
-
-  #pendingTries(): PendingTries {
-    return (this.#pending ??= new PendingTries({
-      host: this.#host,
-      log: this.#log,
-      order: this.#order,
-      errors: this.#errors,
-      backoffs: this.#backoffs,
-      work: this.#work,
-      calls: this.#calls,
-      begin: (call) => this.#begin(call),
-      whileBusy: (act) => this.#whileBusy(act),
-      condemn: (error) => this.#condemn(error),
-    }));
   }
 
   /** No call has begun or settled yet, and the next attempt reads the record before it calls the function. */
@@ -341,27 +358,32 @@ export class StepRun {
     return this.deadline?.guard(call, () => this.#beginNow(call)) ?? this.#beginNow(call);
   }
 
+  #beginAgain(call: Call): void {
+    call.state = "new";
+    void this.#whileBusy(() => this.#begin(call));
+  }
+
   async #beginNow(call: Call): Promise<void> {
-    const storing = this.#doom || this.isHalted ? undefined : this.#work.recordInput();
+    const storing = this.#doom || this.isHalted ? undefined : this.#recorder.recordInput();
     if (storing) await storing;
     const isStep = call.request.type === "step";
     const ready = isStep && !this.#doom ? this.#host.port.ready?.() : undefined;
     if (ready) await ready;
     if (!this.#doom && !this.#drain && this.#backoffs.mustRecordBeginning(call))
-      await this.#work.mark(call, "began");
+      await this.#recorder.mark(call, "began");
     // There is no `await` between this check and the step's function, so an abort cannot intervene.
     if (this.#doom || this.isHalted) return;
     if (!call.parent && (this.#isHandingOver || this.#order.required.length > 0)) {
       call.state = "held";
       return;
     }
-    if (call.request.type === "stop" && this.#pendingTries().takeStop(call)) return;
+    if (call.request.type === "stop" && this.#pending.takeStop(call)) return;
     if (isStep) this.#calls.delete(call);
     try {
       if (await this.#work.begin(call)) {
-        if (call.failure) this.#awaitRetry(call, "failed");
-        else call.state = "open";
-        if (call.withheldAfter !== undefined) this.#withheld.calls.add(call);
+        if (call.failure) this.#pending.add(call, "failed");
+        else if (call.withheldAfter === undefined) call.state = "open";
+        else this.#pending.add(call, "withheld");
         this.#calls.add(call);
       } else {
         this.#calls.delete(call);
@@ -406,44 +428,6 @@ export class StepRun {
 
   // ── failing ────────────────────────────────────────────────────────────────────────────
 
-  #markErrors(): void {
-    if (!this.#errors.hasUnmarked || this.#doom) return;
-    const marks = this.#work.markErrors();
-    this.#marking = this.#whileBusy(() => marks);
-  }
-
-  /** Marks the errors, unless the function fails before it yields to the event loop. */
-  async #survivesErrors(): Promise<boolean> {
-    await new Promise<void>(afterBurst);
-    if (this.#onIdle) return !this.#errors.hasUnmarked;
-    this.#markErrors();
-    return true;
-  }
-
-  /** Nothing may begin after an unmarked error, because a retry runs the failed step again. */
-  #dropBranch(call: Call, failed: string): void {
-    this.#calls.delete(call);
-    this.#host.warn(texts.droppedBranch(call.name, failed));
-    call.reject(texts.tooLate(call.name));
-  }
-
-  /**
-   * The function fails with an error that every retry replays. A sibling that has failed since must not run again either,
-   * because that would follow the compensation, and could not save the task.
-   */
-  async #markSiblings(): Promise<void> {
-    const log = this.#log;
-    const failures = log.records.filter(
-      (one) =>
-        one.type === "exhausted" && log.finished(one.name) === one && !log.find("error", one.name),
-    );
-    const call = { code: this.#host.code ?? "", after: log.count };
-    // The task's own error matters more than a refusal of these records.
-    await Promise.allSettled(
-      failures.map(({ name, value }) => log.add({ type: "error", name, value, call })),
-    );
-  }
-
   /** Ends the attempt if a loop keeps catching refused calls. It would otherwise spin forever and block the process. */
   #endLoop(): Promise<never> {
     if (!this.#onIdle) this.finish({ error: this.#doom?.error }).catch(this.#host.onFail);
@@ -457,32 +441,6 @@ export class StepRun {
     this.#work.isClosed = true;
   }
 
-  #onGap(gap: Gap): void {
-    if (this.#onIdle) return;
-    if (gap.wasLive) this.#order.requireCallsAfter(gap);
-    if (gap.isHarmless || this.#warned.has(gap.step)) return;
-    this.#host.warn(texts.gapWarning(gap));
-    this.#warned.add(gap.step);
-  }
-
-  #checkEnd(end: FunctionEnd): void {
-    // Any other error may come from a read and not recur in the next attempt, so it is no evidence of divergence.
-    const mayBeGap =
-      "value" in end || this.#errors.isOutcome(end.error) || isInstance(end.error, TypeError);
-    if (mayBeGap && this.#diverge()) return;
-    if (!("value" in end) || this.#doom) return;
-    this.#work.reportDoubt();
-    const missed = this.#order.missedBySequence();
-    if (missed) this.#host.warn(texts.skippedWarning(missed.name));
-  }
-
-  #diverge(): boolean {
-    const [missing] = this.#order.required;
-    if (missing) this.#broke(texts.diverged(missing.gap, missing.name));
-    return missing !== undefined;
-  }
-
-  /** Handles an error that was raised by Skein rather than by the task's function. */
   #broke(error: unknown): void {
     if (!(isInstance(error, SkeinError) && error.code === "archive_gone"))
       return this.#condemn(finalIfLasting(error));
@@ -495,8 +453,8 @@ export class StepRun {
     if (this.isHalted || this.#isOver) return;
     if (!this.#doom) this.#backoffs.noteDoom(cause);
     this.#doom ??= { error };
-    this.#pending?.stopYielding();
-    if (this.#pending) this.#turns.soon();
+    this.#pending.stopYielding();
+    if (this.#pending.isUsed) this.#turns.soon();
     for (const call of this.#calls) this.#rejectWithDoom(call);
     this.#calls.clear();
   }
@@ -525,8 +483,7 @@ export class StepRun {
   #turn(): void {
     if (this.isHalted || this.#isOver) return;
     this.#hasReactedToDoom = this.#doom !== undefined;
-    if (this.#pending && !this.#doom && this.#endsForRetry(this.#pending)) return;
-    if (this.#withheld.calls.size > 0 && !this.#doom && this.#heedWithheld()) return;
+    if (!this.#doom && this.#pending.beginTurn(this.#end)) return;
     // After an abort, wait only for the steps whose values can still be recorded.
     if (this.#onIdle && (this.#isAborted ? this.#work.unrecorded.size : this.#busy) === 0) {
       this.#isOver = true;
@@ -540,55 +497,20 @@ export class StepRun {
     const awaited = this.#settleNext();
     if (awaited === undefined || this.#calls.size === 0) return;
     if (this.#onIdle) return this.#cutOffWaits();
-    if (this.#pending?.advance()) return;
+    if (this.#pending.advance()) return;
     if (this.#isHandingOver && this.#busy === 0) return this.#halt(handedOver());
-    if (awaited.length > 0) return this.#awaitReads(awaited);
-    if (this.#busy > 0) return this.#poll();
-    if (this.#errors.hasUnmarked) return this.#markErrors();
-    this.#suspendOrStay();
-  }
-
-  /** Returns true if it has suspended the attempt, which a running step or the function's end would otherwise prevent. */
-  #heedWithheld(): boolean {
-    for (const call of this.#withheld.takeReleased()) {
-      call.state = "new";
-      void this.#whileBusy(() => this.#begin(call));
-    }
-    const enclosing = this.#withheld.enclosingAmong(this.#work.running);
-    if (this.#busy > enclosing.size || this.#firstEnded(true)) return false;
-    if (enclosing.size === 0 && this.#onIdle && this.#withheld.haveLost) {
-      for (const call of this.#withheld.calls) this.#host.warn(droppedText(call), true);
-      return false;
-    }
-    if (!this.#onIdle && (enclosing.size === 0 || this.#firstEnded(false))) return false;
-    for (const step of enclosing) step.try?.stop();
-    this.#suspend();
-    return true;
-  }
-
-  /** Returns true if the function has ended, and the attempt now fails or halts because a step has tries left. */
-  #endsForRetry(pending: PendingTries): boolean {
-    pending.recordStops();
-    if (!this.#end) return false;
-    pending.afterEnd(this.#end);
-    if (this.#busy > 0) return false;
-    const isHeld = ({ state, hasRecord }: Call) => state === "held" && hasRecord === true;
-    const names = pending.steps.map(({ name }) => name);
-    if ([...this.#calls].some(isHeld)) this.#halt(handedOver());
-    else if (names.length === 0) return false;
-    else if (!pending.failAttempt()) this.#halt(suspended(names, { seen: this.#log.count }));
-    return true;
+    if (awaited.length > 0) return this.#idle.awaitReads(awaited);
+    if (this.#busy > 0) return this.#idle.poll();
+    if (this.#errors.hasUnmarked) return this.#marks.mark();
+    this.#idle.suspendOrStay();
   }
 
   #releaseHeld(): void {
     const held = [...this.#calls].filter(({ state }) => state === "held");
     if (held.length === 0 || this.#isHandingOver || this.#onIdle) return;
     const missing = this.#order.required;
-    if (missing.some((call) => this.#order.isLeftOut(call))) this.#diverge();
-    for (const call of missing.length === 0 ? held : []) {
-      call.state = "new";
-      void this.#whileBusy(() => this.#begin(call));
-    }
+    if (missing.some((call) => this.#order.isLeftOut(call))) this.#divergence.failIfMissing();
+    if (missing.length === 0) for (const call of held) this.#beginAgain(call);
   }
 
   /** Settles the next outcome. Returns undefined if the turn is done, or else the unreached calls that block it. */
@@ -621,15 +543,14 @@ export class StepRun {
   async #settle(call: Call, n: number): Promise<void> {
     this.#isSettling = true;
     await this.#whileBusy(async () => {
-      const outcome = await this.#work.outcomeOf(call, n);
+      const outcome = await this.#outcomes.outcomeOf(call, n);
       this.#isSettling = false;
       if (!this.#calls.delete(call) || this.isHalted) return;
       this.#settled++;
-      this.#isQuiet = false;
-      this.#withheld.noteSettled(call, this.#settled);
+      this.#idle.isQuiet = false;
       if (!call.parent) this.#order.deliver(call.key, n);
       const isWait = call.request.type === "sleep" || call.request.type === "wait";
-      if (isWait && !this.#onIdle) this.#backoffs.noteWait(n, this.#pending?.steps ?? []);
+      if (isWait && !this.#onIdle) this.#pending.noteWait(n, this.#settled);
       if ("value" in outcome) call.resolve(outcome.value);
       else call.reject(outcome.errorOf());
     });
@@ -640,37 +561,6 @@ export class StepRun {
     if (this.#work.running.size === 0) return;
     const error = this.#work.cutOff();
     for (const call of this.#calls) if (!call.parent) call.reject(error);
-  }
-
-  // ── waiting ────────────────────────────────────────────────────────────────────────────
-
-  #suspendOrStay(): void {
-    const unreached = this.#order.awaitedBySuspension().map(({ name }) => name);
-    const calls = [...this.#calls];
-    const mustWait = this.#patience.mustWait() || calls.some(({ state }) => state === "held");
-    if (unreached.length > 0 || (mustWait && !this.#isQuiet))
-      return this.#awaitReads([...unreached, ...this.#patience.lateNames]);
-    const isIdle = this.#isQuiet || isBlocked(calls, this.#settled);
-    if (isIdle && this.#pending?.retryDue()) return;
-    if (isIdle && !this.#log.mayLinger) return this.#suspend();
-    this.#poll();
-    // The leader ends a short sleep, so that timeout expires only if it has stopped responding.
-    const suspend = () => this.#suspend();
-    if (isIdle) this.#turns.setTimeout(limits.stepLingerMs, suspend, this.#host.suspendTimeouts);
-    else this.#turns.setTimeout(this.#host.lingerMs(), suspend);
-  }
-
-  /** Waits `quietMs` for the function's reads to finish, and then skips the calls that it still has not reached. */
-  #awaitReads(names: readonly string[]): void {
-    const giveUp = () => {
-      if (this.#diverge()) return;
-      this.#isQuiet = true;
-      this.#skip(names, "missed", this.#firstEnded(false)?.n ?? this.#log.count);
-      this.#turns.soon();
-    };
-    this.#poll();
-    const pause = () => this.#host.pauseTimeouts?.(texts.awaitedText(names));
-    this.#turns.setTimeout(this.#host.quietMs, giveUp, pause);
   }
 
   /** Records that these calls are ordered after the outcome at `position`. Nothing settles until that is durable. */
@@ -685,37 +575,11 @@ export class StepRun {
     void this.#whileBusy(() => Promise.all(asks).then(() => (this.#isSettling = false)));
   }
 
-  #poll(): void {
-    const isWait = ({ request, state }: Call) => request.type !== "step" && state === "open";
-    if (this.#isPolling) return;
-    const hasWaitingStep = this.#withheld.calls.size > 0 || this.#pending?.steps[0] !== undefined;
-    if (!hasWaitingStep && ![...this.#calls].some(isWait)) return;
-    this.#isPolling = true;
-    const { count } = this.#log;
-    const onAnswer = () => {
-      this.#isPolling = false;
-      // A new turn cancels the timeout. An empty poll must not do so, or it would keep postponing the suspension.
-      if (this.#log.count > count) this.#turns.soon();
-      else if (!this.#turns.isDue) this.#turn();
-    };
-    this.#log.poll().then(onAnswer, (error: unknown) => {
-      this.#broke(error);
-      this.#turns.soon();
-    });
-  }
-
-  #suspend(): void {
-    if (this.#doom || this.#pending?.retryDue() || this.#pending?.failAttempt()) return;
-    const names = [...this.#calls].map(({ name }) => name);
-    const isProvisional = this.#host.code !== undefined && !this.#isQuiet;
-    this.#halt(suspended(names, { seen: this.#log.count, isProvisional }));
-  }
-
   #halt(halt: Halt): void {
     if (this.isHalted || this.#isOver) return;
     this.isHalted = true;
     this.#turns.cancelTimeout();
-    this.#pending?.stopYielding();
+    this.#pending.stopYielding();
     // Drop the references to the abandoned function, so that it can be garbage collected.
     this.#calls.clear();
     this.#host.onHalt(halt);

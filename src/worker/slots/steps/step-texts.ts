@@ -168,6 +168,10 @@ export function stepStopped(name: string): Error {
   return Object.assign(new Error(message), { name: "StepStopped", final: true });
 }
 
+export function droppedInLoss(name: string): string {
+  return `The task ended while a loss of batches held back its step ${quoted(name)}. The step will not begin, but it may have run in the lost batches.`;
+}
+
 export function stoppedTooEarly(name: string): string {
   return `The step ${quoted(name)} runs although ctx.stopWaiting was called with its name. It had not been called then, so the name was taken for an event's. Call a step before you stop it.`;
 }

@@ -1,54 +1,27 @@
-// Does what a call stands for: it runs a step's function, begins a wait or submits a child, and records that. It also
-// turns a call's last record into its outcome. step-run.ts decides when.
+// Executes a call: it runs a step's function, begins a wait or submits a child, and decides what a failure means.
+// step-run.ts decides when.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { isInstance } from "../../../lib/untrusted.ts";
-import { deliveredOutcomes } from "../../../protocol/data/recorded-outcomes.ts";
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import {
-  type CallFacts,
-  failuresAfter,
-  inputRecordIn,
-  type StepAsk,
-  isStepStop,
-  saysUnknown,
-  stoppedStep,
-  unrecordedValue,
-} from "../../../protocol/model/steps.ts";
+import { failuresAfter } from "../../../protocol/model/steps.ts";
 import { unlimitedAttempts } from "../../../protocol/model/unlimited-attempts.ts";
 import { awaitable } from "../common/returned-value.ts";
-import { isFinalError, toTaskError } from "../common/task-errors.ts";
-import type { CallOrder } from "./call-order.ts";
-import { InvokeInputs } from "./invoke-inputs.ts";
+import { isFinalError } from "../common/task-errors.ts";
+import { reportDoubt } from "./divergence.ts";
+import type { InvokeInputs } from "./invoke-inputs.ts";
 import { NoEffect } from "./no-effect.ts";
-import type { StepBackoffs } from "./step-backoffs.ts";
-import { stepsAround, type Call, type CallRequest, type Outcome } from "./step-call.ts";
-import { retriedLine, type StepErrors } from "./step-errors.ts";
-import type { StepLog } from "./step-log.ts";
+import type { RunParts } from "./run-parts.ts";
+import { isWithinOnce, stepsAround, type Call, type CallRequest } from "./step-call.ts";
+import { retriedLine } from "./step-errors.ts";
 import { isBusyLoop, stepPolicyOf, type StepPolicy } from "./step-options.ts";
-import type { FunctionEnd, Invocation, StepAnswer, StepHost } from "./step-port.ts";
+import type { FunctionEnd, Invocation } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import { StepTry } from "./step-try.ts";
-import { deadlineOf, finalIfLasting, jsonOf, lineOf, unusableValue } from "./step-values.ts";
-
-export interface StepWorkOptions {
-  readonly host: StepHost;
-  readonly log: StepLog;
-  readonly order: CallOrder;
-  readonly errors: StepErrors;
-  readonly backoffs: StepBackoffs;
-  readonly doom: {
-    error(): { readonly error: unknown } | undefined;
-    condemn(error: unknown, cause?: Call): void;
-  };
-  readonly isAborted: () => boolean;
-  /** Whether the attempt is aborted, halted or superseded, so that not even a step whose start is recorded may run. */
-  readonly isStopped: () => boolean;
-  /** The calls that are not settled, without nested steps. */
-  readonly openCalls: () => readonly Call[];
-}
+import { deadlineOf, finalIfLasting } from "./step-values.ts";
+import type { StepRecorder } from "./step-recorder.ts";
 
 export interface CurrentStep {
   readonly name: string;
@@ -67,10 +40,10 @@ export function failuresIn(step: CurrentStep | undefined, taskFailures: number):
 /** The step whose function is running. What that function has left behind keeps this context. */
 const inStep = new AsyncLocalStorage<{ call: Call | undefined }>();
 
-const reasonCharsMax = 500;
-
 export class StepWork {
-  readonly #o: StepWorkOptions;
+  readonly #o: RunParts;
+  readonly #recorder: StepRecorder;
+  readonly #inputs: InvokeInputs;
   /** The steps whose functions are running. */
   readonly running = new Set<Call>();
   /** The steps that have begun, and whose outcomes are not recorded yet. */
@@ -84,12 +57,11 @@ export class StepWork {
   #abort: { readonly reason: unknown } | undefined;
   #unknownOptions: Set<string> | undefined;
   #cutOff: SkeinError | undefined;
-  #hasBegun = false;
-  #invokeInputs: InvokeInputs | undefined;
-  #storingInput: Promise<unknown> | undefined;
 
-  constructor(options: StepWorkOptions) {
-    this.#o = options;
+  constructor(parts: RunParts, recorder: StepRecorder, inputs: InvokeInputs) {
+    this.#o = parts;
+    this.#recorder = recorder;
+    this.#inputs = inputs;
   }
 
   /** The step whose code is being executed. */
@@ -124,7 +96,7 @@ export class StepWork {
   async begin(call: Call): Promise<boolean> {
     const { request, name } = call;
     this.#checkRoom();
-    this.reportDoubt();
+    reportDoubt(this.#o);
     switch (request.type) {
       case "step":
         this.unrecorded.add(call);
@@ -133,18 +105,17 @@ export class StepWork {
         return this.#submit(call, request.invocation);
       case "stop":
         if (this.#o.host.code === undefined) throw texts.notYet("ctx.stopWaiting");
-        await this.#record(call, { type: "stopped", name, value: "" });
+        await this.#recorder.record(call, { type: "stopped", name, value: "" });
         return true;
       case "sleep":
       case "wait":
-        await this.#record(call, { type: request.type, name, ...deadlineOf(name, request.when) });
+        await this.#recorder.record(call, {
+          type: request.type,
+          name,
+          ...deadlineOf(name, request.when),
+        });
         return true;
     }
-  }
-
-  reportDoubt(): void {
-    const unreached = this.#o.order.takeDoubt();
-    if (unreached) this.#o.host.onDoubt?.(unreached.name);
   }
 
   /** The leader checks this too, but only after a step has had its effect. */
@@ -154,26 +125,12 @@ export class StepWork {
     if (log.bytes > limits.stepBytesMax) throw texts.tooManyBytes();
   }
 
-  /** No call may begin before the returned promise resolves, because a default may be the key of its effect. */
-  recordInput(): Promise<unknown> | undefined {
-    if (this.#hasBegun) return this.#storingInput;
-    this.#hasBegun = true;
-    const { host, log } = this.#o;
-    if (host.code === undefined) return undefined;
-    const record = host.input?.record(inputRecordIn(log.records));
-    if (!record) return undefined;
-    const ask = { type: "defaults", name: texts.defaultsName, value: record.json } as const;
-    if (record.mayVary) this.#storingInput = log.add(ask);
-    else log.addLater(ask);
-    return this.#storingInput;
-  }
-
   async #runStep(call: Call, { act, options }: CallRequest & { type: "step" }): Promise<boolean> {
     const { name, parent } = call;
     if (typeof act !== "function") throw texts.noFunction(name);
     // This does not depend on the options, which a deploy may have removed (Q22).
     if (this.#o.log.find("started", name)) {
-      await this.#recordLast(call, texts.outcomeUnknown(name), 1);
+      await this.#recorder.recordLast(call, texts.outcomeUnknown(name), 1);
       return true;
     }
     if (this.#o.log.find("stopped", name) && !this.#o.log.find("event", name))
@@ -185,7 +142,7 @@ export class StepWork {
     if (call.withheldAfter !== undefined) return true;
     const holder = call.policy?.once && this.#o.log.find("started", name)?.value;
     if (holder) {
-      await this.#recordLast(call, texts.claimRefused(name, holder), 1);
+      await this.#recorder.recordLast(call, texts.claimRefused(name, holder), 1);
       return true;
     }
     call.overdue = parent?.overdue;
@@ -234,7 +191,7 @@ export class StepWork {
     const start = { type: "started", name: call.name, value: "" } as const;
     const { count, records } = this.#o.log;
     const ask = host.hasLevel11 ? { ...start, mayWait: true as const } : start;
-    await this.#record(call, ask).finally(() => this.running.delete(call));
+    await this.#recorder.record(call, ask).finally(() => this.running.delete(call));
     call.hasRecord = records
       .slice(count)
       .some((one) => one.type === "started" && one.name === call.name);
@@ -261,13 +218,13 @@ export class StepWork {
     const { host, doom, isStopped } = this.#o;
     const abort = this.#interruptionOf(call);
     if (abort === undefined) {
-      await this.#recordValue(call, value);
+      await this.#recorder.recordValue(call, value);
       return true;
     }
     const hasTimedOut = (timedOutAround(call) ?? call.try)?.timeout !== undefined;
     const isTimeout = hasTimedOut && !isStopped() && !host.interruption?.();
     if (!isTimeout) doom.condemn(abort);
-    await this.#recordInterrupted(call, value, abort, isTimeout);
+    await this.#recorder.recordInterrupted(call, value, abort, isTimeout);
     if (isTimeout) return this.#threw(call, abort);
     call.reject(abort);
     return false;
@@ -298,8 +255,8 @@ export class StepWork {
       const end = await ending;
       if (!("value" in end) || this.isClosed) return;
       const abort = this.#interruptionOf(call);
-      if (abort === undefined) await this.#recordValue(call, end.value);
-      else await this.#recordInterrupted(call, end.value, abort, true);
+      if (abort === undefined) await this.#recorder.recordValue(call, end.value);
+      else await this.#recorder.recordInterrupted(call, end.value, abort, true);
     };
     // The attempt is doomed already, and a step whose record is lost runs again.
     const late: Promise<unknown> = recordLate()
@@ -310,10 +267,6 @@ export class StepWork {
     const hasOutcome = await failing;
     if (hasOutcome || !this.#o.backoffs.retry) this.#o.backoffs.noteUndelivered(call);
     return hasOutcome;
-  }
-
-  get #inputs(): InvokeInputs {
-    return (this.#invokeInputs ??= new InvokeInputs(this.#o.host, this.#o.log));
   }
 
   async #submit(call: Call, invocation: Invocation): Promise<boolean> {
@@ -327,71 +280,12 @@ export class StepWork {
       return this.#threw(call, finalIfLasting(error));
     }
     const ask = { type: "child", name: call.name, value: child } as const;
-    const { holdsUp } = await this.#record(call, ask, factsOf(child));
+    const { holdsUp } = await this.#recorder.record(call, ask, factsOf(child));
     call.child = holdsUp ? "heldUp" : "quick";
     return true;
   }
 
-  // ── recording ──────────────────────────────────────────────────────────────────────────
-
-  #record(call: Call, ask: StepAsk, more?: Partial<CallFacts>): Promise<StepAnswer> {
-    const { host, log } = this.#o;
-    if (host.code === undefined) return log.add(ask);
-    call.hasRecord = true;
-    const others = call.parent ? [] : this.#o.openCalls().filter((other) => other !== call);
-    for (const other of others) {
-      // A loser must leave a trace, or after a deploy it would look like a new step that has no rival.
-      if (
-        other.hasRecord ||
-        other.request.type !== "step" ||
-        other.settledBefore >= call.settledBefore
-      )
-        continue;
-      other.hasRecord = true;
-      log.addLater({ type: "began", name: other.name, value: "", call: this.#factsOf(other) });
-    }
-    const { timing } = call;
-    return log.add({ ...ask, call: this.#factsOf(call, timing ? { ...more, timing } : more) });
-  }
-
-  #factsOf({ name, burst, parent, isConcurrent }: Call, more?: Partial<CallFacts>): CallFacts {
-    const company = parent ? { parent: parent.name } : isConcurrent && { isConcurrent };
-    return this.#o.order.factsOf(name, burst, { ...company, ...more });
-  }
-
-  /** The effect has happened, so a value that cannot be recorded must not make the step run again. */
-  async #recordValue(call: Call, value: unknown): Promise<void> {
-    const { host } = this.#o;
-    const { name } = call;
-    if (call.try?.timeout) host.warn(texts.finishedLate(name));
-    const line = await lineOf(host, name, value);
-    if (typeof line === "string") await this.#record(call, { type: "value", name, value: line });
-    else if (host.code === undefined) throw texts.unusable(name, line.unusable);
-    else {
-      host.warn(texts.unusableWarning(name, line.unusable));
-      await this.#record(call, { type: "value", name, value: "" }, line);
-    }
-    host.onProgress();
-  }
-
-  /** The value does not count as an outcome. It is kept only for an undo (K14). */
-  async #recordInterrupted(
-    call: Call,
-    value: unknown,
-    abort: unknown,
-    isTimeout: boolean,
-  ): Promise<void> {
-    const { host } = this.#o;
-    const { name } = call;
-    const unusable = toTaskError(abort).message.slice(0, reasonCharsMax);
-    host.warn(texts.interruptedStep(name, unusable, { isTimeout, isOnce: isWithinOnce(call) }));
-    // There are no undos below feature level 8.
-    if (host.code === undefined) return;
-    const line = await lineOf(host, name, value);
-    if (typeof line !== "string") host.warn(texts.unusable(name, line.unusable).message);
-    const kept = typeof line === "string" ? line : unrecordedValue;
-    await this.#record(call, { type: "began", name, value: kept }, { unusable });
-  }
+  // ── failing ────────────────────────────────────────────────────────────────────────────
 
   async #threw(call: Call, thrown: unknown): Promise<boolean> {
     const { host, errors, doom, isAborted } = this.#o;
@@ -419,7 +313,7 @@ export class StepWork {
     const isLast =
       isOwn && !isRetryAfter(error) && (this.#isLastTry(call, ownAttemptsOf(call)) || isFinal());
     if (isLast && host.code !== undefined) {
-      await this.#recordLast(
+      await this.#recorder.recordLast(
         call,
         error,
         ownAttemptsOf(call),
@@ -429,7 +323,7 @@ export class StepWork {
     }
     if (isOwn && host.code !== undefined) return this.#recordRetry(call, error);
     if (!isLast && !isCutOff) doom.condemn(error);
-    if (call.isWithdrawn) await this.#recordWithdrawal(call);
+    if (call.isWithdrawn) await this.#recorder.recordWithdrawal(call);
     if (isLast) call.reject(errors.deliver(name, errors.thrown(name, error), unmarked));
     else call.reject(error);
     return false;
@@ -451,9 +345,11 @@ export class StepWork {
     await Promise.all([
       isDeferral
         ? undefined
-        : this.#record(call, { type: "failed", name, value: retriedLine(error) }, facts),
-      this.#recordWithdrawal(call),
-      isWait ? this.#record(outermost, backoffs.askFor(call, error, facts.tries)) : undefined,
+        : this.#recorder.record(call, { type: "failed", name, value: retriedLine(error) }, facts),
+      this.#recorder.recordWithdrawal(call),
+      isWait
+        ? this.#recorder.record(outermost, backoffs.askFor(call, error, facts.tries))
+        : undefined,
     ]);
     if (isDeferral) backoffs.noteDeferral(call);
     else {
@@ -464,113 +360,11 @@ export class StepWork {
     return call.failure !== undefined;
   }
 
-  #recordWithdrawal(call: Call): Promise<unknown> | undefined {
-    return call.isWithdrawn ? this.mark(call, "withdrawn") : undefined;
-  }
-
-  /** Adds a record without a value to those of a step. */
-  mark(call: Call, type: "began" | "withdrawn" | "dropped"): Promise<unknown> {
-    return this.#record(call, { type, name: call.name, value: "" });
-  }
-
-  /** Records a `stopWaiting` of a step that is not running. If that has no outcome, it gets one. */
-  async recordStop(stop: Call, step = stop): Promise<void> {
-    const { log, errors } = this.#o;
-    const { name } = stop;
-    if (!log.finished(name)) {
-      const hasBegun = log.find("started", name) !== undefined;
-      const error = hasBegun ? texts.outcomeUnknown(name) : texts.stepStopped(name);
-      const call = this.#factsOf(step);
-      if (!hasBegun) log.addLater({ type: "dropped", name, value: "", call });
-      log.addLater({ type: "exhausted", name, value: errors.thrown(name, error, true), call });
-    }
-    await this.#record(stop, { type: "stopped", name, value: stoppedStep });
-  }
-
-  /** `attempts` are the step's own. The task's attempts then do not apply to this error either. */
-  async #recordLast(
-    call: Call,
-    error: unknown,
-    attempts: number | undefined,
-    isFinal = false,
-  ): Promise<void> {
-    const { log, errors, doom } = this.#o;
-    const { name } = call;
-    const value = errors.thrown(name, error, isFinal || attempts !== undefined);
-    // Beside a step that is being retried, this count must not make the task's failure its last.
-    const facts = doom.error()
-      ? {}
-      : { tries: log.triesOf(name) + 1, ...(attempts && { attempts }) };
-    const recording = this.#record(call, { type: "exhausted", name, value }, facts);
-    await Promise.all([recording, this.#recordWithdrawal(call)]);
-  }
-
   #isLastTry(call: Call, ownAttempts: number | undefined): boolean {
     const { host, log } = this.#o;
     if (this.stopped.has(call.name)) return true;
     const attempts = ownAttempts ?? host.attemptsMax;
     return attempts === undefined ? host.isLast() : log.triesOf(call.name) + 1 >= attempts;
-  }
-
-  /** The function has continued past its errors, so a retry of the job must meet them too. */
-  async markErrors(): Promise<void> {
-    const { host, log, errors } = this.#o;
-    const facts = host.code === undefined ? {} : { call: { code: host.code, after: log.count } };
-    await Promise.all(
-      errors.takeUnmarked().map((mark) => log.add({ type: "error", ...mark, ...facts })),
-    );
-    host.onProgress();
-  }
-
-  // ── outcomes ───────────────────────────────────────────────────────────────────────────
-
-  async outcomeOf(call: Call, n: number): Promise<Outcome> {
-    const { host, log } = this.#o;
-    const { request, name } = call;
-    if (request.type !== "step" && n > (log.inherited ?? 0)) host.onProgress();
-    if (request.type === "sleep") return { value: undefined };
-    const stop = request.type === "stop" ? log.find("stopped", name) : undefined;
-    const stopped = stop && isStepStop(stop) ? log.finished(name) : undefined;
-    if (stopped && stopped.type !== "value") {
-      // Null would say that the step has had no effect.
-      return saysUnknown(stopped) ? { errorOf: () => texts.outcomeUnknown(name) } : { value: null };
-    }
-    if (request.type === "wait" || (stop && !stopped)) {
-      const event = log.find("event", name);
-      return { value: event ? host.decode(await jsonOf(host, event.value)) : null };
-    }
-    if (request.type === "child") this.#inputs.check(request.invocation);
-    if (request.type === "child" && !log.finished(name)) {
-      const failure = await this.#collect(call, request.invocation);
-      if (failure !== undefined) return this.#failure(name, failure, n);
-    }
-    const { type, value = "", call: facts } = log.finished(name) ?? {};
-    if (facts?.unusable !== undefined) return { value: unusableValue(name, facts.unusable) };
-    const json = await jsonOf(host, value);
-    if (type !== "value") return this.#failure(name, json, n);
-    const recorded = json === "" ? undefined : host.decode(json);
-    const isSettled = request.type === "child" && request.invocation.isSettled;
-    return { value: isSettled ? deliveredOutcomes(recorded) : recorded };
-  }
-
-  #failure(name: string, line: string, n: number): Outcome {
-    const { log, errors } = this.#o;
-    const isMarked = log.find("error", name) !== undefined;
-    return { errorOf: () => errors.deliver(name, line, { n, isMarked }) };
-  }
-
-  /** Records the result of a child that has ended. If that has failed, it returns the error's line instead. */
-  async #collect(call: Call, { isMany, isSettled }: Invocation): Promise<string | undefined> {
-    const { host, log, errors } = this.#o;
-    let results: readonly unknown[];
-    try {
-      results = await host.port.results(log.find("child", call.name)?.value ?? "", isSettled);
-    } catch (error) {
-      if (!(error instanceof SkeinError && error.code === "task_failed")) throw error;
-      return errors.thrown(call.name, finalIfLasting(error));
-    }
-    await this.#recordValue(call, isMany ? results : results[0]);
-    return undefined;
   }
 }
 
@@ -599,11 +393,6 @@ function cutShort(call: Call, outer: StepTry): false {
   outer.markSeen();
   call.reject(outer.timeout);
   return false;
-}
-
-function isWithinOnce(call: Call | undefined): boolean {
-  if (call === undefined) return false;
-  return (call.policy?.once === true && !call.isWithdrawn) || isWithinOnce(call.parent);
 }
 
 /** No replay enters a step with `once`, so the steps inside it get no second try either. */

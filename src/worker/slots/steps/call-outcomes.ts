@@ -1,0 +1,73 @@
+// Turns the last record of a call into what the function receives.
+
+import { deliveredOutcomes } from "../../../protocol/data/recorded-outcomes.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { isStepStop, saysUnknown } from "../../../protocol/model/steps.ts";
+import type { InvokeInputs } from "./invoke-inputs.ts";
+import type { RunParts } from "./run-parts.ts";
+import type { Call, Outcome } from "./step-call.ts";
+import type { Invocation } from "./step-port.ts";
+import * as texts from "./step-texts.ts";
+import { finalIfLasting, jsonOf, unusableValue } from "./step-values.ts";
+import type { StepRecorder } from "./step-recorder.ts";
+
+export class CallOutcomes {
+  readonly #o: RunParts;
+  readonly #recorder: StepRecorder;
+  readonly #inputs: InvokeInputs;
+
+  constructor(parts: RunParts, recorder: StepRecorder, inputs: InvokeInputs) {
+    this.#o = parts;
+    this.#recorder = recorder;
+    this.#inputs = inputs;
+  }
+
+  async outcomeOf(call: Call, n: number): Promise<Outcome> {
+    const { host, log } = this.#o;
+    const { request, name } = call;
+    if (request.type !== "step" && n > (log.inherited ?? 0)) host.onProgress();
+    if (request.type === "sleep") return { value: undefined };
+    const stop = request.type === "stop" ? log.find("stopped", name) : undefined;
+    const stopped = stop && isStepStop(stop) ? log.finished(name) : undefined;
+    if (stopped && stopped.type !== "value") {
+      // Null would say that the step has had no effect.
+      return saysUnknown(stopped) ? { errorOf: () => texts.outcomeUnknown(name) } : { value: null };
+    }
+    if (request.type === "wait" || (stop && !stopped)) {
+      const event = log.find("event", name);
+      return { value: event ? host.decode(await jsonOf(host, event.value)) : null };
+    }
+    if (request.type === "child") this.#inputs.check(request.invocation);
+    if (request.type === "child" && !log.finished(name)) {
+      const failure = await this.#collect(call, request.invocation);
+      if (failure !== undefined) return this.#failure(name, failure, n);
+    }
+    const { type, value = "", call: facts } = log.finished(name) ?? {};
+    if (facts?.unusable !== undefined) return { value: unusableValue(name, facts.unusable) };
+    const json = await jsonOf(host, value);
+    if (type !== "value") return this.#failure(name, json, n);
+    const recorded = json === "" ? undefined : host.decode(json);
+    const isSettled = request.type === "child" && request.invocation.isSettled;
+    return { value: isSettled ? deliveredOutcomes(recorded) : recorded };
+  }
+
+  #failure(name: string, line: string, n: number): Outcome {
+    const { log, errors } = this.#o;
+    const isMarked = log.find("error", name) !== undefined;
+    return { errorOf: () => errors.deliver(name, line, { n, isMarked }) };
+  }
+
+  /** Records the result of a child that has ended. If that has failed, it returns the error's line instead. */
+  async #collect(call: Call, { isMany, isSettled }: Invocation): Promise<string | undefined> {
+    const { host, log, errors } = this.#o;
+    let results: readonly unknown[];
+    try {
+      results = await host.port.results(log.find("child", call.name)?.value ?? "", isSettled);
+    } catch (error) {
+      if (!(error instanceof SkeinError && error.code === "task_failed")) throw error;
+      return errors.thrown(call.name, finalIfLasting(error));
+    }
+    await this.#recorder.recordValue(call, isMany ? results : results[0]);
+    return undefined;
+  }
+}
