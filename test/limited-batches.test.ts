@@ -5,6 +5,7 @@ import pLimit from "p-limit";
 import { describe, expect, test } from "vitest";
 import { recordsForRetry } from "../src/core/steps/copy.ts";
 import type { StepRecord } from "../src/protocol/model/steps.ts";
+import { entryPoint } from "../src/worker/slots/steps/call-sites.ts";
 import { stepCallsOf, type SlotStepCalls } from "../src/worker/slots/steps/step-calls.ts";
 import type { StepPort } from "../src/worker/slots/steps/step-port.ts";
 import { StepRun } from "../src/worker/slots/steps/step-run.ts";
@@ -16,7 +17,7 @@ type Flow = (
 type Branch = () => Promise<unknown>;
 type Limiter = (size: number) => (branch: Branch) => Promise<unknown>;
 
-function runOn(records: StepRecord[]): StepRun {
+function runOn(records: StepRecord[], problems: string[]): StepRun {
   const port: StepPort = {
     async exchange({ add = [], after }) {
       records.push(...add.map((ask) => ({ value: "", ...ask })));
@@ -30,22 +31,23 @@ function runOn(records: StepRecord[]): StepRun {
   const codec = { encode: JSON.stringify, decode: JSON.parse, code: "v1" };
   const tries = { finalErrors: [], attemptsMax: 1, isLast: () => true, hasOptions: true };
   const times = { quietMs: 60_000, overdueMs: 1, lingerMs: () => 60_000 };
-  const hooks = { onProgress() {}, warn() {}, onLate() {}, onFail() {}, onHalt() {} };
+  const warn = (text: string, isProblem = false) => void (isProblem && problems.push(text));
+  const hooks = { onProgress() {}, warn, onLate() {}, onFail() {}, onHalt() {} };
   return new StepRun({ port, ...codec, ...tries, ...times, ...hooks });
 }
 
 /** Runs the flow while the effects that match `down` fail, and then retries it. */
-async function recovered(flow: Flow, down = /^ship/) {
+async function recovered(flow: Flow, down = /^ship/, problems: string[] = []) {
   const effects: string[] = [];
   const ends: string[] = [];
   let records: StepRecord[] = [];
   for (const isDown of [true, false]) {
-    const run = runOn((records = recordsForRetry(records)));
+    const run = runOn((records = recordsForRetry(records)), problems);
     const effect = (name: string) => () => {
       if (isDown && down.test(name)) throw new Error("503");
       effects.push(name);
     };
-    const ending = flow({ step: (...given) => stepCallsOf(run).step(...given) }, effect).then(
+    const ending = flow({ step: entryPoint(stepCallsOf(run).step) }, effect).then(
       (value) => run.finish({ value }),
       (error: unknown) => run.finish({ error }),
     );
@@ -175,3 +177,34 @@ test("a refund that looks like another branch still makes the error final", asyn
   };
   expect(await recovered(order)).toEqual({ end: "rejected", effects: ["refund"] });
 });
+
+test("a refund that is mistaken for another branch is reported as a problem", async () => {
+  const order: Flow = async (ctx, effect) => {
+    const limit = pLimit(1);
+    const step = (name: string) => limit(() => ctx.step(name, effect(name)));
+    const shipping = step("ship");
+    shipping.catch(() => step("refund")).catch(() => {});
+    await shipping.finally(() => {}).finally(() => {});
+  };
+  const problems: string[] = [];
+  await recovered(order, /ship/, problems);
+  expect(problems).toEqual([expect.stringContaining('"refund" did not begin')]);
+});
+
+test.each([/tax70/, /ship70/])(
+  "a retry finishes a long serial batch in which %s failed",
+  async (down) => {
+    const batch: Flow = (ctx, effect) => {
+      const limit = pLimit(1);
+      const branch = async (id: number) => {
+        await ctx.step(`tax${id}`, effect(`tax${id}`));
+        await ctx.step(`ship${id}`, effect(`ship${id}`));
+      };
+      return Promise.all(Array.from({ length: 80 }, (_, id) => limit(branch, id)));
+    };
+    expect(await recovered(batch, down)).toMatchObject({
+      end: "fulfilled",
+      effects: { length: 160 },
+    });
+  },
+);

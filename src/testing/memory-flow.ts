@@ -5,6 +5,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
 import { toTaskError } from "../worker/slots/common/task-errors.ts";
+import { entryPoint } from "../worker/slots/steps/call-sites.ts";
 import type { SlotStepCalls } from "../worker/slots/steps/step-calls.ts";
 
 export class MemoryFlow {
@@ -43,15 +44,14 @@ export class MemoryFlow {
       };
       return calls.step(name, cancelling, options);
     };
-    // As in a slot, each member adds one frame to the stack, which call-sites.ts skips.
     return {
-      step,
-      sleep: (...given) => calls.sleep(...given),
-      waitFor: (...given) => calls.waitFor(...given),
-      stopWaiting: (...given) => calls.stopWaiting(...given),
-      invoke: (...given) => calls.invoke(...given),
-      invokeAll: (...given) => calls.invokeAll(...given),
-      invokeAllSettled: (...given) => calls.invokeAllSettled(...given),
+      step: entryPoint(step),
+      sleep: entryPoint(calls.sleep),
+      waitFor: entryPoint(calls.waitFor),
+      stopWaiting: entryPoint(calls.stopWaiting),
+      invoke: entryPoint(calls.invoke),
+      invokeAll: entryPoint(calls.invokeAll),
+      invokeAllSettled: entryPoint(calls.invokeAllSettled),
     };
   }
 

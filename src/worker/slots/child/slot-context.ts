@@ -33,6 +33,7 @@ import type { SlotJob } from "../common/wire.ts";
 import type { SlotScope, SlotTaskLog, TaskDefinition } from "./slot-scope.ts";
 import { encodeSave } from "./slot-result.ts";
 import { handledIfOver, type SlotSkein } from "./slot-skein.ts";
+import { entryPoint } from "../steps/call-sites.ts";
 import { stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
 import { never } from "../steps/step-port.ts";
 import { beginSteps } from "./slot-steps.ts";
@@ -179,12 +180,12 @@ export class SlotTaskContext {
   }
 
   get step(): SlotStepCalls["step"] {
-    return (name, act, options) => {
+    return entryPoint((name, act, options) => {
       // The steps reject any other value. The cast adds only that the function can be called.
       const bound =
         typeof act === "function" && boundTo(this.#runner, this.#attempt, act as () => unknown);
       return this.#steps().step(name, bound || act, options);
-    };
+    });
   }
 
   get stepKey(): (name: string) => string {
@@ -197,27 +198,27 @@ export class SlotTaskContext {
   }
 
   get sleep(): SlotStepCalls["sleep"] {
-    return (name, time) => this.#steps().sleep(name, time);
+    return entryPoint((name, time) => this.#steps().sleep(name, time));
   }
 
   get waitFor(): SlotStepCalls["waitFor"] {
-    return (name, options) => this.#steps().waitFor(name, options);
+    return entryPoint((name, options) => this.#steps().waitFor(name, options));
   }
 
   get stopWaiting(): SlotStepCalls["stopWaiting"] {
-    return (name) => this.#steps().stopWaiting(name);
+    return entryPoint((name) => this.#steps().stopWaiting(name));
   }
 
   get invoke(): SlotStepCalls["invoke"] {
-    return (...call) => this.#steps().invoke(...call);
+    return entryPoint((...call) => this.#steps().invoke(...call));
   }
 
   get invokeAll(): SlotStepCalls["invokeAll"] {
-    return (...call) => this.#steps().invokeAll(...call);
+    return entryPoint((...call) => this.#steps().invokeAll(...call));
   }
 
   get invokeAllSettled(): SlotStepCalls["invokeAllSettled"] {
-    return (...call) => this.#steps().invokeAllSettled(...call);
+    return entryPoint((...call) => this.#steps().invokeAllSettled(...call));
   }
 
   #steps(): SlotStepCalls {

@@ -40,7 +40,9 @@ export class ErrorMarks {
   /** Nothing may begin after an unmarked error, because a retry runs the failed step again. */
   dropBranch(call: Call, failed: string): void {
     this.#o.calls.delete(call);
-    this.#o.host.warn(texts.droppedBranch(call.name, failed));
+    // It may be a compensation, so the job's log is not enough.
+    if (!this.#o.log.has(call.request.type, call.name))
+      this.#o.host.warn(texts.droppedBranch(call.name, failed), true);
     call.reject(texts.tooLate(call.name));
   }
 

@@ -277,7 +277,6 @@ export class StepRun {
     if (this.isHalted && !isOfWrap) return this.#late(type === "stop" ? "" : name);
     const mayRefuse = !isOfWrap && (this.#doom ?? this.#onIdle) !== undefined;
     if (mayRefuse && ++this.#refusals > limits.stepsMax) return this.#endLoop();
-    this.#sites.note(name);
     const promise = new Promise((resolve, reject) => {
       const parent = this.#work.runningStep;
       if (this.#doom) return this.#refuse({ request, parent, reject });
@@ -323,6 +322,7 @@ export class StepRun {
     if (others.length > 0) for (const one of [call, ...others]) one.isConcurrent = true;
     this.#idle.isQuiet = false;
     this.#calls.add(call);
+    this.#sites.note(name, others.length > 0);
     const failed = parent ? undefined : this.#errors.lastUnmarked;
     const isNextBranch = failed !== undefined && this.#sites.startsBranch(name, failed);
     if (!this.#onIdle && !isNextBranch) this.#marks.mark();
@@ -582,6 +582,7 @@ export class StepRun {
     this.#pending.stopYielding();
     // Drop the references to the abandoned function, so that it can be garbage collected.
     this.#calls.clear();
+    this.#sites.release();
     this.#host.onHalt(halt);
   }
 }

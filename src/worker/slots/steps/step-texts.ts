@@ -61,7 +61,7 @@ export function tooLate(name: string): SkeinError {
 }
 
 export function droppedBranch(name: string, failed: string): string {
-  return `The step ${quoted(name)} did not begin, because its task was already failing after the error of ${quoted(failed)}.`;
+  return `The step ${quoted(name)} did not begin, because its task was already failing after the error of ${quoted(failed)}. If it is the next branch of a limiter, a retry runs it. If it compensates for that error, it is still owed: await it before you rethrow.`;
 }
 
 export function tooLateForWrap(name: string): SkeinError {
