@@ -34,12 +34,17 @@ export function withholdStarts(
 ): Screened | Refusal {
   const loss = blockingLoss(turn.state, job);
   if (!loss) return { ok: true, asks };
-  const starts = asks.filter(isStart);
+  const starts = asks.filter(mustWait);
   if (starts.length > 0) reportLoss(turn, loss);
   withhold(turn, job, task, starts);
   // The members of a gang cannot be suspended, so its round ends instead.
   const mayWait = starts.every((ask) => "mayWait" in ask && !job.gang);
-  return mayWait ? { ok: true, asks: asks.filter((ask) => !isStart(ask)) } : refusalFor(loss);
+  return mayWait ? { ok: true, asks: asks.filter((ask) => !mustWait(ask)) } : refusalFor(loss);
+}
+
+/** Dropping the tries of a withdrawn step asserts that it has had no effect, but one of them may have run in the lost batches. */
+function mustWait(ask: StepAsk): boolean {
+  return isStart(ask) || (ask.type === "dropped" && ask.mayWait === true);
 }
 
 function withhold(turn: Turn, job: Job, task: number, steps: readonly { name: string }[]): void {

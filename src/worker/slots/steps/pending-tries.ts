@@ -123,7 +123,7 @@ export class PendingTries {
 
   /** Records each stop whose step is not running. */
   #recordStops(): void {
-    const { calls, recorder, whileBusy } = this.#o;
+    const { calls, whileBusy } = this.#o;
     for (const stop of calls) {
       const step = stop.state === "stopping" && this.#stepNamed(stop.name);
       if (step === false || step?.state === "new" || step?.state === "held") continue;
@@ -131,8 +131,23 @@ export class PendingTries {
       if (step?.state === "withheld") continue;
       if (step) step.state = "open";
       stop.state = "new";
-      void whileBusy(() => recorder.recordStop(stop, step).then(() => (stop.state = "open")));
+      void whileBusy(() => this.#recordStop(stop, step));
     }
+  }
+
+  async #recordStop(stop: Call, step: Call | undefined): Promise<void> {
+    const { count } = this.#o.log;
+    const isRecorded = await this.#o.recorder.recordStop(stop, step);
+    stop.state = isRecorded ? "open" : "withheld";
+    stop.withheldAfter = isRecorded ? undefined : count;
+  }
+
+  /** The function has ended, so waiting for the acknowledgement of a loss could not change its result. */
+  async #drop(step: Call): Promise<void> {
+    const { host, recorder } = this.#o;
+    if (await recorder.tryDrop(step)) return;
+    host.warn(droppedInLoss(step.name), true);
+    await recorder.mark(step, "dropped");
   }
 
   /** Call this when the running function has received every outcome that it can. Returns true if it has acted. */
@@ -175,11 +190,11 @@ export class PendingTries {
 
   /** Call this in each turn after the function has ended. The job must wait for the steps that this leaves pending. */
   #afterEnd(end: FunctionEnd): void {
-    const { calls, log, backoffs, recorder, whileBusy } = this.#o;
+    const { calls, log, backoffs, whileBusy } = this.#o;
     for (const step of this.#steps) {
       const isDropped = backoffs.isOvertaken(step);
       if (isDropped && !log.pendingRetry(step.name)?.wasDropped)
-        void whileBusy(() => recorder.mark(step, "dropped"));
+        void whileBusy(() => this.#drop(step));
       if (isDropped || this.#isRetried(end)) calls.delete(step);
     }
     this.retryDue();

@@ -7,7 +7,6 @@ import type { StepErrors } from "./step-errors.ts";
 import type { Halt } from "./step-halts.ts";
 import type { StepLog } from "./step-log.ts";
 import type { StepHost } from "./step-port.ts";
-import * as texts from "./step-texts.ts";
 
 export interface RunParts {
   readonly host: StepHost;

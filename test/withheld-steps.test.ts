@@ -1,0 +1,101 @@
+// A `once` step was withdrawn and in its backoff when batches were lost, so a later try may have succeeded (X31).
+
+import { expect, test } from "vitest";
+import { StepCluster } from "../src/core/steps/steps.fixture.ts";
+import { isSuspended } from "../src/core/steps/steps.ts";
+import { lossTrouble } from "../src/core/troubles/trouble.ts";
+import { onceProtocol, type StepRecord } from "../src/protocol/model/steps.ts";
+import type { StepArgument } from "../src/sdk/step-context.ts";
+import { never, type StepPort } from "../src/worker/slots/steps/step-port.ts";
+import { StepRun } from "../src/worker/slots/steps/step-run.ts";
+
+type Flow = (run: StepRun) => Promise<unknown>;
+
+class Payout extends StepCluster {
+  readonly only = this.worker("w", { cpu: 16_000 }, { protocol: onceProtocol });
+  readonly payout = this.submit();
+  readonly log: StepRecord[] = [];
+  readonly problems: string[] = [];
+  tries = 0;
+
+  race(run: StepRun): Promise<unknown> {
+    const wire = ({ noEffect }: StepArgument) => noEffect(new Error(`refusal ${++this.tries}`));
+    const options = { once: true, retry: { attempts: 5, backoff: "1s" } };
+    return Promise.race([run.wait("sleep", "deadline", "2s"), run.step("wire", wire, options)]);
+  }
+
+  /** Resolves with the attempt's result, or with "failed" or "suspended". */
+  attempt(flow: Flow): Promise<unknown> {
+    const port: StepPort = {
+      exchange: async ({ add: asks = [], after, wait }) => {
+        if (wait) return never();
+        if (asks[0]) {
+          this.record(this.payout, asks[0], { asks });
+          this.#collect();
+        }
+        return { records: this.log.slice(after), holdsUp: false };
+      },
+      store: never,
+      load: never,
+      submit: never,
+      results: never,
+    };
+    const codec = { encode: JSON.stringify, decode: JSON.parse, code: "v1", hasLevel11: true };
+    const tries = { finalErrors: [], attemptsMax: 1, isLast: () => true, hasOptions: true };
+    const times = { quietMs: 60_000, lingerMs: () => 60_000 };
+    const warn = (text: string, isProblem = false) => void (isProblem && this.problems.push(text));
+    const hooks = { onProgress() {}, warn, onLate() {}, onFail() {} };
+    return new Promise((resolve) => {
+      const onHalt = () => resolve("suspended");
+      const run = new StepRun({ port, ...codec, ...tries, ...times, ...hooks, onHalt });
+      flow(run)
+        .then(
+          (value) => run.finish({ value }),
+          (error: unknown) => run.finish({ error }),
+        )
+        .then(resolve, () => resolve("failed"));
+    });
+  }
+
+  /** The backoff and the deadline have both ended by the time of the loss. */
+  lose(): void {
+    this.wait(3_000);
+    this.#collect();
+    const words = { name: lossTrouble, about: "7", text: "", hint: null, since: this.state.wall };
+    this.ask({ kind: "setTrouble", trouble: { ...words, level: "bad" }, until: null });
+  }
+
+  acknowledge(): void {
+    this.ask({ kind: "acknowledgeLoss", batch: 7 });
+    this.#collect();
+    this.wait(0);
+    this.#collect();
+  }
+
+  #collect(): void {
+    for (const effect of this.effects)
+      if (effect.kind === "steps") this.log.push(...effect.records);
+  }
+}
+
+test("stopping the step waits for the acknowledgement, and begins no further try", async () => {
+  const cluster = new Payout();
+  const flow: Flow = (run) => cluster.race(run).then(() => run.stopWaiting("wire"));
+  expect(await cluster.attempt(flow)).toBe("failed");
+  cluster.lose();
+  expect(await cluster.attempt(flow)).toBe("suspended");
+  cluster.suspend(cluster.payout);
+  expect(isSuspended(cluster.payout, 0)).toBe(true);
+  cluster.acknowledge();
+  expect(await cluster.attempt(flow)).toBeNull();
+  expect([cluster.tries, cluster.problems]).toEqual([1, []]);
+});
+
+test("a task that ends without stopping the step reports a problem", async () => {
+  const cluster = new Payout();
+  const flow: Flow = (run) => cluster.race(run).then(() => "expired");
+  await cluster.attempt(flow);
+  cluster.lose();
+  expect(await cluster.attempt(flow)).toBe("expired");
+  expect(cluster.problems).toEqual([expect.stringContaining("may have run in the lost batches")]);
+});
