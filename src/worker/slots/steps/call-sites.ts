@@ -5,8 +5,7 @@
 // through the code that entered earlier ones. This is a heuristic, so it never decides whether a retry is safe. It only
 // chooses between not beginning the call, and beginning it after the error has been made final.
 //
-// Reading a stack costs far more than capturing it, so a sequential function's are read only after an error. They must
-// still be captured, because a limiter of size 1 is sequential too.
+// A sequential function's stacks are needed too, because a limiter of size 1 is sequential. Each costs about 10 µs.
 
 interface Frame {
   /** The position of the call, and that of the function around it. */
@@ -16,11 +15,8 @@ interface Frame {
 }
 
 const framesMax = 32;
-/** An unread stack keeps its functions alive, so only the latest are kept. */
-const unreadMax = 64;
 
 type Member = (...given: never) => unknown;
-type Capture = { stack?: NodeJS.CallSite[] | string };
 
 /** The outermost member of `ctx` that is being executed. */
 let entered: Member | undefined;
@@ -45,35 +41,10 @@ export class CallSites {
   readonly #indexOfStack = new Map<string, number>();
   readonly #indexOfCall = new Map<string, number>();
   #lastNew: string | undefined;
-  readonly #unread: { readonly name: string; readonly capture: Capture }[] = [];
-  #hasDiscarded = false;
-  /** The order of the stacks up to this index is unknown, because their first appearances may have been discarded. */
-  #lastUnordered = -1;
 
   /** Call this synchronously for every call of the function. */
-  note(name: string, isConcurrent: boolean): void {
-    if (!entered) return;
-    if (this.#unread.push({ name, capture: captureBelow(entered) }) > unreadMax) {
-      this.#unread.shift();
-      this.#hasDiscarded = true;
-    }
-    if (isConcurrent) this.#readAll();
-  }
-
-  /** Call this when the function is abandoned, so that it can be garbage collected. */
-  release(): void {
-    this.#unread.length = 0;
-  }
-
-  #readAll(): void {
-    for (const { name, capture } of this.#unread.splice(0)) {
-      if (this.#hasDiscarded) this.#lastUnordered = this.#stacks.length - 1;
-      this.#add(name, sitesOf(capture).flatMap(frameOf));
-    }
-    this.#hasDiscarded = false;
-  }
-
-  #add(name: string, stack: readonly Frame[]): void {
+  note(name: string): void {
+    const stack = entered ? sitesBelow(entered).flatMap(frameOf) : [];
     const key = stack.map(({ site }) => site).join("\n");
     const known = this.#indexOfStack.get(key);
     const index = known ?? this.#stacks.push(stack) - 1;
@@ -84,7 +55,6 @@ export class CallSites {
 
   /** Whether the latest call, `name`, starts another branch like the one in which `failed` was made. */
   startsBranch(name: string, failed?: string): boolean {
-    this.#readAll();
     const stack = this.#stacks[this.#indexOfCall.get(name) ?? -1] ?? [];
     const root = stack.at(-1);
     // A deep stack may have lost its root.
@@ -92,7 +62,7 @@ export class CallSites {
     // Code that first ran after the failed call's may be the `finally` of a branch that has succeeded.
     const last = this.#indexOfCall.get(failed ?? "") ?? Infinity;
     const others = this.#lastNew === name ? this.#stacks.slice(0, -1) : this.#stacks;
-    const earlier = others.slice(0, Math.max(last, this.#lastUnordered) + 1).flat();
+    const earlier = others.slice(0, last + 1).flat();
     const isKnown = (frame: Frame) => earlier.some(({ site }) => site === frame.site);
     const isInRoot = ({ within }: Frame) => within === root.within;
     const followsFailed = this.#stacks[last]?.some(
@@ -106,23 +76,19 @@ export class CallSites {
   }
 }
 
-function captureBelow(entry: Member): Capture {
-  const limit = Error.stackTraceLimit;
-  const capture = {};
-  Reflect.set(Error, "stackTraceLimit", framesMax);
-  Error.captureStackTrace(capture, entry);
-  Reflect.set(Error, "stackTraceLimit", limit);
-  return capture;
-}
-
-/** V8 formats a stack when it is first read. The result is empty if `Error` is frozen. */
-function sitesOf(capture: Capture): NodeJS.CallSite[] {
+/** It is empty if `Error` is frozen. */
+function sitesBelow(entry: Member): NodeJS.CallSite[] {
   const prepare: unknown = Reflect.get(Error, "prepareStackTrace");
+  const limit = Error.stackTraceLimit;
+  const holder: { stack?: NodeJS.CallSite[] | string } = {};
   try {
     Reflect.set(Error, "prepareStackTrace", (_: unknown, sites: unknown) => sites);
-    return Array.isArray(capture.stack) ? capture.stack : [];
+    Reflect.set(Error, "stackTraceLimit", framesMax);
+    Error.captureStackTrace(holder, entry);
+    return Array.isArray(holder.stack) ? holder.stack : [];
   } finally {
     Reflect.set(Error, "prepareStackTrace", prepare);
+    Reflect.set(Error, "stackTraceLimit", limit);
   }
 }
 

@@ -322,7 +322,7 @@ export class StepRun {
     if (others.length > 0) for (const one of [call, ...others]) one.isConcurrent = true;
     this.#idle.isQuiet = false;
     this.#calls.add(call);
-    this.#sites.note(name, others.length > 0);
+    this.#sites.note(name);
     const failed = parent ? undefined : this.#errors.lastUnmarked;
     const isNextBranch = failed !== undefined && this.#sites.startsBranch(name, failed);
     if (!this.#onIdle && !isNextBranch) this.#marks.mark();
@@ -582,7 +582,6 @@ export class StepRun {
     this.#pending.stopYielding();
     // Drop the references to the abandoned function, so that it can be garbage collected.
     this.#calls.clear();
-    this.#sites.release();
     this.#host.onHalt(halt);
   }
 }
