@@ -1,5 +1,6 @@
-// A `once` step was withdrawn and in its backoff when batches were lost, so a later try may have succeeded (X31).
+// How an attempt treats the steps that a loss holds back (X31). A withdrawn step may have succeeded in the lost batches.
 
+import { setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { StepCluster } from "../src/core/steps/steps.fixture.ts";
 import { isSuspended } from "../src/core/steps/steps.ts";
@@ -42,7 +43,7 @@ class Payout extends StepCluster {
     };
     const codec = { encode: JSON.stringify, decode: JSON.parse, code: "v1", hasLevel11: true };
     const tries = { finalErrors: [], attemptsMax: 1, isLast: () => true, hasOptions: true };
-    const times = { quietMs: 60_000, lingerMs: () => 60_000 };
+    const times = { quietMs: 60_000, overdueMs: 1, lingerMs: () => 60_000 };
     const warn = (text: string, isProblem = false) => void (isProblem && this.problems.push(text));
     const hooks = { onProgress() {}, warn, onLate() {}, onFail() {} };
     return new Promise((resolve) => {
@@ -78,7 +79,7 @@ class Payout extends StepCluster {
   }
 }
 
-test("stopping the step waits for the acknowledgement, and begins no further try", async () => {
+test("stopping a withdrawn step waits for the acknowledgement, and begins no further try", async () => {
   const cluster = new Payout();
   const flow: Flow = (run) => cluster.race(run).then(() => run.stopWaiting("wire"));
   expect(await cluster.attempt(flow)).toBe("failed");
@@ -91,11 +92,22 @@ test("stopping the step waits for the acknowledgement, and begins no further try
   expect([cluster.tries, cluster.problems]).toEqual([1, []]);
 });
 
-test("a task that ends without stopping the step reports a problem", async () => {
+test("a task that ends without stopping a withdrawn step reports a problem", async () => {
   const cluster = new Payout();
   const flow: Flow = (run) => cluster.race(run).then(() => "expired");
   await cluster.attempt(flow);
   cluster.lose();
   expect(await cluster.attempt(flow)).toBe("expired");
   expect(cluster.problems).toEqual([expect.stringContaining("may have run in the lost batches")]);
+});
+
+test("the step around a withheld one does not time out while a sibling keeps the attempt running", async () => {
+  const cluster = new Payout();
+  cluster.lose();
+  const flow: Flow = (run) => {
+    const wire = () => run.step("wire", () => cluster.tries++, { once: true });
+    const slow = () => setTimeout(1_000);
+    return Promise.all([run.step("pay", wire, { timeout: 500 }), run.step("report", slow)]);
+  };
+  expect([await cluster.attempt(flow), cluster.tries]).toEqual(["suspended", 0]);
 });

@@ -86,9 +86,12 @@ export class PendingTries {
     if (withheld.length === 0) return false;
     const release = log.records.findLast(isRelease)?.n ?? 0;
     const released = withheld.filter(({ withheldAfter = 0 }) => withheldAfter < release);
+    for (const step of released.flatMap(stepsAround)) step.try?.restartTimeout();
     for (const call of released) this.#o.beginAgain(call);
+    if (released.length > 0) return false;
     // These steps cannot finish, so they are abandoned, and run again later.
     const enclosing = new Set(withheld.flatMap(stepsAround).filter((one) => work.running.has(one)));
+    for (const step of enclosing) step.try?.suspendTimeout();
     if (busy() > enclosing.size || hasOutcome(true)) return false;
     const haveLostRaces = withheld.every((call) => call.settledBefore < this.#settledAtWait);
     if (enclosing.size === 0 && hasEnded() && haveLostRaces) {
@@ -96,7 +99,6 @@ export class PendingTries {
       return false;
     }
     if (!hasEnded() && (enclosing.size === 0 || hasOutcome(false))) return false;
-    for (const step of enclosing) step.try?.stop();
     this.#o.suspend();
     return true;
   }

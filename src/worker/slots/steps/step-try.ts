@@ -17,6 +17,8 @@ export class StepTry {
   readonly #host: TryHost;
   readonly #controller = new AbortController();
   #cancelTimer: (() => void) | undefined;
+  /** Set until the timeout has fired or is stopped. */
+  #startTimeout: (() => void) | undefined;
   #isSeen = false;
   /** Set once the step has exceeded its own timeout. */
   timeout: Error | undefined;
@@ -54,12 +56,15 @@ export class StepTry {
   /** Starts the timeout. The promise resolves if the grace period after it expires too. */
   limit(name: string, ms: number, onTimeout: (error: Error) => void): Promise<undefined> {
     return new Promise((resolve) => {
-      this.#after(ms, () => {
+      const expire = () => {
+        this.#startTimeout = undefined;
         const error = (this.timeout = timedOut(name, ms));
         this.#after(this.#host.overdueMs ?? limits.killGraceMs, () => resolve(undefined));
         this.#controller.abort(error);
         onTimeout(error);
-      });
+      };
+      this.#startTimeout = () => this.#after(ms, expire);
+      this.#startTimeout();
     });
   }
 
@@ -69,7 +74,19 @@ export class StepTry {
     this.#controller.abort(reason);
   }
 
+  /** Call this while a loss holds back a nested step (X31). */
+  suspendTimeout(): void {
+    if (this.#startTimeout) this.#cancelTimer?.();
+  }
+
+  /** The step gets its entire timeout again, as it would in a new attempt. */
+  restartTimeout(): void {
+    this.suspendTimeout();
+    this.#startTimeout?.();
+  }
+
   stop(): void {
+    this.#startTimeout = undefined;
     this.#cancelTimer?.();
   }
 
