@@ -176,7 +176,6 @@ export async function recoverAll(world: World, desk: Desk): Promise<void> {
   });
   desk.lastRecovery = { known, response: JSON.stringify(result) };
   const orders = new Set([...desk.seen.values()].map((job) => desk.orderOf(job).id));
-  if (exempt("left by a recovery", !overtakenUndos && orders.size > 1)) return;
   for (const job of await desk.listOrders()) {
     const order = desk.orderOf(job);
     if (!isRetriable(job) || !failed.some(({ id }) => id === job.id)) continue;
@@ -185,6 +184,8 @@ export async function recoverAll(world: World, desk: Desk): Promise<void> {
     const isCancelled = desk.withdrawn.has(order.id) || Boolean(job.cancelledAfterFailure);
     if (exempt("cancelled after its failure", isCancelled)) continue;
     const refusal = result.refused.find(({ jobId }) => jobId === job.id);
+    const isFutile = refusal?.message.includes("expected to fail again") === true;
+    if (exempt("left by a recovery", !overtakenUndos && orders.size > 1 && !isFutile)) continue;
     const isAdvised = JSON.stringify(refusal ?? "").includes("--from ");
     if (exempt("futile retry", isAdvised && wasCompensated(desk, job))) continue;
     const isWithdrawn = desk.describe(job).endsWith(postRefused) && job.retryOf === null;

@@ -7,8 +7,8 @@ import type { FaultKind } from "./report.ts";
 import { failuresIn, runSeeds, seedsFrom } from "./run.ts";
 
 test("every operation hits a job with every feature, and payments and seats stay right", async () => {
-  // The last one deletes a job with a list of delays in bulk, which the others miss.
-  const results = await runSeeds([...seedsFrom(1, 400), 587]);
+  // The last one cancels a failed job with a debounce, which the others miss.
+  const results = await runSeeds([...seedsFrom(1, 400), 549]);
   expect(failuresIn(results)).toEqual([]);
   expect([...countPairs(results)].filter(([, seeds]) => seeds === 0)).toEqual([]);
 });
