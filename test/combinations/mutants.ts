@@ -11,7 +11,7 @@ export const combinationMutants: readonly Mutant[] = [
     "src/master/api/jobs/retrying/plan.ts",
     'by === "id" ? await releaseOf(',
     "true ? await releaseOf(",
-    104,
+    20,
   ),
   one(
     "once: an undo is not told that the step has begun",
