@@ -1,6 +1,7 @@
 // Recoveries, cancels of failed jobs, and the counts of failures, through the API. The tests play the attempts of w1.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { withoutDescendants } from "../src/cli/invocation/descendants.ts";
 import { inParts, jobsAtOnce } from "../src/client/bulk-parts.ts";
 import { planRecovery, runRecovery } from "../src/client/recovery.ts";
 import type { RecoveryChoices, RecoveryWait, Selection } from "../src/client/recovery.ts";
@@ -510,6 +511,15 @@ describe("a bulk retry", () => {
     },
   );
 
+  test("of ids that the CLI starts over takes no run of a descendant", async () => {
+    const { root, leaf } = await family();
+    const next = (await ask({ ids: [leaf] })).items[0]?.job ?? "";
+    const other = (await family()).leaf;
+    const client = { job: (id: string) => viewOf(world, id) };
+    const kept = [other, root.slice(0, 8)];
+    expect(await withoutDescendants(client, [next, leaf, ...kept])).toEqual(kept);
+  });
+
   test("warns in its dry run about a failure that a parent has handled, even if that has failed since", async () => {
     const parent = await enqueue("mail");
     await fail(world, await invoked(parent, "mail"));
@@ -523,7 +533,8 @@ describe("a bulk retry", () => {
 async function failAfter(id: string, log: string, message: string, isFinal = true): Promise<void> {
   const add = log.split(", ").map((item, after) => {
     const [type, name] = item.split(" ");
-    const value = type === "started" ? "" : JSON.stringify({ name: "Error", message: "503" });
+    const isEmpty = type === "started" || type === "withdrawn";
+    const value = isEmpty ? "" : JSON.stringify({ name: "Error", message: "503" });
     return { type, name, value, call: { code: "c", after } };
   });
   const body = { after: 0, request: 1, add, version: 2 };
@@ -560,6 +571,17 @@ describe("a replayed error", () => {
       expect((await recover(all, {})).jobs).toMatchObject([{ ok: true }]);
     },
   );
+
+  test("is not one whose start was withdrawn, in a job or in its child", async () => {
+    const log = `started wire, failed wire, withdrawn wire, ${wired}, withdrawn wire`;
+    await failAfter(await enqueue("mail"), log, "503");
+    const parent = await enqueue("mail");
+    const child = await invoked(parent, "mail");
+    await failAfter(child, log, "503");
+    await failAfter(parent, "value draft", `task ${child}/0 failed`);
+    const { jobs } = await recover(all, {});
+    expect(jobs.map(({ ok, warnings }) => warnings ?? ok)).toEqual([true, true]);
+  });
 
   test("is reported with the id of the child or undo that has it", async () => {
     const parent = await enqueue("mail");

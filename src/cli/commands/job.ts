@@ -242,7 +242,8 @@ function defineRetry(retry: Command, cli: Cli): void {
       return changeMatching(options.filter, options, change, cli);
     }
     const { forEach, idsFrom } = await import("../invocation/bulk.ts");
-    const ids = (await idsFrom(words, cli)).map(jobArgument);
+    const given = (await idsFrom(words, cli)).map(jobArgument);
+    const ids = fromStart || again ? await rootsAmong(given, client, cli) : given;
     const jobs = await forEach(ids, cli, async (id) => {
       const old = await client.job(id, { signal });
       const tasks = plural(old.asks?.tasks ?? (again ? old.tasks : lostTasks(old)), "task");
@@ -264,6 +265,15 @@ function defineRetry(retry: Command, cli: Cli): void {
     });
     if (options.json) cli.json({ dryRun: options.dryRun ?? false, items: jobs });
   });
+}
+
+async function rootsAmong(ids: readonly string[], client: Client, cli: Cli) {
+  const { withoutDescendants } = await import("../invocation/descendants.ts");
+  const { leftToAncestors } = await import("../../protocol/routes/bulk-notes.ts");
+  const roots = await withoutDescendants(client, ids, cli.io.signal);
+  const note = leftToAncestors(ids.length - roots.length);
+  if (note) cli.say(note);
+  return roots;
 }
 
 function checkRetryOptions({ filter, again, from, later }: RetryOptions): void {
