@@ -107,7 +107,7 @@ function clueOf(records: readonly StepRecord[], { type, name, value }: StepRecor
 }
 
 function isRethrown(records: readonly StepRecord[], kept: StepRecord, failure: Failure): boolean {
-  const record = isStart(kept) ? lastOf(records, "exhausted", kept.name) : kept;
+  const record = isStart(kept) ? errorAfterStart(records, kept.name) : kept;
   const clue = record && clueOf(records, record);
   if (!record || !clue) return false;
   if (record.type === "passed") return failure.text.includes(clue);
@@ -115,6 +115,14 @@ function isRethrown(records: readonly StepRecord[], kept: StepRecord, failure: F
   if (stack?.includes("\n") && failure.text.includes(stack)) return true;
   // Code outside the steps may have met the same outage, but its error is not final.
   return failure.message === clue ? failure.isFinal : failure.message.includes(clue);
+}
+
+/** An earlier error belongs to a start that was withdrawn. */
+function errorAfterStart(records: readonly StepRecord[], name: string) {
+  const last = records.findLast(
+    (one) => one.name === name && (one.type === "exhausted" || isStart(one)),
+  );
+  return last?.type === "exhausted" ? last : undefined;
 }
 
 function lastOf(records: readonly StepRecord[], type: StepRecord["type"], name: string) {
@@ -134,7 +142,7 @@ function laterOf(
 }
 
 function onceText(records: readonly StepRecord[], name: string): string {
-  const error = lastOf(records, "exhausted", name);
+  const error = errorAfterStart(records, name);
   const outcome = !error || saysUnknown(error) ? "unknown outcome" : "recorded error";
   return `replays the ${outcome} of step ${JSON.stringify(name)}, which has \`once\`, instead of running it again`;
 }
@@ -153,8 +161,10 @@ export function remedyText(job: string, replayed: Replayed, isOnlyTask: boolean)
   const usual = isCause ? "To run it again" : "If that is the cause";
   const when = isOnce ? "If you have verified that the step had no effect" : usual;
   const retry = `skein job retry ${shortId(job)}`;
-  if (!isOnlyTask)
-    return `${when}, use \`${retry} --from-start\`, which repeats all steps of the unsuccessful tasks.`;
+  if (!isOnlyTask) {
+    const risk = `\`${retry} --from-start\` also repeats every step that has succeeded in them, with new keys and even if it has \`once\``;
+    return `No retry runs only that step while several tasks are unsuccessful. ${risk}. Unless that is harmless, finish their work by hand.`;
+  }
   const text = `${when}, use \`${retry} --from ${shellWord(name)}${later ? ` --later ${later}` : ""}\`.`;
   if (laterSteps.length === 0)
     return isCause && !isOnce

@@ -29,6 +29,7 @@ afterEach(() => world[Symbol.asyncDispose]());
 const code = { kind: "app" };
 const call = { code: "c", after: 0 };
 const start: StepAsk = { type: "started", name: "publish", value: "", call };
+const withdrawal: StepAsk = { type: "withdrawn", name: "publish", value: "", call };
 const value = (name: string): StepAsk => ({ type: "value", name, value: "1", call });
 const thrown = (fields = {}): StepAsk => {
   const error = JSON.stringify({ name: "Error", message: "no", fields });
@@ -93,6 +94,7 @@ describe("a job's own step", () => {
   test.each([
     ["unknown outcome", [start], "started publish"],
     ["unknown outcome", [start, thrown({ code: "outcome_unknown" })], "exhausted publish"],
+    ["unknown outcome", [start, thrown(), withdrawal, start], "started publish"],
     ["recorded error", [start, thrown()], "started publish, exhausted publish"],
   ])("a plain retry replays its %s, and says so", async (what, records, kept) => {
     const id = await failed(await submit("post"), ...records);
@@ -139,9 +141,14 @@ describe("a job's own step", () => {
   });
 
   test("a plain retry does not warn about it once its start is withdrawn", async () => {
-    const withdrawal = { type: "withdrawn", name: "publish", value: "", call } as const;
     const id = await failed(await submit("post"), start, thrown(), withdrawal);
     expect((await retry(id)).warnings).toBeUndefined();
+  });
+
+  test("a job with several such tasks is told what starting over repeats", async () => {
+    const id = await failed(await submit("post", [null, null]), value("debit"), start);
+    await fail(world, id, 1);
+    expect(await retry(id)).toMatchObject(warningOf("has succeeded in them, with new keys"));
   });
 
   test("nothing suggests that an undone job start over without naming it", async () => {
@@ -328,7 +335,6 @@ describe("the claim of a step", () => {
 
   test("is released by a withdrawal, and is not taken by a refusal", async () => {
     const [a, b] = await twoRetries();
-    const withdrawal = { ...start, type: "withdrawn", value: "" } as const;
     await claim(a);
     await record(a, withdrawal);
     expect([await claim(b), await claim(a)]).toEqual(["granted", b]);
@@ -458,5 +464,36 @@ describe("the claim of a step", () => {
       const last = await restartInBulk(await failed(next.id));
       expect(await claim(await childOf(last, "post", how))).toBe("granted");
     });
+  });
+});
+
+describe("the evidence for an undo", () => {
+  const evidenceOf = async (id: string) =>
+    (await world.get("/v1/attempt/undo", await running(world, await undoOf(id)))).json["evidence"];
+
+  test.each(["invoked", "submitted"])(
+    "covers the earlier run of a child that was %s again",
+    async (how) => {
+      const parent = await submit("campaign");
+      const child = await childOf(parent, "ship", how);
+      await record(child, start, value("publish"));
+      await succeed(world, child);
+      const next = await retry(await failed(parent), { fromStart: true });
+      const again = await failed(await childOf(next.id, "ship", how));
+      expect(await evidenceOf(again)).toMatchObject({ steps: ["publish"] });
+    },
+  );
+
+  test.each([0, 1])("of task %i covers only the same task of an earlier child", async (task) => {
+    const body = { spec: { task: "ship", code, labels: { [stepLabel]: "all" } }, inputs: [1, 2] };
+    const invokeAll = async (id: string) => String((await asAttempt(id, "/v1/jobs", body))["id"]);
+    const parent = await submit("campaign");
+    const child = await invokeAll(parent);
+    await record(child, start, value("publish"));
+    for (const each of [0, 1]) await succeed(world, child, each);
+    const again = await invokeAll((await retry(await failed(parent), { fromStart: true })).id);
+    await succeed(world, again, 1 - task);
+    await fail(world, again, task);
+    expect(await evidenceOf(again)).toMatchObject({ steps: task === 0 ? ["publish"] : [] });
   });
 });

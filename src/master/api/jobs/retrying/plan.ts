@@ -223,7 +223,7 @@ function checkFrom(state: State, { id, spec }: Source, tasks: Uint32Array): void
   if (tasks.length <= 1) return;
   const message = `Job ${id} has ${count(tasks.length)} tasks to retry, and --from applies to a single task.`;
   throw new SkeinError("invalid", message, {
-    hint: "Retry it without --from to keep their finished steps, or with --from-start to repeat them.",
+    hint: "Retry it without --from to keep their finished steps, or with --from-start to repeat them with new keys.",
   });
 }
 
