@@ -89,9 +89,7 @@ export class EqualRuns {
     if (!original) return place;
     const before = await this.taskAt(original, place);
     const retried = await this.#retriedTasks(original);
-    if (before === undefined || !retried) return before;
-    const task = retried.indexOf(before);
-    return task < 0 ? undefined : task;
+    return before === undefined || !retried ? before : indexIn(retried, before);
   }
 
   /** The claim that a record holds. */
@@ -155,4 +153,15 @@ export class EqualRuns {
     rows.set(row.id, row);
     return member;
   }
+}
+
+/** A binary search, because every task of a large map asks. */
+function indexIn(ascending: Uint32Array, task: number): number | undefined {
+  let [low, high] = [0, ascending.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((ascending[middle] ?? 0) < task) low = middle + 1;
+    else high = middle;
+  }
+  return ascending[low] === task ? low : undefined;
 }

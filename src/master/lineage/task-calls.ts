@@ -24,6 +24,8 @@ export class TaskCalls {
   readonly values = new Map<string, RecordPosition>();
   /** The steps and invokes that have a value or a final error. */
   readonly finished = new Set<string>();
+  /** The submitted children whose failures the function has continued past, by `childName`. */
+  readonly passed = new Set<string>();
   /** By id, and by `key`. An invoke has several children if one was replaced before it had started. */
   readonly children = new Map<string, CalledChild>();
   readonly childIds = new Map<string, string[]>();
@@ -43,6 +45,7 @@ export class TaskCalls {
     if (type === "withdrawn") this.starts.delete(name);
     if (type === "value") this.values.set(name, { n, wall });
     if (type === "value" || type === "error") this.finished.add(name);
+    if (type === "passed") this.passed.add(name);
     if (type === "invoked") this.#addChild(record);
   }
 

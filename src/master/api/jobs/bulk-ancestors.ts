@@ -4,6 +4,7 @@
 import { childName, stepLabel } from "../../../protocol/model/steps.ts";
 import { ancestorsOf, originalsOf, runsOf, type Member } from "../../lineage/lineage.ts";
 import { loadAbove, loadBelow, possibleLinks } from "../../lineage/load.ts";
+import { CachedReads } from "../../lineage/task-calls.ts";
 import type { ApiContext } from "../http/handler.ts";
 import type { Match } from "./list.ts";
 import { isNotFound, storedJob } from "./lookup.ts";
@@ -41,15 +42,15 @@ export async function handledWarning(context: ApiContext, match: Match): Promise
   const found = await lineAbove(context, match);
   if (!found) return [];
   const { lineage, ancestors } = found;
+  const term = context.master.loop.peek((state) => state.term);
+  const reads = CachedReads.of(context.master.archive, term);
   for (const { job, via } of ancestors) {
     if (via.state === "succeeded") break;
     const first = originalsOf(lineage, via).at(-1) ?? via;
     const step = lineage.rows.get(via.id)?.spec.labels[stepLabel] ?? childName(first.id);
-    const records = await context.master.archive.steps(job.number, via.above?.task ?? 0, 0);
+    const { finished, passed } = await reads.calls(job, via.above?.task ?? 0);
     // `invokeAllSettled` records failures as a value.
-    const hasContinued = records.some(
-      ({ type, name }) => name === step && ["error", "passed", "value"].includes(type),
-    );
+    const hasContinued = finished.has(step) || passed.has(step);
     if (!hasContinued && job.state !== "succeeded") continue;
     return [
       `Job ${job.id} has handled this failure, so the retry may duplicate what it did instead. \`skein job recover\` skips children unless you select them.`,
