@@ -42,6 +42,9 @@ export function skeinGuardUndo<Guarded extends Code>(undo: Guarded): Guarded {
         Reflect.defineProperty(undone, "mayHaveRun", { value: () => true });
       return code.apply(this, parameters);
     };
+  // If all starts of a task were lost, only this shows its slot that it uses `once` (X31). Minifiers keep these names.
+  if (guard !== undo && /\b(?:begun|mayHaveRun)\b/.test(String(undo)))
+    Object.assign(guard, { asksAboutOnce: true });
   skeinUndoGuards.set(undo, guard).set(guard, guard);
   // It passes on all parameters and the result.
   return guard as Guarded;

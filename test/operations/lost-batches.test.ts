@@ -168,6 +168,51 @@ test("restarts, trims and clients of another cluster do not count as a loss", as
   }
 });
 
+/** Returns the batch of the restore's loss. */
+async function startFromBackup(): Promise<number> {
+  const [journalId, file] = [(await newClient().status()).journal.id, join(root, "backup")];
+  await backUp({ addresses: [url()], token, dialer: new Dialer(), journalId, file });
+  const { from } = await restore({ file, dataDir: join(root, "restored"), id: "m1" });
+  await start("restored");
+  return from.index + 1;
+}
+
+test("after a restore, an undo that reads `begun` waits although no start is known, and other undos run", async () => {
+  const effects: string[] = [];
+  const payout = defineTask({
+    name: "payout",
+    run: (_: null, ctx) => ctx.sleep("cooling", "1d"),
+    undo: (_input, _ctx, { begun }) => void effects.push(begun.includes("wire") ? "ask" : "credit"),
+  });
+  const order = defineTask({
+    name: "order",
+    run: (_: null, ctx) => ctx.sleep("cooling", "1d"),
+    undo: () => void effects.push("restock"),
+  });
+  const open = () =>
+    createWorker({ app: "bank", url: url(), token, version: "1" }).handle(payout).handle(order);
+  const job = (task: string) => producer().job(task, "1");
+  {
+    await using before = open();
+    await before.start();
+    for (const task of ["payout", "order"]) {
+      await producer().enqueue(task, null, { id: "1" });
+      await expect.poll(() => job(task).view(), patiently).toMatchObject({ phase: "suspended" });
+    }
+  }
+  const batch = await startFromBackup();
+  for (const task of ["payout", "order"]) await job(task).cancel();
+  await using after = open();
+  await after.start();
+  await expect.poll(losses, patiently).toMatchObject([{ loss: batch }]);
+  await expect.poll(() => effects, patiently).toEqual(["restock"]);
+  expect((await newClient().loss(batch)).items).toMatchObject([
+    { task: "payout/undo", undo: true },
+  ]);
+  await newClient().acknowledgeLoss(batch);
+  await expect.poll(() => effects, patiently).toEqual(["restock", "credit"]);
+});
+
 test("after a restore, once steps and undos wait for the acknowledgement, even if the backup has no start", async () => {
   const effects: string[] = [];
   const payout = defineTask({
@@ -196,10 +241,7 @@ test("after a restore, once steps and undos wait for the acknowledgement, even i
     for (const id of [...held, "raced"]) await producer().enqueue("payout", id, { id });
     await areSuspended([...held, "raced"]);
   }
-  const [journalId, file] = [(await newClient().status()).journal.id, join(root, "backup")];
-  await backUp({ addresses: [url()], token, dialer: new Dialer(), journalId, file });
-  const batch = (await restore({ file, dataDir: join(root, "restored"), id: "m1" })).from.index + 1;
-  await start("restored");
+  const batch = await startFromBackup();
   await using after = open();
   await after.start();
   for (const id of [...held, "raced"]) await job(id).send("approved");

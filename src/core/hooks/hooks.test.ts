@@ -9,6 +9,7 @@ import { digestOf } from "../digest.ts";
 import { explain } from "../explain/explain.ts";
 import { FlowCluster } from "../flows/flows.fixture.ts";
 import { present } from "../invariants.ts";
+import { blockingLoss } from "../losses/exposure.ts";
 import { decide, openTurn } from "../machine.ts";
 import { inputsOf } from "../parts.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
@@ -416,4 +417,16 @@ describe("setting a hook", () => {
     cluster.ask({ ...who, change: { kind: "removed" }, key: null });
     expect([set().ok, cluster.state.hooks.size]).toEqual([true, 0]);
   });
+});
+
+test("a loss holds back the job of a hook only if it holds back the job that has triggered it", () => {
+  const cluster = new HookCluster();
+  cluster.set("refunds");
+  const earlier = cluster.submit({ spec: { task: "order" } });
+  cluster.trouble("BatchesLost", "7");
+  cluster.wait(1_000);
+  cluster.end(earlier, failed);
+  cluster.fail();
+  const fired = [...cluster.state.jobs.unpacked()].filter(({ spec }) => spec.task === "refund");
+  expect(fired.map((job) => blockingLoss(cluster.state, job)?.batch)).toEqual([7, undefined]);
 });

@@ -1,9 +1,10 @@
 // Keeps `state.losses` up to date while entries are applied.
 
+import { undoneName } from "../../protocol/apps/undos.ts";
 import { limits } from "../../protocol/limits.ts";
 import { isRelease } from "../../protocol/model/steps.ts";
 import type { Job, State } from "../state.ts";
-import { noteStart } from "../steps/once.ts";
+import { noteStart, noteUse } from "../steps/once.ts";
 import { allSteps, type StepsAdded } from "../steps/steps.ts";
 import type { Trouble } from "../troubles/trouble.ts";
 import { noteUndoReady } from "../undos/due.ts";
@@ -52,5 +53,6 @@ export function foldWithheld(state: State, job: Job, { task, records }: StepsAdd
     withheld.set(key, { job: job.number, task, steps });
     // The backup may be older than the task's first start, and its undos must wait too.
     if (record.name !== "") noteStart(state, job);
+    else noteUse(state, undoneName(job.spec.task) ?? job.spec.task, "own");
   }
 }

@@ -134,6 +134,33 @@ test("an undo whose job exists already is suspended before its function", () => 
   expect([isSuspended(undo, 0), checkUndoMayRun(cluster.state, undo)]).toEqual([false, undefined]);
 });
 
+test("a gang restarts without a charge until the acknowledgement", () => {
+  const cluster = new LossCluster();
+  const gang = cluster.submit({ tasks: 2, spec: { gang: true, ...attempts(1) } });
+  cluster.loseAt(7);
+  for (let round = 0; round < 30; round++) {
+    expect(cluster.record(gang, start)).toMatchObject({ code: "archive_gone" });
+    cluster.end(gang, endReasons.noInput.code);
+    cluster.end(gang, endReasons.roundOver.code, 1);
+    expect(cluster.why(gang)).toContain("loss at batch 7");
+    cluster.wait(600_000);
+  }
+  cluster.acknowledge(7);
+  expect(cluster.begins(gang)).toBe(true);
+});
+
+test("a restore stores nothing of level 11 while the level is held at 10, and holds back once it rises", () => {
+  const cluster = new LossCluster();
+  cluster.state.featureLevel = 10;
+  const words = { name: lossTrouble, about: "7", text: "", hint: null };
+  const unreported = { ...words, level: "bad", since: 0 } as const;
+  addLoss(cluster.state, unreported, { unreported });
+  const child = cluster.child(cluster.payout, { waits: false });
+  expect([child.spec.datesFrom, cluster.begins(child)]).toEqual([undefined, true]);
+  cluster.state.featureLevel = 11;
+  expect(cluster.begins(cluster.payout)).toBe(false);
+});
+
 test("a loss that was recorded at level 10 holds nothing after the upgrade", () => {
   const cluster = new LossCluster();
   cluster.state.featureLevel = 10;

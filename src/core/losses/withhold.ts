@@ -5,12 +5,13 @@
 // attempt without a charge, and that end counts as a suspension. An undo whose job exists already waits in the same way.
 
 import { endReasons } from "../../protocol/model.ts";
-import { isStart, releaseRecord, type StepAsk } from "../../protocol/model/steps.ts";
+import { isStart, releaseRecord, undoWithheld, type StepAsk } from "../../protocol/model/steps.ts";
 import type { StepRecord } from "../../protocol/model/steps.ts";
 import type { CheckedItem } from "../data/absent.ts";
 import { lossWaitText } from "../explain/losses.ts";
 import { present } from "../invariants.ts";
 import { refuse, type Refusal } from "../refusal.ts";
+import { parseError } from "../services/replica-ends.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -79,8 +80,8 @@ export function heedRefusal(turn: Turn, job: Job, item: CheckedItem): CheckedIte
   const { lacked, ...end } = item;
   const { task } = item;
   if (job.gang || job.stopping || lacked) return item;
-  const loss = job.spec.undoOf && lossBlockingUndo(state, job);
-  if (loss) {
+  const loss = job.spec.undoOf && blockingLoss(state, job);
+  if (loss && (lossBlockingUndo(state, job) || parseError(item.value).name === undoWithheld.name)) {
     reportLoss(turn, loss);
     withhold(turn, job, task, [{ name: "" }]);
   }

@@ -13,9 +13,9 @@ const onceTasksMax = 1_000;
 /** Called when a `started` record is applied, whether an attempt has added it or a retry has inherited it. */
 export function noteStart(state: State, job: Job): void {
   markOnce(state, job);
-  noteUse(state, job, "own");
+  noteUse(state, job.spec.task, "own");
   for (let above = parentOf(state, job); above; above = parentOf(state, above))
-    noteUse(state, above, "below");
+    noteUse(state, above.spec.task, "below");
 }
 
 /** Keeps the job off the workers that would ignore its records, or those of the task that it undoes. */
@@ -27,7 +27,7 @@ export function markOnce(state: State, job: Job): void {
   regroup(state, job);
 }
 
-function noteUse(state: State, { spec: { task } }: Job, use: OnceUse): void {
+export function noteUse(state: State, task: string, use: OnceUse): void {
   if (onceUseOf(state, task) !== "below") state.onceTasks.set(task, use);
 }
 

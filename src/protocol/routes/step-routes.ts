@@ -180,6 +180,8 @@ export const stepRoutes = {
       state: z.enum(["failed", "cancelled"]),
       error: z.looseObject({ name: z.string(), message: z.string() }),
       records: z.array(recordSchema),
+      /** The job is exposed to an unacknowledged loss, so the undo must not run if its task uses `once`. */
+      isExposed: z.boolean().optional(),
       /** Which steps may have run. Masters before 0.11.0 do not say. */
       evidence: z
         .object({

@@ -16,7 +16,7 @@ import { taskOrigin } from "../../../core/steps/origin.ts";
 import { checkReader } from "./readers.ts";
 import { evidenceFor, undoCodeOf } from "./undo-evidence.ts";
 import { checkUndoMayRun } from "../../../core/losses/withhold.ts";
-import { mayLackStarts } from "../../../core/losses/exposure.ts";
+import { blockingLoss, mayLackStarts } from "../../../core/losses/exposure.ts";
 import { unknownGap } from "../../../protocol/model/step-evidence.ts";
 
 export async function handleUndoWork(
@@ -26,7 +26,7 @@ export async function handleUndoWork(
   const pass = present(call.bearer.pass, "the pass required by the route");
   call.reply.header("cache-control", "no-store");
   await master.losses.catchUp();
-  const { id, number, task, origin, count, code, undo } = await readState(master, (state) => {
+  const { id, number, task, count, code, undo, ...known } = await readState(master, (state) => {
     const own = runningJob(state, pass);
     if (!own) throw toError(attemptOver(pass));
     const [original, { undoOf }] = [originalOf(state, own), own.spec];
@@ -39,7 +39,8 @@ export async function handleUndoWork(
     const { id, number } = original;
     // After a loss, not even the same code rules a step out.
     const undo = mayLackStarts(state, original) ? undefined : undoCodeOf(state, own, original);
-    return { id, number, task, origin: taskOrigin(original, task), count, code, undo };
+    const exposure = blockingLoss(state, own) && { isExposed: true };
+    return { id, number, task, origin: taskOrigin(original, task), count, code, undo, ...exposure };
   });
   const stored = await wholeRecords(master, { job: number, task }, { after: 0, count });
   const records = stored.filter((one) => !isOfSubmit(one)).map(withoutMasterFacts);
@@ -51,5 +52,5 @@ export async function handleUndoWork(
     : { steps: [], gaps: [unknownGap] };
   const error = { ...outcomeError(outcome) };
   // A worker of 0.8.0 would not find the interrupted values itself.
-  return { origin, state, error, evidence, records: recordsForUndo(records) };
+  return { ...known, state, error, evidence, records: recordsForUndo(records) };
 }

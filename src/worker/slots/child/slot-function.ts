@@ -7,7 +7,7 @@ import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { hookInputStart } from "../../../protocol/model/hooks.ts";
-import { inputRecordIn } from "../../../protocol/model/steps.ts";
+import { inputRecordIn, undoWithheld } from "../../../protocol/model/steps.ts";
 import { secretNameIn, secretWarning } from "../common/process-secrets.ts";
 import { awaitable } from "../common/returned-value.ts";
 import { phase } from "../common/rows.ts";
@@ -127,6 +127,8 @@ export class FunctionRunner {
       const skein = skeinOf(runner, attempt);
       const codec = task[codecMark];
       const work = await skein.undoWork();
+      if (work.isExposed && task.undo && "asksAboutOnce" in task.undo)
+        throw Object.assign(new Error(), undoWithheld);
       const undone = await undoneTask(work, {
         code: runner.scope.codeOf(attempt.job),
         port: skein.stepPort(),
