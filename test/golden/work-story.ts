@@ -38,6 +38,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfSharing(cluster);
   tellOfSteps(cluster);
   tellOfWithdrawal(cluster);
+  tellOfRelease(cluster);
   tellOfLoss(cluster);
   tellOfSuspensions(cluster);
   tellOfUndos(cluster);
@@ -69,11 +70,32 @@ function tellOfWithdrawal(cluster: GangCluster): void {
   const from = { kind: "recordSteps", job: job.number, task: 0, attempt: 1, payloads: [] } as const;
   cluster.ask({ ...from, request: 1, asks: [{ type: "started", name: "wire", value: "", call }] });
   const asks = [
-    { type: "withdrawn", name: "wire", value: "", call },
     { type: "exhausted", name: "wire", value: "{}", call: { ...call, tries: 1 } },
+    { type: "withdrawn", name: "wire", value: "", call },
   ] as const;
   cluster.ask({ ...from, request: 2, asks });
   cluster.end(job);
+}
+
+/** A retry releases a claim, and stays suspended in the backoff of a step. */
+function tellOfRelease(cluster: GangCluster): void {
+  const original = cluster.submit({ spec: here });
+  cluster.end(original, endReasons.finalError.code);
+  const releases = { batch: cluster.state.index, steps: ["wire"] };
+  const job = cluster.submit({ spec: { ...here, retryOf: original.id, releases } });
+  const call = { code: "c0de", after: 0, cause: "" };
+  const asks = [
+    { type: "failed", name: "quote", value: "{}", call: { ...call, tries: 1 } },
+    { type: "backoff", name: "quote", ms: 3_600_000, call },
+  ] as const;
+  const from = { job: job.number, task: 0, attempt: 1, request: 1 };
+  cluster.ask({ kind: "recordSteps", ...from, asks, payloads: [] });
+  const suspension = { seen: asks.length };
+  cluster.endWith(job, 0, {
+    code: endReasons.suspended.code,
+    value: Buffer.from("{}"),
+    suspension,
+  });
 }
 
 /** A loss withholds the start of a `once` step until it is acknowledged. */
