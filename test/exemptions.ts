@@ -114,7 +114,7 @@ export const exemptions = {
   // The cluster
   "silent for a minute": [
     "reliability.md",
-    "Work is stalled if it is due, and neither it nor anything that it waits for has made progress for a minute",
+    "a minute and five times the usual duration, or 15 minutes without a history | The status warns",
   ],
   "nothing behind a stall": [
     "reliability.md",

@@ -8,10 +8,16 @@ import { defineTask } from "../../../src/worker/hosted/index.ts";
 import { Stage, watched } from "./stage.ts";
 
 test("a hung queue is reported everywhere, fails no probe, and is healthy again once it moves", async () => {
-  const { stallMs, troubleAfterMs, troubleReturnMs } = pastLimits;
-  Object.assign(pastLimits, { stallMs: 2_000, troubleAfterMs: 1_000, troubleReturnMs: 1_000 });
+  const { stallMs, stallAfterMs, troubleAfterMs, troubleReturnMs } = pastLimits;
+  Object.assign(pastLimits, {
+    stallMs: 2_000,
+    stallAfterMs: 3_000,
+    troubleAfterMs: 1_000,
+    troubleReturnMs: 1_000,
+  });
   onTestFinished(
-    () => void Object.assign(pastLimits, { stallMs, troubleAfterMs, troubleReturnMs }),
+    () =>
+      void Object.assign(pastLimits, { stallMs, stallAfterMs, troubleAfterMs, troubleReturnMs }),
   );
   await using stage = await Stage.start();
   const { worker, jobs, seen } = watched(await stage.newApp());
@@ -41,7 +47,7 @@ test("a hung queue is reported everywhere, fails no probe, and is healthy again 
   expect(JSON.parse((await skein(`why ${waiting.jobId} --json`)).stdout)).toMatchObject({
     verdict: namesIt,
     forecast: { ms: null },
-    change: [{ command: `skein job cancel ${hung}` }],
+    change: [{ command: `skein logs ${hung}` }],
   });
   expect(await (await get("/metrics")).text()).toContain('skein_queue_stalled{queue="default"} 1');
   for (const probe of ["/livez", "/readyz", "/leaderz"]) expect((await get(probe)).ok).toBe(true);

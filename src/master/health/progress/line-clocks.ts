@@ -57,7 +57,7 @@ export interface Look {
 }
 
 /** The limits are worked out from this time on, which gives the archive time to supply a history. */
-const earlyMs = pastLimits.stallMs / 2;
+export const earlyMs = (): number => pastLimits.stallMs / 2;
 /** A new leader has found the existing lines by then. */
 const discoveryMs = 15_000;
 
@@ -112,7 +112,7 @@ export class LineClocks {
       if (isStarted(node))
         clock.still.ms = Math.min(clock.still.ms, silentMsOf(node.attempt.silence));
       if (clock.still.ms === 0) clock.still = standstill(0);
-      if (clock.still.ms >= earlyMs) this.#rate(clock, way, look);
+      if (clock.still.ms >= earlyMs()) this.#rate(clock, way, look);
     }
     this.#countOvertaking(clock, front?.node.kind === "ready" ? way.holders(front.node) : [], look);
   }
@@ -146,7 +146,7 @@ export class LineClocks {
     const hasOvertaken = (one: Attempt) =>
       sinceOf(one.job, one.task) > job.createdTime &&
       clock.overtakenMs >= this.#usual.allowedMs(one.job.kind);
-    clock.overtaker = clock.overtakenMs >= earlyMs ? rivals.find(hasOvertaken) : undefined;
+    clock.overtaker = clock.overtakenMs >= earlyMs() ? rivals.find(hasOvertaken) : undefined;
   }
 }
 

@@ -44,7 +44,6 @@ export class LineFinder {
   *find(state: State, silent: readonly Attempt[], suspects: Iterable<number>): Generator<Line> {
     for (const { key, queue } of state.classes.values())
       if (queue !== drillQueue) yield classLine(key);
-    for (const attempt of silent) yield attemptLine(attempt);
     const read = this.#read.next(state.readers).map((id) => state.jobNumbers.get(id) ?? 0);
     const retrying = read.filter((number) => isInBackoff(state.jobs.peek(number)));
     for (const number of new Set([
@@ -97,7 +96,7 @@ function classLine(key: string): Line {
 }
 
 /** The attempts that were sent ahead for the same places form one line. */
-function attemptLine({ job, task, worker, isQueued }: Attempt): Line {
+export function attemptLine({ job, task, worker, isQueued }: Attempt): Line {
   const [number, attempt] = [job.number, attemptOf(job.tasks, task)];
   const places = placesKey(worker, job.spec);
   const front: Line["front"] = (graph) => {

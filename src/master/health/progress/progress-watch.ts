@@ -12,8 +12,8 @@ import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
 import { Advances, hasOwnEnd, isAdvance, nothingAdvanced, type Advanced } from "./advances.ts";
-import { LineClocks, type LineClock, type StallLevel } from "./line-clocks.ts";
-import { LineFinder, linesOf, scheduleLine, type Line } from "./lines.ts";
+import { earlyMs, LineClocks, type LineClock, type StallLevel } from "./line-clocks.ts";
+import { attemptLine, LineFinder, linesOf, scheduleLine, type Line } from "./lines.ts";
 import {
   Silences,
   silentMsOf,
@@ -53,6 +53,7 @@ export interface WorkStall {
 const gapMs = 5_000;
 /** The pause after a look grows with the attempts and jobs that it has visited, so a huge cluster is checked less often. */
 const restMsPerVisit = 0.1;
+const visitsPerClock = 5;
 const restMaxMs = 10_000;
 /** Most attempts end or advance sooner, and so cost no search for the lines behind them. */
 const suspectAfterMs = 2_000;
@@ -67,7 +68,6 @@ export class ProgressWatch {
   #finder = new LineFinder();
   #advances = new Advances();
   #found: readonly WorkStall[] = [];
-  #hung = new Set<string>();
   #term = 0;
   #tickedAt = 0;
   #passedMs = 0;
@@ -103,8 +103,7 @@ export class ProgressWatch {
     const passedMs = now - this.#tickedAt;
     this.#tickedAt = now;
     if (term !== this.#term) {
-      for (const one of [this.#silences, this.#clocks.byName, this.#suspects, this.#hung])
-        one.clear();
+      for (const one of [this.#silences, this.#clocks.byName, this.#suspects]) one.clear();
       [this.#term, this.#found] = [term, []];
       [this.#finder, this.#advances] = [new LineFinder(), new Advances()];
       this.#passedMs = this.#restMs = this.#ledMs = 0;
@@ -112,11 +111,6 @@ export class ProgressWatch {
     if (term === 0 || this.#passedMs < this.#restMs) return;
     state.jobs.read(() => this.#look(state, time, this.#passedMs));
     this.#passedMs = 0;
-  }
-
-  /** Whether the task's attempt is stalled, so that nobody can say when its place will be free. */
-  isHung(job: number, task: number): boolean {
-    return this.#hung.has(`${job}/${task}`);
   }
 
   /** Whether a line that an earlier leader may have reported, blaming this job, has still not advanced. */
@@ -190,20 +184,22 @@ export class ProgressWatch {
     const silent = attempts.filter(
       ({ isQueued, silence }) => isQueued || silentMsOf(silence) >= Math.min(ledMs, suspectAfterMs),
     );
-    const lines = this.#finder.find(state, silent, this.#suspects);
+    const own = silent.filter((one) => this.#needsClock(one)).map(attemptLine);
+    const lines = [...this.#finder.find(state, silent, this.#suspects), ...own];
     this.#clocks.look(lines, { waits, advanced, passedMs, ledMs });
     this.#suspects.clear();
-    const found: WorkStall[] = [];
-    this.#hung = new Set();
-    for (const clock of this.#clocks.byName.values()) {
-      const stall = this.#stall(state, clock);
-      if (!stall) continue;
-      found.push(stall);
-      const { node } = clock.front;
-      if (node.kind === "attempt") this.#hung.add(`${node.job.number}/${node.attempt.task}`);
-    }
+    const found = [...this.#clocks.byName.values()].flatMap((one) => this.#stall(state, one) ?? []);
     this.#found = found.toSorted((a, b) => rankOf(a) - rankOf(b) || b.stalledMs - a.stalledMs);
-    this.#restMs = Math.min(restMaxMs, (attempts.length + waits.visits) * restMsPerVisit);
+    const visits = attempts.length + waits.visits + visitsPerClock * this.#clocks.byName.size;
+    this.#restMs = Math.min(restMaxMs, visits * restMsPerVisit);
+  }
+
+  /** The silence of an attempt that waits for nothing serves as its clock until there is something to report. */
+  #needsClock({ job, isQueued, silence }: Attempt): boolean {
+    const mayWait = isQueued || Boolean(job.flow ?? job.gang ?? silence?.awaited.length);
+    if (mayWait || this.#ledMs <= startReportedMs) return true;
+    const silentMs = silentMsOf(silence);
+    return silentMs >= earlyMs() && silentMs >= this.#usual.allowedMs(job.kind);
   }
 
   #waits(state: State, time: number, attempts: readonly Attempt[], advanced: Advanced): WaitsFor {

@@ -1,4 +1,5 @@
-// When a schedule counts as stopped, and when it is only slow.
+// When a schedule counts as stopped, and when it is only slow. All the limits of the rule of progress are 30 s here.
+// The defaults are tested in ../progress/workloads.test.ts.
 
 import { beforeEach, expect, test } from "vitest";
 import { lines, plainSpec } from "../../../core/cluster.fixture.ts";
@@ -6,29 +7,33 @@ import { ninthLevel } from "../../../core/masters/feature-level.ts";
 import { pauseAll } from "../../../core/schedules/records.ts";
 import type { ScheduleSettings } from "../../../core/schedules/schedule.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
-import { StepCluster } from "../../../core/steps/steps.fixture.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { calendar } from "../../controllers/schedules/calendar.ts";
 import { every, owner } from "../../controllers/schedules/leader.fixture.ts";
+import { ProgressCluster } from "../progress/progress.fixture.ts";
 import { ofSchedules } from "./of-schedules.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 
 let cluster: WatchedCluster;
 let ids = 0;
 beforeEach(() => {
+  const before = { ...pastLimits };
+  Object.assign(pastLimits, { stallMs: 30_000, stallUnknownMs: 30_000, stallAfterMs: 30_000 });
   cluster = new WatchedCluster();
   cluster.state.featureLevel = ninthLevel;
   cluster.workers(1, 64);
   cluster.behaviour = () => "runs";
+  return () => void Object.assign(pastLimits, before);
 });
 
 const sync = { name: "sync", ...owner, calendar };
 const newId = () => (++ids).toString(16).padStart(8, "a").padEnd(16, "0");
 const fire = () => cluster.ask({ kind: "fire", ...sync, id: newId() });
 const run = (seconds: number) => cluster.run(seconds, fire);
-const problems = (state = cluster.state) => ofSchedules(state, state.wall);
+const problems = (state = cluster.state) => ofSchedules(state, state.wall, cluster.progress);
 const texts = () => problems().map(({ text }) => text);
 const cancel = (job: number) => cluster.ask({ kind: "cancelJob", job, reason: "cancelled" });
 
@@ -81,7 +86,7 @@ test("a run that cannot start stops its schedule, even after a rename, until it 
   set({ overlap: "skip" }, { task: "before", queue: "old" });
   run(5);
   set({ overlap: "skip" }, { task: "after" });
-  run(30);
+  run(33);
   expect(texts()).toEqual([expect.stringContaining("(before) is still waiting to start")]);
   cancel(1);
   run(5);
@@ -185,21 +190,21 @@ test.for([
 ] as const)(
   "with %s (ordered key: %s), runs that sleep are a problem only if they block the next",
   ([overlap, holds, expected]) => {
-    const flows = new StepCluster();
+    const flows = new ProgressCluster();
     flows.worker("w1");
     const spec = holds ? ({ concurrency: { key: "sync", limit: 1, hold: true } } as const) : {};
     flows.ask({ kind: "setSchedule", ...sync, settings: settingsOf({ overlap }, spec) });
     for (let n = 0; n < 15; n++) {
-      flows.wait(3_000);
+      flows.run(3);
       flows.ask({ kind: "fire", ...sync, id: newId() });
       const { active } = flows.workerOf(1);
       // The loop also visits the jobs that start when an earlier one is suspended.
       for (const number of active.keys()) {
-        flows.record(flows.job(number), { type: "sleep", name: `nap ${n}`, ms: 10_000 });
+        flows.record(flows.job(number), { type: "sleep", name: `nap ${n}`, ms: 100_000 });
         flows.suspend(flows.job(number));
       }
     }
-    expect(problems(flows.state)).toHaveLength(expected);
+    expect(ofSchedules(flows.state, flows.state.wall, flows.watch)).toHaveLength(expected);
   },
 );
 

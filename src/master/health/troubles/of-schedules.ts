@@ -2,6 +2,7 @@
 // views of schedules all ask here. A run that fails is a job like any other, and does not stop its schedule.
 
 import { shellOperand } from "../../../protocol/command-line.ts";
+import { policyOf } from "../../../core/apps/policy.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
 import { stallAfterMs } from "../../../core/jobs/queue.ts";
 import { isPacked } from "../../../core/packing/scanned.ts";
@@ -118,10 +119,17 @@ function levelOf(
   waitedMs: number,
   clocks: RunClocks,
 ): StallLevel | undefined {
-  const { name, settings } = schedule;
+  const { name, settings, outstanding } = schedule;
   const utmost = waitedMs >= stallAfterMs(state, settings.spec.queue) ? "bad" : "warn";
-  // The progress of a run is lost when the next one replaces it.
-  if (settings.overlap === "replace" || !oldestUnfinishedRun(state, schedule)) return utmost;
+  const run = oldestUnfinishedRun(state, schedule);
+  // The progress of a run is lost when the next one replaces it, and runs that expire in their queue make none.
+  const expires =
+    run &&
+    !isPacked(run) &&
+    run.startedWall === 0 &&
+    policyOf(state, run.spec).timeouts.queuedMs > 0;
+  if (!run || settings.overlap === "replace" || (expires && run.id !== outstanding?.job))
+    return utmost;
   const clock = clocks?.ofSchedule(name);
   // Only the leader sees progress, and only since its election.
   const isOpen = state.troubles.has(troubleKey({ name: "ScheduleStopped", about: name }));

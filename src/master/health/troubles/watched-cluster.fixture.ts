@@ -13,6 +13,7 @@ import { endReasons, taskState } from "../../../protocol/model.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import { measuresOf } from "../../storage/archive/named/measures.ts";
 import { MemoryTasks } from "../../storage/archive/named/memory-tasks.fixture.ts";
+import { ProgressWatch } from "../progress/progress-watch.ts";
 import { stillFailing } from "./of-apps.ts";
 import { Evidence } from "./evidence.ts";
 import { ofFailures } from "./of-failures.ts";
@@ -43,6 +44,14 @@ export class WatchedCluster extends Cluster {
   readonly named = new MemoryTasks();
   evidence: Evidence;
   stalls!: Stalls; // made with each watch
+  readonly progress = new ProgressWatch({
+    clock: this.clock,
+    signsOf: () => ({}),
+    isStarted: () => true,
+    awaitedBy: () => [],
+    ailing: () => this.ailing,
+    recallDuration: async () => null,
+  });
   countsSleep = true;
   watch: TroubleWatch;
   live: Standby[] = [];
@@ -71,6 +80,7 @@ export class WatchedCluster extends Cluster {
     this.evidence.performed(this.state, this.effects);
     this.named.countMeasures(this.clock.wall(), measuresOf(this.state, this.effects));
     this.stalls.performed(this.state);
+    this.progress.performed(this.state, this.effects);
     this.written.push(...this.entries.filter((entry) => entry.kind === "troubleSet"));
     return answer;
   }
@@ -93,6 +103,9 @@ export class WatchedCluster extends Cluster {
       for (const { number, info, active } of this.state.workers.values()) {
         for (const job of [...active.keys()]) this.#work(number, info.id, this.job(job));
       }
+      // Only the schedules ask it here.
+      if (this.state.schedules.size > 0)
+        this.progress.tick(this.state, this.time, { term: 1, canCommit: true });
     }
   }
 
@@ -143,7 +156,7 @@ export class WatchedCluster extends Cluster {
       ...ofStandbys(state, this.live, (id) => evidence.excuseOf(id)),
       ...ofWorkers(state, time, isScaled),
       ...ofAiling(state, ailing),
-      ...ofSchedules(state, this.clock.wall()),
+      ...ofSchedules(state, this.clock.wall(), this.progress),
       ...ofUndos(state, time),
       ...evidence.outages.problems(),
       ...ofStuck(state, time, ailing, isScaled),
