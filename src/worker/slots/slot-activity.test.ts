@@ -13,7 +13,7 @@ const module = `import { execSync } from "node:child_process";
     return new Promise(() => setInterval(() => {}, 100));
   });`;
 
-test.for([undefined, 4])("output is progress, with perSlot %s", async (perSlot) => {
+test.for([undefined, 4])("output is activity, with perSlot %s", async (perSlot) => {
   for (const how of ["print", "log", "emit"]) {
     await using trial = new Trial({
       module,

@@ -1,7 +1,8 @@
 // A stall, as its user meets it. The rule itself is tested in src/master/health/progress and in the liveness seeds.
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { run } from "../../../src/cli/fakes.fixture.ts";
+import { Activity } from "../../../src/master/workers/activity.ts";
 import { pastLimits } from "../../../src/protocol/limits/past.ts";
 import { defer } from "../../../src/sdk/deferred.ts";
 import { defineTask } from "../../../src/worker/hosted/index.ts";
@@ -56,4 +57,27 @@ test("a hung queue is reported everywhere, fails no probe, and is healthy again 
   await jobs.job("call", waiting.id).result();
   await expect.poll(async () => (await stage.admin.status()).verdict).toMatch(/^Healthy/);
   expect((await skein("doctor")).code).toBe(0);
+});
+
+test("a worker reports output and a step's timeout, and neither as an advance", async () => {
+  const signsOf = vi.spyOn(Activity.prototype, "signsOf");
+  onTestFinished(() => signsOf.mockRestore());
+  await using stage = await Stage.start();
+  const { worker, jobs } = watched(await stage.newApp());
+  const repaired = defer<void>();
+  worker.handle(
+    defineTask({
+      name: "call",
+      run: (_: null, ctx) => {
+        ctx.log.info("waiting");
+        return ctx.step("call", () => repaired.promise, { timeout: "20m" });
+      },
+    }),
+  );
+  await worker.start();
+  await jobs.enqueue("call", null);
+  await expect
+    .poll(() => signsOf.mock.results.at(-1)?.value, { timeout: 30_000 })
+    .toEqual({ advancedAt: undefined, printedAt: expect.any(Number), stepTimeoutMs: 1_200_000 });
+  repaired.resolve();
 });

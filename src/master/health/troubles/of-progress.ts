@@ -184,7 +184,7 @@ function continued(watch: ProgressWatch, trouble: Trouble): Problem[] {
   if (!watch.isUndecided(about, id)) return [];
   const known = { ...facts, app: String(facts["app"]), job: id, task, attempt };
   // A leader of 0.10.0 has recorded a cancel as the hint.
-  const hint = trouble.hint?.replace(/^skein \w+ cancel/, "skein why") ?? null;
+  const hint = `skein why ${shortId(id)}${task > 0 ? `/${task}` : ""}`;
   return [asTrouble(bad(text, hint, `/jobs/${id}`), { name: "WorkStalled", about, facts: known })];
 }
 
