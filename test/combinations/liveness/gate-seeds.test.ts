@@ -17,7 +17,7 @@ beforeAll(async () => {
   });
 });
 
-test("work never stops in silence, and no alarm is false", () => {
+test("work never stops in silence, and no stall is reported early", () => {
   expect(failuresIn(results)).toEqual([]);
 });
 
