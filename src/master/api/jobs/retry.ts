@@ -2,6 +2,7 @@
 // request with the same key resumes the same job. If the job has not ended, its held tasks are retried in
 // place instead (F9).
 
+import { lostRetryWarning } from "../../../core/explain/losses.ts";
 import { findKey } from "../../../core/jobs/keys.ts";
 import { stepsLevel } from "../../../core/masters/feature-level.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
@@ -379,6 +380,7 @@ async function warningsOf(
   return [
     once.repeated.length > 0 && `It repeats steps that have \`once\`: ${stepsText(once.repeated)}.`,
     ...risks,
+    context.master.loop.peek((state) => lostRetryWarning(state, source)),
     mode.kind === "fromStart" &&
       origin &&
       "It is part of an undo, so it repeats its steps with the same keys.",

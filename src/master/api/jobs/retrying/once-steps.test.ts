@@ -151,6 +151,28 @@ describe("a job's own step", () => {
     expect(await retry(id)).toMatchObject(warningOf("has succeeded in them, with new keys"));
   });
 
+  test("a retry warns that an acknowledged loss may hide an earlier one", async () => {
+    await record(await submit("post"), start);
+    const [older, plain] = [
+      await failed(await submit("post")),
+      await failed(await submit("campaign")),
+    ];
+    const trouble = {
+      name: "BatchesLost",
+      about: "7",
+      level: "bad",
+      text: "",
+      hint: null,
+      since: 0,
+    } as const;
+    await propose(world.master, { kind: "setTrouble", trouble, until: null });
+    await propose(world.master, { kind: "acknowledgeLoss", batch: 7 });
+    for (const dryRun of [true, false])
+      expect(await retryInBulk(older, { dryRun })).toMatchObject(warningOf("loss at batch 7"));
+    for (const id of [plain, await failed(await submit("post"))])
+      expect((await retry(id)).warnings).toBeUndefined();
+  });
+
   test("nothing suggests that an undone job start over without naming it", async () => {
     const id = await undone(await submit("ship"), start);
     const why = (await world.get(`/v1/jobs/${id}/tasks/0/why`)).json;
