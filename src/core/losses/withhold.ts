@@ -11,7 +11,7 @@ import type { CheckedItem } from "../data/absent.ts";
 import { lossWaitText } from "../explain/losses.ts";
 import { present } from "../invariants.ts";
 import { refuse, type Refusal } from "../refusal.ts";
-import { parseError } from "../services/replica-ends.ts";
+import { parseError } from "../jobs/parse-error.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { emit, type Turn } from "../turn.ts";

@@ -6,7 +6,7 @@ import { endReasons } from "../../protocol/model.ts";
 import { bytesPerLaterRetries } from "../columns.ts";
 import type { CheckedItem } from "../data/absent.ts";
 import { mayWrite } from "../masters/level-table.ts";
-import { parseError } from "../services/replica-ends.ts";
+import { parseError } from "../jobs/parse-error.ts";
 import type { Job, State } from "../state.ts";
 import { sumLaterRetries } from "../sums.ts";
 import type { Turn } from "../turn.ts";

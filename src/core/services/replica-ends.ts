@@ -10,6 +10,7 @@ import { replicaKey } from "./service.ts";
 import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { changeReplica, failNext, runningRecord, serviceOf, setRecord } from "./service-record.ts";
+import { parseError } from "../jobs/parse-error.ts";
 import { endFacts } from "../jobs/facts.ts";
 
 const noValue = new Uint8Array(0);
@@ -134,16 +135,4 @@ function linesOf(text: unknown): string[] {
     .split("\n")
     .map((line) => line.trim())
     .filter((line) => line !== "");
-}
-
-export function parseError(
-  bytes: Uint8Array,
-): Partial<Record<"name" | "message" | "tail" | "fields" | "stepRetry", unknown>> {
-  try {
-    // The core has no TextDecoder, but percent-decoding is also UTF-8 decoding.
-    const escaped = Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, "0")}`);
-    return { ...(JSON.parse(decodeURIComponent(escaped.join(""))) as object) }; // spreading anything is safe
-  } catch {
-    return {}; // The end reason alone must do.
-  }
 }

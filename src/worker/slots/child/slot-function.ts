@@ -127,7 +127,7 @@ export class FunctionRunner {
       const skein = skeinOf(runner, attempt);
       const codec = task[codecMark];
       const work = await skein.undoWork();
-      if (work.isExposed && task.undo && "asksAboutOnce" in task.undo)
+      if (work.isExposed && task.undo?.asksAboutOnce)
         throw Object.assign(new Error(), undoWithheld);
       const undone = await undoneTask(work, {
         code: runner.scope.codeOf(attempt.job),

@@ -55,7 +55,9 @@ export interface TaskDefinition {
   readonly errors?: readonly ErrorClass[] | undefined;
   setup?(ctx: unknown): unknown;
   run?(input: unknown, ctx: unknown): unknown;
-  undo?(input: unknown, ctx: unknown, undone: unknown): unknown;
+  readonly undo?: ((input: unknown, ctx: unknown, undone: unknown) => unknown) & {
+    readonly asksAboutOnce?: true;
+  };
 }
 
 /** A failure to load a task from its module: `load_error` or `inside_task`. */

@@ -1,0 +1,13 @@
+// Reads the error with which an attempt has ended.
+
+export function parseError(
+  bytes: Uint8Array,
+): Partial<Record<"name" | "message" | "tail" | "fields" | "stepRetry", unknown>> {
+  try {
+    // The core has no TextDecoder, but percent-decoding is also UTF-8 decoding.
+    const escaped = Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, "0")}`);
+    return { ...(JSON.parse(decodeURIComponent(escaped.join(""))) as object) }; // spreading anything is safe
+  } catch {
+    return {}; // The end reason alone must do.
+  }
+}
