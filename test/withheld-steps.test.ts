@@ -59,7 +59,7 @@ class Payout extends StepCluster {
   }
 
   /** The backoff and the deadline have both ended by the time of the loss. */
-  lose(): void {
+  override lose(): void {
     this.wait(3_000);
     this.#collect();
     const words = { name: lossTrouble, about: "7", text: "", hint: null, since: this.state.wall };
