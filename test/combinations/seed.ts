@@ -17,7 +17,8 @@ export function checkSeed(
   seed: number,
   { liveness = false, without = [] }: SeedOptions,
 ): Promise<SeedResult> {
-  if (liveness) return playSeed("liveness", seed, playLiveness);
+  if (liveness)
+    return playSeed("liveness", seed, (random, report) => playLiveness(random, report, without));
   const leftOut = [...without, ...leftOutOf(seed)];
   return playSeed("combinations", seed, (random, report) => play(random, report, leftOut));
 }

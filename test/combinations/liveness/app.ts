@@ -1,12 +1,12 @@
-// An application whose jobs follow the script in their input, and the outside world that it calls.
+// An application whose jobs follow the script in their input.
 
 import type { NamedJobOptions } from "../../../src/client/named/types.ts";
 import type { Producer } from "../../../src/producer/producer.ts";
 import { defineTask } from "../../../src/sdk/define-task.ts";
-import { defer } from "../../../src/sdk/deferred.ts";
 import type { TaskContext } from "../../../src/sdk/task-context.ts";
 import type { Report } from "../report.ts";
 import { pause } from "../virtual-time.ts";
+import type { Outside } from "./outside.ts";
 
 /** Only an order has an undo. */
 export const taskNames = ["order", "invoice", "mail"] as const;
@@ -17,35 +17,34 @@ export interface Job {
   readonly task: TaskName;
   readonly options?: Pick<
     NamedJobOptions,
-    "queue" | "concurrency" | "timeouts" | "retry" | "delay"
+    "queue" | "concurrency" | "timeouts" | "retry" | "delay" | "priority"
   >;
   readonly act: Act;
+  /** It is not in the line under test. */
+  readonly isUnrelated?: boolean;
 }
 
 export const signs = ["progress", "step", "checkpoint", "output"] as const;
 
 export type Act =
-  /** Works for this long, and gives a sign of progress after each part. */
+  /** Works for this long, and gives a sign after each part. All but output are advances. */
   | { readonly kind: "work"; readonly partsMs: readonly number[]; readonly sign?: Sign }
   /** Calls the provider, which does not respond until it is repaired. */
   | { readonly kind: "call"; readonly isAbortable: boolean }
+  /** Polls the provider until it is repaired, and gives a sign of life each time. */
+  | { readonly kind: "poll"; readonly everyMs: number; readonly sign: "output" | "progress" }
+  /** The provider rejects every call until it is repaired, and may ask for a pause. */
+  | { readonly kind: "be rejected"; readonly pauseMs?: number }
   | { readonly kind: "sleep" | "wait for an event"; readonly ms: number }
   | { readonly kind: "fail once" }
+  | { readonly kind: "step"; readonly act: Act; readonly timeoutMs?: number | undefined }
   /** An order fails, and its undo does the rest. */
-  | { readonly kind: "step" | "undo"; readonly act: Act }
+  | { readonly kind: "undo"; readonly act: Act }
   | { readonly kind: "invoke" | "enqueue and await"; readonly job: Job }
   | { readonly kind: "await"; readonly task: TaskName; readonly id: string };
 
 type Sign = (typeof signs)[number];
 type Context = TaskContext<undefined>;
-
-/** What a user sees of the jobs without asking Skein. */
-export class Outside {
-  /** The ids of the jobs that were enqueued and have not ended. */
-  readonly unfinished = new Set<string>();
-  readonly started = new Set<string>();
-  readonly providerRepaired = defer<void>();
-}
 
 export function appTasks(outside: Outside, jobs: () => Producer, report: Report): object[] {
   const end = ({ id }: Job, how: string) => {
@@ -55,22 +54,23 @@ export function appTasks(outside: Outside, jobs: () => Producer, report: Report)
   async function run(job: Job, ctx: Context, act = job.act): Promise<void> {
     outside.started.add(job.id);
     report.say(`    ${job.id} runs as ${ctx.job.slice(0, 6)} on ${ctx.worker}`);
-    if (job.options?.timeouts && act.kind !== "undo")
+    if (job.options?.timeouts && !job.options.retry && act.kind !== "undo")
       ctx.signal.addEventListener("abort", () => end(job, "has timed out"));
-    await perform(act, ctx);
+    await perform(job, act, ctx);
+    outside.advanced(job);
     end(job, "has finished");
   }
 
-  async function perform(act: Act, ctx: Context): Promise<unknown> {
+  async function perform(job: Job, act: Act, ctx: Context): Promise<unknown> {
     switch (act.kind) {
       case "work":
-        return work(act, ctx);
+        return outside.whileBusy(job.id, () => work(act, ctx, () => outside.advanced(job)));
       case "call":
-        return new Promise((resolve, reject) => {
-          void outside.providerRepaired.promise.then(resolve);
-          if (act.isAbortable)
-            ctx.signal.addEventListener("abort", () => reject(ctx.signal.reason));
-        });
+        return outside.whileBusy(job.id, () => call(act, ctx, outside));
+      case "poll":
+        return outside.whileBusy(job.id, () => poll(act, ctx, outside));
+      case "be rejected":
+        return beRejected(act, ctx, outside);
       case "sleep":
         return ctx.sleep("sleep", `${act.ms}ms`);
       case "wait for an event":
@@ -79,7 +79,9 @@ export function appTasks(outside: Outside, jobs: () => Producer, report: Report)
         if (ctx.failures === 0) throw new Error("the first attempt fails");
         return undefined;
       case "step":
-        return ctx.step("step", async () => void (await perform(act.act, ctx)));
+        return ctx.step("step", async () => void (await perform(job, act.act, ctx)), {
+          timeout: act.timeoutMs,
+        });
       case "undo":
         throw Object.assign(new Error("the order is rejected"), { final: true });
       case "invoke":
@@ -87,7 +89,7 @@ export function appTasks(outside: Outside, jobs: () => Producer, report: Report)
       case "enqueue and await": {
         const { id, task, options } = act.job;
         await jobs().enqueue(task, act.job, { ...options, id });
-        return perform({ kind: "await", task, id }, ctx);
+        return perform(job, { kind: "await", task, id }, ctx);
       }
       case "await":
         return jobs().job(act.task, act.id).result({ signal: ctx.signal }).catch(tolerate);
@@ -107,11 +109,41 @@ export function appTasks(outside: Outside, jobs: () => Producer, report: Report)
   return Object.values(tasks);
 }
 
-async function work({ partsMs, sign }: Act & { kind: "work" }, ctx: Context): Promise<void> {
+async function work(
+  { partsMs, sign }: Act & { kind: "work" },
+  ctx: Context,
+  onAdvance: () => void,
+): Promise<void> {
   for (const [i, ms] of partsMs.entries()) {
     await (sign === "step" ? ctx.step(`part ${i}`, () => pause(ms)) : pause(ms));
     if (sign === "progress") ctx.progress((100 * (i + 1)) / partsMs.length);
     if (sign === "checkpoint") await ctx.checkpoint(i + 1, i);
     if (sign === "output") ctx.log.info(`part ${i} is done`);
+    else if (sign) onAdvance();
   }
+}
+
+function call(act: Act & { kind: "call" }, { signal }: Context, outside: Outside): Promise<void> {
+  return new Promise((resolve, reject) => {
+    void outside.providerRepaired.then(resolve);
+    if (act.isAbortable) signal.addEventListener("abort", () => reject(signal.reason));
+  });
+}
+
+async function poll(act: Act & { kind: "poll" }, ctx: Context, outside: Outside): Promise<void> {
+  for (let i = 1; !outside.isProviderRepaired; i++) {
+    if (act.sign === "output") ctx.log.info(`poll ${i}: the lock is taken`);
+    else ctx.progress(40);
+    await Promise.race([pause(act.everyMs), outside.providerRepaired]);
+  }
+}
+
+function beRejected(
+  { pauseMs }: Act & { kind: "be rejected" },
+  ctx: Context,
+  outside: Outside,
+): void {
+  if (outside.isProviderRepaired) return;
+  if (pauseMs === undefined) throw new Error("the provider rejects the call");
+  throw ctx.retryAfter(`${pauseMs}ms`, { pauseKey: true });
 }

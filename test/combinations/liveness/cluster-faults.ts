@@ -62,7 +62,7 @@ export async function playPartition(stage: Stage, random: Random, layout: Layout
   report.situations.push(`partition: ${direction}, ${kind}`);
   const [leader] = site.masters;
   if (leader) leader.server.partition = partition;
-  oracle.quietUntil = 0;
+  oracle.mayReportStall = true;
   if (layout.masters > 1 && !exempt("isolated leader", link === "nothing")) {
     if (!(await oracle.within(partitionMs, () => oracle.isFinished)))
       oracle.fail("avoidable stall", "The leader is unreachable, and has not yielded.");

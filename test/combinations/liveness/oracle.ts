@@ -4,19 +4,37 @@ import type { FaultKind, Report } from "../report.ts";
 import { pause } from "../virtual-time.ts";
 import type { Site } from "./site.ts";
 
-export const pollMs = 10_000;
+const pollMs = 10_000;
+/** The leader applies its rule at this interval, which is the only tolerance around a limit. */
+export const checkMs = 1_000;
+/** A problem is journaled as a trouble once it has lasted this long. */
+export const troubleAfterMs = 10_000;
 /** After a fault is removed, the work must end and the status must be healthy within this time. */
 const recoveryMs = 300_000;
 
 export const isHealthy = (verdict: string): boolean => verdict.startsWith("Healthy");
 /** Only the rule of progress says this. For a stall of work, the oracle ignores all other problems. */
-export const reportsStall = (text: string): boolean => text.includes("no progress");
+const reportsStall = (text: string): boolean => /no progress|not advanced/.test(text);
+
+export const levels = { nothing: 0, warning: 1, page: 2 } as const;
+export const levelNames = Object.keys(levels);
+
+/** A range of `levels`. It has only one, except where the manual leaves the choice open. */
+export interface Expected {
+  readonly least: number;
+  readonly most: number;
+}
+
+/** Waits until this long after the leader's next or latest check. */
+export function pauseUntilPhase(ms: number): Promise<void> {
+  return pause(checkMs - ((Date.now() - ms) % checkMs));
+}
 
 export class Oracle {
   /** The latest response. */
   verdict = "";
-  /** A stall that is reported before this time is a false alarm. */
-  quietUntil = Infinity;
+  /** Unless this is set, a stall that `within` sees is a false alarm. */
+  mayReportStall = false;
   readonly #site: Site;
   readonly #report: Report;
 
@@ -29,26 +47,63 @@ export class Oracle {
     return this.#site.outside.unfinished.size === 0;
   }
 
-  /** Polls the status until `isDone`, and returns false if that has not happened by the deadline. */
-  async until(deadline: () => number, isDone: () => boolean | Promise<boolean>): Promise<boolean> {
+  /**
+   * Compares the reported level with the expected one until `isDone`. Returns the highest, or undefined after a fault.
+   * To keep a seed cheap, it asks only on both sides of each expected change, and every `pollMs` between them.
+   */
+  async follow(
+    subject: string,
+    expectedAt: (time: number) => Expected,
+    isDone: () => boolean,
+  ): Promise<number | undefined> {
+    let before = expectedAt(Date.now());
+    let [level, highest, askedAt, unpagedAt, mayHavePaged] = [0, 0, 0, 0, false];
+    const fail = (kind: FaultKind, text: string) => void this.fail(kind, `${subject}. ${text}`);
+    while (!isDone()) {
+      await pauseUntilPhase(0.9 * checkMs);
+      const now = Date.now();
+      const expected = expectedAt(now);
+      const least = Math.min(before.least, expected.least);
+      const most = Math.max(before.most, expected.most);
+      before = expected;
+      mayHavePaged ||= most === levels.page;
+      if (least < levels.page) unpagedAt = now;
+      const isChanging = level < least || level > most || expectedAt(now + checkMs).most > most;
+      if (isChanging || now - askedAt >= pollMs) [level, askedAt] = [await this.#level(), now];
+      highest = Math.max(highest, level);
+      if (level < least) return fail("silent stall", `The ${levelNames[least]} is missing.`);
+      if (level > most) return fail("false alarm", `No ${levelNames[level]} is due.`);
+      if (this.#site.hasStallTrouble) {
+        if (!mayHavePaged) return fail("false alarm", "No trouble is due.");
+      } else if (now - unpagedAt > troubleAfterMs)
+        return fail("silent stall", "The trouble is missing.");
+    }
+    return highest;
+  }
+
+  async #level(): Promise<number> {
+    const { verdict, attention } = await this.#site.client.overview();
+    this.#note(verdict);
+    const stalls = attention.filter(({ text }) => reportsStall(text));
+    if (stalls.some(({ level }) => level === "bad")) return levels.page;
+    return stalls.length > 0 ? levels.warning : levels.nothing;
+  }
+
+  /** Polls the status until `isDone`, and returns false if that has not happened in time. */
+  async within(ms: number, isDone: () => boolean | Promise<boolean>): Promise<boolean> {
+    const deadline = Date.now() + ms;
     for (let waitMs = 1_000; ; waitMs = pollMs) {
       await pause(waitMs);
-      await this.#look();
+      this.#note(await this.#site.verdict());
+      if (reportsStall(this.verdict) && !this.mayReportStall) this.fail("false alarm");
       if (await isDone()) return true;
-      if (Date.now() > deadline()) return false;
+      if (Date.now() > deadline) return false;
     }
   }
 
-  within(ms: number, isDone: () => boolean | Promise<boolean>): Promise<boolean> {
-    const deadline = Date.now() + ms;
-    return this.until(() => deadline, isDone);
-  }
-
-  async #look(): Promise<void> {
-    const verdict = await this.#site.verdict();
+  #note(verdict: string): void {
     if (verdict !== this.verdict) this.#report.say(`status: ${verdict}`);
     this.verdict = verdict;
-    if (reportsStall(verdict) && Date.now() < this.quietUntil) this.fail("false alarm");
   }
 
   /** Call this once the fault is removed. */

@@ -9,7 +9,11 @@ import { drawPlan, patientWork } from "./plan.ts";
 import { Site, type Layout } from "./site.ts";
 import { playWork, type Stage } from "./work-faults.ts";
 
-export function playLiveness(random: Random, report: Report): Promise<void> {
+export function playLiveness(
+  random: Random,
+  report: Report,
+  without: readonly string[],
+): Promise<void> {
   const percent = random.between(1, 100);
   if (percent <= 10)
     return onSite(drawLayout(random, 0.3), report, (stage) => playOutage(stage, random));
@@ -20,13 +24,20 @@ export function playLiveness(random: Random, report: Report): Promise<void> {
   const stall = random.pick([
     "hung handler",
     "hung handler",
-    "cycle of waits",
+    "hung handler",
+    "hung handler",
+    "hung handler",
     "cycle of waits",
     "idle worker",
   ] as const);
   const plan = drawPlan(
     random,
-    percent <= 62 ? stall : percent <= 67 ? "awaits a free job" : random.pick(patientWork),
+    percent <= 62
+      ? stall
+      : percent <= 67
+        ? "awaits a free job"
+        : random.pick([...patientWork, "backlog", "backlog"]),
+    !without.includes("stallAfter"),
   );
   const { first, behind: _behind, layout, ...rest } = plan;
   report.say(JSON.stringify({ ...rest, first: first[0] }));

@@ -12,8 +12,9 @@ import { startMaster, token, type RunningMaster } from "../master.ts";
 import type { Report } from "../report.ts";
 import { closeAllServers, VirtualServer } from "../virtual-network.ts";
 import { pause } from "../virtual-time.ts";
-import { appTasks, Outside, type Job } from "./app.ts";
+import { appTasks, type Job } from "./app.ts";
 import { Database } from "./database.ts";
+import { Outside } from "./outside.ts";
 
 export interface Layout {
   readonly masters: number;
@@ -97,6 +98,15 @@ export class Site {
       if (view?.master.leads) return view.verdict;
     }
     return "No leader responds.";
+  }
+
+  /** Whether the journal has the trouble that hooks and alerts follow. */
+  get hasStallTrouble(): boolean {
+    return this.masters.some(({ parts }) =>
+      parts.loop.peek(({ troubles }) =>
+        [...troubles.values()].some(({ name }) => name === "WorkStalled"),
+      ),
+    );
   }
 
   /** How many masters pass a probe. */

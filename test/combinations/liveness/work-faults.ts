@@ -1,11 +1,11 @@
 // Plays a seed whose work stalls until a user intervenes, or is slow for a good reason.
 
-import { exempt } from "../../exemptions.ts";
 import type { Report } from "../report.ts";
 import { pause } from "../virtual-time.ts";
 import { taskNames, type Act, type Job } from "./app.ts";
-import { pollMs, reportsStall, type Oracle } from "./oracle.ts";
-import { briefly, queue, stalls, type Plan } from "./plan.ts";
+import { Expectation, pageMsOf } from "./expectation.ts";
+import { checkMs, levelNames, pauseUntilPhase, troubleAfterMs, type Oracle } from "./oracle.ts";
+import { briefly, hasTurnover, queue, stalls, type Plan } from "./plan.ts";
 import type { Site } from "./site.ts";
 
 export interface Stage {
@@ -14,77 +14,102 @@ export interface Stage {
   readonly report: Report;
 }
 
-/** The promise: a stall is reported after a minute, or after a quarter of an hour for a task without a history. */
-const stallMs = 60_000;
-const firstStallMs = 900_000;
-/** This covers an election, the return of the workers and the leader's own polling. */
-const marginMs = 45_000;
 /** No patient work takes this long, even behind all the rest. */
-const patientMsMax = 600_000;
+const patientMsMax = 2_400_000;
 const pausedMs = 90_000;
+const cancelMs = 35_000;
+/** Work begins early in an interval and lasts whole seconds, so that its messages reach the leader by the next check. */
+const startPhaseMs = 50;
 
 export async function playWork(stage: Stage, plan: Plan): Promise<void> {
   const { site, oracle, report } = stage;
-  const { cause, bottleneck, nesting } = plan;
+  const { cause, nesting, boundMs } = plan;
+  if (boundMs !== undefined) await site.client.setQueue(queue, { stallAfterMs: boundMs });
   await warmUp(stage, plan);
   const resume = cause === "idle worker" ? site.hosts[0]?.withholdJobs() : undefined;
   if (cause === "paused queue") await site.client.setQueue(queue, { paused: true });
-  const course = { clockStart: Date.now(), isOver: false, isRestarting: false };
+  await pauseUntilPhase(startPhaseMs);
+  const course = { expectation: new Expectation(plan, site.outside), isOver: false };
   await enqueueAll(site, plan);
-  const background = Promise.all([sendTraffic(site, plan, course), restart(site, plan, course)]);
-  if (stalls.some((stall) => stall === cause)) {
-    const outcome = await expectReport(stage, plan, course);
-    report.situations.push(`${cause}: ${outcome}`, `${outcome}: ${bottleneck}, ${nesting}`);
-    report.say("the fault is removed");
-    site.outside.providerRepaired.resolve();
-    resume?.();
-    if (cause === "cycle of waits") await breakCycles(stage, plan);
-  } else {
-    report.situations.push(`patient: ${cause}`);
-    if (cause === "paused queue") {
-      await oracle.within(pausedMs, () => false);
-      await site.client.setQueue(queue, { paused: false });
-    }
-    const isDone = () => [...plan.first, ...plan.behind].every(hasEnded(site));
-    if (!(await oracle.within(patientMsMax, isDone))) oracle.fail("avoidable stall", `${cause}.`);
-  }
+  const background = [sendTraffic, restart, resumeQueue, turnOver].map((act) =>
+    act(site, plan, course),
+  );
+  const isRight = await judge(stage, plan, course);
   course.isOver = true;
-  await background;
+  await Promise.all(background);
+  report.say("the fault is removed");
+  site.outside.repairProvider();
+  resume?.();
+  if (!isRight) return;
+  oracle.mayReportStall = true;
+  if (cause === "cycle of waits") await breakCycles(stage, plan);
   if (nesting === "undo" || plan.timeoutMs !== undefined) await repairFailures(stage, plan);
   await oracle.expectRecovery();
 }
 
 /** What the concurrent parts of a seed share. */
 interface Course {
-  /** When the fault began, or the master last restarted. */
-  clockStart: number;
+  readonly expectation: Expectation;
   isOver: boolean;
-  isRestarting: boolean;
+}
+
+/** Follows the status until the work has finished, or a stall has outlasted its limits. Returns false after a fault. */
+async function judge(
+  { site, oracle, report }: Stage,
+  plan: Plan,
+  { expectation }: Course,
+): Promise<boolean> {
+  const { cause, signOfLife, bottleneck, nesting, first, behind, timeoutMs = 0 } = plan;
+  const isStall = stalls.some((stall) => stall === cause);
+  const subject = signOfLife ? `${cause} with ${signOfLife}` : cause;
+  const lastLimitMs = Math.max(pageMsOf(plan), timeoutMs < patientMsMax ? timeoutMs : 0);
+  // A page must also outlast a cancel.
+  const beyondMs = (signOfLife === "cancels" ? cancelMs : troubleAfterMs) + 4 * checkMs;
+  const workMs = cause === "awaits a free job" ? 30_000 : patientMsMax;
+  const end = Date.now() + (isStall ? (plan.restartAtMs ?? 0) + lastLimitMs + beyondMs : workMs);
+  const isFinished = () => !hasTurnover(signOfLife) && [...first, ...behind].every(hasEnded(site));
+  const highest = await oracle.follow(
+    subject,
+    (time) => expectation.at(time),
+    () => isFinished() || Date.now() > end,
+  );
+  if (highest === undefined) return false;
+  const outcome = levelNames[highest];
+  report.situations.push(`${isStall ? "" : "patient, "}${subject}: ${outcome}`);
+  if (isStall)
+    report.situations.push(
+      `${outcome}: ${bottleneck}, ${nesting}`,
+      `${outcome}: ${plan.boundMs ? "own" : "default"} bound`,
+    );
+  else if (!isFinished()) oracle.fail("avoidable stall", `${cause}.`);
+  return isStall || isFinished();
 }
 
 const hasEnded = (site: Site) => (job: Job) => !site.outside.unfinished.has(job.id);
 
 /** Gives the tasks a history. The failures that cause the undos come first, so that no task is failing afterwards. */
-async function warmUp({ site }: Stage, { usualMs, nesting, cause }: Plan): Promise<void> {
+async function warmUp({ site }: Stage, plan: Plan): Promise<void> {
+  const { usualMs, nesting, cause, first, behind, earlierHangs } = plan;
   if (usualMs === undefined) return;
-  const act: Act = { kind: "work", partsMs: [usualMs] };
   const needsAll = cause === "cycle of waits" || nesting === "child" || nesting === "awaited job";
-  const rounds: Pick<Job, "task" | "act">[][] = [
-    nesting === "undo" ? [{ task: "order", act: { kind: "undo", act } }] : [],
-    (needsAll ? taskNames : (["order"] as const)).map((task) => ({ task, act })),
-  ];
-  for (const [round, jobs] of rounds.entries()) {
-    for (const job of jobs) {
-      // The past has its own queue, so that the bottleneck does not make it take longer.
-      for (const i of [0, 1, 2])
-        await site.enqueue({
-          ...job,
-          id: `past${round}.${job.task}${i}`,
-          options: { queue: "past" },
-        });
-    }
+  const tasks = taskNames.filter((task) => needsAll || task === first[0]?.task);
+  let count = 0;
+  const run = async (names: readonly Job["task"][], times: number, act: Act) => {
+    // The past has its own queue, so that the bottleneck does not make it take longer.
+    for (const task of names)
+      for (let i = 0; i < times; i++)
+        await site.enqueue({ id: `past${count++}`, task, act, options: { queue: "past" } });
     while (site.outside.unfinished.size > 0) await pause(500);
-  }
+  };
+  const act: Act = { kind: "work", partsMs: [usualMs] };
+  // The history outnumbers the jobs that finish during the seed, so that they do not change what is usual.
+  const times = cause === "backlog" || usualMs > checkMs ? first.length + behind.length + 2 : 3;
+  if (nesting === "undo")
+    await run(["order"], Math.min(times, first.length + 2), { kind: "undo", act });
+  await run(tasks, times, act);
+  if (earlierHangs === 0) return;
+  await run(tasks, earlierHangs, { kind: "work", partsMs: [70_000] });
+  await pause(checkMs);
 }
 
 async function enqueueAll(site: Site, { first, behind, bottleneck }: Plan): Promise<void> {
@@ -95,55 +120,51 @@ async function enqueueAll(site: Site, { first, behind, bottleneck }: Plan): Prom
 
 async function sendTraffic(site: Site, { traffic }: Plan, course: Course): Promise<void> {
   for (let i = 0; traffic && !course.isOver; i++) {
-    await site.enqueue({ ...traffic, id: `traffic${i}`, act: briefly });
+    await site.enqueue({ ...traffic, id: `traffic${i}`, act: briefly, isUnrelated: true });
     await pauseUnlessOver(20_000, course);
   }
 }
 
 async function restart(site: Site, { restartAtMs }: Plan, course: Course): Promise<void> {
   if (restartAtMs === undefined) return;
-  course.isRestarting = true;
   await pauseUnlessOver(restartAtMs, course);
   if (course.isOver) return;
+  course.expectation.electedAt = Infinity;
   await site.restartMaster();
-  Object.assign(course, { clockStart: Date.now(), isRestarting: false });
+  course.expectation.electedAt = Date.now();
+}
+
+async function resumeQueue(site: Site, { cause }: Plan, course: Course): Promise<void> {
+  if (cause !== "paused queue") return;
+  await pauseUnlessOver(pausedMs, course);
+  await site.client.setQueue(queue, { paused: false });
+}
+
+/** Cancels the oldest attempt if the plan says so, and replaces the jobs that have ended, so that work always waits. */
+async function turnOver(
+  site: Site,
+  { signOfLife, first, behind }: Plan,
+  course: Course,
+): Promise<void> {
+  const [model] = behind;
+  if (!model || !hasTurnover(signOfLife)) return;
+  const { busy, unfinished } = site.outside;
+  const inLine = (ids: Iterable<string>) => [...ids].filter((id) => !id.startsWith("traffic"));
+  for (let count = 0; !course.isOver;) {
+    await pauseUnlessOver(signOfLife === "cancels" ? cancelMs : 10_000, course);
+    const [oldest] = inLine(busy.keys());
+    if (signOfLife === "cancels" && oldest !== undefined) {
+      await site.jobs.job(model.task, oldest).cancel();
+      unfinished.delete(oldest);
+    }
+    while (inLine(unfinished).length < first.length + behind.length)
+      await site.enqueue({ ...model, id: `later${count++}` });
+  }
 }
 
 async function pauseUnlessOver(ms: number, course: Course): Promise<void> {
-  for (let left = ms; left > 0 && !course.isOver; left -= 2_000) await pause(Math.min(left, 2_000));
-}
-
-/** Within the bound, the work must finish or be reported, and a report must last as long as the stall. */
-async function expectReport({ site, oracle }: Stage, plan: Plan, course: Course): Promise<string> {
-  const { usualMs, timeoutMs = 0, first, behind } = plan;
-  const thresholdMs = usualMs === undefined ? firstStallMs : stallMs;
-  oracle.quietUntil = course.clockStart + (timeoutMs || thresholdMs);
-  const isFinished = () => [...first, ...behind].every(hasEnded(site));
-  const isReported = async () => {
-    if (!reportsStall(oracle.verdict)) return false;
-    if (
-      exempt(
-        "nothing behind a stall",
-        behind.every(({ id }) => site.outside.started.has(id)),
-      )
-    )
-      return true;
-    const { attention } = await site.client.overview();
-    return attention.some(({ level, text }) => level === "bad" && reportsStall(text));
-  };
-  const deadline = () => course.clockStart + timeoutMs + thresholdMs + marginMs;
-  const isDecided = async () => isFinished() || (!course.isRestarting && (await isReported()));
-  if (!(await oracle.until(deadline, isDecided))) {
-    oracle.fail("silent stall", `${plan.cause}.`);
-    return "silent";
-  }
-  if (isFinished()) return "finished";
-  const { size } = site.outside.started;
-  const isWithdrawn = await oracle.within(pollMs, () => !reportsStall(oracle.verdict));
-  // A job that has started since then may have run in a place that a timeout has freed.
-  if (isWithdrawn && !isFinished() && site.outside.started.size === size)
-    oracle.fail("silent stall", "The report was withdrawn.");
-  return "reported";
+  for (let left = ms; left > 0 && !course.isOver; left -= checkMs)
+    await pauseUntilPhase(startPhaseMs);
 }
 
 /** Failures are problems too. A task is failing until most of its recent jobs have succeeded, and an undo is owed. */
@@ -152,17 +173,18 @@ async function repairFailures({ site, oracle }: Stage, { first, nesting }: Plan)
   const isIdle = async () =>
     oracle.isFinished &&
     (await site.client.jobs({ filter: "state:unfinished" })).items.length === 0;
-  if (!(await isIdle())) await oracle.within(patientMsMax, isIdle);
+  if (!(await isIdle())) await oracle.within(600_000, isIdle);
   const { items } = await site.client.jobs({ filter: "state:failed" });
   for (const { id, undoOf } of items) if (undoOf) await site.client.retryJob(id, {});
-  const task = nesting === "child" || nesting === "awaited job" ? "invoice" : "order";
+  const task =
+    nesting === "child" || nesting === "awaited job" ? "invoice" : (first[0]?.task ?? "order");
   const act: Act = { kind: "work", partsMs: [] };
-  for (const { id } of first) await site.enqueue({ id: `${id}.again`, task, act });
+  for (const { id } of items.slice(0, 20)) await site.enqueue({ id: `${id}.again`, task, act });
 }
 
 /** A user cancels the last job of each cycle. A cycle may form only now, in the places that this frees. */
 async function breakCycles({ site, oracle }: Stage, { first, behind }: Plan): Promise<void> {
-  await oracle.within(stallMs, async () => {
+  await oracle.within(60_000, async () => {
     const { items } = await site.client.jobs({ filter: "state:unfinished", values: "true" });
     for (const { id, values } of items)
       if (String(Object(values?.input).id).endsWith(".last")) await site.client.cancelJob(id);

@@ -1,0 +1,106 @@
+// A model of "Stalled work" in docs/reliability.md. It derives what the status must say from the plan and from what the
+// handlers have done, and shares neither code nor constants with the rule.
+
+import { exempt } from "../../exemptions.ts";
+import { levels, type Expected } from "./oracle.ts";
+import type { Outside } from "./outside.ts";
+import { hasTurnover, type Cause, type Plan } from "./plan.ts";
+
+const clockStoppers: readonly Cause[] = ["sleep", "event", "delay", "rate", "paused queue"];
+
+export function warningMsOf({ usualMs }: Plan): number {
+  return usualMs === undefined ? 900_000 : Math.max(60_000, 5 * usualMs);
+}
+
+/** Without the postponement by a timeout. */
+export function pageMsOf(plan: Plan): number {
+  return Math.max(warningMsOf(plan), plan.boundMs ?? 600_000);
+}
+
+/** Work that has not advanced since some time. */
+interface Wait {
+  readonly since: number;
+  /** When other work began to wait for it, if that was later. The rule may count from either time. */
+  readonly joinedAt?: number;
+  readonly pageMs: number;
+}
+
+export class Expectation {
+  electedAt = 0;
+  readonly #plan: Plan;
+  readonly #outside: Outside;
+  readonly #beganAt = Date.now();
+  #backlogSince: number | undefined = this.#beganAt;
+
+  constructor(plan: Plan, outside: Outside) {
+    this.#plan = plan;
+    this.#outside = outside;
+  }
+
+  /** The levels that are right at `time`, if nothing advances until then. */
+  at(time: number): Expected {
+    const { usualMs, signOfLife } = this.#plan;
+    const levelAfter = (ms: number, pageMs: number) =>
+      ms >= pageMs ? levels.page : ms >= warningMsOf(this.#plan) ? levels.warning : levels.nothing;
+    const isNewAndLogs = usualMs === undefined && signOfLife === "logs";
+    const graceMs = exempt("output of a new task", isNewAndLogs) ? 3_600_000 : 0;
+    let [least, most] = [0, 0];
+    for (const { since, joinedAt = since, pageMs } of this.#waits()) {
+      const start = exempt("new leader", this.electedAt > since) ? this.electedAt : since;
+      least = Math.max(least, levelAfter(time - Math.max(start, joinedAt), pageMs + graceMs));
+      most = Math.max(most, levelAfter(time - since, pageMs));
+    }
+    return { least, most };
+  }
+
+  #waits(): Wait[] {
+    if (exempt("stopped clock", clockStoppers.includes(this.#plan.cause))) return [];
+    return [...this.#attempts(), ...this.#backlog()];
+  }
+
+  /** A job in a backoff is not busy, so neither it nor its parent is among these. */
+  #attempts(): Wait[] {
+    const { cause, nesting, first, timeoutMs = 0 } = this.#plan;
+    const { busy, unfinished, started } = this.#outside;
+    const hasWaiter = (id: string) =>
+      cause === "cycle of waits" ||
+      id.endsWith(".inner") ||
+      (started.has(id) && id.startsWith("first") && ["child", "awaited job"].includes(nesting));
+    // These never get as far as their work.
+    const stuck =
+      cause === "idle worker"
+        ? [...unfinished]
+        : first
+            .map(({ id }) => id)
+            .filter((id) => cause === "cycle of waits" && unfinished.has(id));
+    return [...busy, ...stuck.map((id) => [id, this.#beganAt] as const)].map(([id, since]) => {
+      const isAlone = exempt("nothing behind a stall", !hasWaiter(id));
+      return { since, pageMs: isAlone ? Infinity : this.#postponedBy(timeoutMs) };
+    });
+  }
+
+  #backlog(): Wait[] {
+    const { cause, bottleneck, first, timeoutMs = 0 } = this.#plan;
+    this.#backlogSince = this.#hasBacklog() ? (this.#backlogSince ?? Date.now()) : undefined;
+    if (this.#backlogSince === undefined) return [];
+    const isWholeQueue = bottleneck === "places" && first.length > 1;
+    const pageMs = exempt("overtaken", cause === "overtaken")
+      ? Infinity
+      : this.#postponedBy(isWholeQueue ? 0 : timeoutMs);
+    const since = Math.max(this.#beganAt, this.#outside.advancedAt);
+    return [{ since, joinedAt: this.#backlogSince, pageMs }];
+  }
+
+  #hasBacklog(): boolean {
+    const { cause, signOfLife, first } = this.#plan;
+    const { hasBacklog, unfinished } = this.#outside;
+    // Here a job may wait although it has started before, or have its place although it has not.
+    if (hasTurnover(signOfLife) || cause === "idle worker") return unfinished.size > first.length;
+    return hasBacklog;
+  }
+
+  #postponedBy(timeoutMs: number): number {
+    const pageMs = pageMsOf(this.#plan);
+    return exempt("declared timeout", timeoutMs > pageMs) ? timeoutMs : pageMs;
+  }
+}
