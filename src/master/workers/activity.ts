@@ -52,6 +52,8 @@ interface WorkerActivity {
   readonly entries: Map<string, Entry>;
   sweptAt: number;
   isBuilding: boolean;
+  /** The first report of a session repeats the percentages from before it. */
+  hasReported: boolean;
 }
 
 interface ActivityReport extends Pick<WorkerProgress, "tasks" | "steps" | "active" | "advanced"> {
@@ -93,21 +95,25 @@ export class Activity {
   /** A worker that reconnects keeps its entries, because its attempts continue. */
   registered(worker: number, { reportsActivity }: Pick<WorkerRegister, "reportsActivity">): void {
     const entries = this.#workers.get(worker)?.entries ?? new Map<string, Entry>();
-    const fresh = { sweptAt: -Infinity, isBuilding: false };
+    const fresh = { sweptAt: -Infinity, isBuilding: false, hasReported: false };
     this.#workers.set(worker, { reportsActivity: reportsActivity === true, entries, ...fresh });
   }
 
   take(worker: number, { tasks, steps = [], active = [], advanced, load }: ActivityReport): void {
     const own = this.#workers.get(worker);
-    if (own) own.isBuilding = load?.preparing !== undefined;
-    if (!own || own.entries.size + tasks.length + steps.length + active.length === 0) return;
+    if (!own) return;
+    const isRepeat = !own.hasReported;
+    own.hasReported = true;
+    own.isBuilding = load?.preparing !== undefined;
+    if (own.entries.size + tasks.length + steps.length + active.length === 0) return;
     const at = this.#ports.clock.now();
     this.#ports.loop.peek((state) => {
       const entriesIn = (ranges: readonly AttemptRange[]) =>
         [...attemptsIn(ranges)].flatMap((id) => this.#entryOf(state, worker, id) ?? []);
       for (const { percent, ...id } of tasks) {
         const entry = this.#entryOf(state, worker, id);
-        if (entry) takePercent(state, entry, percent, at);
+        if (entry && isRepeat && isInherited(state, entry)) entry.percent ??= percent;
+        if (entry) takePercent(entry, percent, at);
       }
       for (const { timeoutMs = 0, ...id } of steps) {
         const entry = timeoutMs > 0 && this.#entryOf(state, worker, id);
@@ -169,16 +175,19 @@ function* attemptsIn(ranges: readonly AttemptRange[]): Generator<AttemptId> {
 }
 
 /** A call of `ctx.progress` that reports no more than before is only output. */
-function takePercent(state: State, entry: Entry, percent: number, at: number): void {
-  const job = state.jobs.get(entry.job);
-  // An earlier leader may have heard the same percentage.
-  const isInherited = job && sinceOf(job, entry.task) < (state.leader?.electedAt ?? 0);
-  const before = entry.percent ?? (isInherited ? percent : 0);
+function takePercent(entry: Entry, percent: number, at: number): void {
+  const before = entry.percent ?? 0;
   entry.firstPercentAt ??= at;
   const isReplay = entry.attempt > 1 && at - entry.firstPercentAt < replayMs;
   if (percent > before && !isReplay) entry.advancedAt = at;
   entry.percent = Math.max(before, percent);
   entry.printedAt = at;
+}
+
+/** Whether the attempt began under an earlier leader. */
+function isInherited(state: State, { job: number, task }: AttemptId): boolean {
+  const job = state.jobs.get(number);
+  return job !== undefined && sinceOf(job, task) < (state.leader?.electedAt ?? 0);
 }
 
 function stepTimeoutOf({ step }: Entry, now: number): number | undefined {

@@ -18,7 +18,8 @@ const tasksMax = 10_000;
 const stepsMax = 1_000;
 
 interface Notice {
-  latest: TaskProgress | undefined;
+  latest: TaskProgress;
+  isSent: boolean;
   sentAt: number;
 }
 
@@ -61,6 +62,8 @@ export class ProgressHints {
   /** Starts sending to a leader. The load is sent now and every few seconds. */
   begin(): void {
     this.end();
+    // A new leader can recognize a higher percentage only if it knows the previous one.
+    for (const [key, { latest }] of this.#tasks) this.#tasks.set(key, unsent(latest));
     const tell = (): void => {
       this.#loadTimer = this.#clock.after(loadMs, tell);
       this.#flush(true, this.#ports.takeActive());
@@ -68,7 +71,7 @@ export class ProgressHints {
     this.#loadTimer = this.#clock.after(0, tell);
   }
 
-  /** Stops sending and discards pending updates. */
+  /** Stops sending and discards pending updates, except the progress of running attempts. */
   end(): void {
     this.#loadTimer?.();
     this.#timer?.();
@@ -76,7 +79,6 @@ export class ProgressHints {
     this.#loadTimer = undefined;
     this.#started.take();
     this.#steps.length = 0;
-    for (const notice of this.#tasks.values()) notice.latest = undefined;
   }
 
   started(job: JobNumber, task: number, attempt: number): void {
@@ -86,14 +88,11 @@ export class ProgressHints {
   }
 
   progress(notice: TaskProgress): void {
-    if (!this.#loadTimer) return;
     const key = keyOf(notice);
     const known = this.#tasks.get(key);
-    if (known) known.latest = notice;
-    else if (this.#tasks.size < tasksMax) {
-      this.#tasks.set(key, { latest: notice, sentAt: Number.NEGATIVE_INFINITY });
-    }
-    this.#arm();
+    if (known) [known.latest, known.isSent] = [notice, false];
+    else if (this.#tasks.size < tasksMax) this.#tasks.set(key, unsent(notice));
+    if (this.#loadTimer) this.#arm();
   }
 
   longStep(step: LongStepOfTask): void {
@@ -120,13 +119,13 @@ export class ProgressHints {
     const tasks: TaskProgress[] = [];
     let later = false;
     for (const notice of this.#tasks.values()) {
-      if (!notice.latest) continue;
+      if (notice.isSent) continue;
       if (now - notice.sentAt < taskMs) {
         later = true;
         continue;
       }
       tasks.push(notice.latest);
-      notice.latest = undefined;
+      notice.isSent = true;
       notice.sentAt = now;
     }
     const started = this.#started.take();
@@ -137,6 +136,10 @@ export class ProgressHints {
     const more = { ...steps, ...(activity.active?.length && activity) };
     send({ kind: "progress", started, tasks, ...more, load: load() });
   }
+}
+
+function unsent(latest: TaskProgress): Notice {
+  return { latest, isSent: false, sentAt: -Infinity };
 }
 
 function keyOf({ job, task, attempt }: Omit<TaskProgress, "percent" | "message">): string {
