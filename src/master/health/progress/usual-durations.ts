@@ -40,6 +40,8 @@ interface History {
 
 /** At this many runs, the weight of all earlier ones is halved. */
 const runsMax = 1_000;
+/** A shorter history may consist of the slow attempts that outlasted a restart. */
+const fewRuns = 20;
 
 export class UsualDurations {
   readonly #named = new Map<string, History>();
@@ -70,10 +72,10 @@ export class UsualDurations {
   of(kind: Kind): number | null {
     const { code, task } = kind.spec;
     const history = this.#historyOf(kind);
-    if (code.kind === "app" && history.runs === 0 && !history.isRecalled) {
+    if (code.kind === "app" && history.runs < fewRuns && !history.isRecalled) {
       history.isRecalled = true;
       this.#recall(task).then(
-        (ms) => addRuns(history, (ms ?? 0) * 1_000, 1),
+        (ms) => addRecalled(history, ms),
         // An unreadable archive is reported elsewhere, and the next look asks again.
         () => delete history.isRecalled,
       );
@@ -113,6 +115,12 @@ function learn(history: History, time: number, micros: number, count: number): v
     history.overdueTime = time;
     history.overdueWeight *= 2;
   }
+}
+
+/** The archive counts every attempt of a hang, so it may lower the median, but never raises it. */
+function addRecalled(history: History, ms: number | null): void {
+  if (ms !== null && ms < (quantileMs(history.durations, 0.5) ?? Infinity))
+    addRuns(history, ms * 1_000, fewRuns);
 }
 
 function addRuns(history: History, micros: number, count: number): void {
