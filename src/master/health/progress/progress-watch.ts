@@ -182,7 +182,10 @@ export class ProgressWatch {
     const advanced = this.#advances.take(state);
     const waits = this.#waits(state, time, attempts, advanced);
     const silent = attempts.filter(
-      ({ isQueued, silence }) => isQueued || silentMsOf(silence) >= Math.min(ledMs, suspectAfterMs),
+      ({ isQueued, silence }) =>
+        isQueued ||
+        Boolean(silence?.awaited.length) ||
+        silentMsOf(silence) >= Math.min(ledMs, suspectAfterMs),
     );
     const own = silent.filter((one) => this.#needsClock(one)).map(attemptLine);
     const lines = [...this.#finder.find(state, silent, this.#suspects), ...own];
