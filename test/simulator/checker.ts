@@ -26,6 +26,7 @@ import { exempt } from "../exemptions.ts";
 import { assertState } from "./check-state.ts";
 import { resultOf, type SimInput } from "./executor.ts";
 import { backTo } from "./replicas.ts";
+import { WorkHistory } from "./stalls/history.ts";
 import type { World } from "./world.ts";
 import { PlacementChecker } from "./placement-checker.ts";
 
@@ -50,8 +51,7 @@ export class Checker {
   readonly numbers = new Map<string, number>();
   readonly keys = new Map<string, number>();
   readonly refusedKeys = new Set<string>();
-  /** By job and task: the cluster time of its latest assignment. */
-  readonly assignedAt = new Map<string, number>();
+  readonly history = new WorkHistory();
   explained = 0;
   /** The highest number of a job that was acknowledged. */
   ackedMax = 0;
@@ -228,7 +228,6 @@ export class Checker {
     const rises = attempt > (last?.attempt ?? 0) && fence > (last?.fence ?? 0);
     this.#check(rises, `one start: attempt ${attempt} of ${key} does not rise`);
     this.#lastAttempt.set(key, { attempt, fence });
-    this.assignedAt.set(key, this.shadow.time);
     const { id, incarnation } = worker;
     // A leaving worker returns all new work until its own drain reaches the leader.
     const leaves = this.#world.workers.some(({ life }) => {
@@ -313,6 +312,7 @@ export class Checker {
   }
 
   #effect(effect: Effect): void {
+    this.history.note(effect, this.shadow.time);
     this.#world.services?.checker.effect(effect);
     this.#world.apps?.checker.effect(effect);
     this.#world.hosts?.checker.effect(effect);
@@ -455,6 +455,10 @@ export class Checker {
   }
 
   // ── workers ────────────────────────────────────────────────────────────────────────────
+
+  hasBegun(job: number, task: number, attempt: number): boolean {
+    return this.#begun.has(`${job}/${task}#${attempt}`);
+  }
 
   /** A replica has no input. */
   began(worker: string, job: JobDescriptor, given: SlotAttempt, input?: SimInput): void {

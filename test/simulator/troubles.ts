@@ -15,11 +15,15 @@ import { pastLimits } from "../../src/protocol/limits/past.ts";
 
 export const firstTroubleSeed = 4_000_001;
 
-/** Lets troubles end, and tasks without a history stall, within a short run. Returns the function that undoes this. */
+/** Lets troubles end, and stalls warn and page, within a short run. Returns the function that undoes this. */
 export function endTroublesSoon(): () => void {
-  const { troubleGoneMs, stallUnknownMs } = pastLimits;
-  Object.assign(pastLimits, { troubleGoneMs: 4_000, stallUnknownMs: 120_000 });
-  return () => void Object.assign(pastLimits, { troubleGoneMs, stallUnknownMs });
+  const { troubleGoneMs, stallUnknownMs, stallAfterMs } = pastLimits;
+  Object.assign(pastLimits, {
+    troubleGoneMs: 4_000,
+    stallUnknownMs: 120_000,
+    stallAfterMs: 150_000,
+  });
+  return () => void Object.assign(pastLimits, { troubleGoneMs, stallUnknownMs, stallAfterMs });
 }
 
 /** Every finding counts as having lasted, so that a short run has many troubles. */

@@ -46,6 +46,9 @@ export type Act =
 type Sign = (typeof signs)[number];
 type Context = TaskContext<undefined>;
 
+/** A function that has ignored its abort for this long is no longer an attempt. */
+const abandonedAfterMs = 30_000;
+
 export function appTasks(outside: Outside, jobs: () => Producer, report: Report): object[] {
   const end = ({ id }: Job, how: string) => {
     if (outside.unfinished.delete(id)) report.say(`    ${id} ${how}`);
@@ -66,6 +69,9 @@ export function appTasks(outside: Outside, jobs: () => Producer, report: Report)
       case "work":
         return outside.whileBusy(job.id, () => work(act, ctx, () => outside.advanced(job)));
       case "call":
+        ctx.signal.addEventListener("abort", () => {
+          if (!act.isAbortable) setTimeout(() => outside.busy.delete(job.id), abandonedAfterMs);
+        });
         return outside.whileBusy(job.id, () => call(act, ctx, outside));
       case "poll":
         return outside.whileBusy(job.id, () => poll(act, ctx, outside));

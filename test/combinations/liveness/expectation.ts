@@ -8,7 +8,7 @@ import { hasTurnover, type Cause, type Plan } from "./plan.ts";
 
 const clockStoppers: readonly Cause[] = ["sleep", "event", "delay", "rate", "paused queue"];
 
-export function warningMsOf({ usualMs }: Plan): number {
+function warningMsOf({ usualMs }: Plan): number {
   return usualMs === undefined ? 900_000 : Math.max(60_000, 5 * usualMs);
 }
 

@@ -10,4 +10,25 @@ export const stallMutants: readonly Mutant[] = [
     "silence.ms",
     4_500_001,
   ),
+  one(
+    "a stall warns three seconds early",
+    "src/master/health/progress/line-clocks.ts",
+    "still.ms < warnMs",
+    "still.ms < warnMs - 3_000",
+    4_500_001,
+  ),
+  one(
+    "a stall pages as soon as it warns",
+    "src/master/health/progress/line-clocks.ts",
+    "still.ms >= pageMs",
+    "true",
+    4_500_001,
+  ),
+  one(
+    "a stall never pages",
+    "src/master/health/progress/line-clocks.ts",
+    "still.ms >= pageMs",
+    "false",
+    4_500_001,
+  ),
 ];

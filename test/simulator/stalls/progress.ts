@@ -1,6 +1,7 @@
 // Runs the real rule of progress in the simulated masters of every seed. It has no timer and only reads, so it changes
-// no seed's events. All faults but those of stalls.ts end by themselves, so any other stall that it finds is a false alarm.
+// no seed's events. A stall that it finds is a false alarm unless the journal shows that its limit has passed.
 
+import { attemptOf } from "../../../src/core/columns.ts";
 import type { Clock } from "../../../src/lib/clock.ts";
 import {
   ProgressWatch,
@@ -13,6 +14,9 @@ import { pastLimits } from "../../../src/protocol/limits/past.ts";
 import { exempt } from "../../exemptions.ts";
 import type { Parts } from "../master-parts.ts";
 import type { World } from "../world.ts";
+
+/** The interval between two looks, which is the only tolerance around a limit. */
+export const checkMs = 1_000;
 
 export function wireProgress(clock: Clock, sessions: WorkerSessions): ProgressWatch {
   return new ProgressWatch({
@@ -35,23 +39,28 @@ export function lookAtProgress(world: World): void {
     loop.peek((state) =>
       progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit }),
     );
-    if (world.stalls?.mayBeReported) continue;
-    if (progress.found.length > 0 && progress.found.every((one) => isTrue(world, one, loop.time())))
-      continue;
-    const [problem] = stallProblems(life.parts);
-    if (problem) world.fail(`X29: a false alarm: ${problem.text}`);
+    for (const stall of progress.found) {
+      if (isTrue(world, stall, loop.time())) continue;
+      const { level, line, cause, job, blocked, stalledMs } = stall;
+      const facts = { level, line, cause, job: job.number, blocked: blocked?.number, stalledMs };
+      world.fail(`X29: a false alarm: ${JSON.stringify(facts)}`);
+    }
   }
 }
 
-/** The leader counts from the assignment, so the wait for a slot and for the report adds to a run. */
-const overheadMs = 2_000;
-
-/** The longest tasks are silent for the whole of `stallMs`, so the rule is right to report them, but no sooner. */
-function isTrue(world: World, { job, attempt }: WorkStall, time: number): boolean {
-  const input = attempt && world.inputs.get(`${job.id}/${attempt.task}`);
-  const assignedAt = attempt && world.checker.assignedAt.get(`${job.number}/${attempt.task}`);
-  const silentMs = Math.min(input?.run ?? 0, time - (assignedAt ?? time));
-  return exempt("silent for a minute", silentMs + overheadMs > pastLimits.stallMs);
+function isTrue({ checker }: World, stall: WorkStall, time: number): boolean {
+  const { level, line, cause, job, attempt, blocked } = stall;
+  if (level === "bad" && (!blocked || cause === "overtaken")) return false;
+  const { assignedAt, succeededAt } = checker.history;
+  const limitMs = level === "bad" ? pastLimits.stallAfterMs : pastLimits.stallMs;
+  const isOld = (since = -Infinity) =>
+    exempt("silent for a minute", time - since + checkMs >= limitMs);
+  const isStill = isOld(succeededAt.get(`${job.number}@${attempt?.worker.number}`));
+  if (line !== "attempt" || !attempt)
+    return isStill && isOld(Math.min(job.createdTime, blocked?.createdTime ?? time));
+  // An attempt that waits on its worker behind others that succeed is not hung.
+  const hasBegun = checker.hasBegun(job.number, attempt.task, attemptOf(job.tasks, attempt.task));
+  return (hasBegun || isStill) && isOld(assignedAt.get(`${job.number}/${attempt.task}`) ?? time);
 }
 
 /** The lines of the status that come from the rule, and from no diagnosis. */

@@ -11,6 +11,7 @@ it("every kind of lasting fault is reported, until it is removed", () => {
   expect(results.flatMap(({ stalls }) => Object.keys(stalls))).toEqual(
     expect.arrayContaining([
       "hung task: reported",
+      "hung task: paged",
       "idle worker: reported",
       "one-way partition: reported",
     ]),

@@ -1,21 +1,27 @@
 // Adds a fault that outlasts all the others. It is removed only when the work has finished in spite of it, or the leader
 // has reported it. The oracle reads only which attempts have returned, and the problems that the status would show.
 
-import { isEnded } from "../../../src/core/columns.ts";
 import { ofWorkers } from "../../../src/master/health/troubles/of-workers.ts";
+import {
+  addDuration,
+  quantileMs,
+  type Durations,
+} from "../../../src/master/storage/archive/named/durations.ts";
 import { pastLimits } from "../../../src/protocol/limits/past.ts";
 import { exempt } from "../../exemptions.ts";
 import { hashText } from "../random.ts";
 import type { SimWorker } from "../worker.ts";
 import type { World } from "../world.ts";
-import { stallProblems } from "./progress.ts";
+import { checkMs, stallProblems } from "./progress.ts";
 
 export const firstStallSeed = 4_500_001;
 
 type Fault = "hung task" | "idle worker" | "one-way partition";
 
-/** The longest ordinary task takes a minute, and a stall is reported after a multiple of the usual duration. */
-const reportMs = pastLimits.stallFactor * 60_000 + 120_000;
+/** This only ends a run that never comes to rest. */
+const restlessMs = 1_800_000;
+/** The loss of a worker may wait for the brake, and its tasks may take a minute each. */
+const lossMs = 420_000;
 /** The retries of a released attempt may take a minute each. */
 const recoveryMs = 240_000;
 const partitionMs = 86_400_000;
@@ -48,15 +54,6 @@ export class SimStalls {
     this.#beginsAt = stalls.float() * world.knobs.faultsMs * 0.5;
   }
 
-  /** If a released attempt fails, its silence counts against its retries. So a stall may last until the task ends. */
-  get mayBeReported(): boolean {
-    const { jobs, jobNumbers } = this.#world.checker.shadow;
-    return this.#hung.some(({ job: id, task }) => {
-      const job = jobs.get(jobNumbers.get(id) ?? 0);
-      return job?.ended === "" && !isEnded(job.tasks, task);
-    });
-  }
-
   /** Returns true if the attempt hangs. */
   hangs(worker: string, hang: Hang): boolean {
     const task = `${hang.job}/${hang.task}`;
@@ -74,16 +71,14 @@ export class SimStalls {
   /** Call this when the other faults have ended. */
   *play(until: Until): Generator<void> {
     const { timeline } = this.#world;
-    if (this.#fault === "one-way partition") this.#partition();
-    const isDecided = () => this.#isFinished() || this.#isReported();
-    // A hang may begin late, behind a backlog. So the bound counts from the latest one.
-    let known: number;
-    do {
-      known = this.#hung.length;
-      if (yield* until(timeline.now + reportMs, isDecided)) break;
-      const isLater = this.#hung.length > known;
-      this.#world.check(isLater, `X29: a stall is not reported (${this.#fault})`);
-    } while (this.#hung.length > known);
+    if (this.#fault === "one-way partition") {
+      this.#partition();
+      const isDecided = () => this.#isFinished() || this.#isLossReported();
+      this.#world.check(
+        yield* until(timeline.now + lossMs, isDecided),
+        "X29: a partition is not reported",
+      );
+    } else yield* this.#expectReports(until);
     this.counts[`${this.#fault}: ${this.#isFinished() ? "finished" : "reported"}`] = 1;
     this.#remove();
     const isQuiet = () => this.#problems().length === 0 && !this.#hasTrouble();
@@ -91,6 +86,44 @@ export class SimStalls {
       yield* until(timeline.now + recoveryMs, isQuiet),
       `X29: a stall is still reported after its end: ${this.#problems()[0]?.text ?? "in the journal"}`,
     );
+  }
+
+  /** No clock starts later than the last change of the work, so the limits count from there. */
+  *#expectReports(until: Until): Generator<void> {
+    const world = this.#world;
+    const { history } = world.checker;
+    let [changes, since] = [-1, 0];
+    const isDecided = () => {
+      const parts = world.leader?.life?.parts;
+      if (this.#isFinished() || !parts) return this.#isFinished();
+      const time = parts.loop.time();
+      if (changes !== history.changes) [changes, since] = [history.changes, time];
+      const stillMs = time - since - checkMs;
+      const [worst] = parts.progress.found;
+      const warningMs = warningMsMax(history.longestRunMs);
+      world.check(
+        worst !== undefined || stillMs < warningMs,
+        `X29: a stall is not reported (${this.#fault})`,
+      );
+      if (worst?.level === "bad") {
+        this.counts[`${this.#fault}: paged`] = 1;
+        return this.#hasTrouble();
+      }
+      if (stillMs < Math.max(warningMs, pastLimits.stallAfterMs)) return false;
+      world.check(
+        exempt("nothing behind a stall", !this.#hasBacklog()),
+        `X29: a stall does not page (${this.#fault})`,
+      );
+      return true;
+    };
+    world.check(
+      yield* until(world.timeline.now + restlessMs, isDecided),
+      "X29: the work neither ends nor stalls",
+    );
+  }
+
+  #hasBacklog(): boolean {
+    return [...this.#world.checker.shadow.classes.values()].some(({ ready }) => ready > 0);
   }
 
   #partition(): void {
@@ -119,8 +152,7 @@ export class SimStalls {
     return hasEnded && clients.every(({ finished }) => finished);
   }
 
-  #isReported(): boolean {
-    if (this.#fault !== "one-way partition") return this.#problems().length > 0;
+  #isLossReported(): boolean {
     const loop = this.#world.leader?.life?.parts?.loop;
     const problems = loop?.peek((state) => ofWorkers(state, loop.time())) ?? [];
     // A worker that is only silent is not lost yet, and its tasks have not had to move.
@@ -141,4 +173,14 @@ export class SimStalls {
     const { troubles } = this.#world.checker.shadow;
     return [...troubles.values()].some(({ name }) => name === "WorkStalled");
   }
+}
+
+/** No median exceeds the longest run, as the histogram rounds it. A restarted master may have no history. */
+function warningMsMax(longestRunMs: number): number {
+  const durations: Durations = [];
+  addDuration(durations, longestRunMs * 1_000, 1);
+  return Math.max(
+    pastLimits.stallUnknownMs,
+    pastLimits.stallFactor * (quantileMs(durations, 1) ?? 0),
+  );
 }
