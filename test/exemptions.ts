@@ -120,6 +120,20 @@ export const exemptions = {
     "reliability.md",
     "An attempt that hangs with nothing behind it is only a warning.",
   ],
+  "stopped clock": [
+    "reliability.md",
+    "while the work is delayed, rate-limited, asleep, in a paused queue or awaiting an event, or waits only for such work.",
+  ],
+  "declared timeout": [
+    "reliability.md",
+    "of the task or of the running step postpones the trouble until that much time has passed since the last advance.",
+  ],
+  "output of a new task": [
+    "reliability.md",
+    "For a task without a history, output postpones the trouble by at most an hour.",
+  ],
+  overtaken: ["reliability.md", "So is work that is only overtaken by higher priorities."],
+  "new leader": ["reliability.md", "It starts over at an election"],
   "last worker gone": ["runbooks.md", "Tasks are ready, but no worker accepts work."],
   "isolated leader": [
     "reliability.md",

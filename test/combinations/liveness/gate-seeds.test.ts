@@ -1,4 +1,4 @@
-// A short run of the faults that never heal. The sweep has fresh seeds, and shows that they find the faults of 0.9.0.
+// A short run of the faults that never heal. The sweep has fresh seeds, and shows that they find the faults of past releases.
 
 import { beforeAll, expect, test } from "vitest";
 import type { SeedResult } from "../report.ts";
@@ -6,15 +6,24 @@ import { failuresIn, runSeeds, seedsFrom } from "../run.ts";
 
 /** A connection closes in the middle of a request's body, which the master logged as its own error. */
 const cutDuringUpload = 61_736_951_907;
-/** An undo ignores its timeout, and so fails only after the fault is removed. */
-const undoFailsLate = 230_164_650_766;
+const regressions = {
+  "an undo ignores its timeout, and fails only after the fault is removed": 127,
+  "a function ignores its timeout until it is abandoned": 66,
+  "a new leader hears an unchanged percentage": 102,
+  "work depends on a job that awaits one in a backoff": 144,
+  "the first attempt to end after a restart is a slow one": 347,
+  "the first percentage after an election is a higher one": 520,
+};
 
 let results: SeedResult[] = [];
 
 beforeAll(async () => {
-  results = await runSeeds([...seedsFrom(1, 40), cutDuringUpload, undoFailsLate, 1], {
-    liveness: true,
-  });
+  results = await runSeeds(
+    [...seedsFrom(1, 40), cutDuringUpload, ...Object.values(regressions), 1],
+    {
+      liveness: true,
+    },
+  );
 });
 
 test("work never stops in silence, and no stall is reported early", () => {
@@ -22,9 +31,17 @@ test("work never stops in silence, and no stall is reported early", () => {
 });
 
 test.each([
-  "hung handler: reported",
-  "cycle of waits: reported",
-  "idle worker: reported",
+  "hung handler: page",
+  "with logs: page",
+  "with unchanged progress: page",
+  "with retries: page",
+  "with renewed pauses: page",
+  "with timeouts: page",
+  "with cancels: page",
+  "cycle of waits: page",
+  "idle worker: page",
+  "overtaken: warning",
+  "page: default bound",
   "partition",
   "unusable journal",
   "patient",

@@ -1,13 +1,32 @@
-// The proof that the seeds find the faults of the last release without a rule of progress.
+// The proof that the seeds find the faults of past releases.
 
 import { expect, test } from "vitest";
-import { installRelease } from "../../released/releases.ts";
+import { installRelease, type Release } from "../../released/releases.ts";
 import { runSeeds, seedsFrom } from "../run.ts";
+import { signsOfLife } from "./plan.ts";
+
+async function faultsOf(version: Release): Promise<string[]> {
+  using release = installRelease(version);
+  const options = { liveness: true, build: release.folder, without: ["stallAfter"] };
+  const results = await runSeeds(seedsFrom(1, 130), options);
+  return results.flatMap(({ faults }) => faults.map(({ kind, text }) => `${kind}: ${text}`));
+}
+
+test("the seeds find the stalls that 0.10.0 excuses, and its pages for slow work", async () => {
+  const found = await faultsOf("0.10.0");
+  for (const fault of [
+    ...signsOfLife.map((sign) => `silent stall: hung handler with ${sign}.`),
+    "silent stall: hung handler. The warning is missing.",
+    "silent stall: overtaken. The warning is missing.",
+    "false alarm: progress. No page is due.",
+    "false alarm: step timeout. No page is due.",
+  ])
+    expect(found).toContainEqual(expect.stringContaining(fault));
+  expect(found).not.toContainEqual(expect.stringMatching(/^internal error/));
+});
 
 test("the seeds find the ways in which 0.9.0 stops in silence", async () => {
-  using release = installRelease("0.9.0");
-  const results = await runSeeds(seedsFrom(1, 130), { liveness: true, build: release.folder });
-  const found = results.flatMap(({ faults }) => faults.map(({ kind, text }) => `${kind}: ${text}`));
+  const found = await faultsOf("0.9.0");
   for (const fault of [
     /^silent stall: hung handler\..* Healthy/,
     /^silent stall: cycle of waits\..* Healthy/,
