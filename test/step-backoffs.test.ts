@@ -135,6 +135,34 @@ describe("stopWaiting of a running step", () => {
   });
 });
 
+describe("stopWaiting does not return null beside a possible effect:", () => {
+  test("it throws for a once step that has failed without noEffect", async () => {
+    const run = ran((ctx) => {
+      void ctx.step("wire", () => pause(5).then(failsOnce), { once: true });
+      return ctx.stopWaiting("wire");
+    });
+    await expect(run).rejects.toMatchObject({ code: "outcome_unknown" });
+  });
+
+  test("it rejects the name of an invoke", async () => {
+    const child = defineTask({ name: "child", run: () => "paid" });
+    const run = ran((ctx) => {
+      void ctx.invoke("pay", child, null);
+      return ctx.stopWaiting("pay");
+    });
+    await expect(run).rejects.toThrow('cannot stop the invoke "pay"');
+  });
+
+  test("a once step that is called after its stop does not run", async () => {
+    const run = ran(async (ctx) => {
+      await ctx.stopWaiting("wire");
+      return ctx.step("wire", () => ++calls, { once: true });
+    });
+    await expect(run).rejects.toMatchObject({ name: "StepStopped" });
+    expect(calls).toBe(0);
+  });
+});
+
 describe("noEffect", () => {
   const once = { once: true };
   const refused = ({ noEffect }: StepArgument) => noEffect(new RangeError(`refused ${++calls}`));

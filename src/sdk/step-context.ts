@@ -102,8 +102,8 @@ export interface StepContext {
    * gets `late`.
    *
    * With the name of a step that has been called, it ends that step's remaining tries. It awaits a running try, and
-   * returns the step's value if it has succeeded. Otherwise it returns null, and the step rejects. If the outcome of a
-   * `once` step is unknown, it throws `outcome_unknown` too.
+   * returns the step's value if it has succeeded. Otherwise it returns null, and the step rejects. If a `once` step has
+   * failed without `noEffect`, it throws `outcome_unknown` instead.
    *
    * @example
    * const payment = await ctx.stopWaiting<Payment>("paid");

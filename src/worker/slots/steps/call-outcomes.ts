@@ -2,7 +2,7 @@
 
 import { deliveredOutcomes } from "../../../protocol/data/recorded-outcomes.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { isStepStop, saysUnknown } from "../../../protocol/model/steps.ts";
+import { isStepStop } from "../../../protocol/model/steps.ts";
 import type { InvokeInputs } from "./invoke-inputs.ts";
 import type { RunParts } from "./run-parts.ts";
 import type { Call, Outcome } from "./step-call.ts";
@@ -30,9 +30,11 @@ export class CallOutcomes {
     const stop = request.type === "stop" ? log.find("stopped", name) : undefined;
     const stopped = stop && isStepStop(stop) ? log.finished(name) : undefined;
     if (stopped && stopped.type !== "value") {
-      // Null would say that the step has had no effect.
-      return saysUnknown(stopped) ? { errorOf: () => texts.outcomeUnknown(name) } : { value: null };
+      // Null would say that a `once` step has had no effect, which only a withdrawal shows.
+      if (!this.#hasStartWithin(name)) return { value: null };
+      return { errorOf: () => texts.stoppedUnknown(name) };
     }
+    if (stopped?.value === "null") host.warn(texts.stoppedWithNull(name), true);
     if (request.type === "wait" || (stop && !stopped)) {
       const event = log.find("event", name);
       return { value: event ? host.decode(await jsonOf(host, event.value)) : null };
@@ -49,6 +51,15 @@ export class CallOutcomes {
     const recorded = json === "" ? undefined : host.decode(json);
     const isSettled = request.type === "child" && request.invocation.isSettled;
     return { value: isSettled ? deliveredOutcomes(recorded) : recorded };
+  }
+
+  #hasStartWithin(name: string): boolean {
+    const { log } = this.#o;
+    const names = new Set([name]);
+    // The loop also visits the nested steps that it adds.
+    for (const outer of names)
+      for (const record of log.records) if (record.call?.parent === outer) names.add(record.name);
+    return [...names].some((one) => log.find("started", one));
   }
 
   #failure(name: string, line: string, n: number): Outcome {

@@ -10,7 +10,7 @@ import { stepsAround, type Call } from "./step-call.ts";
 import { handedOver, suspended } from "./step-halts.ts";
 import { nodeTimers, type FunctionEnd } from "./step-port.ts";
 import type { StepRecorder } from "./step-recorder.ts";
-import { cannotStop, droppedInLoss } from "./step-texts.ts";
+import { cannotStop, cannotStopChild, droppedInLoss } from "./step-texts.ts";
 import type { StepWork } from "./step-work.ts";
 
 export interface PendingTriesOptions extends RunParts {
@@ -103,14 +103,15 @@ export class PendingTries {
     return true;
   }
 
-  /** Takes over a `stopWaiting` if it names a step. @throws SkeinError `not_yet` */
+  /** Takes over a `stopWaiting` if it names a step. @throws SkeinError `invalid`, `not_yet` */
   takeStop(stop: Call): boolean {
-    const { host, log, order, work } = this.#o;
+    const { host, log, order, work, calls } = this.#o;
     const { name } = stop;
-    const hasFinished = log.finished(name) !== undefined && !log.find("child", name);
-    const isStep = hasFinished || this.#stepNamed(name) || order.hasRecordedStep(name);
-    // An event that was never awaited may share its name with a step.
-    if (!isStep || log.find("event", name) || log.find("wait", name)) return false;
+    // An event that was never awaited may share its name with another call.
+    if (log.find("event", name) ?? log.find("wait", name)) return false;
+    const isInvoke = (call: Call) => call.name === name && call.request.type === "child";
+    if (log.find("child", name) ?? [...calls].some(isInvoke)) throw cannotStopChild(name);
+    if (!(log.finished(name) ?? this.#stepNamed(name) ?? order.hasRecordedStep(name))) return false;
     if (!host.hasLevel11) throw cannotStop(name);
     work.stopped.add(name);
     this.add(stop, "stopping");

@@ -163,6 +163,21 @@ export function cannotStop(name: string): SkeinError {
   });
 }
 
+export function cannotStopChild(name: string): SkeinError {
+  const message = `ctx.stopWaiting cannot stop the invoke ${quoted(name)}, whose child may still have its effect.`;
+  return invalid(message, "Await the invoke, and put the deadline inside the child.");
+}
+
+export function stoppedUnknown(name: string): SkeinError {
+  const message = `The step ${quoted(name)} was stopped without having succeeded, but a call with once has begun in it and may have taken effect.`;
+  const { hint } = outcomeUnknown(name);
+  return Object.assign(new SkeinError("outcome_unknown", message, { hint }), { final: true });
+}
+
+export function stoppedWithNull(name: string): string {
+  return `The step ${quoted(name)} has succeeded with null, which ctx.stopWaiting also returns for a step that has not succeeded. Return another value from it.`;
+}
+
 export function stepStopped(name: string): Error {
   const message = `ctx.stopWaiting has ended the remaining tries of the step ${quoted(name)}.`;
   return Object.assign(new Error(message), { name: "StepStopped", final: true });

@@ -133,9 +133,15 @@ export class StepWork {
       await this.#recorder.recordLast(call, texts.outcomeUnknown(name), 1);
       return true;
     }
-    if (this.#o.log.find("stopped", name) && !this.#o.log.find("event", name))
-      this.#o.host.warn(texts.stoppedTooEarly(name), true);
     if (options !== undefined) call.policy = this.#policyOf(call, options);
+    if (this.#o.log.find("stopped", name) && !this.#o.log.find("event", name)) {
+      // The name may have meant an event, so only an irreversible step is worth failing for.
+      if (call.policy?.once) {
+        await this.#recorder.recordLast(call, texts.stepStopped(name), 1);
+        return true;
+      }
+      this.#o.host.warn(texts.stoppedTooEarly(name), true);
+    }
     if (call.policy?.once && !timedOutAround(call)) await this.#recordStart(call);
     const outer = timedOutAround(call);
     if (outer) return cutShort(call, outer);
