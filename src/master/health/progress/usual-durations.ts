@@ -25,7 +25,13 @@ export async function archivedDuration(
   now: number,
 ): Promise<number | null> {
   const tasks = [{ task, app: "", failing: null, unfinished: noPhaseCounts() }];
-  const { items } = await archive.taskActivity({ tasks, span: "24h", now, limit: 1 });
+  const { items } = await archive.taskActivity({
+    tasks,
+    span: "24h",
+    now,
+    limit: 1,
+    omitsFailedRuns: true,
+  });
   return items[0]?.run.p50 ?? null;
 }
 

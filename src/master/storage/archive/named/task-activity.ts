@@ -40,6 +40,8 @@ export interface TaskActivityQuery {
   /** Wall-clock time. The last point is the bucket that contains it. */
   readonly now: number;
   readonly limit: number;
+  /** Leaves the failed attempts out of the run times. */
+  readonly omitsFailedRuns?: boolean;
 }
 
 export interface TaskSeries extends Pick<TaskActivity, "attempts" | "failedAttempts"> {
@@ -53,7 +55,7 @@ export interface TaskSeries extends Pick<TaskActivity, "attempts" | "failedAttem
 
 /** The archive stores these as JSON. */
 export type Bucket = Map<string, Figures>;
-type Figures = readonly [counts: number[], wait: Durations, run: Durations];
+type Figures = [counts: number[], wait: Durations, run: Durations, failedRun?: Durations];
 
 // A bucket that an earlier release wrote lacks the later places, so new ones go at the end.
 const places = {
@@ -70,7 +72,8 @@ const overflow = "";
 
 export function countMeasure(bucket: Bucket, { kind, task, count, micros }: Measure): void {
   if (kind === "cancelled") return;
-  const [counts, wait, run] = figuresIn(bucket, task);
+  const figures = figuresIn(bucket, task);
+  const [counts, wait, run] = figures;
   const add = (place: number) => void (counts[place] = (counts[place] ?? 0) + count);
   if (kind === "enqueued" || kind === "succeeded" || kind === "failed") return add(places[kind]);
   if (kind === "started") return addDuration(wait, micros, count);
@@ -78,7 +81,9 @@ export function countMeasure(bucket: Bucket, { kind, task, count, micros }: Meas
   add(places.attempts);
   if (kind === "attemptFailed") add(places.failedAttempts);
   // An attempt that never began to run, or whose result was cached, has no run time.
-  if (micros > 0) addDuration(run, micros, count);
+  if (micros <= 0) return;
+  addDuration(run, micros, count);
+  if (kind === "attemptFailed") addDuration((figures[3] ??= []), micros, count);
 }
 
 export function countBacklogs(bucket: Bucket, backlogs: Backlogs): void {
@@ -99,7 +104,7 @@ function figuresIn(bucket: Bucket, task: string): Figures {
 
 /** `bucketAt` takes the wall-clock time divided by the length of a bucket. */
 export function taskSeriesOf(
-  { tasks, span, now, limit }: TaskActivityQuery,
+  { tasks, span, now, limit, omitsFailedRuns = false }: TaskActivityQuery,
   bucketAt: (stepMs: number, bucket: number) => Bucket,
 ): TaskSeries {
   const { stepMs, points } = taskSpans[span];
@@ -128,7 +133,7 @@ export function taskSeriesOf(
     };
   });
   const worst = ranked.toSorted((a, b) => byRanks(b.ranks, a.ranks)).slice(0, limit);
-  const items = worst.map(({ task }) => seriesOf(task, buckets));
+  const items = worst.map(({ task }) => seriesOf(task, buckets, omitsFailedRuns));
   const isCut = buckets.some((bucket) => bucket.has(overflow));
   return { from: first * stepMs, stepMs, items, attempts, failedAttempts, isCut };
 }
@@ -141,6 +146,7 @@ function byRanks(a: readonly number[], b: readonly number[]): number {
 function seriesOf(
   task: TaskActivityQuery["tasks"][number],
   buckets: readonly Bucket[],
+  omitsFailedRuns: boolean,
 ): TaskActivity {
   const figures = buckets.map((bucket) => bucket.get(task.task));
   const column = (place: number) => figures.map((one) => one?.[0][place] ?? 0);
@@ -154,8 +160,19 @@ function seriesOf(
     deferrals: column(places.deferrals),
     backlog: column(places.backlog).with(-1, task.unfinished.ready),
     wait: timesOf(figures.map((one) => one?.[1] ?? [])),
-    run: timesOf(figures.map((one) => one?.[2] ?? [])),
+    run: timesOf(
+      figures.map((one) => (one && omitsFailedRuns ? withoutFailures(one) : (one?.[2] ?? []))),
+    ),
   };
+}
+
+function withoutFailures([, , run, failedRun = []]: Figures): Durations {
+  const rest = [...run];
+  addDurations(
+    rest,
+    failedRun.map((value, at) => (at % 2 === 0 ? value : -value)),
+  );
+  return rest.filter((_, at) => rest[at | 1] !== 0);
 }
 
 function timesOf(buckets: readonly Durations[]): TaskActivity["wait"] {
