@@ -133,6 +133,10 @@ export const exemptions = {
     "For a task without a history, output postpones the trouble by at most an hour.",
   ],
   overtaken: ["reliability.md", "So is work that is only overtaken by higher priorities."],
+  "hang before a restart": [
+    "reliability.md",
+    "A restarted master takes the median of the last day, which a hang raises if it released most of that day's successful attempts.",
+  ],
   "new leader": ["reliability.md", "It starts over at an election"],
   "last worker gone": ["runbooks.md", "Tasks are ready, but no worker accepts work."],
   "isolated leader": [

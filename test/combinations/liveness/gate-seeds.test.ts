@@ -13,6 +13,9 @@ const regressions = {
   "work depends on a job that awaits one in a backoff": 144,
   "the first attempt to end after a restart is a slow one": 347,
   "the first percentage after an election is a higher one": 520,
+  "most attempts before a restart have timed out": 830_122,
+  "a job with a timeout has borrowed the only place": 830_285,
+  "a job logs while a new leader is recalling its history": 831_118,
 };
 
 let results: SeedResult[] = [];

@@ -1,5 +1,6 @@
 // Plays a seed whose work stalls until a user intervenes, or is slow for a good reason.
 
+import { exempt } from "../../exemptions.ts";
 import type { Report } from "../report.ts";
 import { pause } from "../virtual-time.ts";
 import { taskNames, type Act, type Job } from "./app.ts";
@@ -108,7 +109,11 @@ async function warmUp({ site }: Stage, plan: Plan): Promise<void> {
     await run(["order"], Math.min(times, first.length + 2), { kind: "undo", act });
   await run(tasks, times, act);
   if (earlierHangs === 0) return;
-  await run(tasks, earlierHangs, { kind: "work", partsMs: [70_000] });
+  const isTooMany = exempt(
+    "hang before a restart",
+    plan.restartAtMs !== undefined && earlierHangs > times,
+  );
+  await run(tasks, isTooMany ? times : earlierHangs, { kind: "work", partsMs: [70_000] });
   await pause(checkMs);
 }
 

@@ -30,6 +30,7 @@ interface Standstill {
   timeoutMs: number;
   /** The value of `ms` at the last output of a task without a history. */
   printedMs: number;
+  printer?: Kind;
 }
 
 export interface LineClock {
@@ -124,7 +125,13 @@ export class LineClocks {
     if (slowest && slowest.node.kind !== "group" && slowest.value > allowedMs())
       still.slowest = slowest.node.job.kind;
     still.timeoutMs = Math.max(still.timeoutMs, way.timeout(node)?.value ?? 0);
-    if (way.printing(node)) still.printedMs = Math.min(still.ms, pastLimits.stallOutputMs);
+    const printing = way.printing(node)?.node;
+    if (printing && printing.kind !== "group") {
+      still.printer = printing.job.kind;
+      still.printedMs = Math.min(still.ms, pastLimits.stallOutputMs);
+    }
+    // After a restart, the history may arrive later than the output.
+    if (still.printer && this.#usual.of(still.printer) !== null) still.printedMs = 0;
     const warnMs = allowedMs();
     if (still.ms < warnMs) return;
     const boundMs = Math.max(warnMs, stallAfterMs(waits.state, node.job.spec.queue));
@@ -237,5 +244,8 @@ function areSeveralPlaces(holders: readonly Attempt[]): boolean {
     ({ job, worker: { hosted }, isQueued, silence }) =>
       !isQueued && hasSettled(silence) && (!hosted || placesOf(hosted, job).of === "queue"),
   );
-  return new Set(ofQueue).size > 1;
+  // An awaited job may run in the place of its waiter.
+  const jobs = new Set(ofQueue.map(({ job }) => job.number));
+  const own = ofQueue.filter(({ silence }) => !silence?.awaited.some((job) => jobs.has(job)));
+  return new Set(own).size > 1;
 }
