@@ -187,7 +187,11 @@ export async function recoverAll(world: World, desk: Desk): Promise<void> {
     const isFutile = refusal?.message.includes("expected to fail again") === true;
     if (exempt("left by a recovery", !overtakenUndos && orders.size > 1 && !isFutile)) continue;
     const isAdvised = JSON.stringify(refusal ?? "").includes("--from ");
-    if (exempt("futile retry", isAdvised && wasCompensated(desk, job))) continue;
+    // Any error in the batch reaches the `catch`, also that of a seller's bond.
+    const hasUnbonded = world.providers.ledger.some(
+      (one) => one.kind === "unbond" && one.job === job.id,
+    );
+    if (exempt("futile retry", isAdvised && (hasUnbonded || wasCompensated(desk, job)))) continue;
     const isWithdrawn = desk.describe(job).endsWith(postRefused) && job.retryOf === null;
     if (
       exempt("once refused in bulk", !isWithdrawn && mayRepeatPost(order, world.providers.ledger))

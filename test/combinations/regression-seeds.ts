@@ -45,6 +45,8 @@ const groups = [
   { without: addedAfter0100, seeds: [20_103] },
   // A bulk retry restarted a child together with its parent, and a second one repeated the child's `once` step.
   { without: addedAfter0100, seeds: [230_469_715_080] },
+  // A recovery rightly skips a batch whose `catch` has compensated for a lost response.
+  { without: [], seeds: [700_201] },
   // Mutants depend on these.
   { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.
