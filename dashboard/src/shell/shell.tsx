@@ -24,6 +24,7 @@ import { keysAreOn, turnKeys, useKeys } from "./keys.ts";
 import { MomentProvider, PastBand, Screen } from "./past.tsx";
 import { SearchDialog } from "./search.tsx";
 import { applyTheme, currentTheme, nextTheme } from "./theme.ts";
+import { Prose } from "../ui/prose.tsx";
 
 const places: readonly { to: string; name: string; icon: IconName; key: string }[] = [
   { to: "/", name: "Overview", icon: "overview", key: "g o" },
@@ -190,7 +191,11 @@ function Tool(props: {
   return (
     <button type="button" className="tool" aria-label={label} title={label} onClick={onClick}>
       <Icon name={icon} />
-      {text === undefined ? null : <span>{text}</span>}
+      {text === undefined ? null : (
+        <span>
+          <Prose text={text} />
+        </span>
+      )}
     </button>
   );
 }
@@ -230,7 +235,11 @@ function Verdict() {
         <span className="dot" aria-hidden="true" />
         <b>{levelWords[data.level]}</b>
       </Link>
-      {isTold || data.level === "ok" ? null : <p className="verdict-words">{headlineOf(data)}</p>}
+      {isTold || data.level === "ok" ? null : (
+        <p className="verdict-words">
+          <Prose text={headlineOf(data)} />
+        </p>
+      )}
     </>
   );
 }
@@ -243,7 +252,11 @@ function PastVerdict() {
       <Link to="/" className="verdict" title={verdict}>
         <b>Then</b>
       </Link>
-      {isTold ? null : <p className="verdict-words">{verdict}</p>}
+      {isTold ? null : (
+        <p className="verdict-words">
+          <Prose text={verdict} />
+        </p>
+      )}
     </>
   );
 }

@@ -81,6 +81,17 @@ export type StepView = z.infer<typeof stepSchema>;
 const runningSchema = z.object({ name: z.string(), attempt: z.int(), started: z.string() });
 export type RunningStepView = z.infer<typeof runningSchema>;
 
+/** A time in which a step could not begin: a recorded backoff, or the wait for the acknowledgement of a loss. */
+const delaySchema = z.object({
+  /** The empty name stands for the entire function of an undo. */
+  name: z.string(),
+  cause: z.enum(["backoff", "loss"]),
+  began: z.string(),
+  /** Null if it is still open, or was when the task ended. */
+  ended: z.string().nullable(),
+});
+export type StepDelayView = z.infer<typeof delaySchema>;
+
 export const undoSchema = z.object({
   task: z.int(),
   /** The undo's job, or its latest retry. It is null while the undo is pending. */
@@ -96,6 +107,7 @@ export const stepsSchema = z.object({
   task: z.int(),
   /** In the order in which they were first recorded. */
   items: z.array(stepSchema),
+  delays: z.array(delaySchema).optional(),
   /** Up to 20 steps, in the order of their beginnings. Only the leader knows them, so a standby omits this. */
   running: z.array(runningSchema).optional(),
   /** The times at which the task was held and then retried manually. Absent if there are none. */

@@ -17,6 +17,7 @@ import { Stream } from "./job-stream.tsx";
 import { JobUse } from "./job-use.tsx";
 import { shownCounts } from "../../../../src/protocol/states/shown-states.ts";
 import { isEndState } from "../../../../src/protocol/model.ts";
+import { Prose } from "../../ui/prose.tsx";
 
 export function Summary({ job }: { readonly job: JobView }) {
   const { failed, succeeded } = job.counts;
@@ -146,7 +147,9 @@ export function Reason({ job, task }: { readonly job: string; readonly task: num
   if (!why) return <Loading what="the reasons" />;
   return (
     <>
-      <p className="sentence small">{why.verdict}</p>
+      <p className="sentence small">
+        <Prose text={why.verdict} />
+      </p>
       {saysMore(why) ? <Why why={why} /> : null}
     </>
   );

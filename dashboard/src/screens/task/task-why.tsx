@@ -6,6 +6,7 @@ import { useIsPast } from "../../api/moment.ts";
 import { Command, Loading } from "../../ui/parts.tsx";
 import { WorkerLink } from "../../ui/worker-link.tsx";
 import { latestAttempts } from "../../../../src/protocol/latest-attempts.ts";
+import { Prose } from "../../ui/prose.tsx";
 
 type WhyView = AnyView<"why">;
 
@@ -47,7 +48,9 @@ function Reasons({ reasons }: { readonly reasons: WhyView["reasons"] }) {
             <td>
               <code>{rule}</code>
             </td>
-            <td dir="auto">{text}</td>
+            <td dir="auto">
+              <Prose text={text} />
+            </td>
             <td>
               {workers.length === 0 ? <span className="dim">–</span> : null}
               {workers.slice(0, 12).map((worker) => (
@@ -72,7 +75,9 @@ function Ahead({ why: { line, forecast, change } }: { readonly why: WhyView }) {
       {change.length > 0 ? <h3>What would {isPast ? "have " : ""}let it run</h3> : null}
       {change.map(({ text, command }) => (
         <div key={command}>
-          <p dir="auto">{text}</p>
+          <p dir="auto">
+            <Prose text={text} />
+          </p>
           {isPast ? null : <Command text={command} />}
         </div>
       ))}

@@ -28,6 +28,7 @@ import { Timeline } from "./timeline/timeline.tsx";
 import { jsonOf, Value } from "./value.tsx";
 import { cpuText, peakText } from "../../../../src/protocol/compute/use-text.ts";
 import { Stack } from "./stack.tsx";
+import { Prose } from "../../ui/prose.tsx";
 
 type Attempt = TaskDetailView["attempts"][number];
 
@@ -205,7 +206,11 @@ function Head(props: {
           </Allowed>
         ) : null}
       </div>
-      {why ? <p className="sentence small">{why.verdict}</p> : null}
+      {why ? (
+        <p className="sentence small">
+          <Prose text={why.verdict} />
+        </p>
+      ) : null}
       {task.command === undefined ? null : <Command text={task.command} />}
       <TaskProgress task={task} />
     </header>
@@ -308,7 +313,11 @@ function ErrorCard({ error, task }: { readonly error: unknown; readonly task: An
         <h2 dir="auto">{title === "" ? how : title}</h2>
         <span className="note">{how}</span>
       </header>
-      {hint ? <p dir="auto">{hint}</p> : null}
+      {hint ? (
+        <p dir="auto">
+          <Prose text={hint} />
+        </p>
+      ) : null}
       {fields ? (
         <dl className="facts">
           {Object.entries(fields).map(([field, value]) => (

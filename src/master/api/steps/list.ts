@@ -21,6 +21,7 @@ import { jobView, viewOfRow } from "../jobs/view.ts";
 import { undoOfTask } from "../records/undo-views.ts";
 import { readTask } from "../tasks/get.ts";
 import { noSuchTask } from "../tasks/view.ts";
+import { delaysIn } from "./step-delays.ts";
 import { recordedAt, StepTimes } from "./step-times.ts";
 
 export async function handleSteps(context: ApiContext, call: Call<"steps">): Promise<StepsView> {
@@ -43,6 +44,7 @@ export async function handleSteps(context: ApiContext, call: Call<"steps">): Pro
   const items = itemsOf(records, times);
   for (const item of items) if (hasEnded && item.state === "waiting") item.state = "abandoned";
   await addChildStates(master.archive, items);
+  const delays = delaysIn(records);
   const released = records.filter(({ type }) => type === "reset").map(recordedAt);
   const undo = hasEnded ? await undoOfTask(master, { job: number, task }) : undefined;
   const outcome = hasEnded ? (await master.archive.task(number, task)).outcome : undefined;
@@ -51,6 +53,7 @@ export async function handleSteps(context: ApiContext, call: Call<"steps">): Pro
     job: view.id,
     task,
     items,
+    ...(delays.length > 0 && { delays }),
     ...(master.loop.leads && { running: times.running() }),
     ...(released.length > 0 && { released }),
     ...(outcome && { ended: new Date(outcome.wall).toISOString() }),

@@ -2,7 +2,7 @@
 // which no step ran, and changes of the app's version.
 
 import { latestStartOf } from "../../../../../src/protocol/apps/step-durations.ts";
-import { endReasons, isEndState } from "../../../../../src/protocol/model.ts";
+import { endReasons, isEndState, type TaskError } from "../../../../../src/protocol/model.ts";
 import { lasting, moment, timeOf, type Attempt, type Flow, type Row } from "./row.ts";
 import { gapsIn, type Span } from "./time-scale.ts";
 
@@ -17,7 +17,7 @@ interface Run extends Span {
   readonly tries: readonly Row[];
 }
 
-/** They are named after the task's states. The end of a backoff and of a dependency is not recorded. */
+/** They are named after the task's states. The end of the task's own backoff and of a dependency is not recorded. */
 const gaps = {
   queue: {
     name: "Ready",
@@ -102,8 +102,20 @@ function gapRows(flow: Flow, gap: Span, before: Attempt | undefined, waits: read
   const released = steps.released?.map(Date.parse).find((at) => at >= gap.from && at <= gap.to);
   if (released !== undefined) return thenQueue("held", released);
   if (task.asks && before === task.attempts.at(-1)) return rowOf("held", gap.from, gap.to);
+  if (awaitsSteps(before)) {
+    const isWaiting = waits.some(
+      ({ kind, from, to }) => kind === "backoff" && from <= gap.from && to > gap.from,
+    );
+    return rowOf("queue", isWaiting ? wakeTime(gap, waits) : gap.from, gap.to);
+  }
   const isBackoff = before.charged || before.reason === endReasons.retryLater.name;
   return rowOf(isBackoff ? "backoff" : "queue", gap.from, gap.to);
+}
+
+/** Whether the backoff after this attempt is that of its steps, which has its own rows. */
+function awaitsSteps({ error }: Attempt): boolean {
+  // A slot has written it.
+  return (error as TaskError | null)?.stepRetry?.seen !== undefined;
 }
 
 /** A suspended task is woken by the first of its waits that ends. */

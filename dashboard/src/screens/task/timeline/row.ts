@@ -22,6 +22,7 @@ export const uses = [
   "queue",
   "backoff",
   "held",
+  "loss",
   "handOver",
   "delay",
   "blocked",

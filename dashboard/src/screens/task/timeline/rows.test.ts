@@ -138,3 +138,21 @@ test("a step that is running has a row until its attempt ends", () => {
   expect(linesWith({ state: "running", ended: null, runMs: null })).toEqual(["pay 60-now"]);
   expect(linesWith(failed)).toEqual(["Attempt 2 50-90", "Retrying 90-now"]);
 });
+
+const awaitsStep = { ...failed, error: { ...declined, stepRetry: { seen: 2 } } };
+
+test.each([
+  ["backoff", 1_010, attempt(1, 0, 10, awaitsStep), ["Retrying 10-1010", "Ready 1010-now"]],
+  ["backoff", 1_010, attempt(1, 0, 1_020, awaitsStep), ["Retrying 10-1010", "Ready 1020-now"]],
+  ["backoff", null, attempt(1, 0, 20, suspended), ["Retrying 10-now"]],
+  ["loss", null, attempt(1, 0, 20, suspended), ["pay 10-now"]],
+  ["loss", 5_000, attempt(1, 0, 20, suspended), ["pay 10-5000", "Ready 5000-now"]],
+] as const)(
+  "a step's wait for a %s until %s is not time in the queue",
+  (cause, to, only, lines) => {
+    const items = [step("pay", tried(1, 0, 10, { error: declined }))];
+    const flow = flowOf(items, { state: "backoff", attempts: [only] });
+    const delays = [{ name: "pay", cause, began: iso(10), ended: to && iso(to) }];
+    expect(linesOf({ ...flow, steps: { ...flow.steps, delays } })).toEqual(["pay 0-10", ...lines]);
+  },
+);

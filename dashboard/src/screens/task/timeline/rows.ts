@@ -27,7 +27,7 @@ export function rowsOf(flow: Flow): FlowRows {
     if (step.started === undefined || step.tries) return tryRows(step, attempts);
     return running.some(({ name }) => name === step.name) ? [] : startRow(step, step.started);
   });
-  const calls = [...recorded, ...running];
+  const calls = [...recorded, ...running, ...delayRows(flow, life.to)];
   const between = attemptRows(flow, { calls, life });
   const inherited = calls.filter(({ step }) => step?.inherited);
   const own = [...between, ...calls.filter(({ step }) => !step?.inherited)];
@@ -100,6 +100,28 @@ function runningRows({ steps, now }: Flow, attempts: ReadonlyMap<number, Attempt
       attempt,
     };
     return [row];
+  });
+}
+
+function delayRows({ steps, task }: Flow, end: number): Row[] {
+  return (steps.delays ?? []).flatMap(({ name, cause, began, ended }, index) => {
+    const span = lasting(Date.parse(began), timeOf(ended, end));
+    const isOpen = ended === null && !isEndState(task.state);
+    if (span.ms === 0 && !isOpen) return [];
+    const words =
+      cause === "backoff"
+        ? {
+            name: "Retrying",
+            note: `backoff of ${name}`,
+            about: "The step was waiting for its next try.",
+          }
+        : {
+            name: name || "Undo",
+            note: "held back by a loss",
+            about:
+              "It may have run in batches that were lost, so it waits until the loss is acknowledged.",
+          };
+    return { key: `step delay ${index}`, kind: cause, ...words, ...span, isOpen };
   });
 }
 
