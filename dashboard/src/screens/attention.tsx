@@ -11,8 +11,9 @@ import { Allowed } from "../ui/allowed.tsx";
 import { Dialog, DialogFooter } from "../ui/dialog.tsx";
 import { messageOf } from "../ui/parts.tsx";
 import type { LossView } from "../../../src/protocol/past/incident-routes.ts";
-import { heldBackText } from "../../../src/protocol/past/loss-words.ts";
+import { endedJobsNote, heldBackText, partOfText } from "../../../src/protocol/past/loss-words.ts";
 import { plural, shortId } from "../../../src/protocol/text.ts";
+import { Prose } from "../ui/prose.tsx";
 
 const levelSigns = { ok: "✓", warn: "!", bad: "✕" } as const;
 const levelWords = { ok: "fine", warn: "warning", bad: "trouble" } as const;
@@ -29,13 +30,20 @@ export function Attention({ items }: { readonly items: OverviewView["attention"]
             </span>
             {link === null ? (
               <p>
-                <b>{text}</b> <span className="dim">{loss === undefined ? hint : null}</span>
+                <b>
+                  <Prose text={text} />
+                </b>{" "}
+                <span className="dim">{loss === undefined ? <Prose text={hint} /> : null}</span>
               </p>
             ) : (
               <Link to={link}>
-                <b>{text}</b>
+                <b>
+                  <Prose text={text} />
+                </b>
                 {failures === undefined ? null : <NewestError filter={failures} />}
-                <span>{hint}</span>
+                <span>
+                  <Prose text={hint} />
+                </span>
               </Link>
             )}
             {loss === undefined ? null : (
@@ -81,6 +89,9 @@ function Acknowledge({ batch }: { readonly batch: number }) {
           This recovers nothing, and the loss is not reported again. Reconcile its time span first.
         </p>
         {loss.data ? <HeldBack loss={loss.data} /> : null}
+        <p>
+          <Prose text={endedJobsNote} />
+        </p>
         <DialogFooter
           trouble={trouble ?? (loss.error ? messageOf(loss.error) : undefined)}
           onClose={() => setAsks(false)}
@@ -118,6 +129,7 @@ function HeldBack({ loss: { batch, items, next } }: { readonly loss: LossView })
                 <Link to="/jobs/$job" params={{ job: item.id }}>
                   {item.task} {item.callerId ?? shortId(item.id)}
                 </Link>
+                {item.partOf ? <p className="note">part of {partOfText(item)}</p> : null}
               </td>
               <td>{heldBackText(item)}</td>
             </tr>

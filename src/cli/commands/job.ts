@@ -298,7 +298,9 @@ async function withRetryWarnings(
     return warnings ? { ...job, warnings } : job;
   } catch (error) {
     if (!(error instanceof SkeinError) || error.kind.retryable) throw error;
-    return unknownField(error) === undefined ? { ...job, warnings: [error.message] } : job;
+    if (unknownField(error) !== undefined) return job;
+    const needsLater = error.details["laterSteps"] !== undefined;
+    return { ...job, warnings: [error.message, ...(needsLater && error.hint ? [error.hint] : [])] };
   }
 }
 

@@ -53,3 +53,9 @@ test("a hint gets the flag once, in exactly the commands that connect with it", 
     }
   }
 });
+
+test("the flag follows a batch number, which would otherwise read as its value", () => {
+  const hint = "skein journal acknowledge 34 --database --dry-run";
+  expect(withFlag("skein journal acknowledge 34 --dry-run", "--database")).toBe(hint);
+  expect(withFlag(hint, "--database")).toBe(hint);
+});

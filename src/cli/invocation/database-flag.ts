@@ -12,7 +12,9 @@ const databaseValue = /^[\s"']*[\w+:-]+:\/\/|^[\w.-]+:\S*@|^(\w+=\S*\s+)*passwor
 const connecting = [
   "(?:app|data|hook|incident|job|queue|schedule|service|task|token) [a-z]+",
   "worker (?:list|get|drain|cordon|uncordon|remove)",
-  "master (?:list|step-down)|journal acknowledge",
+  "master (?:list|step-down)",
+  // After the flag, a number would read as the database.
+  "journal acknowledge(?: \\d+|(?! \\d))",
   "autoscale|backup|call|doctor|drill|enqueue|events|invite|logs|map|output|results|run|serve",
   "status|ui|version|watch|what-if|why",
 ].join("|");

@@ -4,7 +4,6 @@ import { listed } from "../../protocol/text.ts";
 import { blockingLoss } from "../losses/exposure.ts";
 import { withheldOf, type Loss } from "../losses/loss.ts";
 import type { Job, State } from "../state.ts";
-import { onceUseOf } from "../steps/once.ts";
 
 /** Completes "It waits for …". */
 export function lossWaitText({ batch }: Loss): string {
@@ -21,14 +20,4 @@ export function withheldText(state: State, job: Job, task: number): string | und
     ? "The task that it undoes uses `once`, and"
     : `Its \`once\` ${steps.length > 1 ? "steps" : "step"} ${names}`;
   return `${what} may have run in batches that were lost. It waits for ${lossWaitText(loss)}, which counts toward no timeout.`;
-}
-
-/** An acknowledgement lists no job that has ended, although the lost batches may have had its retry. */
-export function lostRetryWarning(
-  state: State,
-  { number, spec }: Pick<Job, "number" | "spec">,
-): string | undefined {
-  const loss = state.losses.known.findLast(({ nextJob }) => number < nextJob);
-  if (!loss?.isAcknowledged || !onceUseOf(state, spec.task)) return undefined;
-  return `The job is older than the loss at batch ${loss.batch}. If it was retried in the lost span, this retry repeats the steps with \`once\` that ran there.`;
 }

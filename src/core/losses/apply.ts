@@ -33,9 +33,10 @@ export function addLoss(
 /** Called when the trouble of a loss begins or ends. */
 export function updateLoss(state: State, batch: number, isAcknowledged: boolean): void {
   const { losses } = state;
+  const when = isAcknowledged && { acknowledgedWall: state.wall };
   losses.known = losses.known.map((loss) => {
     const { unreported: _, ...reported } = loss;
-    return loss.batch === batch ? { ...reported, isAcknowledged } : loss;
+    return loss.batch === batch ? { ...reported, isAcknowledged, ...when } : loss;
   });
   if (!isAcknowledged) return;
   losses.needsReview = true;

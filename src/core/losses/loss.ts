@@ -24,6 +24,7 @@ export interface Loss {
   readonly fromWall: number;
   readonly untilWall: number;
   readonly isAcknowledged: boolean;
+  readonly acknowledgedWall?: number;
   /** Whether any task was known to use `once` when it was recorded. */
   readonly hadOnceTasks: boolean;
   /** The trouble of a restore, until it begins. Without `hadOnceTasks`, that is when the loss first holds something back. */

@@ -114,7 +114,13 @@ function checkLater(
   if (later === undefined) {
     const values = effects.filter(({ type }) => type === "value");
     const how = values.length < names.length ? "may have taken effect" : "succeeded";
-    return refuse("conflict", `These steps ${how} after ${shown}: ${quoted(names)}.`, {
+    const own = withNested(all, from);
+    const once = begunIn(all).filter((name) => own.has(name));
+    const risk =
+      once.length > 0
+        ? ` In any case, the retry would repeat steps that have \`once\`: ${quoted(once)}.`
+        : "";
+    return refuse("conflict", `These steps ${how} after ${shown}: ${quoted(names)}.${risk}`, {
       hint: "Add `--later keep` to reuse their values, or `--later repeat` to run them again with new keys.",
       laterSteps: names,
     });

@@ -66,6 +66,15 @@ const lossSchema = z.object({
       id: z.string(),
       task: z.string(),
       callerId: z.string().optional(),
+      /** For a child or an undo: its nearest ancestor with a caller's id, or else its root. `step` has invoked the child. */
+      partOf: z
+        .object({
+          id: z.string(),
+          task: z.string(),
+          callerId: z.string().optional(),
+          step: z.string().optional(),
+        })
+        .optional(),
       /** The `once` steps at which it waits. It may not have reached any yet. */
       steps: z.array(z.string()),
       /** Whether an undo waits. */

@@ -11,3 +11,12 @@ export function heldBackText({ steps, undo, otherLosses }: LossView["items"][num
   if (otherLosses.length === 0) return what;
   return `${what} (also waits for the loss at batch ${otherLosses.join(", ")})`;
 }
+
+export function partOfText({ partOf }: LossView["items"][number]): string {
+  if (!partOf) return "";
+  const { id, task, callerId = id, step } = partOf;
+  return `${task} ${callerId}${step === undefined ? "" : `, as ${JSON.stringify(step)}`}`;
+}
+
+export const endedJobsNote =
+  "Failed and cancelled jobs are not listed, but may have been retried in the lost span. After the acknowledgement, those that use `once` can be retried only by id.";

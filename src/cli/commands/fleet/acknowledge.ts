@@ -9,7 +9,7 @@ import { table, type Column } from "../../text/render.ts";
 import type { Client } from "../../../client/index.ts";
 import { lacksRoute } from "../../../protocol/old-messages.ts";
 import type { LossView } from "../../../protocol/past/incident-routes.ts";
-import { heldBackText } from "../../../protocol/past/loss-words.ts";
+import { endedJobsNote, heldBackText, partOfText } from "../../../protocol/past/loss-words.ts";
 import { plural } from "../../../protocol/text.ts";
 
 const description = `Acknowledge that batches were lost, which ends that trouble.
@@ -44,6 +44,7 @@ export function defineAcknowledge(acknowledge: Command, cli: Cli): void {
     const client = await cli.client(options);
     const jobs = await jobsOf(client, batch, cli);
     if (!json && jobs.length > 0) list(jobs, cli);
+    if (!json && dryRun) cli.say(endedJobsNote);
     if (!dryRun) await client.acknowledgeLoss(batch, { signal: cli.io.signal });
     if (json) cli.json({ batch, done: !dryRun, jobs });
     else if (dryRun)
@@ -72,6 +73,7 @@ function list(jobs: Jobs, cli: Cli): void {
     { title: "JOB", cell: ({ id }) => id },
     { title: "TASK", cell: ({ task }) => task },
     { title: "ID", cell: ({ callerId = "" }) => callerId },
+    ...(jobs.some(({ partOf }) => partOf) ? [{ title: "PART OF", cell: partOfText }] : []),
     { title: "HELD BACK", cell: heldBackText },
   ];
   cli.print(table(columns, jobs, cli.out));

@@ -1,13 +1,16 @@
 // GET /v1/losses/:batch lists the jobs that a loss holds back, and POST …/acknowledge releases them (X31).
 
+import { labelsOf } from "../../../core/jobs/kinds.ts";
 import { isExposed, lossBlockingUndo } from "../../../core/losses/exposure.ts";
 import { withheldOf, type Loss } from "../../../core/losses/loss.ts";
 import { eleventhLevel } from "../../../core/masters/feature-level.ts";
+import { idAbove } from "../../../core/settling/settled.ts";
 import type { ScannedJob, State } from "../../../core/state.ts";
 import { onceUseOf } from "../../../core/steps/once.ts";
 import { allSteps, undosIn } from "../../../core/steps/steps.ts";
 import { checkLossKnown } from "../../../core/troubles/losses.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
+import { stepLabel } from "../../../protocol/model/steps.ts";
 import type { LossView } from "../../../protocol/past/incident-routes.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
@@ -49,14 +52,25 @@ function itemOf(state: State, job: ScannedJob, loss: Loss): LossView["items"][nu
   const others = state.losses.known.filter(
     (other) => other !== loss && !other.isAcknowledged && isExposed(job, other),
   );
+  const ancestor = namedAncestorOf(state, job);
+  const step = labelsOf(job)[stepLabel];
   return {
-    id: job.id,
-    task: job.spec.task,
-    ...(job.callerId !== "" && { callerId: job.callerId }),
+    ...namesOf(job),
+    ...(ancestor && { partOf: { ...namesOf(ancestor), ...(step !== undefined && { step }) } }),
     steps: [...new Set(steps)].filter((name) => name !== ""),
     undo: hasUndo && lossBlockingUndo(state, job) !== undefined,
     otherLosses: others.map(({ batch }) => batch),
   };
+}
+
+/** An external service knows a child only by the id of the work that it is part of. */
+function namedAncestorOf(state: State, { spec }: ScannedJob): ScannedJob | undefined {
+  const above = state.jobs.peek(state.jobNumbers.get(idAbove(spec) ?? "") ?? 0);
+  return above?.callerId === "" ? (namedAncestorOf(state, above) ?? above) : above;
+}
+
+function namesOf({ id, spec, callerId }: ScannedJob) {
+  return { id, task: spec.task, ...(callerId !== "" && { callerId }) };
 }
 
 export async function handleAcknowledgeLoss(

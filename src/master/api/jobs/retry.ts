@@ -2,7 +2,6 @@
 // request with the same key resumes the same job. If the job has not ended, its held tasks are retried in
 // place instead (F9).
 
-import { lostRetryWarning } from "../../../core/explain/losses.ts";
 import { findKey } from "../../../core/jobs/keys.ts";
 import { stepsLevel } from "../../../core/masters/feature-level.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
@@ -12,7 +11,7 @@ import type { RetryMode } from "../../../core/steps/retry-plan.ts";
 import { incompleteJob, SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
-import { count, listed } from "../../../protocol/text.ts";
+import { count, listed, shortId } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
@@ -32,6 +31,7 @@ import { checkCapacity, newJobId } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
 import { locksOfLine, onlyRetryOf } from "./retry-named.ts";
 import { loadForRetry } from "./retrying/findings.ts";
+import { lostRetryWarning } from "./retrying/lost-retries.ts";
 import { stepsText } from "./retrying/once-steps.ts";
 import { failedTasks } from "../../lineage/load.ts";
 import { planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
@@ -304,9 +304,17 @@ async function planAndCheck(
   const replayedBelow = await checkChildren(master, plan, lineage);
   const { refusal, warnings } = verdict(lineage, action);
   if (refusal) throw toError(refusal);
+  const lost = master.loop.peek((state) => lostRetryWarning(state, source));
+  if (lost && by === "bulk") {
+    const command = `skein job retry ${shortId(source.id)}${mode.kind === "fromStart" ? " --from-start" : ""}`;
+    throw new SkeinError(
+      "conflict",
+      `${lost} If you have verified that none did, use \`${command}\`.`,
+    );
+  }
   const keepsChildren = mode.kind === "resume" || mode.kind === "from";
   const replaces = keepsChildren ? [] : unsuccessfulChildrenOf(lineage);
-  return { plan, mode, risks: warnings, replaces, replayedBelow };
+  return { plan, mode, risks: lost ? [...warnings, lost] : warnings, replaces, replayedBelow };
 }
 
 /** A job that starts over creates new children, so nobody needs to retry these (I20). They all go into one batch. */
@@ -380,7 +388,6 @@ async function warningsOf(
   return [
     once.repeated.length > 0 && `It repeats steps that have \`once\`: ${stepsText(once.repeated)}.`,
     ...risks,
-    context.master.loop.peek((state) => lostRetryWarning(state, source)),
     mode.kind === "fromStart" &&
       origin &&
       "It is part of an undo, so it repeats its steps with the same keys.",

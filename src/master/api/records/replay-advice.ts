@@ -28,6 +28,8 @@ interface Failure {
   /** The message and the stack, which includes the causes. */
   readonly text: string;
   readonly isFinal: boolean;
+  /** It has the code `outcome_unknown`. */
+  readonly isUnknown: boolean;
 }
 
 const callTypes: readonly StepRecord["type"][] = ["value", "exhausted", "child"];
@@ -53,7 +55,12 @@ export async function failureOf(
   const json = "value" in end ? end.value : end.error;
   const message = errorMessage(json) ?? "";
   const text = `${message}\n${errorField(json, "stack") ?? ""}`;
-  return { message, text, isFinal: end.code === endReasons.finalError.code };
+  const isUnknown = saysUnknown({
+    type: "error",
+    name: "",
+    value: Buffer.from(json ?? []).toString(),
+  });
+  return { message, text, isUnknown, isFinal: end.code === endReasons.finalError.code };
 }
 
 export function replayedIn(
@@ -107,6 +114,8 @@ function clueOf(records: readonly StepRecord[], { type, name, value }: StepRecor
 }
 
 function isRethrown(records: readonly StepRecord[], kept: StepRecord, failure: Failure): boolean {
+  // `ctx.stopWaiting` throws an error of its own in place of the recorded one.
+  if (failure.isUnknown && failure.text.includes(JSON.stringify(kept.name))) return true;
   const record = isStart(kept) ? errorAfterStart(records, kept.name) : kept;
   const clue = record && clueOf(records, record);
   if (!record || !clue) return false;

@@ -12,6 +12,7 @@ import { shellWord } from "../../../protocol/command-line.ts";
 import { toolWords } from "../../../protocol/compute/tools.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { endReasons, type Amounts, type Labels } from "../../../protocol/model.ts";
+import { hasStepRetry } from "../../../protocol/model/steps.ts";
 import { capitalized, plural, timeSpan } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
@@ -394,11 +395,13 @@ function attemptText(record: AttemptRecord, { failures, tries, mayHold, isLast }
   if (code === endReasons.workerLost.code)
     return `${reason}. The attempt may have run, in part or in full.`;
   if (!charged) return `${reason}. This does not count as a failure.`;
+  // The task's limit does not apply to a step that has tries left.
+  const limit = record.error && hasStepRetry(record.error) ? undefined : tries;
   // A permanent failure is an outcome, unless the job holds failed tasks.
-  const wasHeld = (mayHold && failures >= (tries ?? Infinity)) || !outcomeReason(code).retry;
+  const wasHeld = (mayHold && failures >= (limit ?? Infinity)) || !outcomeReason(code).retry;
   // Steps have their own counts, so a task may be retried although its failures have reached the limit.
-  const isWithin = tries !== undefined && (wasHeld ? failures <= tries : failures < tries);
-  const of = isWithin ? ` of ${tries}` : "";
+  const isWithin = limit !== undefined && (wasHeld ? failures <= limit : failures < limit);
+  const of = isWithin ? ` of ${limit}` : "";
   const then = wasHeld
     ? "it was held for a manual retry"
     : `it ${isLast ? "will be" : "was"} retried`;

@@ -85,6 +85,22 @@ async function undone(id: string, ...add: StepAsk[]): Promise<string> {
   return id;
 }
 
+async function failWith(id: string, error: object): Promise<void> {
+  const end = { code: endReasons.error.code, value: Buffer.from(JSON.stringify(error)) };
+  await world.report(w1, id, [{ task: 0, attempt: 1, ...end }]);
+}
+
+async function lose(): Promise<void> {
+  const words = { name: "BatchesLost", about: "7", text: "", hint: null, since: 0 } as const;
+  await propose(world.master, {
+    kind: "setTrouble",
+    trouble: { ...words, level: "bad" },
+    until: null,
+  });
+}
+
+const delaysOf = async (id: string) =>
+  stepsSchema.parse((await world.get(`/v1/jobs/${id}/steps`)).json).delays;
 const refusalOf = (text: string) => ({ ok: false, message: expect.stringContaining(text) });
 const warningOf = (text: string) => ({
   warnings: expect.arrayContaining([expect.stringContaining(text)]),
@@ -134,7 +150,7 @@ describe("a job's own step", () => {
     { recover: true, restartUndone: true },
   ])("a bulk retry with %j is refused with a remedy", async (body) => {
     const id = await undone(await submit("ship"), start, value("publish"));
-    const remedy = `"publish". To run them again, use \`skein job retry ${id.slice(0, 8)} --from-start\``;
+    const remedy = `"publish". If you have verified that they had no effect, use \`skein job retry ${id.slice(0, 8)} --from-start\``;
     expect(await retryInBulk(id, body)).toMatchObject(refusalOf(remedy));
     const other = await undone(await submit("ship"), value("draft"));
     expect(await retryInBulk(other, body)).toMatchObject({ ok: true });
@@ -151,26 +167,70 @@ describe("a job's own step", () => {
     expect(await retry(id)).toMatchObject(warningOf("has succeeded in them, with new keys"));
   });
 
-  test("a retry warns that an acknowledged loss may hide an earlier one", async () => {
+  test("a job that the acknowledgement of a loss did not list is retried only by id, with a warning", async () => {
     await record(await submit("post"), start);
     const [older, plain] = [
       await failed(await submit("post")),
       await failed(await submit("campaign")),
     ];
-    const trouble = {
-      name: "BatchesLost",
-      about: "7",
-      level: "bad",
-      text: "",
-      hint: null,
-      since: 0,
-    } as const;
-    await propose(world.master, { kind: "setTrouble", trouble, until: null });
+    const listed = await submit("post");
+    await lose();
     await propose(world.master, { kind: "acknowledgeLoss", batch: 7 });
-    for (const dryRun of [true, false])
-      expect(await retryInBulk(older, { dryRun })).toMatchObject(warningOf("loss at batch 7"));
-    for (const id of [plain, await failed(await submit("post"))])
-      expect((await retry(id)).warnings).toBeUndefined();
+    for (const body of [{}, { dryRun: true }, { recover: true }, { fromStart: true }])
+      expect(await retryInBulk(older, body)).toMatchObject(refusalOf("loss at batch 7"));
+    expect((await viewOf(world, older)).retryWarning).toContain("loss at batch 7");
+    const next = await retry(older);
+    expect(next).toMatchObject(warningOf("loss at batch 7"));
+    world.clock.pass(10);
+    const later = [listed, next.id, await submit("post")];
+    for (const id of later) await failed(id);
+    for (const id of [plain, ...later]) expect((await retry(id)).warnings).toBeUndefined();
+  });
+
+  test("a loss lists a child with its ancestor, and the child's steps include the wait", async () => {
+    const parent = await submit("campaign");
+    const id = await childOf(parent, "post", "invoked");
+    await lose();
+    await record(id, { ...start, mayWait: true });
+    expect((await world.get("/v1/losses/7")).json["items"]).toMatchObject([
+      { id: parent },
+      { id, partOf: { id: parent, task: "campaign", step: "child" } },
+    ]);
+    expect(await delaysOf(id)).toMatchObject([{ name: "publish", cause: "loss", ended: null }]);
+    await propose(world.master, { kind: "acknowledgeLoss", batch: 7 });
+    await expect.poll(() => delaysOf(id)).toMatchObject([{ ended: expect.any(String) }]);
+  });
+
+  test("its backoff is listed until its tries are dropped", async () => {
+    const id = await submit("post");
+    await record(id, start);
+    await record(id, { type: "backoff", name: "publish", ms: 60_000, call }, withdrawal);
+    expect(await delaysOf(id)).toMatchObject([{ name: "publish", cause: "backoff", ended: null }]);
+    await record(id, { type: "dropped", name: "publish", value: "", call });
+    expect(await delaysOf(id)).toMatchObject([{ ended: expect.any(String) }]);
+  });
+
+  test("its failed try is not counted against the task's attempts", async () => {
+    const id = await submit("post", [null], { retry: { attempts: 2 } });
+    await record(id, start, withdrawal);
+    await failWith(id, { stepRetry: { step: "publish", tries: 1 }, message: "busy" });
+    expect((await world.get(`/v1/jobs/${id}/tasks/0/why`)).text).toContain("busy. Failure 1; it");
+  });
+
+  test("a recovery skips a job that failed when it stopped the step, whatever the step threw", async () => {
+    const id = await submit("post");
+    await record(id, start, { ...thrown(), value: '{"message":"timed out"}' } as StepAsk);
+    await failWith(id, {
+      message: 'The step "publish" began.',
+      fields: { code: "outcome_unknown" },
+    });
+    expect(await retryInBulk(id, { recover: true })).toMatchObject(refusalOf("to fail again"));
+  });
+
+  test("a retry from it that needs --later says that it would be repeated", async () => {
+    const id = await failed(await submit("post"), start, value("publish"), value("mail"));
+    const refusal = await tryRetry(id, { from: "publish", dryRun: true });
+    expect(JSON.stringify(refusal)).toContain("would repeat steps that have `once`");
   });
 
   test("nothing suggests that an undone job start over without naming it", async () => {

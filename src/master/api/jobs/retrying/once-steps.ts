@@ -51,9 +51,13 @@ export class RepeatsOnceStep extends SkeinError {
     const how = mode.kind === "from" ? `--from ${shellWord(mode.from)}` : "--from-start";
     const command = `\`skein job retry ${shortId(id)} ${how}\``;
     const then = isChild ? ", and then retry its parent" : "";
-    super("conflict", `${why} To run them again, use ${command}${then}.`, {
-      hint: "First check whether these steps took effect.",
-    });
+    super(
+      "conflict",
+      `${why} If you have verified that they had no effect, use ${command}${then}.`,
+      {
+        hint: "If they took effect, finish the remaining work by hand.",
+      },
+    );
   }
 }
 

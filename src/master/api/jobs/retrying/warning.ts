@@ -10,6 +10,7 @@ import type { ApiContext } from "../../http/handler.ts";
 import { undosOfJob } from "../../records/undo-views.ts";
 import { storedJob } from "../lookup.ts";
 import { loadForRetry } from "./findings.ts";
+import { lostRetryWarning } from "./lost-retries.ts";
 import { onceStepsIn, stepsText } from "./once-steps.ts";
 
 /** The dashboard polls a job, so the rest of a large lineage is left to the retry itself. */
@@ -35,6 +36,8 @@ export async function retryWarningOf(context: ApiContext, job: JobView): Promise
     if (refusal)
       return { retryWarning: [refusal.message, ...warnings].join(" "), retryRefused: true };
     const risks = [...warnings, ...(await restartWarnings(context, job, stored))];
+    const lost = context.master.loop.peek((now) => lostRetryWarning(now, stored));
+    if (lost) risks.push(lost);
     return risks.length > 0 ? { retryWarning: risks.join(" ") } : {};
   } catch (error) {
     // The job is worth showing even if the archive is in trouble.
