@@ -8,7 +8,7 @@ export const stallMutants: readonly Mutant[] = [
     "src/master/health/progress/silences.ts",
     "silence.ms + passedMs",
     "silence.ms",
-    4_500_001,
+    4_500_002,
   ),
   one(
     "a stall warns three seconds early",
