@@ -16,6 +16,7 @@ const regressions = {
   "most attempts before a restart have timed out": 830_122,
   "a job with a timeout has borrowed the only place": 830_285,
   "a job logs while a new leader is recalling its history": 831_118,
+  "a retry avoids its worker while the other one is full": 840_109,
 };
 
 let results: SeedResult[] = [];

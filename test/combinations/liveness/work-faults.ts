@@ -113,7 +113,12 @@ async function warmUp({ site }: Stage, plan: Plan): Promise<void> {
     "hang before a restart",
     plan.restartAtMs !== undefined && earlierHangs > times,
   );
-  await run(tasks, isTooMany ? times : earlierHangs, { kind: "work", partsMs: [70_000] });
+  // The attempts of one hang overlap. Several rounds of them would be a task that has become slow.
+  const room = plan.bottleneck === "task limit" ? first.length : Infinity;
+  await run(tasks, Math.min(room, isTooMany ? times : earlierHangs), {
+    kind: "work",
+    partsMs: [70_000],
+  });
   await pause(checkMs);
 }
 

@@ -206,7 +206,7 @@ export class WaitsFor implements Graph<Node> {
     const own = classFor(state, job);
     const task = peekFirstReady(job.tasks);
     const waitsFor: Node[] = [];
-    let [fits, hasBackoff] = [false, false];
+    let [fits, hasBackoff, isAvoiding] = [false, false, false];
     for (const worker of state.workers.values()) {
       this.visits++;
       if (ailing.has(worker.number)) continue;
@@ -217,6 +217,7 @@ export class WaitsFor implements Graph<Node> {
       const barredUntil = this.#barredUntil(job, task, worker, filter?.name);
       if (barredUntil === Infinity) continue;
       fits = true;
+      isAvoiding ||= barredUntil > time && filter?.name === "retry";
       if (barredUntil > time) hasBackoff = true;
       else if (filter || job.gang) {
         const inTheWay = this.#inTheWay(job, worker, filter?.name);
@@ -225,6 +226,8 @@ export class WaitsFor implements Graph<Node> {
         waitsFor.push(...inTheWay);
       } else if (time - own.headSince < servedMs) return notDue;
     }
+    // Avoiding the worker of a failed try only extends the backoff, so the clocks behind it keep running.
+    if (isAvoiding && waitsFor.length > 0) return { is: "retrying", waitsFor };
     // Work that no worker fits has its own report.
     return waitingFor(waitsFor, !fits || hasBackoff);
   }
