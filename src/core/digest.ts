@@ -289,6 +289,7 @@ function describeSchedule(schedule: Schedule): string {
   if (schedule.runs !== undefined) runs.push(schedule.runs);
   const { outstanding, longestRun } = schedule;
   if (outstanding) runs.push(outstanding.times, outstanding.sinceTime, outstanding.job ?? "");
+  if (outstanding?.timeouts) runs.push(outstanding.timeouts);
   if (longestRun) runs.push(longestRun.ms, longestRun.endedTime);
   if (schedule.rewinds) runs.push(schedule.rewinds);
   const times = [nextWall, plannedWall, dueWall];

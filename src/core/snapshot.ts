@@ -304,6 +304,7 @@ function versionFor(state: State): number {
   for (const { settings, outstanding, longestRun, rewinds } of state.schedules.values()) {
     needs(scheduleLevel(settings));
     if (outstanding ?? longestRun ?? rewinds) needs(ninthLevel);
+    if (outstanding?.timeouts) needs(eleventhLevel);
   }
   for (const kinds of [state.kinds.byKey, state.kinds.unnumbered]) {
     for (const { spec } of kinds.values()) needs(specLevel(spec));

@@ -42,7 +42,7 @@ const patterns = {
     // These are expensive.
     "src/core/{flows/ends,packing/pack,steps/causes}.test.ts",
     "src/master/api/{named/large-inputs,tasks/large-jobs}.test.ts",
-    "src/master/deciding/watched-waits.test.ts",
+    "src/master/{deciding/watched-waits,health/progress/workloads}.test.ts",
     "src/protocol/data/exact-json.test.ts",
     "src/master/storage/snapshots/snapshot-keeper.test.ts",
     "src/payloads/transfer/fetch-blob.test.ts",

@@ -42,7 +42,12 @@ import { trackEnded, untrack } from "../settling/track.ts";
 import { stopFailing } from "../undos/failing.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
-export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
+export function endJobIfDone(
+  state: State,
+  job: Job,
+  effects: Effect[],
+  lastOutcomes?: Uint8Array,
+): void {
   if (job.ended !== "" || job.open || unended(job) > 0) return;
   const { counts } = job.tasks;
   countPhase(job, -1);
@@ -72,7 +77,7 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   if (job.gang) gangEnded(state, job, effects);
   noteSettling(state, job);
   dropKey(state, job);
-  if (job.spec.scheduled) noteRunEnded(state, job, effects);
+  if (job.spec.scheduled) noteRunEnded(state, job, effects, lastOutcomes);
   if (state.hooks.size > 0) noteJobForHooks(state, job, job.ended);
   if (job.spec.childOf) childEnded(state, job, effects);
   if (job.spec.childOf) invokedEnded(state, job, effects);

@@ -420,7 +420,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
   }
   const { block } = entry;
   effects.push({ kind: "outcomes", job: job.number, worker: entry.worker, block, lastWaitEnd });
-  endJobIfDone(state, job, effects);
+  endJobIfDone(state, job, effects, block);
 }
 
 /** Cancels the task's current attempt, because an older attempt succeeded first. */

@@ -5,9 +5,10 @@
 // So the record also keeps how long its runs take. Cluster time measures the wait, because it excludes outages.
 
 import { pastLimits } from "../../protocol/limits/past.ts";
-import { endReasons } from "../../protocol/model.ts";
+import { endReasons, taskState } from "../../protocol/model.ts";
 import { namesakesOf } from "../flows/unique.ts";
-import { ninthLevel } from "../masters/feature-level.ts";
+import { howEnded } from "../jobs/own-ends.ts";
+import { eleventhLevel, ninthLevel } from "../masters/feature-level.ts";
 import type { Job, ScannedJob, State } from "../state.ts";
 import type { Outstanding, Schedule, ScheduleFired } from "./schedule.ts";
 
@@ -25,8 +26,14 @@ export function stallOf({ time }: State, schedule: Schedule): Outstanding | unde
   if (!outstanding) return undefined;
   const waitedMs = time - outstanding.sinceTime - settings.spec.delayMs;
   const intervalsMax = longestRun || waitedMs > dayMs ? slack : firstSlack;
-  const waitMaxMs = Math.max(pastLimits.stallMs, slack * (longestRun?.ms ?? 0));
-  return outstanding.times > intervalsMax && waitedMs >= waitMaxMs ? outstanding : undefined;
+  return outstanding.times > intervalsMax && waitedMs >= pastLimits.stallMs
+    ? outstanding
+    : undefined;
+}
+
+/** How long a run may take where the usual duration of an attempt is no guide. */
+export function runAllowanceMs({ longestRun }: Schedule): number {
+  return slack * (longestRun?.ms ?? 0);
 }
 
 /** A job that only shares the unique name of the runs blocks them too. */
@@ -54,10 +61,19 @@ export function withTimeDue(state: State, schedule: Schedule, run: ScheduleFired
   return { ...schedule, outstanding: { ...outstanding, times: outstanding.times + 1 } };
 }
 
-export function withRunEnded(state: State, schedule: Schedule, job: Job): Schedule {
+export function withRunEnded(
+  state: State,
+  schedule: Schedule,
+  job: Job,
+  lastOutcomes?: Uint8Array,
+): Schedule {
   if (state.featureLevel < ninthLevel || !isProgress(schedule, job)) return schedule;
-  const { outstanding: _outstanding, ...caughtUp } = schedule;
+  const { outstanding, ...caughtUp } = schedule;
   if (job.ended === "cancelled") return caughtUp;
+  if (state.featureLevel >= eleventhLevel && hasTimedOut(job, lastOutcomes)) {
+    const timeouts = (outstanding?.timeouts ?? 0) + 1;
+    return outstanding ? { ...schedule, outstanding: { ...outstanding, timeouts } } : schedule;
+  }
   const { endedTime } = job;
   // A job's start has only a wall-clock time, and that clock may have jumped since.
   const ms = Math.max(0, Math.min(job.endedWall - job.startedWall, endedTime - job.createdTime));
@@ -72,6 +88,11 @@ export function withRunSuspended(schedule: Schedule, job: Job): Schedule {
   const { outstanding, ...caughtUp } = schedule;
   const isNew = outstanding !== undefined && job.createdTime >= outstanding.sinceTime;
   return isNew && schedule.settings.overlap === "allow" ? caughtUp : schedule;
+}
+
+function hasTimedOut({ tasks }: Job, lastOutcomes: Uint8Array | undefined): boolean {
+  if (!lastOutcomes || (tasks.counts[taskState.succeeded] ?? 0) > 0) return false;
+  return howEnded(lastOutcomes) === "timeout";
 }
 
 /** Whether the run has finished, or somebody has cancelled it to make way for the next. */

@@ -7,13 +7,22 @@ import { withRunEnded, withRunSuspended } from "./progress.ts";
 import type { Schedule } from "./schedule.ts";
 
 /** Call this when a job with `spec.scheduled` has ended. */
-export function noteRunEnded(state: State, job: Job, effects: Effect[]): void {
+export function noteRunEnded(
+  state: State,
+  job: Job,
+  effects: Effect[],
+  lastOutcomes?: Uint8Array,
+): void {
   const { id, spec, ended } = job;
   const schedule = spec.scheduled && state.schedules.get(spec.scheduled.name);
   if (!schedule) return;
   const last = schedule.last?.job === id ? { ...schedule.last, ended } : schedule.last;
   const failures = ended === "succeeded" ? 0 : schedule.failures + (ended === "failed" ? 1 : 0);
-  putSchedule(state, { ...withRunEnded(state, schedule, job), last, failures }, effects);
+  putSchedule(
+    state,
+    { ...withRunEnded(state, schedule, job, lastOutcomes), last, failures },
+    effects,
+  );
 }
 
 export function noteRunSuspended(state: State, job: Job, effects: Effect[]): void {

@@ -76,6 +76,8 @@ export interface Outstanding {
   readonly sinceTime: number;
   /** The run of that first time, if it had one. */
   readonly job: JobId | null;
+  /** Since level 11: the runs that have timed out meanwhile. */
+  readonly timeouts?: number;
 }
 
 export interface Run {

@@ -5,9 +5,7 @@ import { isLendable } from "../../../core/accounting.ts";
 import { jobsAbove } from "../../../core/settling/settled.ts";
 import type { JobSettings, ScannedJob, State, Worker } from "../../../core/state.ts";
 import { placesFor } from "../../../protocol/apps/places.ts";
-import { endReason, endReasons } from "../../../protocol/model.ts";
 import type { StepRecord, StepType } from "../../../protocol/model/steps.ts";
-import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
 
 export interface Advanced {
   readonly jobs: ReadonlySet<number>;
@@ -79,21 +77,4 @@ const advancing = new Set<StepType>(["value", "error", "sleep", "wait", "child",
 
 export function isAdvance({ type }: StepRecord): boolean {
   return advancing.has(type);
-}
-
-const { error, runTimeout, silenceTimeout, queueTimeout, poison, markedFailed } = endReasons;
-const imposed = new Set<number>(
-  [runTimeout, silenceTimeout, queueTimeout, poison, markedFailed].map(({ code }) => code),
-);
-
-/** Whether any of these tasks has finished by itself, even with a failure. */
-export function hasOwnEnd(block: Uint8Array): boolean {
-  let [hasEnd, hasError] = [false, false];
-  countEnds(block, (stored) => {
-    const code = stored & ~storedBit;
-    if (code === error.code) hasError = true;
-    else hasEnd ||= code === 0 || (endReason(code).state === "failed" && !imposed.has(code));
-  });
-  // The timeout of a step has no end reason of its own.
-  return hasEnd || (hasError && !Buffer.from(block).includes('"name":"TimeoutError"'));
 }

@@ -31,6 +31,8 @@ interface Standstill {
   /** The value of `ms` at the last output of a task without a history. */
   printedMs: number;
   printer?: Kind;
+  /** It includes a sleep or a wait of a schedule's run, or a task without a history. */
+  lacksBaseline?: true;
 }
 
 export interface LineClock {
@@ -89,9 +91,11 @@ export class LineClocks {
       const clock = this.byName.get(line.name) ?? (front && newClock(line, front, way, look));
       if (!clock) continue;
       this.#run(Object.assign(clock, { line }), front, way, look);
-      const isNeeded = front
-        ? found.has(line.name) || clock.still.ms > 0
-        : line.kind !== "attempt" && clock.still.ms > 0 && clock.pausedMs < pastLimits.stallMs;
+      // A schedule's times still wait between a run that has timed out and the next.
+      const isNeeded =
+        front || (line.kind === "schedule" && found.has(line.name))
+          ? found.has(line.name) || clock.still.ms > 0
+          : line.kind !== "attempt" && clock.still.ms > 0 && clock.pausedMs < pastLimits.stallMs;
       if (isNeeded) this.byName.set(line.name, clock);
       else this.byName.delete(line.name);
     }
@@ -108,6 +112,7 @@ export class LineClocks {
     if (isAdvance) clock.still = standstill(0);
     else if (isRunning) {
       clock.still.ms += look.passedMs;
+      if (verdict?.is === "notDue") clock.still.lacksBaseline = true;
       const { node } = clock.front;
       // The line of an attempt is never older than its own silence.
       if (isStarted(node))
@@ -134,6 +139,7 @@ export class LineClocks {
     if (still.printer && this.#usual.of(still.printer) !== null) still.printedMs = 0;
     const warnMs = allowedMs();
     if (still.ms < warnMs) return;
+    if (still.slowest && this.#usual.of(still.slowest) === null) still.lacksBaseline = true;
     const boundMs = Math.max(warnMs, stallAfterMs(waits.state, node.job.spec.queue));
     const isWholeQueue = line.kind === "queue" && areSeveralPlaces(way.holders(node));
     const pageMs = Math.max(boundMs + still.printedMs, isWholeQueue ? 0 : still.timeoutMs);

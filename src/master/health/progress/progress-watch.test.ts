@@ -249,7 +249,12 @@ describe("other stalls", () => {
     cluster.run(65);
     expect(worstStalls(cluster.problems(), 1)).toMatchObject([
       { level: "bad", text: expect.stringContaining('queue "a"') },
-      { level: "bad", text: "There are 2 more stalls, in queues b, c." },
+      {
+        level: "bad",
+        text: expect.stringMatching(
+          /^There are 2 more stalls, in queues b, c\. See "skein why \w+", "skein why \w+"\.$/,
+        ),
+      },
     ]);
   });
 

@@ -6,12 +6,13 @@
 
 import { isEnded, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Effect } from "../../../core/effect.ts";
+import { howEnded } from "../../../core/jobs/own-ends.ts";
 import { pauseOf } from "../../../core/rates/key-pauses.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
-import { Advances, hasOwnEnd, isAdvance, nothingAdvanced, type Advanced } from "./advances.ts";
+import { Advances, isAdvance, nothingAdvanced, type Advanced } from "./advances.ts";
 import { earlyMs, LineClocks, type LineClock, type StallLevel } from "./line-clocks.ts";
 import { attemptLine, LineFinder, linesOf, scheduleLine, type Line } from "./lines.ts";
 import {
@@ -166,7 +167,7 @@ export class ProgressWatch {
       if (!effect.records.some(isAdvance)) return;
       this.#advances.note(job, workerOf(job.tasks, effect.task));
       this.#silences.advanced(job.number, effect.task);
-    } else if (effect.kind === "outcomes" && hasOwnEnd(effect.block)) {
+    } else if (effect.kind === "outcomes" && howEnded(effect.block) === "own") {
       this.#advances.note(job, effect.worker);
       const parent = job.spec.childOf;
       if (parent) this.#silences.advanced(state.jobNumbers.get(parent.job) ?? 0, parent.task);

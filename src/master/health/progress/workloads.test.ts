@@ -89,14 +89,13 @@ const waits =
   };
 const awaitsEvent = waits("wait", 1_440 * minute);
 const invokes =
-  (script: Script, spec: Parameters<Workload["invoked"]>[2] = {}): Script =>
+  (script: Script, policy: Pick<GivenOptions, "retry"> = {}): Script =>
   ({ job, attempt }, w) => {
     if (attempt > 1) return { end: "succeeded" };
     const child = w.invoked(job, "call", {
       task: "sync",
       queue: "default",
-      code: job.spec.code,
-      ...spec,
+      code: { ...job.spec.code, ...policy },
     });
     w.scripts.set(child.number, script);
     w.record(job, { type: "child", name: "call", value: child.id });
@@ -538,6 +537,127 @@ const rules: Row[] = [
   ],
 ];
 
+const scheduled =
+  (...schedule: Parameters<Workload["schedule"]>): SetUp =>
+  (w) => [hosted(w), w.schedule(...schedule)];
+const passes =
+  (seconds: number): SetUp =>
+  (w) =>
+    w.run(seconds);
+const stopped = "warn 61, bad 601 ScheduleStopped";
+const oneTry = (minutes: number) => ({ ...tries(1), ...timeout(minutes) });
+const sleepsThenWorks: Script = (run, w) =>
+  (run.attempt > 1 ? takes(5) : waits("sleep", 11 * minute))(run, w);
+
+// A clock begins with the first time that is blocked, and pauses between runs, so some rows are one interval later.
+const schedules: Row[] = [
+  ["a second hang", stopped, scheduled(10), allDo(takes(895)), passes(900), allDo(hangs)],
+  ["every run times out", stopped, scheduled(10, oneTry(2)), allDo(hangs)],
+  ["a step times out in every run", stopped, scheduled(10, tries(1)), allDo(stepTimesOut)],
+  [
+    "a timeout postpones the page, once",
+    "warn 61, bad 731 ScheduleStopped",
+    scheduled(10, oneTry(12)),
+    allDo(hangs),
+  ],
+  [
+    "a finished run ends the page",
+    `${stopped}, ok 700`,
+    scheduled(10, oneTry(2)),
+    allDo(hangs),
+    at(700, allDo(quick)),
+  ],
+  ["a run that advances until its timeout", "", scheduled(50, oneTry(12)), allDo(steps(2_000))],
+  ["runs that always sleep", "", scheduled(10), allDo(sleepsThenWorks), passes(700)],
+  ["a run that only logs", stopped, scheduled(10), allDo(prints)],
+  [
+    "a run that retries forever",
+    "warn 71, bad 611 ScheduleStopped",
+    scheduled(10, retried),
+    allDo(fails),
+    others,
+  ],
+];
+
+const variants: Row[] = [
+  ["a child that only logs", paged, hosted, jobs(1, invokes(prints), {}, "other"), others],
+  ["a grandchild that hangs", paged, hosted, jobs(1, invokes(invokes(hangs)), {}, "other"), others],
+  [
+    "a child that retries forever under its parent's key",
+    paged,
+    hosted,
+    followed(invokes(fails, retried), held),
+    others,
+  ],
+  [
+    "a dependency that retries forever",
+    paged,
+    hosted,
+    (w) => w.add(quick, { after: [{ job: w.add(fails, retried).id, mode: "all" }] }),
+    others,
+  ],
+  [
+    "every job of a key times out",
+    paged,
+    hosted,
+    flow(hangs, { ...limited, ...oneTry(0.5) }),
+    others,
+  ],
+  [
+    "every job of a held key times out",
+    paged,
+    hosted,
+    flow(hangs, { ...held, ...oneTry(0.5) }),
+    others,
+  ],
+  [
+    "a hang under a key with a rate",
+    paged,
+    hosted,
+    flow(hangs, { concurrency: { ...limited.concurrency, rate: { count: 10, perMs: 1_000 } } }),
+  ],
+  [
+    "a higher priority that hangs in every place",
+    paged,
+    hosted,
+    jobs(10, hangs, { priority: 10 }),
+    jobs(5),
+  ],
+  [
+    "a percentage that goes in circles",
+    "warn 63, bad 603 WorkStalled",
+    hosted,
+    flow(({ seconds }) => ({ percent: seconds % 3 })),
+  ],
+  [
+    "a child that sleeps under its parent's key",
+    "",
+    hosted,
+    followed(invokes(waits("sleep", 15 * minute)), held),
+  ],
+  ["a child that advances under its parent's key", "", hosted, followed(invokes(steps(900)), held)],
+  [
+    "only delayed work behind a slow job",
+    slow(900),
+    hosted,
+    jobs(1, takes(900), held),
+    jobs(3, quick, { ...held, delayMs: 16 * minute }),
+  ],
+  [
+    "a quota that lets some jobs through",
+    "",
+    hosted,
+    jobs(
+      40,
+      (run, w) =>
+        run.attempt > 1
+          ? quick(run, w)
+          : { end: "retryLater", error: { fields: { afterMs: 20_000, pauseKey: true } } },
+      { ...tries(5), ...limited },
+    ),
+  ],
+];
+
 function started(...setUps: SetUp[]): Workload {
   const workload = new Workload();
   for (const setUp of setUps) setUp(workload);
@@ -548,6 +668,8 @@ describe.for([
   ["a stall", stalls],
   ["a healthy workload", healthy],
   ["the clock of a line", rules],
+  ["a schedule", schedules],
+  ["work behind other work", variants],
 ] as const)("%s", ([, rows]) => {
   test.for(rows)("%s: %s", ([, changes, ...setUps]) => {
     const workload = started(...setUps);

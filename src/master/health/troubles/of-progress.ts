@@ -50,7 +50,8 @@ export function worstStalls(stalls: readonly Problem[], most: number): Problem[]
   const queues = [next, ...rest].flatMap(({ troubles = [] }) => troubles.map(({ about }) => about));
   const where =
     queues.length === 0 ? "" : `, in ${queues.length === 1 ? "queue" : "queues"} ${listed(queues)}`;
-  const text = `There are ${count(rest.length + 1)} more stalls${where}.`;
+  const commands = [next, ...rest].map(({ hint }) => `"${hint}"`);
+  const text = `There are ${count(rest.length + 1)} more stalls${where}. See ${listed(commands)}.`;
   return [...stalls.slice(0, most), { ...next, text, hint: null, link: "/queues" }];
 }
 
@@ -132,7 +133,7 @@ function blocking(state: State, time: number, queue: string, stall: WorkStall): 
   const waiting = tasksWait(stall.waiting) + (waitsFor[stall.line] ?? "");
   const fact = `has not advanced for ${duration(stall.stalledMs)}, and ${waiting}`;
   if (level === "warn") {
-    const text = `Work in queue "${queue}" ${fact}: ${silenceText(stall)}. ${advice}`;
+    const text = `Work in queue "${queue}" ${fact}: ${silenceText(stall)}. See "${command}". ${advice}`;
     return { ...warn(text, command, linkTo(stall)), isOfOneTask: true };
   }
   const text = `Work in queue "${queue}" is stalled: ${silenceText(stall)}. The work ${fact}. ${advice}`;
@@ -163,7 +164,10 @@ function hanging(oldest: WorkStall, all: number): Problem {
   const command = `skein why ${blamedName(oldest)}`;
   const silent = silenceText(oldest).replace(/^./, (first) => first.toUpperCase());
   const others = all > 1 ? ` In all, ${count(all)} attempts of this task are stalled.` : "";
-  return { ...warn(`${silent}.${others} ${remedy}`, command, linkTo(oldest)), isOfOneTask: true };
+  return {
+    ...warn(`${silent}.${others} See "${command}". ${remedy}`, command, linkTo(oldest)),
+    isOfOneTask: true,
+  };
 }
 
 /** By queue. A new leader starts every clock at its election, which must not make a stalled line look healthy. */

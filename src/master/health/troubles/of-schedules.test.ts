@@ -3,12 +3,12 @@
 
 import { beforeEach, expect, test } from "vitest";
 import { lines, plainSpec } from "../../../core/cluster.fixture.ts";
-import { ninthLevel } from "../../../core/masters/feature-level.ts";
+import { eleventhLevel, ninthLevel } from "../../../core/masters/feature-level.ts";
 import { pauseAll } from "../../../core/schedules/records.ts";
 import type { ScheduleSettings } from "../../../core/schedules/schedule.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import type { JobSpec } from "../../../protocol/model.ts";
+import { endReasons, type JobSpec } from "../../../protocol/model.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { calendar } from "../../controllers/schedules/calendar.ts";
@@ -53,6 +53,7 @@ function set(more: Partial<ScheduleSettings> = {}, spec: Partial<JobSpec> = {}):
 }
 
 function runsTake(seconds: number): void {
+  cluster.micros = Math.max(1, seconds) * 1e6;
   cluster.behaviour = (_, { startedWall }) =>
     cluster.clock.wall() - startedWall >= seconds * 1_000 ? "succeeds" : "runs";
 }
@@ -143,14 +144,14 @@ test("neither a backfill, a cancelled successor nor a snapshot hides a hung run,
 });
 
 test.for(["follow", "skip"] as const)(
-  "with %s, runs that are slower than the interval raise no alarm",
+  "with %s, runs that are usually slower than the interval raise no alarm",
   (overlap) => {
     set({ overlap });
     for (const [seconds, during] of [
       [25, 30],
       [60, 65],
-      [1, 70],
       [90, 100],
+      [1, 70],
     ] as const) {
       runsTake(seconds);
       cluster.run(during, () => {
@@ -245,6 +246,21 @@ test("the time of a pause does not count as lost runs", () => {
   run(7);
   expect(texts()).toEqual([]);
 });
+
+test.for([
+  [eleventhLevel - 1, undefined],
+  [eleventhLevel, 1],
+] as const)(
+  "at level %i, a snapshot has %s as the number of runs that timed out",
+  ([level, timeouts]) => {
+    cluster.state.featureLevel = level;
+    set({ overlap: "skip" }, { retry: { ...plainSpec.retry, attempts: 1 } });
+    run(5);
+    cluster.report(1, cluster.job(1), [{ task: 0, code: endReasons.runTimeout.code }]);
+    const schedule = decodeState(encodeState(cluster.state)).schedules.get("sync");
+    expect([schedule?.failures, schedule?.outstanding?.timeouts]).toEqual([1, timeouts]);
+  },
+);
 
 test("the record has no new fields until all masters know them", () => {
   cluster.state.featureLevel = ninthLevel - 1;

@@ -1,5 +1,5 @@
 // Finds the schedules that have stopped running, although nobody has paused them. The status, the metrics and the
-// views of schedules all ask here. A run that fails is a job like any other, and does not stop its schedule.
+// views of schedules all ask here. A run that fails by itself is a job like any other, and does not stop its schedule.
 
 import { shellOperand } from "../../../protocol/command-line.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
@@ -8,7 +8,7 @@ import { stallAfterMs } from "../../../core/jobs/queue.ts";
 import { isPacked } from "../../../core/packing/scanned.ts";
 import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
-import { oldestUnfinishedRun, stallOf } from "../../../core/schedules/progress.ts";
+import { oldestUnfinishedRun, runAllowanceMs, stallOf } from "../../../core/schedules/progress.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
 import { keyBlockerOf } from "../../../core/settling/ordered-keys.ts";
 import { unfinishedIn } from "../../../core/settling/settled.ts";
@@ -18,7 +18,7 @@ import { vouchingCommand } from "../../../core/tokens/token-table.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
-import { count, lasting, shortId } from "../../../protocol/text.ts";
+import { count, lasting, plural, shortId } from "../../../protocol/text.ts";
 import type { StallLevel } from "../progress/line-clocks.ts";
 import type { ProgressWatch } from "../progress/progress-watch.ts";
 import { coversOf, type Cover } from "./of-owners.ts";
@@ -122,18 +122,20 @@ function levelOf(
   const { name, settings, outstanding } = schedule;
   const utmost = waitedMs >= stallAfterMs(state, settings.spec.queue) ? "bad" : "warn";
   const run = oldestUnfinishedRun(state, schedule);
-  // The progress of a run is lost when the next one replaces it, and runs that expire in their queue make none.
+  const timeouts = outstanding?.timeouts ?? 0;
+  // The progress of runs that keep timing out or replacing each other is lost, and runs that expire in their queue make none.
+  if (timeouts > 1 || settings.overlap === "replace") return utmost;
   const expires =
     run &&
     !isPacked(run) &&
     run.startedWall === 0 &&
     policyOf(state, run.spec).timeouts.queuedMs > 0;
-  if (!run || settings.overlap === "replace" || (expires && run.id !== outstanding?.job))
-    return utmost;
+  if (run ? expires && run.id !== outstanding?.job : timeouts === 0) return utmost;
   const clock = clocks?.ofSchedule(name);
   // Only the leader sees progress, and only since its election.
   const isOpen = state.troubles.has(troubleKey({ name: "ScheduleStopped", about: name }));
   if (isOpen && (clock?.isInherited ?? true)) return utmost;
+  if (clock?.still.lacksBaseline && waitedMs < runAllowanceMs(schedule)) return undefined;
   return clock?.still.level === "bad" ? utmost : clock?.still.level;
 }
 
@@ -161,18 +163,22 @@ function whyStalled(
 function causeOf(state: State, schedule: Schedule): { text: string; job?: string } | undefined {
   const { settings, outstanding, last, skipped, setWall, dueWall } = schedule;
   const oldest = oldestUnfinishedRun(state, schedule);
+  const timedOut = outstanding?.timeouts
+    ? `${plural(outstanding.timeouts, "run")} timed out. `
+    : "";
   if (oldest) {
     const job = blockerOf(state, oldest) ?? oldest;
     const phase = phaseOf(job) ?? "waiting for its undo";
     const doing = phase === "ready" ? "waiting to start" : phase;
     const text = `Job ${shortId(job.id)} (${job.spec.task}) is still ${doing}.`;
     const replaces = settings.overlap === "replace" ? "Each run cancels the previous one. " : "";
-    return { text: replaces + text, job: job.id };
+    return { text: timedOut + replaces + text, job: job.id };
   }
   // As with a refusal, new settings may be the cure.
   if (setWall > dueWall) return undefined;
   if (skipped?.kind === "late") return { text: `The last run was skipped. ${skipped.why}` };
   if (!outstanding?.job || last?.ended !== "failed") return undefined;
+  if (timedOut) return { text: timedOut.trimEnd(), job: last.job };
   return { text: `Job ${shortId(last.job)} failed before it could start.`, job: last.job };
 }
 
