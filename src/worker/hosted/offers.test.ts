@@ -10,7 +10,8 @@ const refusal = new Error("refused");
 function offering(names: readonly string[]): Offers {
   const offers = new Offers("shop", undefined);
   // As in `createWorker`, the slot's type for a task is narrower than the public one.
-  for (const name of names) offers.handle(defineTask({ name, run() {} }) as TaskDefinition);
+  for (const name of names)
+    offers.handle(defineTask({ name, run() {} }) as unknown as TaskDefinition);
   return offers;
 }
 

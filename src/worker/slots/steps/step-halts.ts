@@ -21,7 +21,9 @@ export class Halt {
 
 const namesMax = 3;
 
-export function suspended(waits: readonly string[], { seen, isProvisional }: Suspension): Halt {
+export function suspended(calls: readonly string[], { seen, isProvisional }: Suspension): Halt {
+  // A `stopWaiting` has the name of its step.
+  const waits = [...new Set(calls)];
   const names = waits.slice(0, namesMax).map((name) => JSON.stringify(name));
   const more = waits.length > namesMax ? ` and ${waits.length - namesMax} more` : "";
   const { name, code } = endReasons.suspended;
