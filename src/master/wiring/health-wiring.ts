@@ -24,6 +24,7 @@ export function wireTroubles(wiring: Wiring): Troubles {
   const [stranded, stallWarnings] = [new StrandedJobs(send), new StallWarnings(send)];
   const progress = new ProgressWatch({
     clock,
+    renewClimbs: (job, task) => parts().sessions.activity.renewClimbs(job, task),
     signsOf: (...attempt) => parts().sessions.activity.signsOf(...attempt),
     isStarted: (...attempt) => parts().sessions.isStarted(...attempt),
     awaitedBy: (...task) => parts().waits.awaitedBy(...task),

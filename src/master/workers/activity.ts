@@ -1,7 +1,7 @@
 // What only its worker can see of each running attempt. A higher percentage, CPU use, and a transfer or build on its
 // behalf are advances, and output is not. The leader's rule of progress reads this. Nothing here is journaled.
 //
-// - An entry belongs to one attempt. It says nothing about the task's next attempt, or about another worker's.
+// - An entry belongs to one attempt. Only its percentages carry over to the task's next attempt, on any worker.
 // - Unlike a hint, an entry is never evicted while its attempt runs, because that would raise a false alarm. The
 //   entries of ended attempts are swept when their worker next reports, or dropped with the worker.
 // - Workers before 0.10.0 report neither CPU use nor output, so an attempt in its own process always counts as
@@ -9,20 +9,22 @@
 // - Workers of 0.10.0 report both as one. That counts as an advance wherever it may have been CPU use or a build.
 
 import type { State } from "../../core/state.ts";
-import { attemptOf, sinceOf, workerOf } from "../../core/columns.ts";
+import { attemptOf, isEnded, sinceOf, workerOf } from "../../core/columns.ts";
 import { isCurrent } from "../../core/tasks.ts";
 import type { Clock } from "../../lib/clock.ts";
+import { dropOldest } from "../../lib/drop-oldest.ts";
 import type { LogPiece } from "../../protocol/log-push.ts";
 import type { AttemptRange, WorkerProgress, WorkerRegister } from "../../protocol/messages.ts";
 import type { Loop } from "../deciding/loop/loop.ts";
+import { Climbs } from "./climbs.ts";
 
 /** A busy worker sends ten messages per second, and a sweep visits all of its entries. */
 const sweepMs = 5_000;
 
 /** A slot reports a running step every 10 s. */
 const stepKeptMs = 25_000;
-/** A retry reports the percentages of its earlier tries again, until it gets to where they failed. */
-const replayMs = 10_000;
+/** Bounds the percentages that are kept for later attempts. */
+const climbsMax = 10_000;
 
 /** The times are by the leader's clock, and absent if it has seen no such sign from the current attempt. */
 export interface Signs {
@@ -41,9 +43,7 @@ interface AttemptId {
 interface Entry extends AttemptId {
   advancedAt?: number;
   printedAt?: number;
-  /** The highest so far, and when the first was reported. */
-  percent?: number;
-  firstPercentAt?: number;
+  climbs?: Climbs;
   step?: { readonly timeoutMs: number; readonly at: number };
 }
 
@@ -68,6 +68,8 @@ export interface ActivityPorts {
 export class Activity {
   readonly #ports: ActivityPorts;
   readonly #workers = new Map<number, WorkerActivity>();
+  readonly #climbs = new Map<string, { job: number; task: number; climbs: Climbs }>();
+  #climbsSweptAt = -Infinity;
 
   constructor(ports: ActivityPorts) {
     this.#ports = ports;
@@ -112,9 +114,13 @@ export class Activity {
         [...attemptsIn(ranges)].flatMap((id) => this.#entryOf(state, worker, id) ?? []);
       for (const { percent, ...id } of tasks) {
         const entry = this.#entryOf(state, worker, id);
-        if (entry && isRepeat && isInherited(state, entry)) entry.percent ??= percent;
-        if (entry) takePercent(entry, percent, at);
+        if (!entry) continue;
+        const isOld = isRepeat && !entry.climbs && isInherited(state, entry);
+        entry.climbs ??= this.#climbsOf(entry);
+        if (entry.climbs.take(id.attempt, percent, at) && !isOld) entry.advancedAt = at;
+        entry.printedAt = at;
       }
+      this.#sweepClimbs(state, at);
       for (const { timeoutMs = 0, ...id } of steps) {
         const entry = timeoutMs > 0 && this.#entryOf(state, worker, id);
         if (entry && timeoutMs >= (stepTimeoutOf(entry, at) ?? 0)) entry.step = { timeoutMs, at };
@@ -150,12 +156,34 @@ export class Activity {
     });
   }
 
+  /** The task has recorded a step or a checkpoint, so its percentage may start over. */
+  renewClimbs(job: number, task: number): void {
+    if (this.#climbs.size > 0) this.#climbs.get(keyOf(job, task))?.climbs.renew();
+  }
+
   forget(worker: number): void {
     this.#workers.delete(worker);
   }
 
   clear(): void {
     this.#workers.clear();
+    this.#climbs.clear();
+  }
+
+  #climbsOf({ job, task }: AttemptId): Climbs {
+    const climbs = this.#climbs.get(keyOf(job, task))?.climbs ?? new Climbs();
+    this.#climbs.set(keyOf(job, task), { job, task, climbs });
+    dropOldest(this.#climbs, climbsMax);
+    return climbs;
+  }
+
+  #sweepClimbs(state: State, at: number): void {
+    if (at - this.#climbsSweptAt < sweepMs) return;
+    this.#climbsSweptAt = at;
+    for (const [key, { job: number, task }] of this.#climbs) {
+      const job = state.jobs.peek(number);
+      if (job?.ended !== "" || isEnded(job.tasks, task)) this.#climbs.delete(key);
+    }
   }
 
   /** Returns undefined unless the attempt runs on that worker. */
@@ -172,16 +200,6 @@ export class Activity {
 function* attemptsIn(ranges: readonly AttemptRange[]): Generator<AttemptId> {
   for (const { job, first, count, attempt } of ranges)
     for (let task = first; task < first + count; task++) yield { job, task, attempt };
-}
-
-/** A call of `ctx.progress` that reports no more than before is only output. */
-function takePercent(entry: Entry, percent: number, at: number): void {
-  const before = entry.percent ?? 0;
-  entry.firstPercentAt ??= at;
-  const isReplay = entry.attempt > 1 && at - entry.firstPercentAt < replayMs;
-  if (percent > before && !isReplay) entry.advancedAt = at;
-  entry.percent = Math.max(before, percent);
-  entry.printedAt = at;
 }
 
 /** Whether the attempt began under an earlier leader. */

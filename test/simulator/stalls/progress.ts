@@ -21,6 +21,7 @@ export const checkMs = 1_000;
 export function wireProgress(clock: Clock, sessions: WorkerSessions): ProgressWatch {
   return new ProgressWatch({
     clock,
+    renewClimbs: (job, task) => sessions.activity.renewClimbs(job, task),
     signsOf: (...attempt) => sessions.activity.signsOf(...attempt),
     isStarted: (...attempt) => sessions.isStarted(...attempt),
     // No simulated attempt waits through a producer.

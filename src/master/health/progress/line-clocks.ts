@@ -4,7 +4,8 @@
 //   the workers, or a moment in which every job is in a backoff.
 // - A new clock starts at the shortest silence in its way, because the line cannot have advanced since.
 // - The limits are the most generous of all the work that has been in the way since the last advance. Otherwise, a slow
-//   job that is cancelled would leave its time to a quick one. A level that has been reached lasts until an advance.
+//   job that is cancelled would leave its time to a quick one. A level that has been reached lasts until an advance,
+//   or until the queue's bound is raised.
 
 import { policyOf } from "../../../core/apps/policy.ts";
 import { sinceOf } from "../../../core/columns.ts";
@@ -49,6 +50,8 @@ export interface LineClock {
   overtaker: Attempt | undefined;
   /** It dates from the election, and has not advanced since. */
   isInherited: boolean;
+  /** The bound of the front's queue at the latest look. */
+  bound?: { readonly queue: string; readonly ms: number };
 }
 
 export interface Look {
@@ -106,6 +109,7 @@ export class LineClocks {
     const isRunning = isDue(clock.line, verdict);
     const isAdvance = verdict?.is === "moving" || hasOwnAdvance(clock, isRunning, look.advanced);
     clock.front = front ?? clock.front;
+    heedBound(clock, look);
     clock.verdict = isRunning && !isAdvance ? verdict : undefined;
     clock.pausedMs = isRunning ? 0 : clock.pausedMs + look.passedMs;
     if (isAdvance || clock.pausedMs >= pastLimits.stallMs) clock.isInherited = false;
@@ -210,6 +214,17 @@ class InTheWay {
 
 function isStarted(node: Node): node is Node & { kind: "attempt"; attempt: { isQueued: false } } {
   return node.kind === "attempt" && !node.attempt.isQueued;
+}
+
+/** A raised bound withdraws a page. The age of an inherited stall is unknown, so this leader's clock decides from then on. */
+function heedBound(clock: LineClock, { waits }: Look): void {
+  const { bound, still } = clock;
+  const { queue } = clock.front.node.job.spec;
+  const ms = stallAfterMs(waits.state, queue);
+  clock.bound = { queue, ms };
+  if (bound?.queue !== queue || ms <= Math.max(bound.ms, still.ms)) return;
+  clock.isInherited = false;
+  if (still.level) still.level = "warn";
 }
 
 function standstill(ms: number): Standstill {

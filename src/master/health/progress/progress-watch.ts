@@ -13,6 +13,7 @@ import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
 import { Advances, isAdvance, nothingAdvanced, type Advanced } from "./advances.ts";
+import { Deferrals, type Deferring } from "./deferrals.ts";
 import { earlyMs, LineClocks, type LineClock, type StallLevel } from "./line-clocks.ts";
 import { attemptLine, LineFinder, linesOf, scheduleLine, type Line } from "./lines.ts";
 import {
@@ -48,6 +49,8 @@ export interface WorkStall {
   /** The first job that the attempt is waiting for. */
   readonly awaited: Job | undefined;
   readonly usualMs: number | null;
+  /** The work in the way has declared a timeout that is longer than the stall. */
+  readonly isWithinTimeout?: boolean;
 }
 
 /** A look that is later than this follows a sleep or a standstill of this master, which is no attempt's fault. */
@@ -66,6 +69,7 @@ export class ProgressWatch {
   readonly #usual: UsualDurations;
   readonly #clocks: LineClocks;
   readonly #suspects = new Set<number>();
+  readonly #deferrals = new Deferrals();
   #finder = new LineFinder();
   #advances = new Advances();
   #found: readonly WorkStall[] = [];
@@ -87,6 +91,10 @@ export class ProgressWatch {
     return this.#found;
   }
 
+  get deferring(): readonly Deferring[] {
+    return this.#deferrals.found;
+  }
+
   performed(state: State, effects: readonly Effect[]): void {
     for (const effect of effects) {
       this.#usual.performed(state, effect);
@@ -104,7 +112,8 @@ export class ProgressWatch {
     const passedMs = now - this.#tickedAt;
     this.#tickedAt = now;
     if (term !== this.#term) {
-      for (const one of [this.#silences, this.#clocks.byName, this.#suspects]) one.clear();
+      for (const one of [this.#silences, this.#clocks.byName, this.#suspects, this.#deferrals])
+        one.clear();
       [this.#term, this.#found] = [term, []];
       [this.#finder, this.#advances] = [new LineFinder(), new Advances()];
       this.#passedMs = this.#restMs = this.#ledMs = 0;
@@ -163,12 +172,15 @@ export class ProgressWatch {
     if (effect.kind !== "outcomes" && effect.kind !== "steps" && effect.kind !== "attempt") return;
     const job = state.jobs.peek(effect.job);
     if (!job) return;
+    if (effect.kind === "attempt" && effect.reason === endReasons.retryLater.code)
+      this.#deferrals.deferred(job, effect.task);
     if (effect.kind === "steps") {
       if (!effect.records.some(isAdvance)) return;
       this.#advances.note(job, workerOf(job.tasks, effect.task));
       this.#silences.advanced(job.number, effect.task);
     } else if (effect.kind === "outcomes" && howEnded(effect.block) === "own") {
       this.#advances.note(job, effect.worker);
+      this.#deferrals.finished(job);
       const parent = job.spec.childOf;
       if (parent) this.#silences.advanced(state.jobNumbers.get(parent.job) ?? 0, parent.task);
     } else if (effect.kind === "attempt" && effect.reason === endReasons.suspended.code) {
@@ -190,7 +202,9 @@ export class ProgressWatch {
     );
     const own = silent.filter((one) => this.#needsClock(one)).map(attemptLine);
     const lines = [...this.#finder.find(state, silent, this.#suspects), ...own];
-    this.#clocks.look(lines, { waits, advanced, passedMs, ledMs });
+    const look = { waits, advanced, passedMs, ledMs };
+    this.#clocks.look(lines, look);
+    this.#deferrals.look(look, this.#usual);
     this.#suspects.clear();
     const found = [...this.#clocks.byName.values()].flatMap((one) => this.#stall(state, one) ?? []);
     this.#found = found.toSorted((a, b) => rankOf(a) - rankOf(b) || b.stalledMs - a.stalledMs);
@@ -233,6 +247,7 @@ export class ProgressWatch {
       level: blocked ? still.level : "warn",
       cause: is === "cycle" ? "deadlock" : own,
       stalledMs: still.ms,
+      isWithinTimeout: still.ms < still.timeoutMs,
     };
   }
 }

@@ -59,6 +59,7 @@ export class ProgressCluster extends HostedCluster {
     const jobOf = (number: number) => this.job(number);
     return new ProgressWatch({
       clock: { now: () => this.time },
+      renewClimbs: () => {},
       signsOf: (_worker, job) => ({
         advancedAt: this.active.has(jobOf(job)) ? this.time : undefined,
         printedAt: this.printing.has(jobOf(job)) ? this.time : undefined,

@@ -19,6 +19,7 @@ import { placesKey, type Advances } from "./advances.ts";
 /** What the leader hears from workers and producers, and the journal does not hold. */
 export interface AttemptSignals {
   readonly signsOf: (worker: number, job: number, task: number) => Signs;
+  readonly renewClimbs: (job: number, task: number) => void;
   readonly isStarted: (worker: number, attempt: StartedAttempt) => boolean;
   /** The jobs that the attempt awaits through a producer. */
   readonly awaitedBy: (job: number, task: number) => Iterable<number>;
@@ -84,6 +85,7 @@ export class Silences {
   advanced(job: number, task: number): void {
     const silence = this.#byJob.get(job)?.get(task);
     if (silence) silence.isAdvancing = true;
+    this.#signals.renewClimbs(job, task);
   }
 
   /** The attempts of this moment, without replicas and drills. */
@@ -158,9 +160,11 @@ export class Silences {
     const isFresh = (sign: keyof Signs) =>
       signs[sign] !== undefined && signs[sign] !== silence.signs[sign];
     const ended = silence.awaited.filter((number) => state.jobs.peek(number)?.ended !== "");
+    const hasSaved = !isNew && saved !== "" && saved !== silence.saved;
+    if (hasSaved) this.#signals.renewClimbs(job.number, task);
     const hasAdvanced =
       silence.isAdvancing ||
-      (!isNew && saved !== "" && saved !== silence.saved) ||
+      hasSaved ||
       isFresh("advancedAt") ||
       ended.some((number) => advances.has(number));
     // However its wait has ended, the attempt needs time to continue.

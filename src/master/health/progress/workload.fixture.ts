@@ -74,6 +74,7 @@ export class Workload extends HostedCluster {
   });
   readonly watch = new ProgressWatch({
     clock: this.clock,
+    renewClimbs: (job, task) => this.#activity.renewClimbs(job, task),
     signsOf: (...task) => this.#activity.signsOf(...task),
     isStarted: (_worker, attempt) => this.#startedAt.has(attempt.join("/")),
     awaitedBy: () => [],

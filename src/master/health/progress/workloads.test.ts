@@ -658,6 +658,61 @@ const variants: Row[] = [
   ],
 ];
 
+const failsAt80: Script = ({ seconds }) =>
+  seconds < 20 ? { percent: 20 + 20 * Math.floor(seconds / 5) } : { end: "error" };
+const climbs =
+  (period: number): Script =>
+  ({ seconds }) => ({ percent: (100 * (seconds % period)) / period });
+const twoPhases: Script = ({ seconds }) => ({
+  percent: seconds <= 25 ? 4 * seconds : seconds / 20,
+});
+const stepPerClimb = doing(
+  (w, job, seconds) =>
+    seconds % 100 === 99 && w.record(job, { type: "value", name: `file ${seconds}`, value: "1" }),
+  climbs(100),
+);
+const everySecond = { retry: { ...retried.retry, backoffMaxMs: 1_000 } };
+const polls: Script = () => ({ end: "retryLater", error: { fields: { afterMs: 45_000 } } });
+const bound =
+  (minutes: number): SetUp =>
+  (w) =>
+    w.setQueue({ stallAfterMs: minutes * minute }, null, "default");
+
+const repeats: Row[] = [
+  [
+    "every try fails at 80%",
+    "warn 139, bad 679 WorkStalled",
+    hosted,
+    followed(failsAt80, { ...held, ...everySecond }),
+  ],
+  ["an endless sawtooth", "warn 180, bad 720 WorkStalled", hosted, followed(climbs(30), held)],
+  ["a long job restarts from 0%", "", hosted, followed(climbs(10_800), held), passes(900), restart],
+  ["a second phase", "", hosted, followed(twoPhases, held)],
+  ["each step has its own percentage", "", hosted, followed(stepPerClimb, held)],
+  ["every job defers", "warn 60, ok 700", hosted, allDo(polls), flow(), at(700, allDo(quick))],
+  ["a few jobs poll", "", hosted, jobs(4, polls)],
+  ["many jobs poll while others succeed", "", hosted, jobs(20, polls), others],
+];
+
+const raised: Row[] = [
+  [
+    "ends a page until it is reached",
+    `${paged}, warn 700, bad 901 WorkStalled`,
+    hosted,
+    flow(hangs),
+    at(700, bound(15)),
+  ],
+  ["keeps the page of an older stall", paged, hosted, flow(hangs), at(700, bound(11))],
+  [
+    "ends an inherited page",
+    `${paged}, warn 800`,
+    hosted,
+    flow(hangs),
+    at(700, (w) => w.failOver()),
+    at(800, bound(60)),
+  ],
+];
+
 function started(...setUps: SetUp[]): Workload {
   const workload = new Workload();
   for (const setUp of setUps) setUp(workload);
@@ -670,12 +725,19 @@ describe.for([
   ["the clock of a line", rules],
   ["a schedule", schedules],
   ["work behind other work", variants],
+  ["repeated work", repeats],
+  ["a raised bound", raised],
 ] as const)("%s", ([, rows]) => {
   test.for(rows)("%s: %s", ([, changes, ...setUps]) => {
     const workload = started(...setUps);
     expect(workload.run(1_080)).toBe(changes);
     for (const { hint } of workload.problems()) expect(hint ?? "").not.toContain("cancel");
   });
+});
+
+test("a page within a declared timeout suggests a raised bound", () => {
+  const w = started(hosted, flow(hangs, timeout(30)), passes(610));
+  expect(w.problems()[0]?.text).toContain("skein queue set default --stall-after");
 });
 
 test("output postpones the page for a task without a history by at most an hour", () => {

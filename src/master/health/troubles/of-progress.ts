@@ -7,6 +7,7 @@ import type { Job, State } from "../../../core/state.ts";
 import type { Trouble } from "../../../core/troubles/trouble.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, duration, listed, shortId } from "../../../protocol/text.ts";
+import type { Deferring } from "../progress/deferrals.ts";
 import type { ProgressWatch, WorkStall } from "../progress/progress-watch.ts";
 import { silentMsOf } from "../progress/silences.ts";
 import { asTrouble, bad, tasksWait, warn, type Observation, type Problem } from "./problem.ts";
@@ -40,6 +41,7 @@ export function ofProgress(state: State, time: number, watch: ProgressWatch): Pr
       blocking(state, time, queue, { ...worst, waiting }),
     ),
     ...first(byTask.values()).map(({ oldest, all }) => hanging(oldest, all)),
+    ...first(watch.deferring).map(deferring),
   ];
 }
 
@@ -136,7 +138,10 @@ function blocking(state: State, time: number, queue: string, stall: WorkStall): 
     const text = `Work in queue "${queue}" ${fact}: ${silenceText(stall)}. See "${command}". ${advice}`;
     return { ...warn(text, command, linkTo(stall)), isOfOneTask: true };
   }
-  const text = `Work in queue "${queue}" is stalled: ${silenceText(stall)}. The work ${fact}. ${advice}`;
+  const raise = stall.isWithinTimeout
+    ? ` Its timeout has not passed. If such durations are normal, run "skein queue set ${queue} --stall-after TIME".`
+    : "";
+  const text = `Work in queue "${queue}" is stalled: ${silenceText(stall)}. The work ${fact}. ${advice}${raise}`;
   const facts = {
     app: appOf(state, job),
     waitingApp: appOf(state, stall.blocked),
@@ -168,6 +173,12 @@ function hanging(oldest: WorkStall, all: number): Problem {
     ...warn(`${silent}.${others} See "${command}". ${remedy}`, command, linkTo(oldest)),
     isOfOneTask: true,
   };
+}
+
+function deferring({ job, ms }: Deferring): Problem {
+  const command = `skein why ${shortId(job.id)}`;
+  const text = `Jobs of task "${job.spec.task}" keep deferring with ctx.retryAfter, and none has finished for ${duration(ms)}. See "${command}". Check the service that the task calls.`;
+  return { ...warn(text, command, `/jobs/${job.id}`), isOfOneTask: true };
 }
 
 /** By queue. A new leader starts every clock at its election, which must not make a stalled line look healthy. */

@@ -46,6 +46,7 @@ export class WatchedCluster extends Cluster {
   stalls!: Stalls; // made with each watch
   readonly progress = new ProgressWatch({
     clock: this.clock,
+    renewClimbs: () => {},
     signsOf: () => ({}),
     isStarted: () => true,
     awaitedBy: () => [],
