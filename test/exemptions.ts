@@ -59,6 +59,14 @@ export const exemptions = {
     "reference/apps.md",
     "If the job has failed with such an error, a retry warns, and a recovery skips the job.",
   ],
+  "unfinished compensation": [
+    "reference/apps.md",
+    "If the job has failed inside a `catch`, a retry finishes that block without a warning, and fails if it rethrows.",
+  ],
+  "ended before an acknowledgement": [
+    "reference/backups.md",
+    "If their task uses `once`, bulk retries and recoveries refuse them from then on.",
+  ],
   "once repeated by id": [
     "reference/apps.md",
     "Once such a step has begun, only a retry by id with `--from`, `--from-start` or `--again` runs it again.",

@@ -58,7 +58,8 @@ function* checkStop(desk: Desk, { start: { order }, marks, bids }: Run): Finding
 /** The child's function ends as soon as the race is decided. */
 function* checkEnd(desk: Desk, race: Race, { start, marks, bids }: Run): Findings {
   const { order, job } = start;
-  const closed = marks.find(({ what }) => what === "closed");
+  // A restore forgets the event, so the race is open again.
+  const closed = marks.find((mark) => mark.what === "closed" && !desk.isLost(mark));
   const current = closed && bids.findLast(({ at }) => at <= closed.at);
   if (!closed || !current?.end?.hasThrown) return;
   const { at: failedAt, isAttemptAborted } = current.end;

@@ -14,9 +14,14 @@ export function* checkRecovery(desk: Desk): Findings {
     if (job.state !== "failed" || job.task !== taskOf(customer)) continue;
     const isFee = desk.describe(job).includes(feesDown);
     if (!isFee && !desk.describe(job).includes(postRefused)) continue;
+    const original = desk.seen.get(job.retryOf ?? "");
+    const hadOtherError = original !== undefined && !desk.describe(original).includes(feesDown);
     if (!exempt("caught error", wasCompensated(desk, job)))
       yield ["not recovered", desk.orderOf(job), `it replayed its error: ${desk.describe(job)}`];
-    else if (!lastRecovery.response.includes("--from "))
+    else if (
+      !lastRecovery.response.includes("--from ") &&
+      !exempt("unfinished compensation", hadOtherError)
+    )
       yield ["false success", desk.orderOf(job), `no warning preceded ${desk.describe(job)}`];
   }
 }

@@ -189,9 +189,16 @@ export async function recoverAll(world: World, desk: Desk): Promise<void> {
     const isAdvised = JSON.stringify(refusal ?? "").includes("--from ");
     // Any error in the batch reaches the `catch`, also that of a seller's bond.
     const hasUnbonded = world.providers.ledger.some(
-      (one) => one.kind === "unbond" && one.job === job.id,
+      (one) => one.kind === "unbond" && one.order.id === order.id,
     );
     if (exempt("futile retry", isAdvised && (hasUnbonded || wasCompensated(desk, job)))) continue;
+    const predatesLoss = desk.losses.some(
+      (loss) =>
+        order.placedAt <= loss.restoredAt &&
+        Date.parse(job.ended ?? "") <= (loss.acknowledged?.at ?? 0),
+    );
+    const blamesLoss = refusal?.message.includes("acknowledgement of the loss") === true;
+    if (exempt("ended before an acknowledgement", predatesLoss && blamesLoss)) continue;
     const isWithdrawn = desk.describe(job).endsWith(postRefused) && job.retryOf === null;
     if (
       exempt("once refused in bulk", !isWithdrawn && mayRepeatPost(order, world.providers.ledger))

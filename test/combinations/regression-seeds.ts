@@ -47,6 +47,10 @@ const groups = [
   { without: addedAfter0100, seeds: [230_469_715_080] },
   // A recovery rightly skips a batch whose `catch` has compensated for a lost response.
   { without: [], seeds: [700_201] },
+  // A recovery meets a job whose retry may be lost, and one that has failed in its compensation.
+  { without: [], seeds: [710_632, 711_196] },
+  // A compensation belongs to the original of a retry, and a restore loses the event that had decided a race.
+  { without: [], seeds: [711_987, 711_635] },
   // Mutants depend on these.
   { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.
