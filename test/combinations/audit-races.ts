@@ -59,7 +59,9 @@ function* checkStop(desk: Desk, { start: { order }, marks, bids }: Run): Finding
 function* checkEnd(desk: Desk, race: Race, { start, marks, bids }: Run): Findings {
   const { order, job } = start;
   // A restore forgets the event, so the race is open again.
-  const closed = marks.find((mark) => mark.what === "closed" && !desk.isLost(mark));
+  const closed = marks.find(
+    (mark) => mark.what === "closed" && !exempt("lost work", desk.isLost(mark)),
+  );
   const current = closed && bids.findLast(({ at }) => at <= closed.at);
   if (!closed || !current?.end?.hasThrown) return;
   const { at: failedAt, isAttemptAborted } = current.end;

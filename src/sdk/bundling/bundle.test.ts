@@ -63,6 +63,13 @@ describe("a bundle", () => {
     expect(await evaluate(file, 'm.square[Symbol.for("skein.task")]')).toBe("true");
   });
 
+  it("loads a task whose options need Skein's own helpers", async () => {
+    const options =
+      'undo() {}, undoRetry: { attempts: 2 }, tenant: { from: "shop" }, errors: [], run:';
+    const file = await source("undone.ts", square.replace("run:", options));
+    expect(await evaluate(file, "typeof m.square.undo")).toBe('"function"');
+  });
+
   it("has no more names at its top level than 0.7.0 had, because one could rename a user's own", async () => {
     const { bytes } = await bundleFile(await source("square.ts", square));
     const text = Buffer.from(bytes).toString();
