@@ -89,6 +89,8 @@ export function appTasks(outside: Outside, jobs: () => Producer, report: Report)
           timeout: act.timeoutMs,
         });
       case "undo":
+        // The undo is a job of its own, and waits for a place again.
+        outside.started.delete(job.id);
         throw Object.assign(new Error("the order is rejected"), { final: true });
       case "invoke":
         return ctx.invoke("child", tasks[act.job.task], act.job, act.job.options).catch(tolerate);

@@ -17,6 +17,7 @@ const regressions = {
   "a job with a timeout has borrowed the only place": 830_285,
   "a job logs while a new leader is recalling its history": 831_118,
   "a retry avoids its worker while the other one is full": 840_109,
+  "only undos wait for the places": 860_133,
 };
 
 let results: SeedResult[] = [];
