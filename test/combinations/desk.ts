@@ -186,13 +186,15 @@ export class Desk {
   }
 
   /** Returns the jobs of the customer's queue, newest first. They include undos and children. */
-  async list(): Promise<readonly JobView[]> {
+  async list(isRepeat = false): Promise<readonly JobView[]> {
     const { items } = await this.#world.cluster.client.jobs({
       filter: `queue:${this.customer.name}`,
       values: "true",
     });
     // The retry of a parent continues a child that had succeeded as a job without tasks.
     const jobs = items.filter(({ tasks }) => tasks > 0);
+    // A job that is deleted during the request is listed without its values, and is gone from the next list.
+    if (!isRepeat && jobs.some((job) => !this.orderOf(job))) return this.list(true);
     for (const job of jobs) {
       if (this.seen.get(job.id)?.state !== job.state)
         this.#world.report.say(`  ${this.describe(job)}`);

@@ -51,6 +51,8 @@ const groups = [
   { without: [], seeds: [710_632, 711_196] },
   // A compensation belongs to the original of a retry, and a restore loses the event that had decided a race.
   { without: [], seeds: [711_987, 711_635] },
+  // A job is deleted while it is being listed.
+  { without: [], seeds: [720_799] },
   // Mutants depend on these.
   { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.

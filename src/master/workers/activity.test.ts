@@ -107,7 +107,7 @@ describe("on a worker that is too old to report activity", () => {
     now = 90_000;
     expect(lastAt(job)).toBe(1_000);
     activity.takeOutput([{ job: job.id, task: 0, attempt: 2 }]);
-    expect(signs(job).printedAt).toBe(1_000);
+    expect(signs(job).printedAt).toBeUndefined();
     activity.takeOutput([{ job: job.id, task: 0, attempt: 1 }]);
     expect(signs(job)).toEqual({ advancedAt: 1_000, printedAt: 90_000 });
   });

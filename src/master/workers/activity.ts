@@ -112,13 +112,13 @@ export class Activity {
     this.#ports.loop.peek((state) => {
       const entriesIn = (ranges: readonly AttemptRange[]) =>
         [...attemptsIn(ranges)].flatMap((id) => this.#entryOf(state, worker, id) ?? []);
-      for (const { percent, ...id } of tasks) {
+      for (const { percent, message, ...id } of tasks) {
         const entry = this.#entryOf(state, worker, id);
         if (!entry) continue;
         const isOld = isRepeat && !entry.climbs && isInherited(state, entry);
         entry.climbs ??= this.#climbsOf(entry);
         if (entry.climbs.take(id.attempt, percent, at) && !isOld) entry.advancedAt = at;
-        entry.printedAt = at;
+        if (message) entry.printedAt = at;
       }
       this.#sweepClimbs(state, at);
       for (const { timeoutMs = 0, ...id } of steps) {

@@ -18,6 +18,7 @@ const regressions = {
   "a job logs while a new leader is recalling its history": 831_118,
   "a retry avoids its worker while the other one is full": 840_109,
   "only undos wait for the places": 860_133,
+  "a task without a history repeats its percentage": 871_774,
 };
 
 let results: SeedResult[] = [];
