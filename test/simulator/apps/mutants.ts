@@ -44,7 +44,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/steps/origin.ts",
     "seed: job.spec.origin?.seed ?? job.id,",
     "seed: `${job.id}+`,",
-    6_000_006,
+    6_000_017,
   ),
   one(
     "event: one that comes after its timeout is accepted",
@@ -58,7 +58,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/steps/record.ts",
     "steps.attempt === attempt && steps.request >= request.request",
     "false",
-    6_000_004,
+    6_000_003,
   ),
   one(
     "wait: a master that starts from a snapshot forgets the deadline",
@@ -150,14 +150,14 @@ export const appMutants: readonly Mutant[] = [
     "src/core/undos/due.ts",
     " || isTerminating(job.tasks, task)) return;",
     ") return;",
-    6_500_002,
+    6_500_001,
   ),
   one(
     "undo: it does not wait for the undos of children",
     "src/core/undos/status.ts",
     "return hasPendingUndo(job);",
     "return false;",
-    6_500_009,
+    6_500_008,
   ),
   one(
     "undo: a task that never started gets one",
