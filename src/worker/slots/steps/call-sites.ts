@@ -94,6 +94,8 @@ function sitesBelow(entry: Member): NodeJS.CallSite[] {
 
 /** Omits the frames that unrelated calls have in common: those of the runtime, and of awaiting functions. */
 function frameOf(frame: NodeJS.CallSite): Frame[] {
+  // Bun has only a part of V8's interface. Without frames, no call counts as a branch.
+  if (!Reflect.has(frame, "getEnclosingLineNumber")) return [];
   const file = frame.isAsync() ? undefined : frame.getFileName();
   if (!file || file.startsWith("node:")) return [];
   const within = `${file}:${frame.getEnclosingLineNumber()}:${frame.getEnclosingColumnNumber()}`;
