@@ -7,6 +7,7 @@ import { clusterOptions, described, jsonOption } from "../../invocation/options.
 import { usageError } from "../../text/errors.ts";
 import { table, type Column } from "../../text/render.ts";
 import type { Client } from "../../../client/index.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { lacksRoute } from "../../../protocol/old-messages.ts";
 import type { LossView } from "../../../protocol/past/incident-routes.ts";
 import { endedJobsNote, heldBackText, partOfText } from "../../../protocol/past/loss-words.ts";
@@ -42,7 +43,11 @@ export function defineAcknowledge(acknowledge: Command, cli: Cli): void {
     const batch = Number(text);
     const { dryRun, json } = options;
     const client = await cli.client(options);
-    const jobs = await jobsOf(client, batch, cli);
+    const jobs = await jobsOf(client, batch, cli).catch((error: unknown) => {
+      // Only the acknowledgement decides whether an unknown batch is an error, as it did before there was a list.
+      if (!dryRun && error instanceof SkeinError && error.code === "not_found") return [];
+      throw error;
+    });
     if (!json && jobs.length > 0) list(jobs, cli);
     if (!json && dryRun) cli.say(endedJobsNote);
     if (!dryRun) await client.acknowledgeLoss(batch, { signal: cli.io.signal });
