@@ -93,6 +93,7 @@ export function appTasks(outside: Outside, jobs: () => Producer, report: Report)
         outside.started.delete(job.id);
         throw Object.assign(new Error("the order is rejected"), { final: true });
       case "invoke":
+        ctx.signal.addEventListener("abort", () => outside.withSuspendedParent.add(act.job.id));
         return ctx.invoke("child", tasks[act.job.task], act.job, act.job.options).catch(tolerate);
       case "enqueue and await": {
         const { id, task, options } = act.job;

@@ -87,7 +87,9 @@ export class Expectation {
     const pageMs = exempt("overtaken", cause === "overtaken")
       ? Infinity
       : this.#postponedBy(isWholeQueue ? 0 : timeoutMs);
-    const since = Math.max(this.#beganAt, this.#outside.advancedAt);
+    const { advancedAt, holderAdvancedAt } = this.#outside;
+    const excludesChildren = bottleneck === "key" || bottleneck === "task limit";
+    const since = Math.max(this.#beganAt, excludesChildren ? holderAdvancedAt : advancedAt);
     return [{ since, joinedAt: this.#backlogSince, pageMs }];
   }
 

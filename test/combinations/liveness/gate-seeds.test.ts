@@ -19,6 +19,7 @@ const regressions = {
   "a retry avoids its worker while the other one is full": 840_109,
   "only undos wait for the places": 860_133,
   "a task without a history repeats its percentage": 871_774,
+  "a child finishes after its suspended parent has released the key": 880_660,
 };
 
 let results: SeedResult[] = [];

@@ -10,6 +10,9 @@ export class Outside {
   readonly busy = new Map<string, number>();
   /** When a job in the line under test last advanced. */
   advancedAt = 0;
+  /** The same without the children of suspended parents, which have released their keys and their places. */
+  holderAdvancedAt = 0;
+  readonly withSuspendedParent = new Set<string>();
   isProviderRepaired = false;
   readonly #repaired = defer<void>();
 
@@ -35,5 +38,6 @@ export class Outside {
   advanced({ id, isUnrelated }: { readonly id: string; readonly isUnrelated?: boolean }): void {
     if (this.busy.has(id)) this.busy.set(id, Date.now());
     if (!isUnrelated) this.advancedAt = Date.now();
+    if (!isUnrelated && !this.withSuspendedParent.has(id)) this.holderAdvancedAt = Date.now();
   }
 }
