@@ -53,6 +53,8 @@ const groups = [
   { without: [], seeds: [711_987, 711_635] },
   // A job is deleted while it is being listed.
   { without: [], seeds: [720_799] },
+  // A recovery blamed a tolerated error, although a later wait had timed out.
+  { without: [], seeds: [209_702_735_408] },
   // Mutants depend on these.
   { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.

@@ -103,7 +103,11 @@ function errorOfBatch(records: readonly StepRecord[], kept: readonly StepRecord[
     ({ type, call }) => call && !call.parent && callTypes.includes(type),
   );
   const batch = calls.slice(calls.findLastIndex(({ call }) => !call?.isConcurrent) + 1);
-  return kept.find(({ type, name }) => type === "error" && batch.some((one) => one.name === name));
+  // Beside an open wait, every call counts as concurrent. A wait that has timed out since is the likelier cause.
+  const latest = kept.slice(kept.findLastIndex(({ type }) => type === "over") + 1);
+  return latest.find(
+    ({ type, name }) => type === "error" && batch.some((one) => one.name === name),
+  );
 }
 
 /** What an error contains if it stems from this record: a child's id, or a step's message. */
