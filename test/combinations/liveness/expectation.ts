@@ -30,11 +30,13 @@ export class Expectation {
   readonly #plan: Plan;
   readonly #outside: Outside;
   readonly #beganAt = Date.now();
-  #backlogSince: number | undefined = this.#beganAt;
+  #backlogSince: number | undefined;
 
   constructor(plan: Plan, outside: Outside) {
     this.#plan = plan;
     this.#outside = outside;
+    // Overtaken jobs are enqueued after all urgent ones, which can take several seconds.
+    this.#backlogSince = plan.cause === "overtaken" ? undefined : this.#beganAt;
   }
 
   /** The levels that are right at `time`, if nothing advances until then. */

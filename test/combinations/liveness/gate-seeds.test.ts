@@ -20,6 +20,7 @@ const regressions = {
   "only undos wait for the places": 860_133,
   "a task without a history repeats its percentage": 871_774,
   "a child finishes after its suspended parent has released the key": 880_660,
+  "the overtaken job is enqueued seconds after the first urgent one": 890_226,
 };
 
 let results: SeedResult[] = [];
