@@ -32,7 +32,7 @@ const about = `Run a TypeScript task, or a command, once for each input.
 
 Prints a task's results as lines of JSON, or a command's output, in input order.
 
-A command runs without a shell, unless it is given with --shell, and can use these placeholders. If it uses none, the input becomes its last argument.
+A command runs without a shell, unless it is given with --bash, and can use these placeholders. If it uses none, the input becomes its last argument.
   {}      the input           {.}   without its extension   {#}   its number
   {/}     its file name       {/.}  both                    {//}  its directory
   {name}  a column of --rows or --grid, by name or by number: {2}
@@ -47,7 +47,7 @@ export function defineMap(map: Command, cli: Cli): void {
     "skein map --input 'photos/*.png' -- convert {} -resize 50% {.}.jpg",
     "skein map --input 'segs/*.mov' --out small -- ffmpeg -i {} {out}/{/.}.mp4",
     "skein map --rows people.csv -- echo 'Dear {name},'",
-    "skein map --rows samples.csv --in {r1} --in {r2} --shell 'cat {r1} {r2} | wc'",
+    "skein map --rows samples.csv --in {r1} --in {r2} --bash 'cat {r1} {r2} | wc'",
     "skein map --grid rate=0.1..0.5..0.1 --grid model=a,b -- fit {rate} {model}",
     "find . -name '*.log' -print0 | skein map -0 --input - --cwd . -- gzip",
   ]);
@@ -66,7 +66,8 @@ export function defineMap(map: Command, cli: Cli): void {
       "a list or range, crossed with all other inputs; may be repeated",
       collected,
     )
-    .option("--shell <line>", "run this line with sh, instead of a command after --")
+    .option("--bash <line>", "run this line with bash, instead of a command after --")
+    .option("--shell <line>", "run this line with sh, and do not check its pipeline")
     .option("--dry-run", "print the commands and the files to send, and run nothing")
     .option("--text", "read lines as plain text, not JSON")
     .option("-0, --null", "inputs are NUL-terminated, as with find -print0")
@@ -106,7 +107,10 @@ async function runMap(words: readonly string[], options: MapOptions, cli: Cli): 
     throw usageError(`skein map does not take its inputs after ${source}.`, parallelHint(source));
   const { task, inputs, shows, sharedPaths } = await mapped(words, options, cli);
   if (options.here && shows === "results")
-    throw usageError("--here is only for a command after --, or for --shell.", "Omit it.");
+    throw usageError(
+      "--here is only for a command after --, or for --bash or --shell.",
+      "Omit it.",
+    );
   const { in: _, ...withoutPaths } = options;
   const shared = { ...withoutPaths, ...(sharedPaths && { in: sharedPaths }) };
   if (options.dryRun)

@@ -13,6 +13,8 @@ import { columnsKey, crossedInputKey, sentFileKey } from "../../protocol/data/co
 import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
 import { ambiguousPlaceholders } from "../../sdk/submit/ambiguous-placeholders.ts";
 import { usageError } from "../text/errors.ts";
+import { bashCommand, checkBashValue } from "./bash-line.ts";
+import { unknownNotices, unknownPlaceholders } from "./line-checks.ts";
 import { asArgument, InputFile } from "./input-file.ts";
 import { checkColumns, noColumn } from "./near-columns.ts";
 import { type FilledInput, ownFilesOf, type OwnPath, type PlaceholderValue } from "./own-files.ts";
@@ -36,6 +38,8 @@ export interface FilledCommand {
 }
 
 export interface FillOptions {
+  /** Set if the line is for bash. */
+  readonly bash?: { readonly exported: NodeJS.ProcessEnv } | undefined;
   readonly hasOut?: boolean;
   readonly hasFiles?: boolean;
   /** The placeholders to append to a command that has none. They include the names of a grid. */
@@ -71,7 +75,7 @@ const aheadChars = 4 * 2 ** 20;
 /**
  * Prepares the command and its inputs. The first inputs determine which columns exist, and their order.
  *
- * @param typed a program and its arguments, or the line of --shell
+ * @param typed a program and its arguments, or the line of --shell or --bash
  */
 export async function fillCommand(
   typed: readonly [string, ...string[]] | string,
@@ -99,7 +103,20 @@ export async function fillCommand(
     ...(used.length > 0 ? [] : appended.map((mark) => `{${mark}}`)),
   ];
   const line = isLine ? joinedLine(program, args) : undefined;
-  const argv = line === undefined ? ([program, ...args] as const) : shellCommand(line, known);
+  // Without inputs, the columns are unknown, and nothing runs.
+  const bash = ahead.length > 0 ? options.bash : undefined;
+  if (ahead.length > 0) notices.push(...unknownNotices(line ?? words, known, notices));
+  const wrapped = (text: string) =>
+    options.bash
+      ? bashCommand(
+          text,
+          bash
+            ? known
+            : [...known, ...unknownPlaceholders(text, known).map((one) => one.slice(1, -1))],
+          options.bash.exported,
+        )
+      : shellCommand(text, known);
+  const argv = line === undefined ? ([program, ...args] as const) : wrapped(line);
   const scripted =
     line === undefined ? scriptPlaceholders(argv, known) : nestedPlaceholders(line, known);
   // A worker replaces any name that a row has, which must never happen in the script of --shell.
@@ -110,7 +127,8 @@ export async function fillCommand(
   const isWhole = [...known, ...appended].every((mark) => mark === "");
   const isPlain = isWhole && !hasFiles && ownPaths.length === 0;
   const command = { argv, notices, usesOut };
-  const watch = scriptWatch(scripted, options.warn);
+  const warning = scriptWatch(scripted, options.warn);
+  const watch = bash ? bashWatch(known, scripted) : warning;
   if (isPlain) return { ...command, fill: undefined, items: watch ? watched(all, watch) : all };
   const filling = { ...options, known, columns, watch };
   return { ...command, fill: "fields", items: filled(all, filling) };
@@ -126,7 +144,7 @@ function joinedLine(line: string, appended: readonly string[]): string {
   // The value would be the name of a program.
   if (!/(?:^|(?<!\\)[;&|])\s*$/.test(line)) return [line.trimEnd(), ...appended].join(" ");
   throw usageError(
-    "--shell: the line has no placeholder, and does not end with a command that could take the input.",
+    "The line has no placeholder, and does not end with a command that could take the input.",
     "Write {} where the input belongs.",
   );
 }
@@ -179,6 +197,15 @@ function doubtsAbout(
 }
 
 type ScriptWatch = (input: number, textAt: (mark: string) => string) => void;
+
+/** Refuses a value that bash could run, or that would change the script of an inner shell. */
+function bashWatch(known: readonly string[], nested: readonly ScriptPlaceholder[]): ScriptWatch {
+  return (input, textAt) => {
+    for (const mark of known) checkBashValue(mark, textAt(mark), input);
+    const found = nested.find(({ mark, unsafe }) => unsafe.test(textAt(mark)));
+    if (found) throw usageError(changedScriptWarning(found.mark, textAt(found.mark), input));
+  };
+}
 
 /** Warns of the first value that would change a script. */
 function scriptWatch(

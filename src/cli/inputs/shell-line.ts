@@ -5,7 +5,9 @@
 // variable, but never run a value. Workers see an ordinary command.
 
 import { shellWord } from "../../protocol/command-line.ts";
+import { wrapLine } from "../../protocol/wrapped-line.ts";
 import { usageError } from "../text/errors.ts";
+import { dialectChecks } from "./line-checks.ts";
 
 type Quoting = "none" | "single" | "double";
 
@@ -31,10 +33,7 @@ export function shellCommand(line: string, known: readonly string[]): [string, .
     else if (quoting === "single") script += `'"${variable}"'`;
     else script += /\w/.test(line.charAt(done)) ? `${variable}""` : variable;
   }
-  // Unlike $1, a variable survives functions, `set` and `shift`. A worker would replace the {10} in ${10}.
-  const variables = known.map((_, i) => `_${i + 1}=${i < 9 ? `$${i + 1}` : `\${${i + 1}-}`}`);
-  const whole = `${variables.join(" ")}; set --; ${script}${line.slice(done)}`;
-  return ["sh", "-c", whole, "sh", ...known.map((mark) => `{${mark}}`)];
+  return wrapLine("sh", script + line.slice(done), { known, checks: dialectChecks(line, known) });
 }
 
 function refused(mark: string, where: string) {
@@ -172,5 +171,5 @@ export function nestedPlaceholders(line: string, known: readonly string[]): Scri
 
 export function changedScriptWarning(mark: string, value: string, input: number): string {
   const shown = shellWord(value.length > 60 ? `${value.slice(0, 60)}…` : value);
-  return `For input ${input}, {${mark}} is ${shown}, which the shell will read as part of its script. To pass values safely, use --shell 'LINE' without an inner sh -c, eval or trap, or refer to "$1" in the script and append: sh {${mark}}`;
+  return `For input ${input}, {${mark}} is ${shown}, which the shell will read as part of its script. To pass values safely, use --bash 'LINE' without an inner sh -c, eval or trap, or refer to "$1" in the script and append: sh {${mark}}`;
 }

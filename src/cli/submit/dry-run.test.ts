@@ -46,7 +46,7 @@ test("a command without placeholders gets the input and the values of the grid",
 });
 
 test.each([
-  ["map --input 1..2 -- 'seq {} > log'", "--shell 'seq {} > log'"],
+  ["map --input 1..2 -- 'seq {} > log'", "--bash 'seq {} > log'"],
   ["schedule set a --every 1h -- 'job >> log 2>&1'", "-- sh -c 'job >> log 2>&1'"],
   ["map --input 1..2 --shell echo {}", "Quote the entire line"],
   ["map --grid a=LICENSE,none --in {a} -- wc", 'input 2: there is no file or directory "none"'],

@@ -6,6 +6,7 @@ import type { Task } from "../../sdk/task.ts";
 import { warnOnce } from "../../sdk/warn-once.ts";
 import { crossed, parseGrid } from "../inputs/grid.ts";
 import { allOf, type MapInputs, readInputs, readRowFiles } from "../inputs/inputs.ts";
+import { shellNotices } from "../inputs/line-checks.ts";
 import type { OwnPath } from "../inputs/own-files.ts";
 import { again, fillCommand, marksIn } from "../inputs/placeholders.ts";
 import { withoutClashes } from "../inputs/shared-files.ts";
@@ -21,6 +22,8 @@ export interface MapFlags extends CommandFlags {
   readonly rows?: readonly string[];
   readonly grid?: readonly string[];
   readonly shell?: string;
+  readonly bash?: string;
+  readonly resume?: boolean;
   readonly text?: boolean;
   readonly null?: boolean;
   readonly encoding?: string;
@@ -45,11 +48,15 @@ export async function mapped(
   options: MapFlags,
   cli: Cli,
 ): Promise<Mapped> {
-  if (options.shell !== undefined) {
-    if (words.length === 0) return mappedCommand(options.shell, options, cli);
+  if (options.bash !== undefined && options.shell !== undefined)
+    throw usageError("--bash cannot be combined with --shell.", "Specify only one of them.");
+  const script = options.bash ?? options.shell;
+  if (script !== undefined) {
+    const flag = options.bash === undefined ? "--shell" : "--bash";
+    if (words.length === 0) return mappedCommand(script, options, cli);
     throw usageError(
-      `--shell cannot be combined with a task module or a command, but "${words[0]}" follows.`,
-      "Quote the entire line, and any pattern: --input '*.txt' --shell 'sort {} | uniq'",
+      `${flag} cannot be combined with a task module or a command, but "${words[0]}" follows.`,
+      "Quote the entire line, and any pattern: --input '*.txt' --bash 'sort {} | uniq'",
     );
   }
   const behind = cli.flags.behindDashes?.length ?? 0;
@@ -78,9 +85,9 @@ export async function mapped(
   const [program, ...args] = command;
   if (program === undefined) {
     const hint = "skein map ./square.ts --input 1..9, or skein map --input 1..9 -- echo {}";
-    throw usageError("Specify a task module, a command after --, or --shell LINE.", hint);
+    throw usageError("Specify a task module, a command after --, or --bash LINE.", hint);
   }
-  const doubt = checkNotShellLine([program, ...args], (line) => `--shell ${line}`);
+  const doubt = checkNotShellLine([program, ...args], (line) => `--bash ${line}`);
   if (doubt) cli.say(`${cli.err.symbols.warn} ${doubt}`);
   return mappedCommand([program, ...args], options, cli);
 }
@@ -106,6 +113,7 @@ async function mappedCommand(
   const inputs = { ...read, hasOwnFiles: ownPaths.length > 0 };
   checkSend(options, inputs);
   const { argv, fill, items, notices, usesOut } = await fillCommand(typed, inputs.items, {
+    bash: options.bash === undefined ? undefined : { exported: cli.io.env },
     hasOut: sends,
     hasFiles: Boolean(inputs.files?.length),
     appended: appendedMarks(options),
@@ -120,6 +128,11 @@ async function mappedCommand(
   }
   // The SDK would otherwise repeat those about ambiguous placeholders.
   for (const notice of notices) warnOnce(notice, (text) => cli.say(text));
+  if (options.shell !== undefined) {
+    const isReused = Boolean(options.cache) || Boolean(options.resume);
+    const use = { exported: cli.io.env, sent: options.env, isReused };
+    for (const notice of shellNotices(options.shell, use)) cli.say(notice);
+  }
   const mayClash = sends && (options.in ?? options.dir) !== undefined;
   const checked = mayClash ? withoutClashes(items, { ...options, in: shared }) : items;
   const isChecked = inputs.hasOwnFiles && !inputs.isLive;

@@ -1,0 +1,49 @@
+// The layout of the command that `--shell` and `--bash` store, and the way back to the user's line.
+
+import { shellWord } from "./command-line.ts";
+
+const checksEnd = "; : skein-line\n";
+const lineEnd = "\n\n# skein-status\n";
+const assignments = /^(?:_\d+=\S+ ?)*; set --; /;
+const variables = /'"\$_(\d+)"\$?'|"\$_(\d+)"|\$_(\d+)(?:""(?=\w))?|\$\{_(\d+)-\}/g;
+
+interface Wrapping {
+  /** The placeholders, whose values the script finds in $_1, $_2 and so on. */
+  readonly known: readonly string[];
+  /** Commands that run before the script is parsed. */
+  readonly checks: readonly string[];
+  readonly epilogue?: string;
+}
+
+/** Cache keys and `--resume` depend on every byte of the result. */
+export function wrapLine(
+  shell: "sh" | "bash",
+  script: string,
+  { known, checks, epilogue }: Wrapping,
+): [string, ...string[]] {
+  // Unlike $1, a variable survives functions, `set` and `shift`. A worker would replace the {10} in ${10}.
+  const values = known.map((_, i) => `_${i + 1}=${i < 9 ? `$${i + 1}` : `\${${i + 1}-}`}`);
+  const before = checks.length > 0 ? checks.join("; ") + checksEnd : "";
+  const after = epilogue === undefined ? "" : lineEnd + epilogue;
+  const whole = `${values.join(" ")}; set --; ${before}${script}${after}`;
+  return [shell, "-c", whole, shell, ...known.map((mark) => `{${mark}}`)];
+}
+
+/** Returns the user's line for display, with its placeholders or their quoted values. Undefined for any other command. */
+export function lineOf(argv: readonly string[]): string | undefined {
+  const [shell, flag, whole = "", name, ...values] = argv;
+  const isShell = (shell === "sh" || shell === "bash") && flag === "-c" && name === shell;
+  if (!isShell || !assignments.test(whole)) return undefined;
+  const checked = whole.replace(assignments, "").split(checksEnd).at(-1) ?? "";
+  const [script = ""] = checked.split(lineEnd);
+  return script.replace(variables, (variable) => {
+    const value = values[Number(variable.replace(/\D/g, "")) - 1];
+    if (value === undefined) return variable;
+    const word = shellWord(value);
+    if (word === value || /^\{[\p{L}\p{N}_ #./-]*\}$/u.test(value)) return value;
+    if (variable.startsWith('"')) return word;
+    const isEscaped = word.startsWith("$");
+    if (variable.startsWith("'")) return isEscaped ? `'${word}'` : word.slice(1, -1);
+    return isEscaped ? `"${word}"` : value.replace(/["$`\\]/g, "\\$&");
+  });
+}
