@@ -4,6 +4,7 @@ import { shellWord } from "./command-line.ts";
 
 const checksEnd = "; : skein-line\n";
 const lineEnd = "\n\n# skein-status\n";
+const epilogues = new RegExp(`${lineEnd}.*\n?`, "g");
 const assignments = /^(?:_\d+=\S+ ?)*; set --; /;
 const variables = /'"\$_(\d+)"\$?'|"\$_(\d+)"|\$_(\d+)(?:""(?=\w))?|\$\{_(\d+)-\}/g;
 
@@ -12,21 +13,24 @@ interface Wrapping {
   readonly known: readonly string[];
   /** Commands that run before the script is parsed. */
   readonly checks: readonly string[];
-  readonly epilogue?: string;
 }
 
 /** Cache keys and `--resume` depend on every byte of the result. */
 export function wrapLine(
   shell: "sh" | "bash",
   script: string,
-  { known, checks, epilogue }: Wrapping,
+  { known, checks }: Wrapping,
 ): [string, ...string[]] {
   // Unlike $1, a variable survives functions, `set` and `shift`. A worker would replace the {10} in ${10}.
   const values = known.map((_, i) => `_${i + 1}=${i < 9 ? `$${i + 1}` : `\${${i + 1}-}`}`);
   const before = checks.length > 0 ? checks.join("; ") + checksEnd : "";
-  const after = epilogue === undefined ? "" : lineEnd + epilogue;
-  const whole = `${values.join(" ")}; set --; ${before}${script}${after}`;
+  const whole = `${values.join(" ")}; set --; ${before}${script}`;
   return [shell, "-c", whole, shell, ...known.map((mark) => `{${mark}}`)];
+}
+
+/** Appends a line of commands that `lineOf` omits. */
+export function withEpilogue(script: string, epilogue: string): string {
+  return `${script}${lineEnd}${epilogue}\n`;
 }
 
 /** Returns the user's line for display, with its placeholders or their quoted values. Undefined for any other command. */
@@ -35,7 +39,7 @@ export function lineOf(argv: readonly string[]): string | undefined {
   const isShell = (shell === "sh" || shell === "bash") && flag === "-c" && name === shell;
   if (!isShell || !assignments.test(whole)) return undefined;
   const checked = whole.replace(assignments, "").split(checksEnd).at(-1) ?? "";
-  const [script = ""] = checked.split(lineEnd);
+  const script = checked.replace(epilogues, "");
   return script.replace(variables, (variable) => {
     const value = values[Number(variable.replace(/\D/g, "")) - 1];
     if (value === undefined) return variable;

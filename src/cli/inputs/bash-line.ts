@@ -1,7 +1,7 @@
 // Builds the command of `--bash LINE`. Its checks are part of the script, so they apply to every value and to the real
 // environment, on workers of every version. The script uses only features of bash 3.2, which macOS ships.
 
-import { wrapLine } from "../../protocol/wrapped-line.ts";
+import { withEpilogue, wrapLine } from "../../protocol/wrapped-line.ts";
 import { usageError } from "../text/errors.ts";
 import { scanLine, type Syntax } from "./bash-syntax.ts";
 import {
@@ -47,7 +47,24 @@ export function bashCommand(
       ),
     ),
   ];
-  return wrapLine("bash", script, { known, checks, epilogue });
+  return wrapLine("bash", withStatusCheck(script), { known, checks });
+}
+
+/** PIPESTATUS does not leave a subshell, so one that ends the line needs its own check. */
+function withStatusCheck(script: string): string {
+  const code = scanLine(script, []).only("command");
+  const end = code.search(/\)(?:[ \t]*[\d&]?[<>]+&?[ \t]*[^\s;&|()]+)*[\s;\0]*$/);
+  let start = end;
+  for (let depth = 1; depth > 0 && start > 0;) {
+    start--;
+    depth += Number(code[start] === ")") - Number(code[start] === "(");
+  }
+  const isSubshell =
+    end > 0 && code[start] === "(" && /(?:^|[;&\n]|\btime)\s*$/.test(code.slice(0, start));
+  const inner = isSubshell
+    ? withEpilogue(script.slice(0, end), epilogue) + script.slice(end)
+    : script;
+  return withEpilogue(inner, epilogue);
 }
 
 function unknownHint(placeholder: string): string {

@@ -1,0 +1,99 @@
+import { spawnSync } from "node:child_process";
+import { describe, expect, test } from "vitest";
+import { commandArguments } from "../../protocol/data/command-input.ts";
+import { lineOf } from "../../protocol/wrapped-line.ts";
+import { bashCommand } from "./bash-line.ts";
+import { dialectChecks, shellNotices, unknownNotices } from "./line-checks.ts";
+import { shellCommand } from "./shell-line.ts";
+
+const exported = { X: "private", "BASH_FUNC_f%%": "() { :; }" };
+const command = (line: string) => bashCommand(line, [""], exported);
+
+function run(line: string, value = "3", env = {}) {
+  const args = commandArguments({ argv: command(line) }, JSON.stringify(value)).slice(1);
+  return spawnSync("bash", args, {
+    encoding: "utf8",
+    stdio: ["ignore", "pipe", "pipe"],
+    env: { PATH: process.env["PATH"], ...env },
+  });
+}
+
+describe.skipIf(process.platform === "win32")("in bash", () => {
+  test.each([
+    "echo `echo {}` \"`echo {}`\" $(({} + 1)) {a,b}{} {1..3} $'{}\\t' # it's {}",
+    "cat <<E\nit's {}\nE",
+    "s=abcdef; a=(a b c d); { echo ${s:{}} ${u:-{}} ${a[{}]}; };",
+    "echo $(case {} in 3) echo '{}';; esac) &",
+    "set -eu; trap 'echo $?' EXIT; yes {} | head -1",
+    "if false | grep -q {}; then echo y; fi",
+    "! false | false",
+    "false | false || true",
+    "for ((X=0; X<{}; X++)); do echo $X; done; exit 4",
+    "X={}; echo $X f",
+    "echo '$X'; exec echo {}",
+  ])("%j gives the result of the plain line", (line) => {
+    const { stdout, status } = spawnSync("bash", ["-c", line.replaceAll("{}", "3")], {
+      encoding: "utf8",
+    });
+    expect(run(line)).toMatchObject({ stdout, status, stderr: "" });
+  });
+
+  test.each([
+    "P",
+    "P;",
+    "P # c",
+    "trap : EXIT; P",
+    "for i in 1; do P; done",
+    "P <<E\nx\nE",
+    "(P)",
+    "(cd /; P) >/dev/null",
+  ])("%j fails if a member of the pipeline P does", (line) => {
+    expect(run(line.replace("P", "(exit {}) | cat")).status).toBe(3);
+  });
+
+  test.each([
+    ["v={}; echo $((v))", "a[$(echo)]"],
+    ["let {}{}", "$(echo)]+a["],
+    ["let a[{}]", "$(echo)"],
+  ])("%j refuses the value %j on the worker", (line, value) => {
+    expect(run(line, value).stderr).toContain("after --");
+  });
+
+  test.each([
+    "echo ${X:-1}",
+    "echo $((X))",
+    "X=$X:a; :",
+    `awk 'BEGIN {print ENVIRON["X"]}'`,
+    "bash -c 'echo $X'",
+    "f {}",
+    "bash -c 'f {}'",
+  ])("%j runs only if the command has the exported name", (line) => {
+    expect(run(`echo ran; ${line}`)).toMatchObject({ status: 2, stdout: "" });
+    expect(run(line, "3", exported).status).toBe(0);
+    expect(command(line).join()).not.toContain("private");
+  });
+});
+
+test.each([
+  "echo {2}",
+  "echo {%}",
+  "echo {= s/a/b/ =}",
+  "echo {1..{}}",
+  "echo {} |",
+  "cat <<E\n{}",
+])("%j is refused", (line) => {
+  expect(() => command(line)).toThrow("--bash:");
+});
+
+test("the line can be recovered from both wrappers", () => {
+  const line = `echo {} 'a{}' "b{}c" &> log`;
+  expect([command(line), shellCommand(line, [""])].map(lineOf)).toEqual([line, line]);
+});
+
+test("the released forms report only what differs", () => {
+  expect(dialectChecks("[[ a ]] &> b; ((1))", [])).toHaveLength(3);
+  expect(dialectChecks("echo '&>' [[ $((1)); grep 'a$'", [])).toEqual([]);
+  expect(shellNotices("a $X | b", { exported, sent: {}, isReused: true })).toHaveLength(2);
+  expect(unknownNotices(["echo", "{2}"], [""], [])).toHaveLength(1);
+  expect(unknownNotices("awk '{print}' {}", [""], [])).toEqual([]);
+});
