@@ -42,10 +42,10 @@ export function lifetimeOf(
 ): Lifetime {
   // An end in the past was inherited from an allocation that this process has outlived.
   const allocatedMs = Number(env["SLURM_JOB_END_TIME"]) * 1_000 - wall;
+  const requestedMs = positiveMs(flags.timeLimit, "--time-limit");
   return {
     idleMs: positiveMs(flags.idleExit, "--idle-exit"),
-    limitMs:
-      positiveMs(flags.timeLimit, "--time-limit") ?? (allocatedMs > 0 ? allocatedMs : undefined),
+    limitMs: allocatedMs > 0 ? Math.min(allocatedMs, requestedMs ?? Infinity) : requestedMs,
   };
 }
 

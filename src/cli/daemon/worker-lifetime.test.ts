@@ -126,3 +126,10 @@ test("the end of a Slurm allocation is the default limit, unless it has passed",
   expect(lifetimeOf({}, env, 2_000_000).limitMs).toBeUndefined();
   expect(() => lifetimeOf({ idleExit: "0s" })).toThrow("--idle-exit must be longer than 0 s");
 });
+
+test("a time limit cannot outlast the Slurm allocation", () => {
+  const env = { SLURM_JOB_END_TIME: "1000" };
+  expect(lifetimeOf({ timeLimit: "1h" }, env, 400_000).limitMs).toBe(600_000);
+  expect(lifetimeOf({ timeLimit: "1m" }, env, 400_000).limitMs).toBe(60_000);
+  expect(lifetimeOf({ timeLimit: "1m" }, env, 2_000_000).limitMs).toBe(60_000);
+});
