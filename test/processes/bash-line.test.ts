@@ -1,10 +1,10 @@
 import { spawnSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
-import { commandArguments } from "../../protocol/data/command-input.ts";
-import { lineOf } from "../../protocol/wrapped-line.ts";
-import { bashCommand } from "./bash-line.ts";
-import { dialectChecks, shellNotices, unknownNotices } from "./line-checks.ts";
-import { shellCommand } from "./shell-line.ts";
+import { commandArguments } from "../../src/protocol/data/command-input.ts";
+import { lineOf } from "../../src/protocol/wrapped-line.ts";
+import { bashCommand } from "../../src/cli/inputs/bash-line.ts";
+import { dialectChecks, shellNotices, unknownNotices } from "../../src/cli/inputs/line-checks.ts";
+import { shellCommand } from "../../src/cli/inputs/shell-line.ts";
 
 const exported = { X: "private", "BASH_FUNC_f%%": "() { :; }" };
 const command = (line: string) => bashCommand(line, [""], exported);
