@@ -3,7 +3,7 @@
 import { orFromLeader } from "../../client/from-leader.ts";
 import type { Client, JobUseView, JobView } from "../../client/index.ts";
 import type { RunningStepView } from "../../protocol/apps/step-views.ts";
-import { commandLine } from "../../protocol/command-line.ts";
+import { shownCommand } from "../../protocol/shown-command.ts";
 import { environmentText } from "../../protocol/compute/environment.ts";
 import type { Cli, ReadOptions, Reader } from "../invocation/cli.ts";
 import {
@@ -134,7 +134,7 @@ function jobPage(
         job.progress && `${Math.round(job.progress.percent)} % ${job.progress.message ?? ""}`,
       ],
       ["task", `${job.task} (${job.kind})`],
-      ["command", job.argv && commandLine(job.argv), "verbatim"],
+      ["command", job.argv && shownCommand(job.argv), "verbatim"],
       ["env", job.env?.join(", ")],
       ["directory", job.cwd, "verbatim"],
       ["queue", job.priority === 0 ? job.queue : `${job.queue}, priority ${job.priority}`],

@@ -13,7 +13,7 @@ const hints: readonly (readonly [flags: string, hint: string])[] = [
   ["--delimiter", "Inputs are lines. With -0, they end with NUL."],
   ["-k --keep-order --group", "Omit it. Output is always grouped by task, in input order."],
   ["-u --ungroup --line-buffer --linebuffer --lb", "Use --detach, and then skein logs JOB -f."],
-  ["-q --quote", "Omit it. The command runs without a shell, unless you use --shell."],
+  ["-q --quote", "Omit it. The command runs without a shell, unless you use --bash."],
   ["-P --max-procs", "Use -j N."],
   ["--load --use-cores-instead-of-threads", "Use --needs cpu=N for each task, or -j N."],
   ["--memfree --memsuspend", "Use --needs memory=4GiB."],

@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import type { ErrorGroupsView, JobView } from "../../client/index.ts";
 import { version } from "../../lib/version.ts";
-import { commandLine } from "../../protocol/command-line.ts";
+import { shownCommand } from "../../protocol/shown-command.ts";
 import { endStates, type TaskState } from "../../protocol/model.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
 import { between, count, duration, plural, shortId } from "../../protocol/text.ts";
@@ -345,7 +345,7 @@ function workers({ stream }: Facts): Html {
 function spec(job: JobView): Html {
   const pairs: readonly (readonly [string, Html | string | undefined])[] = [
     ["Task", markup`${named(job.task)} (${job.kind})`],
-    ["Command", job.argv && markup`<code>${commandLine(job.argv)}</code>`],
+    ["Command", job.argv && markup`<code>${shownCommand(job.argv)}</code>`],
     ["Environment", job.env?.join(", ")],
     ["Folder", job.cwd],
     ["Queue", markup`${named(job.queue)}${job.priority === 0 ? "" : `, priority ${job.priority}`}`],

@@ -3,7 +3,8 @@
 import { existsSync } from "node:fs";
 import { basename, relative, resolve } from "node:path";
 import { withSlashes } from "../../lib/platform/paths.ts";
-import { commandLine, shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../protocol/command-line.ts";
+import { shownCommand } from "../../protocol/shown-command.ts";
 import { commandArguments } from "../../protocol/data/command-input.ts";
 import { shownInput } from "../../protocol/data/decode.ts";
 import { encodeValue } from "../../protocol/data/encode.ts";
@@ -44,7 +45,7 @@ export async function printDryRun(
       text = `${jsonLineOf({ ...(command ? { command } : { input: parseExact(input) }), files })}\n`;
     } else {
       const lines = own.map((file) => fileLine(file, "  sends"));
-      text = `${command ? commandLine(command) : input}\n${lines.join("")}`;
+      text = `${command ? shownCommand(command) : input}\n${lines.join("")}`;
     }
     if (!cli.print(text)) await cli.io.stdout.drained();
   }
