@@ -46,6 +46,8 @@ export async function bundleCommonjs() {
       ...external,
       replaced: { "testing/cluster.js": throughNode("testing/cluster.js", "startTestCluster") },
     }),
+    bundleEntry("client", "client", external),
+    bundleEntry("journal", "journal", external),
     bundleWorker(),
     bundleFastify(),
   ]);
@@ -80,6 +82,8 @@ async function bundleWorker() {
   await bundleEntry("worker", "worker/hosted", {
     external: ["@opentelemetry/api"],
     globals: realTimers,
+    // publint guesses the format from the text. Without this line, a message that ends in "import" makes it guess ESM.
+    banner: { js: '"use strict";\nmodule.exports = {};' },
     plugins: Object.entries(timerExports).map(([module, names]) =>
       providing(module, `export const { ${names} } = process.getBuiltinModule("${module}");`),
     ),

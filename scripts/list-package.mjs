@@ -62,7 +62,7 @@ function unusedModules() {
 
 /** The declarations that the entry points reach. The others are only for the next incremental build. */
 function publicTypes() {
-  const exported = Object.values(manifest.exports).flatMap(({ types }) => (types ? posix.join(types) : []));
+  const exported = JSON.stringify(manifest.exports).match(/dist\/[^"]+\.d\.ts(?=")/g) ?? [];
   return [...reachedFrom(exported, ".d.ts")];
 }
 

@@ -136,7 +136,7 @@ const commonjs = ["skein", "skein/producer", "skein/testing", "skein/worker"];
 /** With this flag, Node resolves and loads a package as Jest does. */
 const withoutEsm = "--no-experimental-require-module";
 
-test.for(commonjs)(
+test.for([...commonjs, "skein/client", "skein/journal"])(
   "%s has the same exports for a loader that cannot require an ES module",
   (name) => {
     const program = `import("${name}").then((imported) =>

@@ -51,13 +51,14 @@ const pathOf = (file: string) => fileURLToPath(new URL(`../../${file}`, import.m
 
 export function readEntryPoints(): EntryPoint[] {
   const manifest = JSON.parse(readFileSync(pathOf("package.json"), "utf8")) as {
-    exports: Record<string, { types?: string }>;
+    exports: Record<string, { default?: { types: string } }>;
   };
   const api = new API({ cwd: pathOf("") });
   try {
     const openProjects = [pathOf("test/reference/entry-points.json")];
     const [project] = api.updateSnapshot({ openProjects }).getProjects();
-    return Object.entries(manifest.exports).flatMap(([key, { types: built }]) => {
+    return Object.entries(manifest.exports).flatMap(([key, target]) => {
+      const built = target.default?.types;
       if (built === undefined) return [];
       const path = pathOf(built.replace("./dist/", "src/").replace(/\.d\.ts$/, ".ts"));
       const file = project?.program.getSourceFile(path);

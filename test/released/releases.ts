@@ -82,14 +82,15 @@ export async function batchesOf(release: Release): Promise<StoredBatch[]> {
 
 /** Maps each entry point of the package in this folder, such as "./client", to its declarations in `dist`. */
 export function entryPointsOf(folder: string): ReadonlyMap<string, string> {
-  // Every release has a `types` condition for each export that is code.
+  // Every release has a `types` condition for each export that is code, at some depth.
   const { exports } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as {
-    readonly exports: Readonly<Record<string, string | { readonly types: string }>>;
+    readonly exports: Readonly<Record<string, unknown>>;
   };
   return new Map(
-    Object.entries(exports).flatMap(([name, target]) =>
-      typeof target === "string" ? [] : [[name, relative("dist", target.types)] as const],
-    ),
+    Object.entries(exports).flatMap(([name, target]) => {
+      const types = /[^"]+\.d\.ts/.exec(JSON.stringify(target))?.[0];
+      return types === undefined ? [] : [[name, relative("dist", types)] as const];
+    }),
   );
 }
 
