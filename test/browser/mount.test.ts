@@ -32,6 +32,7 @@ describe.skipIf(!isInstalled)("a mounted dashboard (needs Chromium and the npm r
       await symlink(join(root, "node_modules", name), join(servers.project, "node_modules", name));
     await servers.write("server.js", await source("server.js"));
     await next.write("app/admin/jobs/route.js", await source("route.js"));
+    await next.write("proxy.js", await source("proxy.js"));
     await next.write(
       "instrumentation.js",
       `export async function register() {
@@ -88,6 +89,16 @@ describe.skipIf(!isInstalled)("a mounted dashboard (needs Chromium and the npm r
     await page.getByRole("button", { name: "Delete permanently" }).click();
     await page.getByText("1 job failed").waitFor();
     expect(await dashboard.complained()).toEqual([]);
+  });
+
+  test("in Next.js, the page has the nonce of the application's policy, and never a client's markup", async () => {
+    const headers = { cookie: "session=admin", "x-nonce": '"><img>' };
+    const get = (name: string) => fetch(`${origins.get(name)}/admin/jobs`, { headers });
+    const page = await get("next");
+    const policy = page.headers.get("content-security-policy") ?? "";
+    const nonce = /'nonce-(.+?)' 'strict-dynamic'/.exec(policy)?.[1];
+    expect(await page.text()).toContain(`<script nonce="${nonce}"`);
+    expect(await (await get("express")).text()).toContain('<script type="module"');
   });
 
   test.for([{}, { dark: true, width: 390 }])(

@@ -169,17 +169,19 @@ export function Empty({ why, children }: { readonly why: string; readonly childr
   );
 }
 
-export const messageOf = (error: unknown): string =>
-  error instanceof Error ? error.message : String(error);
+/** The text of any error of the page. It includes the hint, which often is the only part that says what to do. */
+export function messageOf(error: unknown): string {
+  if (error instanceof SkeinError && error.hint) return `${error.message} ${error.hint}`;
+  return error instanceof Error ? error.message : String(error);
+}
 
 /** Shows the error of a failed query. */
 export function Trouble({ error, what }: { readonly error: unknown; readonly what: string }) {
   const text = localTimes(messageOf(error));
-  const hint = error instanceof SkeinError ? (error.hint ?? "") : "";
   const isPast = useIsPast();
   return (
     <div className="trouble" role="alert">
-      <b>{what} cannot be shown.</b> <span>{text}</span> {hint === "" ? null : <span>{hint}</span>}
+      <b>{what} cannot be shown.</b> <span>{text}</span>
       {isPast ? <WaysOn error={error} /> : null}
     </div>
   );
@@ -226,7 +228,7 @@ export function OnlyNow({ what }: { readonly what: string }) {
 export function Refused({ error }: { readonly error: SkeinError }) {
   return (
     <p className="trouble" role="alert">
-      {error.message} {error.hint}
+      {messageOf(error)}
     </p>
   );
 }

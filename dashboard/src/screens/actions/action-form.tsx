@@ -1,7 +1,6 @@
 // The frame that the forms of all actions share: the equivalent command, errors, buttons and the outcome.
 
 import { useEffect, useRef, type MouseEvent, type ReactNode } from "react";
-import { SkeinError } from "../../../../src/protocol/errors.ts";
 import { Command, messageOf } from "../../ui/parts.tsx";
 import { CloseButton, JobButton } from "./action-dialog.tsx";
 import { isUnknown, type Sending } from "./sending.ts";
@@ -50,11 +49,10 @@ export function ActionForm(props: {
 }
 
 function Failure({ error }: { readonly error: unknown }) {
-  const hint = error instanceof SkeinError && !isUnknown(error) ? error.hint : "";
   return (
     <p className="trouble" role="alert">
       <b>{isUnknown(error) ? "The outcome is unknown." : "The request was refused."}</b>{" "}
-      {messageOf(error)} {hint}
+      {messageOf(error)}
     </p>
   );
 }

@@ -3,7 +3,7 @@
 import { useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState, type ReactNode } from "react";
-import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
+import type { AnyView } from "../../../../src/client/index.ts";
 import type { ServiceVersionView } from "../../../../src/client/index.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import { newestVersion } from "../../../../src/protocol/services/service-words.ts";
@@ -223,7 +223,7 @@ function Confirm(props: {
       {children}
       {trouble === undefined ? null : (
         <p className="trouble" role="alert">
-          {messageOf(trouble)} {trouble instanceof SkeinError ? trouble.hint : null}
+          {messageOf(trouble)}
         </p>
       )}
       <DialogFooter onClose={onClose}>

@@ -95,8 +95,7 @@ export function Download({ file }: { readonly file: FileRef }) {
       </span>
       {error ? (
         <span className="tone-bad" role="alert">
-          The file was not saved. {messageOf(error)}{" "}
-          {"hint" in error ? String(error.hint) : "Try again."}
+          The file was not saved. {messageOf(error)} {"hint" in error ? null : "Try again."}
         </span>
       ) : null}
     </li>

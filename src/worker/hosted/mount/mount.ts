@@ -76,7 +76,8 @@ export async function respond(mount: Mount, request: Incoming): Promise<Outgoing
       api === null
         ? fileCall(mount, request, query.get("file"))
         : await apiCall(mount, request, api);
-    return await forward(mount, call, request.signal, heard);
+    const response = await forward(mount, call, request.signal, heard);
+    return api === null && !query.has("file") ? withNonce(response, request) : response;
   } catch (error) {
     if (error instanceof SkeinError) return refusal(error, heard, api !== null);
     // The browser has left, which is no error of the application.
@@ -152,6 +153,21 @@ async function forward(
   return caller.call(request, { signal, retryMs }, read).catch((error: unknown) => {
     throw lacksRoute(error) ? oldMaster() : explained(error);
   });
+}
+
+/**
+ * In Next.js, the policy of the application's middleware replaces the master's, and may allow only scripts with a
+ * nonce. The middleware passes that nonce in the request's headers, where Next.js looks for it too.
+ */
+function withNonce(page: Outgoing, request: Incoming): Outgoing {
+  const policy = request.header("content-security-policy") ?? "";
+  const nonce = /'nonce-([^']+)'/.exec(policy)?.[1] ?? request.header("x-nonce") ?? "";
+  if (!/^[\w+/-]+={0,2}$/.test(nonce)) return page;
+  const html = Buffer.from(page.body).toString();
+  return {
+    ...page,
+    body: Buffer.from(html.replaceAll(/<(script|link)\b/g, `$& nonce="${nonce}"`)),
+  };
 }
 
 /** No shared cache may keep anything from behind a login. A browser may keep an asset, whose name has its hash. */
