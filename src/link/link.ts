@@ -259,7 +259,11 @@ export class Link {
   }
 
   #take(opcode: number, payload: Buffer): void {
-    if (opcode === closeFrame) return this.close();
+    if (opcode === closeFrame) {
+      // RFC 6455 requires a close frame in response, which echoes the status code.
+      this.#write(closeFrame, payload.subarray(0, 2));
+      return this.close();
+    }
     if (opcode === pingFrame) this.#write(pongFrame, payload);
     else if (opcode !== pongFrame) this.#respond(payload.toString());
     else if (this.state === "opening") {
