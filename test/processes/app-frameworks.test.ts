@@ -245,6 +245,12 @@ withNpm(
       @Module({ providers: [AuditService, JobsService] }) class Shop {}
       void NestFactory.createApplicationContext(Shop).then(async (app) => {
         const { jobs } = app.enableShutdownHooks().get(JobsService);
+        if (process.argv[2] === "script") {
+          await jobs.enqueue("audit", 600, { id: "script" });
+          console.log((await jobs.job("audit", "script").view()).attempts + " attempts");
+          return app.close();
+        }
+        await app.get(JobsService).start();
         const ids = Array.from({ length: 600 }, (_, order) => String(order));
         await jobs.enqueueMany(ids.map((id) => ({ task: "audit", input: Number(id), id })));
         await jobs.job("audit", "0").result();
@@ -263,6 +269,9 @@ withNpm(
     await endProcess(old.child, "SIGTERM");
     await next.prints(/all succeeded/);
     await endProcess(next.child, "SIGTERM");
+    expect((await terminal.ok("node nest/main.js script", outsideTests)).stdout).toMatch(
+      /^0 attempts/m,
+    );
 
     const rows = (await readFile(join(project, "rows"), "utf8")).trimEnd().split("\n");
     const orders = rows.map((row) => Number.parseInt(row)).toSorted((a, b) => a - b);
