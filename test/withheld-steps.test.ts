@@ -44,7 +44,7 @@ class Payout extends StepCluster {
     const codec = { encode: JSON.stringify, decode: JSON.parse, code: "v1", hasLevel11: true };
     const tries = { finalErrors: [], attemptsMax: 1, isLast: () => true, hasOptions: true };
     const times = { quietMs: 60_000, overdueMs: 1, lingerMs: () => 60_000 };
-    const warn = (text: string, isProblem = false) => void (isProblem && this.problems.push(text));
+    const warn = (text: string) => void this.problems.push(text);
     const hooks = { onProgress() {}, warn, onLate() {}, onFail() {} };
     return new Promise((resolve) => {
       const onHalt = () => resolve("suspended");

@@ -548,7 +548,7 @@ function storedResult(result: unknown): unknown {
     return copied(result);
   } catch (error) {
     const why = whyNotStored(result, error);
-    console.error(unusableResultWarning(why));
+    console.error(`[skein] ${unusableResultWarning(why)}`);
     return placeholder(why);
   }
 }

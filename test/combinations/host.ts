@@ -47,7 +47,10 @@ export class Host implements Caller {
         settled() {},
         ended() {},
         logged() {},
-        problem: ({ job }) => void this.jobsWithProblems.add(job.job),
+        problem: ({ job }, text) => {
+          if (text.includes("The job continues with the new value"))
+            this.jobsWithProblems.add(job.job);
+        },
       },
     );
     const rows = this.#runner.rows.shared;

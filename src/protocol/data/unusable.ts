@@ -43,7 +43,7 @@ export function unusableResult(why: string, job = "The job"): SkeinError {
 }
 
 export function unusableResultWarning(why: string): string {
-  return `[skein] The task has finished, but its result cannot be stored, so reading it throws: ${why}`;
+  return `The task has finished, but its result cannot be stored, so reading it throws: ${why}`;
 }
 
 /** Returns an object that can be awaited and passed on, and that throws on any other use. */

@@ -3,6 +3,7 @@
 import { asError } from "../../lib/as-error.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { toTaskError } from "../slots/common/task-errors.ts";
+import { ProblemPrinter } from "./problem-printer.ts";
 import type { WorkerEvents, WorkerListener } from "./types.ts";
 
 type Name = keyof WorkerEvents;
@@ -17,6 +18,7 @@ export class Listeners {
     log: [],
     problem: [],
   };
+  readonly #printer = new ProblemPrinter();
 
   /** @throws SkeinError `invalid` */
   add<Key extends Name>(name: Key, listener: WorkerListener<Key>): void {
@@ -43,16 +45,22 @@ export class Listeners {
   }
 
   emit<Key extends Name>(name: Key, event: WorkerEvents[Key]): void {
+    if (isProblem(event) && !this.has(name)) this.#printer.print(event);
     for (const listener of this.#all[name]) {
       const call = async () => listener(event);
-      call().catch((thrown: unknown) => this.#failed(name, asError(thrown)));
+      call().catch((thrown: unknown) => this.#failed(name, event, asError(thrown)));
     }
   }
 
-  #failed(name: Name, error: Error): void {
-    // The error of a listener for problems has nowhere to go.
-    if (name === "problem") return;
+  #failed(name: Name, event: WorkerEvents[Name], error: Error): void {
     const message = `A listener for ${name} has thrown: ${toTaskError(error).message}`;
-    this.emit("problem", { kind: "listener", message, error });
+    const problem = { kind: "listener", message, error } as const;
+    if (!isProblem(event)) return this.emit("problem", problem);
+    // Another event would reach the same listener.
+    for (const one of [event, problem]) this.#printer.print(one);
   }
+}
+
+function isProblem(event: WorkerEvents[Name]): event is WorkerEvents["problem"] {
+  return "kind" in event;
 }

@@ -1,4 +1,4 @@
-// Turns the warnings of a hosted worker's parts into sentences for the application. The worker prints nothing itself.
+// Turns the warnings of a hosted worker's parts into sentences for the application.
 
 import { type Log, type LogFields, silentLog } from "../../lib/log.ts";
 import { capitalized } from "../../protocol/text.ts";

@@ -145,7 +145,7 @@ export interface WorkerEvents {
     readonly message: string;
     readonly fields: LogFields | undefined;
   };
-  /** Something that an operator should know. The worker prints nothing, so pass these to your logger. */
+  /** Something that an operator should know. Without a listener, the worker prints these on stderr. */
   readonly problem: WorkerProblem;
 }
 

@@ -5,7 +5,7 @@ import type { ReplayEnd } from "../../../protocol/model/steps.ts";
 
 export interface ReplayPorts {
   readonly hasFinished: (step: string) => boolean;
-  readonly warn: (text: string, isProblem: boolean) => void;
+  readonly warn: (text: string) => void;
 }
 
 export class ReplayedSubmits {
@@ -37,10 +37,10 @@ export class ReplayedSubmits {
     const end = { isLast, finishedSteps, submitsBeforeResume: this.#submitsBeforeResume };
     return ask(end)
       .then((problems) => {
-        for (const text of problems) warn(text, true);
+        for (const text of problems) warn(text);
       })
       .catch((error: unknown) =>
-        warn(`The children of this replay could not be checked: ${asError(error).message}`, false),
+        warn(`The children of this replay could not be checked: ${asError(error).message}`),
       );
   }
 }

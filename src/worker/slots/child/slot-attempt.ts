@@ -91,7 +91,7 @@ export interface ContextHandle {
 export interface AttemptWatcher {
   started(attempt: RunnerAttempt, input: unknown): void;
   progress(attempt: RunnerAttempt, percent: number, message: string | undefined): void;
-  /** Called with a warning in the attempt's log that an operator should know of. */
+  /** Called with each warning in the attempt's log. */
   problem(attempt: RunnerAttempt, message: string): void;
   /** Called with what the attempt has returned or thrown, after its steps have had their say. */
   settled(attempt: RunnerAttempt, end: FunctionEnd): void;
@@ -187,7 +187,7 @@ function replayOf(host: AttemptHost, attempt: RunnerAttempt): ReplayedSubmits | 
   if (!mayHaveRecords(attempt) || (attempt.job.featureLevel ?? 0) < 11) return undefined;
   return new ReplayedSubmits({
     hasFinished: (step) => attempt.steps?.hasFinished(step) === true,
-    warn: (text, isProblem) => warn(host, attempt, text, isProblem),
+    warn: (text) => warn(host, attempt, text),
   });
 }
 
@@ -235,15 +235,10 @@ function stallsOf(host: AttemptHost, attempt: RunnerAttempt): AttemptStalls {
   }));
 }
 
-/** Writes a warning to the attempt's log. */
-export function warn(
-  host: AttemptHost,
-  attempt: RunnerAttempt,
-  text: string,
-  isProblem = false,
-): void {
+/** Writes a warning to the attempt's log, and reports it as a problem, because few read the log of a job that succeeds. */
+export function warn(host: AttemptHost, attempt: RunnerAttempt, text: string): void {
   host.within(attempt, () => host.scope.warn(`[skein] ${text}`));
-  if (isProblem) host.watcher?.problem(attempt, text);
+  host.watcher?.problem(attempt, text);
 }
 
 /** Returns a function that runs `act` in the attempt's context, even if a rate limiter calls it from another one. */

@@ -205,7 +205,7 @@ export class FunctionRunner {
     return {
       code: () => runner.scope.codeOf(attempt.job),
       given: () => this.#decode(json),
-      warn: (text, isProblem) => warn(runner, attempt, text, isProblem),
+      warn: (text) => warn(runner, attempt, text),
     };
   }
 

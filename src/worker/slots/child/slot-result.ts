@@ -18,7 +18,7 @@ import { processMask } from "../common/process-secrets.ts";
 import { whyNotStored } from "../common/returned-value.ts";
 import { mayPass, whenRoom } from "./disk-room.ts";
 import type { SlotScope, TaskDefinition } from "./slot-scope.ts";
-import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
+import { type AttemptHost, type RunnerAttempt, warn } from "./slot-attempt.ts";
 import { errorFields } from "../common/error-fields.ts";
 import { errorJson, isFinalError, toTaskError } from "../common/task-errors.ts";
 import type { SlotJob } from "../common/wire.ts";
@@ -59,7 +59,7 @@ export function endWithoutResult(
   const { scope } = runner;
   if (!scope.app && undoneName(attempt.job.name) === undefined)
     return runner.end(attempt, code, errorJson(error));
-  runner.within(attempt, () => scope.warn(unusableResultWarning(why)));
+  warn(runner, attempt, unusableResultWarning(why));
   runner.end(attempt, endReasons.succeeded.code, unusableText(why));
 }
 

@@ -69,7 +69,7 @@ export function beginSteps(
     quietMs: limits.stepQuietMs,
     isStarting: () => attempt.isStarting === true,
     isWrap: () => isWrapOf(attempt),
-    warn: (text, isProblem) => warn(host, attempt, text, isProblem),
+    warn: (text) => warn(host, attempt, text),
     interruption: () => interruptionOf(host, attempt),
     onDoubt: (name) => warn(host, attempt, doubtWarning(name)),
     onRefused(name) {

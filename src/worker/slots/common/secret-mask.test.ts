@@ -53,3 +53,10 @@ test.each(["\n", "\r\n", "\\n"])("each line of a key is masked, if they end with
   expect(shown).toContain("BEGIN KEY");
   expect(shown).not.toContain("invented");
 });
+
+test.for(['pass"wo\\rd', "pass\"w'o\\rd", "pa`ss\"w'o\\rd"])(
+  "%s is masked as util.inspect quotes it",
+  (secret) => {
+    expect(maskOf(secret).hide(inspect({ secret }))).toMatch(/^{ secret: .\*\*\*. }$/);
+  },
+);

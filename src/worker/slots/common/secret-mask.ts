@@ -86,7 +86,10 @@ function formsOf(secret: string): string[] {
   // The encoders throw on a lone surrogate.
   const text = Buffer.from(secret).toString();
   const inForm = new URLSearchParams({ "": text }).toString().slice(1);
-  return [secret, jsonEscaped(secret), encodeURIComponent(text), encodeURI(text), inForm];
+  // `util.inspect` escapes no double quote, and a single one only if the string has all three kinds.
+  const inspected = jsonEscaped(secret).replaceAll('\\"', '"');
+  const escaped = [jsonEscaped(secret), inspected, inspected.replaceAll("'", "\\'")];
+  return [secret, ...escaped, encodeURIComponent(text), encodeURI(text), inForm];
 }
 
 function jsonEscaped(text: string): string {

@@ -34,7 +34,7 @@ export class CallOutcomes {
       if (!this.#hasStartWithin(name)) return { value: null };
       return { errorOf: () => texts.stoppedUnknown(name) };
     }
-    if (stopped?.value === "null") host.warn(texts.stoppedWithNull(name), true);
+    if (stopped?.value === "null") host.warn(texts.stoppedWithNull(name));
     if (request.type === "wait" || (stop && !stopped)) {
       const event = log.find("event", name);
       return { value: event ? host.decode(await jsonOf(host, event.value)) : null };

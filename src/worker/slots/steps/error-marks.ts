@@ -42,7 +42,7 @@ export class ErrorMarks {
     this.#o.calls.delete(call);
     // It may be a compensation, so the job's log is not enough.
     if (!this.#o.log.has(call.request.type, call.name))
-      this.#o.host.warn(texts.droppedBranch(call.name, failed), true);
+      this.#o.host.warn(texts.droppedBranch(call.name, failed));
     call.reject(texts.tooLate(call.name));
   }
 

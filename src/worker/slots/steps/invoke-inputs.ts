@@ -40,7 +40,7 @@ export class InvokeInputs {
     const full = recorded && this.#hashOf(invocation);
     if (!full || digestOf(full, recorded.slice(digestChars)) === recorded) return;
     this.#reports++;
-    this.#host.warn(changedInputs(invocation), true);
+    this.#host.warn(changedInputs(invocation));
   }
 
   /** A retry continues an inherited child with its original inputs. If it replaces the child, a later `invoked` follows. */

@@ -15,8 +15,8 @@ export interface InputSource {
   code(): string;
   /** Decodes the input again, because the schema or the function may have modified it. */
   given(): unknown;
-  /** Writes to the attempt's log. An operator should also hear of a problem. */
-  warn(text: string, isProblem: boolean): void;
+  /** Logs a warning, and reports it as a problem. */
+  warn(text: string): void;
 }
 
 type Parse = { readonly value: unknown } | { readonly issues: string };
@@ -56,7 +56,7 @@ export class ParsedInput {
       return { value: this.#overlay(record, parse.value) };
     } catch {
       // A getter that throws must not fail the job.
-      this.#source.warn(differingWarning([[]]), true);
+      this.#source.warn(differingWarning([[]]));
       return parse;
     }
   }
@@ -82,8 +82,8 @@ export class ParsedInput {
       : record.changes.reduce((root, change) => withLeaf(root, change), fresh);
     const { differing, overruled, hasNewParts } = overlay;
     if (record.hash !== undefined && !hasHash(value, record.hash)) differing.push([]);
-    if (differing.length > 0) source.warn(differingWarning(differing), true);
-    if (isDeployed && overruled.length > 0) source.warn(overruledWarning(overruled), true);
+    if (differing.length > 0) source.warn(differingWarning(differing));
+    if (isDeployed && overruled.length > 0) source.warn(overruledWarning(overruled));
     if (hasNewParts || !record.version) this.#draft = draftRecord(source.given(), value);
     return value;
   }
@@ -95,7 +95,7 @@ export class ParsedInput {
         why: "It was accepted earlier, but parts of its parsed value could not be recorded",
       };
     const text = `Continuing with the input as it was parsed when the job began, although now ${issues}`;
-    this.#source.warn(text, this.#isDeployed(record));
+    this.#source.warn(text);
     return rebuilt;
   }
 

@@ -95,7 +95,7 @@ export class PendingTries {
     if (busy() > enclosing.size || hasOutcome(true)) return false;
     const haveLostRaces = withheld.every((call) => call.settledBefore < this.#settledAtWait);
     if (enclosing.size === 0 && hasEnded() && haveLostRaces) {
-      for (const { name } of withheld) host.warn(droppedInLoss(name), true);
+      for (const { name } of withheld) host.warn(droppedInLoss(name));
       return false;
     }
     if (!hasEnded() && (enclosing.size === 0 || hasOutcome(false))) return false;
@@ -149,7 +149,7 @@ export class PendingTries {
   async #drop(step: Call): Promise<void> {
     const { host, recorder } = this.#o;
     if (await recorder.tryDrop(step)) return;
-    host.warn(droppedInLoss(step.name), true);
+    host.warn(droppedInLoss(step.name));
     await recorder.mark(step, "dropped");
   }
 

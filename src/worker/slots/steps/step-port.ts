@@ -118,8 +118,8 @@ export interface StepHost {
   readonly pauseTimeouts?: (why: string) => () => void;
   /** Pauses the timeouts during a short sleep. Returns a function that restarts them, as a new attempt would. */
   readonly suspendTimeouts?: () => () => void;
-  /** Writes a line to the attempt's log. An operator should also be told of a problem. */
-  readonly warn: (text: string, isProblem?: boolean) => void;
+  /** Logs a warning, and reports it as a problem. */
+  readonly warn: (text: string) => void;
   /** Called when a step has finished or a wait has ended, which gives the task all its attempts again. */
   readonly onProgress: () => void;
   /** Called when a step has failed and will be retried. The leader then counts its tries as the task's failures. */

@@ -140,7 +140,7 @@ export class StepWork {
         await this.#recorder.recordLast(call, texts.stepStopped(name), 1);
         return true;
       }
-      this.#o.host.warn(texts.stoppedTooEarly(name), true);
+      this.#o.host.warn(texts.stoppedTooEarly(name));
     }
     if (call.policy?.once && !timedOutAround(call)) await this.#recordStart(call);
     const outer = timedOutAround(call);
@@ -172,7 +172,7 @@ export class StepWork {
     const policy = stepPolicyOf(name, options);
     const warned = (this.#unknownOptions ??= new Set());
     for (const option of policy.unknownNames) {
-      if (!warned.has(option)) host.warn(texts.unknownOption(name, option), true);
+      if (!warned.has(option)) host.warn(texts.unknownOption(name, option));
       warned.add(option);
     }
     const { once, timeoutMs, retry } = policy;
@@ -252,7 +252,7 @@ export class StepWork {
   async #giveUp(call: Call, ending: Promise<FunctionEnd>): Promise<boolean> {
     const { host, doom } = this.#o;
     const error = texts.overdue(call.name);
-    host.warn(error.message, true);
+    host.warn(error.message);
     this.#o.backoffs.areWaits(call);
     doom.condemn(error, call);
     const failing = this.#threw(call, error);
@@ -304,7 +304,7 @@ export class StepWork {
     // An abort may itself have caused the error, in the middle of the effect.
     if (signal.isOwn && policy?.once && !isStopped && !call.try?.timeout) {
       if (host.hasLevel11) call.isWithdrawn = true;
-      else host.warn(texts.cannotWithdraw(name), true);
+      else host.warn(texts.cannotWithdraw(name));
     }
     const error = errorOfTry(call, signal.error);
     const doomed = doom.error();
