@@ -237,6 +237,7 @@ function describeJob(job: Job): string {
     ...(job.overtakenBy === undefined ? [] : [job.overtakenBy]),
     ...(job.failingSince === undefined ? [] : ["failing", job.failingSince]),
     ...(job.lateCancel ? ["cancelled", job.lateCancel.wall] : []),
+    ...(job.closedBySilence ? ["closed by silence"] : []),
     ...(job.gang ? [describeGang(job.gang)] : []),
     ...(job.callerId === "" ? [] : [describeEnqueued(job)]),
     ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),

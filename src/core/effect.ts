@@ -99,6 +99,13 @@ export type Effect =
       readonly first: number;
       readonly records: readonly StepRecord[];
     }
+  /** A task that had accepted events has ended, and no undo will read them. */
+  | {
+      readonly kind: "endedWithEvents";
+      readonly job: JobNumber;
+      readonly task: number;
+      readonly worker: WorkerNumber;
+    }
   | { readonly kind: "jobEnded"; readonly job: JobNumber }
   /** The job ended as incomplete, but its client has since confirmed that it has all its inputs. */
   | { readonly kind: "closedLate"; readonly job: JobNumber }

@@ -147,7 +147,8 @@ export interface PartAdded {
 }
 export interface JobClosed {
   readonly kind: "jobClosed";
-  readonly v: 1;
+  /** Version 2 closes a job whose client has gone silent. */
+  readonly v: 1 | 2;
   readonly job: JobNumber;
 }
 /** No more tasks of this job will be assigned. `swept` entries then end its unfinished tasks. */

@@ -321,6 +321,7 @@ function versionFor(state: State): number {
     if (job.failingSince !== undefined) needs(tenthLevel);
     if (job.waivesUndos) needs(levelOf("undosWaived"));
     for (const one of job.suspects?.values() ?? []) if (one.hostLosses) needs(hostedLevel);
+    if (job.closedBySilence) needs(levelOf("jobClosed", 2));
     if (job.lateCancel) needs(levelOf("cancelledLate"));
     if (job.idReusedBy) needs(levelOf("idReused"));
     if (job.overtakenBy) needs(levelOf("jobBlocked"));

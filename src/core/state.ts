@@ -300,6 +300,8 @@ export interface Job {
   idReusedBy?: string;
   /** It was cancelled after it had failed (I19). */
   lateCancel?: LateCancel;
+  /** The leader closed it because its client had gone silent, so it may lack inputs (K1). */
+  closedBySilence?: true;
   /** The id of the first successor that started while this job was outstanding (F12). */
   overtakenBy?: string;
   /** For an unfinished undo: the cluster time of its first failure since it last made progress (Q20). */

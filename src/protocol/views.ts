@@ -79,6 +79,8 @@ export const jobSchema = z.object({
   silentMs: z.number().optional(),
   /** The job was stopped before all its inputs were sent, so its results are partial and it cannot be retried. */
   incomplete: z.literal(true).optional(),
+  /** The job was closed because its client had stopped responding, so it may lack inputs even if it has succeeded. */
+  closedBySilence: z.literal(true).optional(),
   counts,
   /** Attempts started, and those that ended without an outcome because their worker was lost. */
   attempts: z.int(),

@@ -87,6 +87,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const moved = { job: delayed?.number ?? 0, of: delayed?.kind.number ?? 0, waitMs: 3_600_000 };
   add(term, { kind: "jobChanged", v: 1, ...moved, key: null });
   for (const entry of marksOfEnded(state, delayed?.id ?? "")) add(term, entry);
+  add(term, { kind: "jobClosed", v: 2, job: moved.job });
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   const marked = { job: delayed?.number ?? 0, first: 0, count: 1, reason: 0 };

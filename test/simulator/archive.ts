@@ -176,6 +176,11 @@ export class SimArchive implements Pick<Archive, "add"> {
     }
     return found;
   }
+
+  /** The leader reads these only to warn about unread events, which the simulator does not check. */
+  async steps(): Promise<never[]> {
+    return [];
+  }
 }
 
 export function stateOfCode(code: number): "succeeded" | "failed" | "cancelled" {

@@ -20,7 +20,14 @@ import {
 import { SkeinError } from "../../protocol/errors.ts";
 import { discardedAdvice } from "../submit/out-advice.ts";
 import { fieldList, state, type PageField } from "../text/render.ts";
-import { heldJobSteps, heldText, failedSteps, hasEnded, jobCountsText } from "../text/job-text.ts";
+import {
+  closedBySilenceText,
+  heldJobSteps,
+  heldText,
+  failedSteps,
+  hasEnded,
+  jobCountsText,
+} from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-steps.ts";
 import { adviceText, useLines } from "../../protocol/compute/use-text.ts";
@@ -166,6 +173,7 @@ function jobPage(
       ["tenant", job.tenant],
       ["schedule", job.schedule],
       ...relatives(job),
+      ["warning", job.closedBySilence && closedBySilenceText(job)],
       ["warning", job.retriedBy ? undefined : job.retryWarning],
       [
         "warning",

@@ -16,7 +16,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { JobOutput, outputStep, type OutputFlags } from "../submit/job-output.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
 import { noticeHeld } from "../task-output/held-notice.ts";
-import { hasEnded, incompleteText } from "../text/job-text.ts";
+import { closedBySilenceText, hasEnded, incompleteText } from "../text/job-text.ts";
 
 interface OutputOptions extends ClusterOptions, OutputFlags {
   readonly follow?: boolean;
@@ -73,6 +73,7 @@ async function printJob(skein: Skein, job: JobView, options: OutputOptions, cli:
     const text = `This is the output of the first ${count(printed)} of ${plural(tasks, "task")}, because job ${shortId(job.id)} was still ${shownState(job)}.`;
     cli.sayNext(text, outputStep(job.id, shown));
   } else {
+    if (now.closedBySilence) cli.say(`${cli.err.symbols.warn} ${closedBySilenceText(now)}`);
     if (now.incomplete) {
       cli.exitCode = exitCodes.failed;
       cli.say(incompleteText(now, cli.err));

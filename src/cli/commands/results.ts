@@ -11,7 +11,13 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { plural, shortId, sizeText } from "../../protocol/text.ts";
 import { clusterOptions, described, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { failedSteps, hasEnded, incompleteText, lostTasks } from "../text/job-text.ts";
+import {
+  closedBySilenceText,
+  failedSteps,
+  hasEnded,
+  incompleteText,
+  lostTasks,
+} from "../text/job-text.ts";
 import { wholeLines } from "../task-output/whole-lines.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 
@@ -72,6 +78,7 @@ export function defineResults(results: Command, cli: Cli): void {
       const text = `${cli.err.symbols.fail} Job ${short} has ${plural(gone, "result")} whose data was freed or lost.`;
       cli.sayNext(text, ["what happened", `skein events --job ${short}`]);
     }
+    if (job.closedBySilence) cli.say(`${cli.err.symbols.warn} ${closedBySilenceText(job)}`);
     if (job.incomplete) {
       cli.exitCode = exitCodes.failed;
       cli.say(incompleteText(job, cli.err));

@@ -13,7 +13,13 @@ import { readOptions, described, jsonOption } from "../invocation/options.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
-import { fromStartStep, incompleteText, jobCountsText, retryStep } from "../text/job-text.ts";
+import {
+  closedBySilenceText,
+  fromStartStep,
+  incompleteText,
+  jobCountsText,
+  retryStep,
+} from "../text/job-text.ts";
 import { adviceText, linesOf, type Suggestion } from "../text/wrap.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 import { latestAttempts } from "../../protocol/latest-attempts.ts";
@@ -57,6 +63,7 @@ export function defineWhy(why: Command, cli: Cli): void {
     let head = "";
     if (number === undefined) {
       const job = await client.job(name.job, { signal });
+      if (job.closedBySilence) cli.say(`${cli.err.symbols.warn} ${closedBySilenceText(job)}`);
       if (job.incomplete) cli.say(incompleteText(job, cli.err));
       const telling = await mostRelevantTask(client, job, { signal });
       if (!telling) {

@@ -20,7 +20,13 @@ import { oneTask } from "../invocation/pick-task.ts";
 import { usageError } from "../text/errors.ts";
 import { plural, shortId } from "../../protocol/text.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { failedSteps, hasEnded, incompleteText, lostTasks } from "../text/job-text.ts";
+import {
+  closedBySilenceText,
+  failedSteps,
+  hasEnded,
+  incompleteText,
+  lostTasks,
+} from "../text/job-text.ts";
 import { JobFiles } from "./job-files.ts";
 import { addValue, isFolder, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
@@ -113,6 +119,7 @@ async function getJob(
   const job = follow ? await client.job(id, { signal }) : before;
   if (json) cli.json({ job: id, state: job.state, incomplete: job.incomplete, files: files.saved });
   files.conclude(id, { isQuiet: json });
+  if (job.closedBySilence) cli.say(`${cli.err.symbols.warn} ${closedBySilenceText(job)}`);
   if (job.incomplete) {
     cli.exitCode = exitCodes.failed;
     cli.say(incompleteText(job, cli.err));

@@ -28,6 +28,10 @@ export function lostTasks({ counts }: Pick<JobView, "counts">): number {
   return counts.failed + counts.cancelled;
 }
 
+export function closedBySilenceText({ id, tasks }: Pick<JobView, "id" | "tasks">): string {
+  return `Job ${shortId(id)} was closed after ${plural(tasks, "input")}, because its client had stopped responding. Submit any missing inputs as a new job.`;
+}
+
 export function incompleteText(
   job: Pick<JobView, "id" | "tasks" | "retryOf">,
   { symbols }: Style,

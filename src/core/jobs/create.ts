@@ -433,6 +433,8 @@ export interface CloseRequest {
   readonly parts: number | null;
   /** The sender states that these parts are all the inputs, so a job that was stopped meanwhile lacks none (K1). */
   readonly confirmsInputs?: boolean;
+  /** The leader closes the job, because its client has gone silent. */
+  readonly bySilence?: boolean;
   /** The leader has found that the sender's inputs are not those of the child that it has claimed (F2). */
   readonly differs?: boolean;
   readonly from?: AttemptName | undefined;
@@ -456,7 +458,8 @@ export function close(turn: Turn, request: CloseRequest): Answer {
   const unfit = job.gang && job.open && refuseSize(turn, job, job.tasks.count, false);
   if (unfit) return unfit;
   const isLate = request.confirmsInputs && job.stopping?.incomplete;
-  if (job.open || isLate) emit(turn, { kind: "jobClosed", v: 1, job: job.number });
+  const v = request.bySilence && mayWrite(turn.state, "jobClosed", 2) ? 2 : 1;
+  if (job.open || isLate) emit(turn, { kind: "jobClosed", v, job: job.number });
   return { ok: true };
 }
 
@@ -471,6 +474,7 @@ export function applyJobClosed(state: State, entry: JobClosed, effects: Effect[]
   }
   if (awaitsInputs(job)) state.wakeChecks.set(job.number, 0);
   job.open = false;
+  if (entry.v === 2) job.closedBySilence = true;
   noteUnderway(state, job);
   state.touched.jobs.add(job.number);
   if (job.pairedWith.length > 0 || job.gang) state.wakeChecks.set(job.number, 0);

@@ -109,6 +109,7 @@ export function isSimple(job: Job): boolean {
   if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
   if ((job.suspects ?? job.laterRetries ?? job.raisedMemory) || job.deaths.size > 0) return false;
   if ((job.steps ?? job.versionRank ?? job.hasOnce) && !isParked(job)) return false;
+  if (job.closedBySilence) return false;
   if (job.waivesUndos || job.holdsKey || job.failingSince !== undefined) return false;
   return part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
 }

@@ -400,7 +400,10 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     if (own && byte !== taskState.succeeded && isUnstartedEnd(code))
       noteUnstarted(state, job, task);
     if (isTracked && own) noteOutcome(state, job, task, reason.code);
+    const hasEvents = job.steps && stepsOf(job, task)?.events.length;
     endTask(state, job, task, { state: byte, reason: reason.code, attemptOver: own });
+    if (hasEvents && !stepsOf(job, task)?.undo)
+      effects.push({ kind: "endedWithEvents", job: job.number, task, worker: entry.worker });
     if (byte === taskState.succeeded) noteUndoProgress(state, job);
     if (own) over++;
     micros += columns.micros[i] ?? 0;

@@ -41,7 +41,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   cancelledLate: { 1: 10 },
   jobBlocked: { 1: 9 },
   partAdded: { 1: 1, 2: 3 },
-  jobClosed: { 1: 1 },
+  jobClosed: { 1: 1, 2: 11 },
   jobStopping: { 1: 1 },
   swept: { 1: 1, 2: 7 },
   woken: { 1: 1 },

@@ -9,6 +9,7 @@ import type { Master } from "../wiring/parts.ts";
 import { feedArchive, keepOutcomes, notifyHub } from "./feed.ts";
 import type { Durable } from "./loop/loop-ports.ts";
 import { addressesOf } from "../workers/greeting.ts";
+import { reportUnreadEvents } from "../workers/unread-events.ts";
 
 /** The parts that perform a batch. Those that use the disk are narrowed to the methods that the simulator fakes. */
 export type PerformingParts = Pick<
@@ -16,7 +17,7 @@ export type PerformingParts = Pick<
   "loop" | "leadership" | "repair" | "peers" | "sessions" | "hub" | "log"
 > & {
   readonly journal: Pick<Master["journal"], "trim" | "notes">;
-  readonly archive: Pick<Master["archive"], "add">;
+  readonly archive: Pick<Master["archive"], "add" | "steps">;
   readonly history: Pick<Master["history"], "add">;
   readonly snapshots: Pick<Master["snapshots"], "appended">;
   readonly copies: Pick<Master["copies"], "elected" | "freed">;
@@ -95,7 +96,7 @@ export function perform(
   for (const effect of rare) housekeep(effect, durable, master, halt);
 }
 
-/** Effects on masters, their files, services and schedules. A batch may have many effects, but rarely one of these. */
+/** Effects on masters, their files, services, schedules and events. A batch may have many effects, but rarely one of these. */
 type Rare = Extract<
   Effect,
   {
@@ -109,6 +110,7 @@ type Rare = Extract<
       | "blobsUsed"
       | "service"
       | "schedule"
+      | "endedWithEvents"
       | "note";
   }
 >;
@@ -124,6 +126,7 @@ function isRare(effect: Effect): effect is Rare {
     case "tokensEnded":
     case "service":
     case "schedule":
+    case "endedWithEvents":
     case "note":
       return true;
     default:
@@ -131,7 +134,7 @@ function isRare(effect: Effect): effect is Rare {
   }
 }
 
-/** Deletes the payloads or batches that an entry has released, and follows up on new blobs and schedules. */
+/** Deletes the payloads or batches that an entry has released, and follows up on new blobs, schedules and events. */
 function housekeep(
   effect: Rare,
   { index }: Durable,
@@ -148,6 +151,7 @@ function housekeep(
     for (const hash of effect.hashes) blobs?.term?.recheck(hash);
   } else if (effect.kind === "schedule") master.planner?.changed(effect.name);
   else if (effect.kind === "trim" && loop.leads) trim(master, effect.below, halt);
+  else if (effect.kind === "endedWithEvents" && loop.leads) void reportUnreadEvents(master, effect);
 }
 
 /** Trims the journal and logs the engine's new notes. If the engine is unavailable, the next trim catches up. */

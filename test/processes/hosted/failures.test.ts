@@ -172,3 +172,23 @@ test("after a backup is restored, the attempts abort and a new incarnation start
   expect(await jobs.job("restored", (await jobs.enqueue("restored")).id).result()).toBe(1);
   await worker.close();
 });
+
+test("a job that ends with an unread event causes a problem, and one that has read its event does not", async () => {
+  const { worker, seen } = watched(await stage.newApp());
+  const sent = defer<void>();
+  const run = async (_: unknown, ctx: Required<TaskContext>) => {
+    await sent.promise;
+    return ctx.waitFor("paid", { timeout: "10ms" });
+  };
+  await worker.handle(defineTask({ name: "pay", run })).start();
+  for (const id of ["paid", "payed"]) {
+    await worker.jobs.enqueue("pay", null, { id });
+    await worker.jobs.job("pay", id).send(id);
+  }
+  sent.resolve();
+  expect(await worker.jobs.job("pay", "paid").result()).toBe(true);
+  expect(await worker.jobs.job("pay", "payed").result()).toBe(null);
+  await expect
+    .poll(() => seen.problem.map(({ message }) => message))
+    .toEqual([expect.stringContaining('the event "payed", and never received "paid"')]);
+});

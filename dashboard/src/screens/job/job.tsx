@@ -193,6 +193,8 @@ function sentence(job: JobView, now: number): string {
   if (job.ended !== null) {
     const time = took === null ? "without starting" : `after ${duration(took)}`;
     if (job.incomplete) return `${time}, before all its inputs were sent`;
+    if (job.closedBySilence)
+      return `${time}, but its client stopped responding, so inputs may be missing`;
     return failed > 0 && !isSingle(job)
       ? `${plural(failed, "task")} of ${count(job.tasks)}, ${time}`
       : time;

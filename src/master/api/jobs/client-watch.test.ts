@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import { ApiWorld, commandSpec, settled } from "../api-world.fixture.ts";
 import { ClientWatch } from "./client-watch.ts";
 
@@ -42,6 +43,17 @@ describe("the client of an open job", () => {
     expect([await stateOf(closing), await stateOf(cancelling)]).toEqual(["open", "open"]);
     await pass(100);
     expect([await stateOf(closing), await stateOf(cancelling)]).toEqual(["succeeded", "cancelled"]);
+  });
+
+  test("that falls silent leaves a mark on its job, which a snapshot keeps", async () => {
+    const { pass } = watch();
+    const [silent, whole] = [await world.submit([1], { open: true }), await world.submit([1])];
+    await pass(100);
+    await pass(1_000);
+    expect((await world.get(`/v1/jobs/${silent}`)).json).toMatchObject({ closedBySilence: true });
+    expect((await world.get(`/v1/jobs/${whole}`)).json).not.toHaveProperty("closedBySilence");
+    const restored = world.master.loop.peek((state) => decodeState(encodeState(state)));
+    expect(restored.jobs.get(restored.jobNumbers.get(silent) ?? 0)?.closedBySilence).toBe(true);
   });
 
   test("may ask for the cancellation in the query, which its key does not compare", async () => {

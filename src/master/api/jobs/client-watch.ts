@@ -89,7 +89,7 @@ export class ClientWatch {
 
   #giveUp(job: number, ifGone: "close" | "cancel"): void {
     const { loop, log } = this.#o.master;
-    log.info("client of an open job stopped responding", { job, ifGone });
+    log.warn("client of an open job stopped responding", { job, ifGone });
     this.#heard.delete(job);
     const drill = loop.peek(({ jobs }) => jobs.get(job));
     // The workers of a drill that was killed must be forgotten, too.
@@ -98,7 +98,7 @@ export class ClientWatch {
     }
     const request =
       ifGone === "close"
-        ? ({ kind: "close", job, parts: null } as const)
+        ? ({ kind: "close", job, parts: null, bySilence: true } as const)
         : ({ kind: "cancelJob", job, reason: "clientGone" } as const);
     loop.request(request, 64, (answer) => {
       if (!answer.ok) log.warn("failed to end an open job", { job, why: answer.message });

@@ -33,6 +33,7 @@ import { readLabel } from "./input-preview.ts";
 import { isRunning, noSuchTask, ownLabels, phaseView } from "./view.ts";
 import { waitedFor } from "./waited.ts";
 import { absentText, fetchReasons } from "./why-data.ts";
+import { unreadEventsText } from "../../workers/unread-events.ts";
 import { preparingReasons } from "../../workers/why-preparing.ts";
 import { toolReasons } from "../../workers/why-tools.ts";
 import { hasUnlimitedAttempts, policyOf } from "../../../core/apps/policy.ts";
@@ -67,7 +68,8 @@ export async function handleWhy(
   const job = await findJob(context, params.job);
   const caused = await withDependency(context, await explained(context, job, task), job, task);
   const undone = await withUndo(context, { job, task }, caused);
-  const said = await withRetryAdvice(context, undone, job, task);
+  const advised = await withRetryAdvice(context, undone, job, task);
+  const said = await withUnreadEvents(context, advised, job, task);
   // `explained` has already said so if the archive cannot be read.
   const facts = await context.master.archive.facts(job, task).catch(() => []);
   const view = {
@@ -76,6 +78,15 @@ export async function handleWhy(
     ...(await readLabel(context.master.archive, job, task)),
   };
   return query.waited ? { ...view, waited: await waitedFor(context, view.task, reply) } : view;
+}
+
+async function withUnreadEvents({ master }: ApiContext, view: WhyView, job: number, task: number) {
+  if (!["succeeded", "failed", "cancelled"].includes(view.state)) return view;
+  // `explained` has already said so if the archive cannot be read.
+  const text = unreadEventsText(await master.archive.steps(job, task, 0).catch(() => []));
+  if (text === undefined) return view;
+  const reasons = [...view.reasons, { rule: "unreadEvents", text, workers: [] }];
+  return { ...view, verdict: `${view.verdict} ${text}`, reasons };
 }
 
 async function explained(context: ApiContext, job: number, task: number): Promise<WhyView> {

@@ -36,7 +36,8 @@ type Progress = readonly [
   succeeded: number, failed: number, cancelled: number,
   attempts: number, attemptsLost: number, runMs: number, started: number | null, ended: number | null,
   rare?: { readonly reason: string | null; readonly round?: number | undefined; readonly children: number;
-    readonly memory?: number | undefined; readonly cached?: Job["cached"]; readonly incomplete?: true | undefined },
+    readonly memory?: number | undefined; readonly cached?: Job["cached"]; readonly incomplete?: true | undefined;
+    readonly closedBySilence?: true | undefined },
 ];
 
 export interface JobRecord {
@@ -58,6 +59,7 @@ export interface JobRecord {
   readonly tasks: number;
   readonly open: boolean;
   readonly incomplete?: true;
+  readonly closedBySilence?: true;
   readonly counts: TaskCounts;
   readonly attempts: number;
   readonly attemptsLost: number;
@@ -179,11 +181,13 @@ function progressOf(job: Job): Progress {
     job.attempts, job.attemptsLost, Math.round(job.runMicros / 1000), since(job.startedWall), since(job.endedWall),
   ] as const;
   const children = job.flow?.children ?? 0;
-  const { raisedMemory: memory, cached } = job;
-  if (!job.stopping && !job.gang && children === 0 && !memory && !cached) return usual;
+  const { raisedMemory: memory, cached, closedBySilence } = job;
+  if (!job.stopping && !job.gang && children === 0 && !memory && !cached && !closedBySilence)
+    return usual;
   const reason = job.stopping && stoppedText(job.stopping);
   const incomplete = job.stopping?.incomplete;
-  return [...usual, { reason, round: job.gang?.round, children, memory, cached, incomplete }];
+  const round = job.gang?.round;
+  return [...usual, { reason, round, children, memory, cached, incomplete, closedBySilence }];
 }
 
 interface Recorded extends Pick<Job, "id" | "number" | "spec" | "createdWall" | "callerId"> {
@@ -231,6 +235,7 @@ function recordOf(
   if (retriedBy !== undefined) Object.assign(record, { retriedBy });
   if (idReusedBy !== undefined) Object.assign(record, { idReusedBy });
   if (rare?.incomplete) Object.assign(record, { incomplete: true });
+  if (rare?.closedBySilence) Object.assign(record, { closedBySilence: true });
   if (rare?.memory) Object.assign(record, { memoryRaisedMiB: rare.memory / 1_000 });
   if (spec.cache) {
     const [hits, unstored, copied = 0] = rare?.cached ?? [0, 0];
