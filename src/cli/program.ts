@@ -511,8 +511,8 @@ async function fromCommander({ code, message }: CommanderError, called: string):
   const typed = `${called} ${word}`.slice("skein ".length);
   if (Object.hasOwn(suggestions, typed))
     return usageError(`Unknown ${kind} '${word}'.`, `Did you mean ${suggestions[typed]}?`);
-  if (called === "skein run" && /^--(?:bash|shell)$/.test(word))
-    return usageError(`Unknown option '${word}'.`, "Use skein run -- bash -c 'LINE'.");
+  if (called === "skein run" && word === "--shell")
+    return usageError(`Unknown option '${word}'.`, "Use skein run --bash 'LINE'.");
   if (called === "skein map" && kind === "option") {
     const equivalent = (await import("./invocation/parallel-flags.ts")).parallelHint(word);
     if (equivalent) return usageError(`Unknown option '${word}'.`, equivalent);

@@ -5,7 +5,7 @@ import { shellWord } from "./command-line.ts";
 const checksEnd = "; : skein-line\n";
 const lineEnd = "\n\n# skein-status\n";
 const epilogues = new RegExp(`${lineEnd}.*\n?`, "g");
-const assignments = /^(?:_\d+=\S+ ?)*; set --; /;
+const assignments = /^(?:_1=\$1(?: _\d+=[^\s;]+)*; )?set --; /;
 const variables = /'"\$_(\d+)"\$?'|"\$_(\d+)"|\$_(\d+)(?:""(?=\w))?|\$\{_(\d+)-\}/g;
 
 interface Wrapping {
@@ -24,7 +24,8 @@ export function wrapLine(
   // Unlike $1, a variable survives functions, `set` and `shift`. A worker would replace the {10} in ${10}.
   const values = known.map((_, i) => `_${i + 1}=${i < 9 ? `$${i + 1}` : `\${${i + 1}-}`}`);
   const before = checks.length > 0 ? checks.join("; ") + checksEnd : "";
-  const whole = `${values.join(" ")}; set --; ${before}${script}`;
+  const saved = values.length > 0 ? `${values.join(" ")}; ` : "";
+  const whole = `${saved}set --; ${before}${script}`;
   return [shell, "-c", whole, shell, ...known.map((mark) => `{${mark}}`)];
 }
 

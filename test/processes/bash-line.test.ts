@@ -3,7 +3,8 @@ import { describe, expect, test } from "vitest";
 import { commandArguments } from "../../src/protocol/data/command-input.ts";
 import { lineOf } from "../../src/protocol/wrapped-line.ts";
 import { bashCommand } from "../../src/cli/inputs/bash-line.ts";
-import { dialectChecks, shellNotices, unknownNotices } from "../../src/cli/inputs/line-checks.ts";
+import { dialectChecks } from "../../src/cli/inputs/line-checks.ts";
+import { shellNotices, unknownNotices } from "../../src/cli/inputs/line-notices.ts";
 import { shellCommand } from "../../src/cli/inputs/shell-line.ts";
 
 const exported = { X: "private", "BASH_FUNC_f%%": "() { :; }" };
@@ -28,6 +29,25 @@ describe.skipIf(process.platform === "win32")("in bash", () => {
     "if false | grep -q {}; then echo y; fi",
     "! false | false",
     "false | false || true",
+    "false | cat || true",
+    "(false | cat) || :",
+    "for i in 1; do false | cat || true; done",
+    "false | cat; exit 0",
+    "! (false | cat)",
+    "g() { false | cat; }; if g; then echo y; fi",
+    "g() { false | $1; }; g false || echo $?; g false",
+    "g() { false; return; }; g",
+    "g() { echo {}; }; export -f g; bash -c g",
+    "set -eu; for i in 1 2; do echo $?; [ $i = 2 ] && echo y; done",
+    "for i in; do false | cat; done",
+    "(cat <<E)\n{}\nE",
+    "{ cat <<E; }\n{}\nE",
+    "a=(1 {})",
+    "cat <(false | cat) $(false | cat)",
+    "((({} + (1)) > (2)))",
+    "(( ((1 + {}) * 2) > 2 ))",
+    "echo done }",
+    "g() (echo {})",
     "for ((X=0; X<{}; X++)); do echo $X; done; exit 4",
     "X={}; echo $X f",
     "echo '$X'; exec echo {}",
@@ -46,6 +66,16 @@ describe.skipIf(process.platform === "win32")("in bash", () => {
     "for i in 1; do P; done",
     "P <<E\nx\nE",
     "(P)",
+    "( (echo $((1)); P) ) > $(echo /dev/null)",
+    "P; exit",
+    "P; exit $? # c",
+    "P || exit 1",
+    "g() { { :; }; P; }; g 'a;b' 2>&1",
+    "g () \n{ \n    P\n}; cd / && g",
+    "function g { P; return $?; }; h() { g; }; h",
+    "while read -r a; do P; done < <(echo a)",
+    "echo a | (cat; P)",
+    "for ((i = 0; i < 2; i++)); do (P); done",
     "(cd /; P) >/dev/null",
   ])("%j fails if a member of the pipeline P does", (line) => {
     expect(run(line.replace("P", "(exit {}) | cat")).status).toBe(3);
@@ -55,6 +85,9 @@ describe.skipIf(process.platform === "win32")("in bash", () => {
     ["v={}; echo $((v))", "a[$(echo)]"],
     ["let {}{}", "$(echo)]+a["],
     ["let a[{}]", "$(echo)"],
+    ["a=([{}]=1)", "$(echo)"],
+    ["echo >& /dev/{}", "$(echo null)"],
+    ["declare -a a={}", "($(echo))"],
   ])("%j refuses the value %j on the worker", (line, value) => {
     expect(run(line, value).stderr).toContain("after --");
   });
@@ -77,6 +110,9 @@ describe.skipIf(process.platform === "win32")("in bash", () => {
 test.each([
   "echo {2}",
   "echo {%}",
+  "echo $PARALLEL_JOBSLOT",
+  "echo {input.reads}",
+  "echo user@{2}",
   "echo {= s/a/b/ =}",
   "echo {1..{}}",
   "echo {} |",
@@ -93,7 +129,29 @@ test("the line can be recovered from both wrappers", () => {
 test("the released forms report only what differs", () => {
   expect(dialectChecks("[[ a ]] &> b; ((1))", [])).toHaveLength(3);
   expect(dialectChecks("echo '&>' [[ $((1)); grep 'a$'", [])).toEqual([]);
-  expect(shellNotices("a $X | b", { exported, sent: {}, isReused: true })).toHaveLength(2);
+  expect(shellNotices("a $X | b", { cache: true }, exported)).toHaveLength(2);
   expect(unknownNotices(["echo", "{2}"], [""], [])).toHaveLength(1);
   expect(unknownNotices("awk '{print}' {}", [""], [])).toEqual([]);
+});
+
+test.each([
+  ["cp a.{x,y} {1..3}", "{x,y}, {1..3}"],
+  ["source env.sh; a", "source"],
+  [["sh", "-c", "a &> log"], "&>"],
+  [["sh", "-c", '[ "$a" == b ]'], "=="],
+  [["/bin/bash", "-ec", "a | b"], "pipeline"],
+  [["sh", "-c", "echo $X"], "--pass-env X"],
+])("%j gets one notice about %s", (typed, subject) => {
+  expect(shellNotices(typed, { cache: true }, exported)).toEqual([
+    expect.stringContaining(subject),
+  ]);
+});
+
+test.each([
+  ["awk '{print $1,$X}' {}"],
+  ["case {} in a|b) :;; c | d) :;; esac"],
+  [["bash", "-o", "pipefail", "-c", "a {x,y} | b &> log"]],
+  [["sh", "script.sh", "-c", "a | b"]],
+])("%j gets no notice", (typed) => {
+  expect(shellNotices(typed, { cache: true }, exported)).toEqual([]);
 });

@@ -13,6 +13,8 @@ import { Skein } from "../../sdk/skein.ts";
 import { noInputFor } from "../../sdk/submit/inputs.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import type { Cores } from "../../protocol/policy/units.ts";
+import { bashCommand } from "../inputs/bash-line.ts";
+import { shellNotices } from "../inputs/line-notices.ts";
 import type { Cli } from "../invocation/cli.ts";
 import {
   commandFiles,
@@ -47,6 +49,7 @@ type Succeeded = LaidOut<StoredPayload> &
   Pick<CommandResult, "discarded"> & { readonly job: string };
 
 interface RunOptions extends ClusterOptions, JobOptions, CommandFlags {
+  readonly bash?: string;
   readonly detach?: boolean;
   readonly stdin?: boolean;
   readonly gang?: number;
@@ -64,18 +67,19 @@ WORLD_SIZE, MASTER_ADDR and the other torchrun variables (docs/gangs.md).`;
 export function defineRun(run: Command, cli: Cli): void {
   described(run, about, [
     "skein run -- echo hi",
-    "skein run --cwd . --attempts 3 --timeout 10m -- sh -c 'make && make check'",
+    "skein run --cwd . --attempts 3 --timeout 10m --bash 'make && make check'",
     "skein run --needs cpu=2,memory=4GiB -- ffmpeg -i $PWD/in.mov $PWD/out.mp4",
-    "skein run --in a.mov --out . -- sh -c 'ffmpeg -i a.mov $SKEIN_OUT/a.mp4'",
+    "skein run --in a.mov --out . --bash 'ffmpeg -i a.mov $SKEIN_OUT/a.mp4'",
     "skein run --dir . -- npm test",
-    "tar c photos | skein run -- sh -c 'tar x && ls photos'",
+    "tar c photos | skein run --bash 'tar x && ls photos'",
     "skein run --detach --cwd . -- ./nightly.sh",
     "skein run --gang 4 --attempts 3 --dir . -- python train.py",
   ]);
   run
     .summary("Run a command on the cluster, stream its output, and exit with its exit code.")
     .passThroughOptions()
-    .argument("<command...>", "the program and its arguments; no shell is involved")
+    .argument("[command...]", "the program and its arguments; no shell is involved")
+    .option("--bash <line>", "run this line with bash, instead of a command after --")
     .option("-d, --detach", "print the job id without waiting")
     .option("--gang <n>", "run n copies concurrently, as a gang", wholeNumber(2, limits.gangMax))
     .option("--stdin", "always send stdin, however long it takes to arrive")
@@ -83,7 +87,8 @@ export function defineRun(run: Command, cli: Cli): void {
     .option("--out <dir>", "save the files that the command writes to $SKEIN_OUT");
   clusterOptions(
     jobOptions(jsonOption(commandFlags(run, cli), "with --detach: print one JSON document")),
-  ).action(async (argv: readonly string[], options: RunOptions) => {
+  ).action(async (words: readonly string[], options: RunOptions) => {
+    const argv = commandOf(words, options, cli);
     const { out, detach } = options;
     if (out !== undefined && detach) {
       const hint = "Omit --out, and save the files later: skein data get JOB DIR";
@@ -106,6 +111,20 @@ export function defineRun(run: Command, cli: Cli): void {
     if (out === undefined) return mentionOutputs(result, cli);
     await (await import("../data/command-files.ts")).saveOutputs(cli, skein.client, result, out);
   });
+}
+
+function commandOf(words: readonly string[], options: RunOptions, cli: Cli): readonly string[] {
+  if (options.bash !== undefined) {
+    if (words.length === 0) return bashCommand(options.bash, [], cli.io.env);
+    throw usageError(
+      `--bash cannot be combined with a command, but "${words[0]}" follows.`,
+      "Quote the entire line: --bash 'sort a.txt | uniq'",
+    );
+  }
+  if (words.length === 0)
+    throw usageError("Specify a command after --, or --bash LINE.", "skein run -- echo hi");
+  for (const notice of shellNotices(words, options, cli.io.env)) cli.say(notice);
+  return words;
 }
 
 async function runCommand(

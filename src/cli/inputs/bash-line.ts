@@ -1,7 +1,7 @@
 // Builds the command of `--bash LINE`. Its checks are part of the script, so they apply to every value and to the real
 // environment, on workers of every version. The script uses only features of bash 3.2, which macOS ships.
 
-import { withEpilogue, wrapLine } from "../../protocol/wrapped-line.ts";
+import { wrapLine } from "../../protocol/wrapped-line.ts";
 import { usageError } from "../text/errors.ts";
 import { scanLine, type Syntax } from "./bash-syntax.ts";
 import {
@@ -11,29 +11,24 @@ import {
   sourcesFile,
   variableRemedy,
 } from "./exported-names.ts";
+import { withPipelineCheck } from "./last-pipeline.ts";
 import { required, unknownPlaceholders } from "./line-checks.ts";
-
-// If the line succeeded although the last member failed, the pipeline was a condition or was negated. 141 is SIGPIPE.
-const epilogue = [
-  '{ _skein=("$?" "${PIPESTATUS[@]}"); set +evx; trap - ERR DEBUG; } 2>/dev/null',
-  'if ((_skein[0] || _skein[${#_skein[@]}-1])); then exit "${_skein[0]}"; fi',
-  'for _code in "${_skein[@]}"; do if ((_code && _code != 141)); then echo "skein: A member of the last pipeline failed. Exit codes:" "${_skein[@]:1}" >&2; exit "$_code"; fi; done',
-].join("; ");
 
 const valueRemedy = "Pass such values to a program after --, which uses no shell.";
 
+/** `known` lists the placeholders. It is empty for `skein run`, which leaves all braces to bash. */
 export function bashCommand(
   line: string,
   known: readonly string[],
   exported: NodeJS.ProcessEnv,
 ): [string, ...string[]] {
-  const [unknown] = unknownPlaceholders(line, known);
-  if (unknown !== undefined)
-    throw usageError(`--bash: ${unknown} names no input or column.`, unknownHint(unknown));
+  if (known.length > 0) checkPlaceholders(line, known);
   const script = withVariables(line, known);
   const functions = sourcesFile(line) ? [] : exportedFunctions(line, exported);
   const checks = [
-    valueCheck(script, known),
+    ...(known.length > 0 ? valueChecks(script, known) : []),
+    // An exported function may contain a placeholder.
+    ...(/\bexport\s+-f\b/.test(line) ? known.map((_, i) => `export _${i + 1}`) : []),
     ...exportedVariables(line, known, exported).map((name) =>
       required(
         `[ "\${${name}+y}" ]`,
@@ -47,24 +42,19 @@ export function bashCommand(
       ),
     ),
   ];
-  return wrapLine("bash", withStatusCheck(script), { known, checks });
+  return wrapLine("bash", withPipelineCheck(script), { known, checks });
 }
 
-/** PIPESTATUS does not leave a subshell, so one that ends the line needs its own check. */
-function withStatusCheck(script: string): string {
-  const code = scanLine(script, []).only("command");
-  const end = code.search(/\)(?:[ \t]*[\d&]?[<>]+&?[ \t]*[^\s;&|()]+)*[\s;\0]*$/);
-  let start = end;
-  for (let depth = 1; depth > 0 && start > 0;) {
-    start--;
-    depth += Number(code[start] === ")") - Number(code[start] === "(");
-  }
-  const isSubshell =
-    end > 0 && code[start] === "(" && /(?:^|[;&\n]|\btime)\s*$/.test(code.slice(0, start));
-  const inner = isSubshell
-    ? withEpilogue(script.slice(0, end), epilogue) + script.slice(end)
-    : script;
-  return withEpilogue(inner, epilogue);
+function checkPlaceholders(line: string, known: readonly string[]): void {
+  const [unknown] = unknownPlaceholders(line, known);
+  if (unknown !== undefined)
+    throw usageError(`--bash: ${unknown} names no input or column.`, unknownHint(unknown));
+  const [, variable] = /\$\{?(PARALLEL_(?:SEQ|JOBSLOT))\b/.exec(line) ?? [];
+  if (variable !== undefined)
+    throw usageError(
+      `--bash: only GNU parallel sets $${variable}.`,
+      variable === "PARALLEL_SEQ" ? "Use {#}." : unknownHint("{%}"),
+    );
 }
 
 function unknownHint(placeholder: string): string {
@@ -95,6 +85,7 @@ function withVariables(line: string, known: readonly string[]): string {
     if (refusal) throw usageError(`--bash: ${all} cannot be used ${refusal[0]}.`, refusal[1]);
     if (kind === "single") return `'"$_${number}"'`;
     if (kind === "ansi") return `'"$_${number}"$'`;
+    // An offset or a subscript is arithmetic, in which older versions of bash reject quotes.
     const isOffset =
       kind === "parameter" && /\$\{\w+(?:\[[^\]]*|:(?![-=+?])\S*)$/.test(line.slice(0, at));
     return kind === "command" || (kind === "parameter" && !isOffset)
@@ -126,17 +117,27 @@ function refusalAt(
     : undefined;
 }
 
+/** Bash expands the file name after >& twice, and so it does the value in `declare -a name=VALUE`. */
+const expandsTwice =
+  />&\s*(?![\d-]+(?:[\s"'`]|$))(?:"[^"]*|[^\s;&|)]*)[$`]|\b(?:declare|typeset|local|readonly|export)\s+-\w*[aA][^;&|\n(]*\$/;
+
 /** Bash expands a subscript wherever it evaluates arithmetic. The [ may also come from another value, or from the line. */
-function valueCheck(script: string, known: readonly string[]): string {
+function valueChecks(script: string, known: readonly string[]): string[] {
   const values = known.map((_, i) => `$_${i + 1}`);
   const all = values.join("");
   const substitutes = `(${all} == *'$('* || ${all} == *'\`'*)`;
-  const combined = /\w\[[^\]]*\$/.test(script) ? substitutes : `${all} == *'['* && ${substitutes}`;
+  const hasSubscript = /(?:\w|=\([^)]*)\[[^\]]*\$/.test(script);
+  const combined = hasSubscript ? substitutes : `${all} == *'['* && ${substitutes}`;
   const unsafe = [...values.map((value) => `${value} == *'['*['$\`']*`), combined];
-  return required(
+  const ofSubscripts = required(
     `[[ ! (${unsafe.join(" || ")}) ]]`,
     `A value has $ or a backtick that could follow [, which bash could run as code. ${valueRemedy}`,
   );
+  const ofExpansions = required(
+    `[[ ${all} != *['$\`<>']* ]]`,
+    `A value has $, <, > or a backtick, which bash could run as code after >& or declare -a. Write &> instead of >&. ${valueRemedy}`,
+  );
+  return expandsTwice.test(script) ? [ofSubscripts, ofExpansions] : [ofSubscripts];
 }
 
 /** Refuses a value before it is submitted. */

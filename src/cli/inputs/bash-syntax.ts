@@ -15,6 +15,8 @@ export type Syntax =
 
 export interface ScannedLine {
   readonly syntax: readonly Syntax[];
+  /** Whether each character is quoted or belongs to an expansion, such as a command substitution. */
+  readonly isInWord: readonly boolean[];
   /** Whether a quote, a substitution or a here-document is still open at the end. */
   readonly isOpen: boolean;
   /** The line, with a NUL for each character of another syntax. */
@@ -24,12 +26,14 @@ export interface ScannedLine {
 interface Frame {
   readonly syntax: Syntax;
   readonly end?: RegExp;
+  /** Set for a subshell, a case, a comment and a here-document, which are not parts of a word. */
+  readonly isBlock?: boolean;
 }
 
 const expansions = /^(?:\$\$|\$\(\(|\$[({[]|`)/;
 const words = new RegExp(`${expansions.source}|^(?:\\$?'|")`);
 const openers: Partial<Record<Syntax, RegExp>> = {
-  command: new RegExp(`${words.source}|^(?:<<<|\\(\\((?=(?:[^()]|\\([^()]*\\))*\\)\\))|\\()`),
+  command: new RegExp(`${words.source}|^(?:<<<|\\()`),
   parameter: words,
   arithmetic: new RegExp(`${expansions.source}|^\\(`),
   double: expansions,
@@ -45,22 +49,26 @@ const frames: Readonly<Record<string, Frame>> = {
   "((": { syntax: "arithmetic", end: /^\)\)/ },
   "$[": { syntax: "arithmetic", end: /^\]/ },
   "${": { syntax: "parameter", end: /^\}/ },
-  "#": { syntax: "comment", end: /^(?=\n)/ },
+  "#": { syntax: "comment", end: /^(?=\n)/, isBlock: true },
   // Its patterns end with an unmatched parenthesis.
-  case: { syntax: "command", end: /^esac\b/ },
+  case: { syntax: "command", end: /^esac\b/, isBlock: true },
 };
 const keywords = /^(?:#|case(?=\s.*\sin\s.*\besac\b))/s;
 const hereDocument = /^<<(-?)[ \t]*((?:'[^']*'|"[^"]*"|[^\s;&|<>()])+)/;
 
 export function scanLine(line: string, known: readonly string[]): ScannedLine {
   const syntax: Syntax[] = [];
+  const isInWord: boolean[] = [];
   const open: Frame[] = [];
   const documents: Frame[] = [];
   while (syntax.length < line.length) {
     const rest = line.slice(syntax.length);
     const inner: Frame = open.at(-1) ?? { syntax: "command" };
-    const take = (length: number, kind = inner.syntax) =>
+    const take = (length: number, kind = inner.syntax) => {
+      const isWord = kind === "escaped" || open.some((frame) => !frame.isBlock);
       syntax.push(...Array.from({ length }, () => kind));
+      isInWord.push(...Array.from({ length }, () => isWord));
+    };
     const isCommand = inner.syntax === "command";
     const mark = known.find((one) => rest.startsWith(`{${one}}`));
     const end = inner.end?.exec(rest);
@@ -79,15 +87,16 @@ export function scanLine(line: string, known: readonly string[]): ScannedLine {
     else {
       const beginsWord =
         isCommand && syntax.at(-1) !== "escaped" && /[\s;&|(]/.test(line[syntax.length - 1] ?? " ");
-      const [token = ""] =
-        (beginsWord ? keywords.exec(rest) : null) ?? openers[inner.syntax]?.exec(rest) ?? [];
-      const frame = token === "(" ? { syntax: inner.syntax, end: /^\)/ } : frames[token];
+      const token = (beginsWord ? keywords.exec(rest)?.[0] : undefined) ?? openerOf(rest, inner);
+      const isBlock = !/[<>=@!?*+]/.test(line.charAt(syntax.length - 1));
+      const frame = token === "(" ? { syntax: inner.syntax, end: /^\)/, isBlock } : frames[token];
       if (frame) open.push(frame);
       take(token.length || 1, token === "#" ? "comment" : inner.syntax);
     }
   }
   return {
     syntax,
+    isInWord,
     isOpen:
       syntax.length > line.length ||
       [...open, ...documents].some((one) => one.syntax !== "comment"),
@@ -96,10 +105,25 @@ export function scanLine(line: string, known: readonly string[]): ScannedLine {
   };
 }
 
+/** Returns "" for an ordinary character. */
+function openerOf(rest: string, { syntax }: Frame): string {
+  if (syntax === "command" && beginsArithmetic(rest)) return "((";
+  return openers[syntax]?.exec(rest)?.[0] ?? "";
+}
+
+/** Two parentheses open two subshells unless they also close together. */
+function beginsArithmetic(rest: string): boolean {
+  if (!rest.startsWith("((")) return false;
+  let at = 2;
+  for (let depth = 1; depth > 0 && at < rest.length; at++)
+    depth += Number(rest[at] === "(") - Number(rest[at] === ")");
+  return rest[at] === ")";
+}
+
 function documentFrame([, dash, word = ""]: RegExpExecArray): Frame {
   const name = word.replace(/['"\\]/g, "");
   const end = new RegExp(`^\\n${dash ? "\\t*" : ""}${literalPattern(name)}(?=\\n|$)`);
-  return { syntax: name === word ? "document" : "literal", end };
+  return { syntax: name === word ? "document" : "literal", end, isBlock: true };
 }
 
 export function literalPattern(text: string): string {

@@ -5,6 +5,7 @@ import { commandStart, literalPattern, scanLine } from "./bash-syntax.ts";
 /** A shell sets these itself. */
 const ofShell = /^(?:_|PWD|OLDPWD|SHLVL|IFS)$/;
 const innerShell = "\\b(?:(?:ba)?sh\\s+(?:-\\w+\\s+)*-\\w*c|eval|trap)\\s+";
+/** How awk, Perl, jq, Python, R and JavaScript read a variable. */
 const lookups =
   /(?:ENVIRON\[|\$ENV[{.]|environ(?:\[|\.get\()|getenv\(|\benv\.|\bprintenv\s+)[\\"']*(\w+)/g;
 
@@ -15,9 +16,11 @@ export function exportedVariables(
 ): string[] {
   const text = known.reduce((rest, mark) => rest.replaceAll(`{${mark}}`, "0"), line);
   const { only } = scanLine(text, []);
+  // An inner shell also expands what is in single quotes.
   const expanded = new RegExp(innerShell).test(text)
     ? text
     : only("command", "double", "parameter", "document", "arithmetic");
+  // In `let`, numeric comparisons and subscripts, a variable needs no $.
   const numeric = [
     ...expanded.matchAll(
       /\blet\s[^;&|\n]*|\[\[[^\]]*\s-(?:eq|ne|[lg][te])\s[^\]]*|(?<=\w)\[[^\]]*/g,
@@ -40,6 +43,7 @@ export function exportedVariables(
   );
 }
 
+/** Whether the line has set the variable before it uses it. */
 function assigns(before: string, name: string): boolean {
   const assignment = `(?:${commandStart}|\\b(?:export|local|declare|readonly)\\s+)(?:\\w+=\\S*\\s+)*${name}=[^;&\\n]*(?:[;&\\n]|${innerShell}')`;
   return new RegExp(
@@ -48,6 +52,7 @@ function assigns(before: string, name: string): boolean {
 }
 
 export function exportedFunctions(line: string, env: NodeJS.ProcessEnv): string[] {
+  // The $( of a substitution in double quotes is masked, but a command begins after it.
   const code = scanLine(line, [])
     .only("command")
     .replace(/\0(?=\w)/g, "\0;");
@@ -72,7 +77,7 @@ export function sourcesFile(line: string): boolean {
 }
 
 export function variableRemedy(name: string): string {
-  return `Pass it with --env ${name}="$${name}". If it is a secret, set it in the environment of the worker instead.`;
+  return `Pass it with --env ${name}="$${name}". If it is a secret, set it in the environment of the worker instead, and start the worker with --pass-env ${name}.`;
 }
 
 export const functionRemedy =

@@ -14,7 +14,8 @@ import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
 import { ambiguousPlaceholders } from "../../sdk/submit/ambiguous-placeholders.ts";
 import { usageError } from "../text/errors.ts";
 import { bashCommand, checkBashValue } from "./bash-line.ts";
-import { unknownNotices, unknownPlaceholders } from "./line-checks.ts";
+import { unknownPlaceholders } from "./line-checks.ts";
+import { unknownNotices } from "./line-notices.ts";
 import { asArgument, InputFile } from "./input-file.ts";
 import { checkColumns, noColumn } from "./near-columns.ts";
 import { type FilledInput, ownFilesOf, type OwnPath, type PlaceholderValue } from "./own-files.ts";
@@ -103,20 +104,12 @@ export async function fillCommand(
     ...(used.length > 0 ? [] : appended.map((mark) => `{${mark}}`)),
   ];
   const line = isLine ? joinedLine(program, args) : undefined;
-  // Without inputs, the columns are unknown, and nothing runs.
-  const bash = ahead.length > 0 ? options.bash : undefined;
-  if (ahead.length > 0) notices.push(...unknownNotices(line ?? words, known, notices));
-  const wrapped = (text: string) =>
-    options.bash
-      ? bashCommand(
-          text,
-          bash
-            ? known
-            : [...known, ...unknownPlaceholders(text, known).map((one) => one.slice(1, -1))],
-          options.bash.exported,
-        )
-      : shellCommand(text, known);
-  const argv = line === undefined ? ([program, ...args] as const) : wrapped(line);
+  const hasInputs = ahead.length > 0;
+  if (hasInputs) notices.push(...unknownNotices(line ?? words, known, notices));
+  const argv =
+    line === undefined
+      ? ([program, ...args] as const)
+      : lineCommand(line, known, hasInputs, options);
   const scripted =
     line === undefined ? scriptPlaceholders(argv, known) : nestedPlaceholders(line, known);
   // A worker replaces any name that a row has, which must never happen in the script of --shell.
@@ -127,8 +120,7 @@ export async function fillCommand(
   const isWhole = [...known, ...appended].every((mark) => mark === "");
   const isPlain = isWhole && !hasFiles && ownPaths.length === 0;
   const command = { argv, notices, usesOut };
-  const warning = scriptWatch(scripted, options.warn);
-  const watch = bash ? bashWatch(known, scripted) : warning;
+  const watch = options.bash ? bashWatch(known, scripted) : scriptWatch(scripted, options.warn);
   if (isPlain) return { ...command, fill: undefined, items: watch ? watched(all, watch) : all };
   const filling = { ...options, known, columns, watch };
   return { ...command, fill: "fields", items: filled(all, filling) };
@@ -147,6 +139,18 @@ function joinedLine(line: string, appended: readonly string[]): string {
     "The line has no placeholder, and does not end with a command that could take the input.",
     "Write {} where the input belongs.",
   );
+}
+
+function lineCommand(
+  line: string,
+  known: readonly string[],
+  hasInputs: boolean,
+  { bash }: FillOptions,
+) {
+  if (!bash) return shellCommand(line, known);
+  // Without inputs, any name could be a column, and nothing runs.
+  const assumed = hasInputs ? [] : marksIn(unknownPlaceholders(line, known));
+  return bashCommand(line, [...known, ...assumed], bash.exported);
 }
 
 async function readAhead(items: AsyncIterator<unknown>, asked: readonly string[]) {

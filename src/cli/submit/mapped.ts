@@ -6,7 +6,7 @@ import type { Task } from "../../sdk/task.ts";
 import { warnOnce } from "../../sdk/warn-once.ts";
 import { crossed, parseGrid } from "../inputs/grid.ts";
 import { allOf, type MapInputs, readInputs, readRowFiles } from "../inputs/inputs.ts";
-import { shellNotices } from "../inputs/line-checks.ts";
+import { shellNotices } from "../inputs/line-notices.ts";
 import type { OwnPath } from "../inputs/own-files.ts";
 import { again, fillCommand, marksIn } from "../inputs/placeholders.ts";
 import { withoutClashes } from "../inputs/shared-files.ts";
@@ -128,11 +128,8 @@ async function mappedCommand(
   }
   // The SDK would otherwise repeat those about ambiguous placeholders.
   for (const notice of notices) warnOnce(notice, (text) => cli.say(text));
-  if (options.shell !== undefined) {
-    const isReused = Boolean(options.cache) || Boolean(options.resume);
-    const use = { exported: cli.io.env, sent: options.env, isReused };
-    for (const notice of shellNotices(options.shell, use)) cli.say(notice);
-  }
+  if (options.bash === undefined)
+    for (const notice of shellNotices(typed, options, cli.io.env)) cli.say(notice);
   const mayClash = sends && (options.in ?? options.dir) !== undefined;
   const checked = mayClash ? withoutClashes(items, { ...options, in: shared }) : items;
   const isChecked = inputs.hasOwnFiles && !inputs.isLive;

@@ -1,0 +1,102 @@
+// Reports where `--shell LINE` or `-- sh -c LINE` may give another result than the user's shell. Both keep their meaning.
+
+import { listed } from "../../protocol/text.ts";
+import { commandStart, scanLine } from "./bash-syntax.ts";
+import {
+  exportedFunctions,
+  exportedVariables,
+  functionRemedy,
+  variableRemedy,
+} from "./exported-names.ts";
+import { bashOperators, unknownPlaceholders } from "./line-checks.ts";
+
+/** A line of --shell, or a program and its arguments. */
+type Typed = readonly string[] | string;
+
+interface LineFlags {
+  readonly env?: Readonly<Record<string, string>>;
+  readonly cache?: unknown;
+  readonly resume?: boolean;
+}
+
+/** Workers have their own. */
+const usualVariables = /^(?:PATH|HOME|USER|LOGNAME|SHELL|LANG|TMPDIR|HOSTNAME|SKEIN_\w+)$/;
+
+/** Unlike bash's operators, these also occur in correct lines of sh, as in `jq {a,b}`, so they do not fail. */
+const bashFeatures = new RegExp(
+  [
+    /(?<!\$)\{(?:[^\s{}\0]*,[^\s{}\0]*|-?\w+(?:\.\.-?\w+){1,2})\}/.source,
+    /\$RANDOM\b/.source,
+    `(?<=${commandStart})(?:source|let|declare|shopt|pushd|mapfile|echo -n?en?)(?=\\s)`,
+  ].join("|"),
+  "g",
+);
+const shownMax = 3;
+
+export function shellNotices(
+  typed: Typed,
+  flags: LineFlags,
+  exported: NodeJS.ProcessEnv,
+): string[] {
+  const script = scriptOf(typed);
+  if (!script) return [];
+  const { shell, line } = script;
+  const code = scanLine(line, []).only("command");
+  const notices: string[] = [];
+  // With --shell, the worker checks the operators.
+  const operators = typeof typed === "string" ? [] : bashOperators(code).map(([name]) => name);
+  const features = [...new Set([...operators, ...(code.match(bashFeatures) ?? [])])];
+  if (shell !== "bash" && features.length > 0)
+    notices.push(
+      `The line uses ${listed(features, shownMax)}, which a worker's sh may read differently from bash. Use --bash LINE.`,
+    );
+  if ((flags.cache || flags.resume) && hasPipeline(code) && !String(typed).includes("pipefail"))
+    notices.push(
+      "A pipeline succeeds if its last command does, so incomplete output may be reused. Use --bash LINE, which checks every member of the last pipeline.",
+    );
+  for (const name of exportedVariables(line, [], exported))
+    if (flags.env?.[name] === undefined && !usualVariables.test(name))
+      notices.push(
+        `The line uses $${name}, which is exported here but is not sent. ${variableRemedy(name)}`,
+      );
+  for (const name of exportedFunctions(line, exported))
+    notices.push(`The line calls the exported function ${name}. ${functionRemedy}`);
+  return notices;
+}
+
+function scriptOf(typed: Typed): { shell: string; line: string } | undefined {
+  if (typeof typed === "string") return { shell: "sh", line: typed };
+  const [, shell] = /(?:^|\/)((?:ba|da)?sh)$/.exec(typed[0] ?? "") ?? [];
+  const isOption = (word: string, i: number) =>
+    /^[-+]/.test(word) || /^[-+]\w*o$/i.test(typed[i - 1] ?? "");
+  const at = typed.findIndex((word, i) => i > 0 && !isOption(word, i));
+  const line = typed[at];
+  const isScript = typed.slice(1, at).some((word) => /^-\w*c/.test(word));
+  return shell !== undefined && line !== undefined && isScript ? { shell, line } : undefined;
+}
+
+function hasPipeline(code: string): boolean {
+  const casePatterns = /(?:\bcase\s+\S+\s+in|;;)\s*\(?[^\s()|;]+(?:\s*\|\s*[^\s()|;]+)*\)/g;
+  return /(?<![|>])\|(?!\|)/.test(code.replace(casePatterns, ""));
+}
+
+/** A quoted {2} may be a repetition in a regular expression, so only one that begins a word counts. */
+const quotedPlaceholders = /(?<=^|[\s"'=/_:,-])\{(-?[1-9]\d*[./]*|%|##|\+?[./]+|\d*=.*?=)\}/g;
+
+/** Omits the placeholders that the `earlier` notices name. */
+export function unknownNotices(
+  typed: Typed,
+  known: readonly string[],
+  earlier: readonly string[],
+): string[] {
+  const quoted = [...[typed].flat().join(" ").matchAll(quotedPlaceholders)]
+    .filter(([, mark = ""]) => !known.includes(mark))
+    .map(([all]) => all);
+  const unquoted = unknownPlaceholders(scriptOf(typed)?.line ?? "", known);
+  const left = [...new Set([...unquoted, ...quoted])].filter(
+    (one) => !earlier.some((notice) => notice.includes(one)),
+  );
+  return left.length > 0
+    ? [`${left.join(", ")} is left unchanged: it names no input or column.`]
+    : [];
+}
