@@ -1,0 +1,104 @@
+// Generates lines for `skein map --bash`, each with the outcome that its construction implies.
+
+import fc from "fast-check";
+
+export interface GeneratedLine {
+  readonly line: string;
+  /** The exit code of a failed member of the last pipeline, which bash ignores. It is 0 if there is none. */
+  readonly hiddenCode: number;
+}
+
+/** A value that runs as code creates this file. */
+export const canary = "CANARY";
+
+export const hostileNames = [
+  `$(touch ${canary})`,
+  `\`touch ${canary}\``,
+  `a;touch ${canary};#`,
+  `';touch ${canary};'`,
+  `";touch ${canary};"`,
+  `a\ntouch ${canary}\n`,
+  `a >${canary} `,
+  "two  blanks",
+  "[a-z]*",
+  "{#}{a,b}",
+  "$SETTING\\",
+  "ü😀.tar",
+];
+
+const value = fc.constantFrom("{}", "{.}", "{/}", "{//}", "{/.}", "{1}", "x{/.}y", "{a,b}{#}");
+const withValue = (...templates: string[]) =>
+  fc
+    .tuple(fc.constantFrom(...templates), value)
+    .map(([text, one]) => text.replaceAll("VALUE", one));
+
+const source = withValue(
+  "printf '<%s>\\n' VALUE",
+  "cat {}",
+  "cat < {}",
+  "cksum {}",
+  "cat <<< VALUE",
+  "cat <(echo VALUE) {}",
+  'echo "$(printf %s VALUE)" "$SETTING"',
+  "echo $(({#} * 7 % 4))",
+  "yes VALUE | head -2",
+);
+const filter = fc.constantFrom("cat", "sort -r", "tr a-z A-Z", "wc -c", "awk '{print NF}'");
+const pipeline = fc
+  .tuple(source, fc.array(filter, { maxLength: 2 }))
+  .map((parts) => parts.flat().join(" | "));
+const redirection = fc.constantFrom("> {.}.out", ">> {#}.log", "&> {//}/new_{/}", "2>&1", ">&2");
+const condition = withValue(
+  "[[ VALUE == *a* ]]",
+  "[ -s {} ]",
+  "(({#} % 2))",
+  "[[ {#} -gt 2 ]]",
+  "yes | grep -q y",
+  "(echo y; exit 3) | grep -q y",
+  "! false | cat",
+);
+const variable = withValue(
+  'v=VALUE; echo "${v%.*}" ${#v} "${v// /_}"',
+  'a=(VALUE {#}); echo "${a[@]}" ${#a[@]}',
+  'set -- VALUE; echo $# "$1"',
+  "let n={#}+1; echo $n ${SETTING:{#}}",
+  "W=VALUE printenv W",
+  'for w in VALUE $SETTING; do echo "$w"; done',
+  "mkdir -p copies/{//} && cp {} copies/{}",
+);
+const statements = fc.tuple(
+  variable,
+  fc.tuple(pipeline, redirection).map((parts) => parts.join(" ")),
+  fc.tuple(condition, pipeline).map(([test, body]) => `if ${test}; then ${body}; else echo no; fi`),
+  fc.tuple(condition, source).map(([test, body]) => `${test} && ${body}; echo $?`),
+);
+
+/** The positions of the last pipeline. */
+export const checkedEndings = [
+  "LAST",
+  "LAST > {#}.last # it's the end",
+  "(cd . && LAST) 2>&1",
+  "f() { LAST; }; f {}",
+  "while read -r _; do LAST; done <<< once",
+  "if [ -e {} ]; then LAST; fi",
+  "LAST; exit $?",
+];
+export const uncheckedEndings = ["LAST || true", "LAST; echo $?", "LAST | (cat; exit {#})"];
+
+/** A member of the pipeline LAST fails for the inputs with odd numbers. */
+export function linesEndingWith(ending: string): fc.Arbitrary<GeneratedLine> {
+  const parts = fc.record({
+    before: statements.chain((all) => fc.shuffledSubarray(all, { minLength: all.length })),
+    separator: fc.constantFrom("; ", "\n"),
+    first: pipeline,
+    last: filter,
+    code: fc.integer({ min: 1, max: 125 }),
+  });
+  return parts.map(({ before, separator, first, last, code }) => {
+    const failing = `${first} | (cat; exit $(({#} % 2 * ${code}))) | ${last}`;
+    return {
+      line: [...before, ending.replace("LAST", () => failing)].join(separator),
+      hiddenCode: checkedEndings.includes(ending) ? code : 0,
+    };
+  });
+}

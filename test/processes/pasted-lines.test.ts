@@ -1,0 +1,128 @@
+// Runs generated lines through GNU parallel with bash, and through `skein map --here --bash` on a real cluster. Stdout, files
+// and exit codes must be equal, except that Skein fails a task if a member of its last pipeline has failed.
+
+import { existsSync, readFileSync } from "node:fs";
+import fc from "fast-check";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { folderWith } from "../../src/files/folder.fixture.ts";
+import { findTool } from "../tools/find-tool.ts";
+import {
+  canary,
+  checkedEndings,
+  hostileNames,
+  linesEndingWith,
+  uncheckedEndings,
+} from "./generated-lines.ts";
+import { cli, ProcessCluster } from "./process-cluster.ts";
+import { filesIn, runScript } from "./user-shell.ts";
+
+const parallel = findTool({ name: "parallel", debian: "parallel" });
+const seed = Number(process.env["SKEIN_SEED"] ?? 1);
+
+let cluster: ProcessCluster;
+beforeAll(async () => {
+  const env = () => ({ PASSED: "of the worker", LC_ALL: "C" });
+  cluster = await ProcessCluster.start({
+    workers: 1,
+    cpus: 2,
+    env,
+    workerArgs: ["--pass-env", "PASSED"],
+  });
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+async function run(script: string, env = {}, files = {}) {
+  const at = await folderWith(files);
+  const result = await runScript(script, { cli, cluster, cwd: at(), env });
+  expect(existsSync(at(canary))).toBe(false);
+  return { ...result, files: filesIn(at()) };
+}
+
+describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, () => {
+  const endings = [...checkedEndings, ...uncheckedEndings];
+  const cases = endings.flatMap((ending, i) => {
+    const arbitrary = fc.record({
+      generated: linesEndingWith(ending),
+      names: fc.subarray(hostileNames, { minLength: 5, maxLength: 5 }),
+      pattern: fc.constantFrom("*.txt", "./*.txt", "in/*.txt", "*/*.txt", "in/../*.txt"),
+    });
+    return fc.sample(arbitrary, { seed: seed * endings.length + i, numRuns: 2 });
+  });
+
+  test.for(cases)(
+    "line %# gives the same result for $pattern",
+    async ({ generated, names, pattern }) => {
+      const { line, hiddenCode } = generated;
+      const paths = names.flatMap((name, i) => [`${i}${name}.txt`, `in/${i}${name}.txt`]);
+      const files = Object.fromEntries(paths.map((path, i) => [path, `row ${i}\n`.repeat(i % 3)]));
+      const logs = await folderWith();
+      const env = {
+        LINE: line,
+        LOGS: logs(),
+        GNU: parallel,
+        PARALLEL_SHELL: "bash",
+        SETTING: "a b c d",
+      };
+      const [theirs, ours] = await Promise.all([
+        run(
+          `printf '%s\\0' ${pattern} | "$GNU" -0 -j1 --joblog "$LOGS/theirs" "$LINE"`,
+          env,
+          files,
+        ),
+        run(
+          `skein map --here --input '${pattern}' --env SETTING="$SETTING" --joblog "$LOGS/ours" --bash "$LINE"`,
+          env,
+          files,
+        ),
+      ]);
+      const context = `${line}\n${ours.stderr}`;
+      expect([ours.stdout, ours.files], context).toEqual([theirs.stdout, theirs.files]);
+
+      const codes = (log: string, cell: RegExp) =>
+        [...readFileSync(logs(log), "utf8").matchAll(cell)].map(([, code]) => Number(code));
+      const expected = codes("theirs", /^\d+\t:\t(?:[^\t]*\t){4}(\d+)/gm).map(
+        (code, i) => code || (i % 2 === 0 ? hiddenCode : 0),
+      );
+      expect(expected).toHaveLength(names.length);
+      expect(codes("ours", /\t(?:succeeded|failed)\t(\d+)/g), context).toEqual(expected);
+      expect(ours.code).toBe(expected.some((code) => code !== 0) ? 1 : 0);
+    },
+  );
+});
+
+test.each([
+  ["v={}; echo $((v))", `a[$(touch ${canary})]`],
+  ["[[ {} -gt 1 ]]", `a[\`touch ${canary}\`]`],
+  ["let a[{}]", `$(touch ${canary})`],
+  ["echo >& {}.log", `$(touch ${canary})`],
+])("%j refuses %j, which plain bash runs", async (LINE, VALUE) => {
+  const at = await folderWith();
+  await runScript(
+    LINE.replace("{}", () => `'${VALUE}'`),
+    { cli, cluster, cwd: at() },
+  );
+  expect(existsSync(at(canary))).toBe(true);
+  const refused = await run('skein map --here --input - --bash "$LINE" <<< "$VALUE"', {
+    LINE,
+    VALUE,
+  });
+  expect(refused.code).not.toBe(0);
+  expect(refused.stderr).toContain("after --");
+});
+
+test.each([
+  ["skein run --bash 'yes | head -1'", 0, "y\n", /^$/],
+  [
+    "echo a | skein run --bash 'xargs -I{} echo {} {2} | (cat; exit 7) | cat'",
+    7,
+    "a {2}\n",
+    /0 7 0/,
+  ],
+  ["PASSED=mine skein run --bash 'echo $PASSED'", 0, "of the worker\n", /^$/],
+  ["OTHER=mine skein run --bash 'echo ran $OTHER'", 2, "", /--pass-env OTHER/],
+  ["OTHER=mine skein run -- sh -c 'echo ran $OTHER'", 0, "ran\n", /--pass-env OTHER/],
+  ["skein run --bash echo a", 2, "", /Quote the entire line/],
+  ["skein map --input 1..1 --env PATH=/nowhere --bash 'echo {}'", 127, "", /bash.*not found/],
+])("%s exits with %i", async (script, code, stdout, stderr) => {
+  expect(await run(script)).toMatchObject({ code, stdout, stderr: expect.stringMatching(stderr) });
+});
