@@ -126,3 +126,8 @@ test.each([
 ])("%s exits with %i", async (script, code, stdout, stderr) => {
   expect(await run(script)).toMatchObject({ code, stdout, stderr: expect.stringMatching(stderr) });
 });
+
+test("the advice after a failure names the unsent files of the line, and no word of its wrapper", async () => {
+  const { stderr } = await run("skein run --bash 'cat a.txt'", {}, { "a.txt": "", pipeline: "" });
+  expect(stderr).toContain("without your a.txt.");
+});

@@ -8,6 +8,7 @@ import type { AnyView } from "../../client/index.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { commandArguments, sentFileKey } from "../../protocol/data/command-input.ts";
 import { listed } from "../../protocol/text.ts";
+import { lineOf } from "../../protocol/wrapped-line.ts";
 import { crossedField } from "../inputs/input-file.ts";
 import { isRow, marksIn, outFolder } from "../inputs/placeholders.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -23,7 +24,7 @@ const shownMax = 3;
 /** `argv` has its placeholders filled in. */
 export function sayUnsent(
   argv: readonly string[],
-  flags: FileFlags & { readonly shell?: string },
+  flags: FileFlags & { readonly shell?: string; readonly bash?: string },
   cli: Cli,
   input?: unknown,
 ): void {
@@ -33,8 +34,14 @@ export function sayUnsent(
     // A file that is here may be an input, or the output of an earlier run.
     if (!argv.slice(1).some((word) => existsSync(word))) return;
   }
-  const typed = flags.shell === undefined ? (cli.flags.behindDashes ?? []) : [flags.shell];
-  const advice = unsentAdvice(argv, flags, { input, typed });
+  const line = flags.bash ?? flags.shell;
+  const typed = line === undefined ? (cli.flags.behindDashes ?? []) : [line];
+  // The words of the wrapper's messages are not the user's paths.
+  const advice = unsentAdvice(
+    argv.map((word, i) => (i === 2 ? (lineOf(argv) ?? word) : word)),
+    flags,
+    { input, typed },
+  );
   if (advice) cli.sayNext(advice.text, ...advice.steps);
 }
 
