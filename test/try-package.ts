@@ -11,6 +11,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } fro
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { stateDirOf } from "../src/lib/project-data.ts";
 import { endProcess, hasEnded, until } from "./processes/tools.ts";
 import { programsIn } from "./tools/document-programs.ts";
 import { freePorts } from "./tools/etcd.ts";
@@ -22,6 +23,8 @@ for (const name of Object.keys(process.env))
   if (name.startsWith("SKEIN_")) delete process.env[name];
 
 const project = mkdtempSync(join(tmpdir(), "skein first job "));
+const state = mkdtempSync(join(tmpdir(), "skein state "));
+process.env["XDG_STATE_HOME"] = state;
 console.log(`The project is in ${project}, and is kept after a failure.`);
 install(process.argv[2] ?? pack());
 try {
@@ -33,7 +36,7 @@ try {
 }
 skein("master", "stop");
 if (!process.exitCode) {
-  await rm(project, { recursive: true, maxRetries: 10 });
+  for (const dir of [project, state]) await rm(dir, { recursive: true, maxRetries: 10 });
   console.log("The first job survived a kill, and did not repeat its step.");
 }
 
@@ -93,7 +96,7 @@ function startServer() {
 }
 
 function printMasterLog(): void {
-  const log = join(project, ".skein/master.log");
+  const log = join(stateDirOf(project, process.env) ?? state, "master.log");
   if (existsSync(log)) console.error(readFileSync(log, "utf8"));
 }
 

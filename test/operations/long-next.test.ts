@@ -45,7 +45,11 @@ describe.skipIf(!installed)("a Next.js app (needs the npm registry)", () => {
   });
 
   test("runs jobs in its own process, and drains at SIGTERM", async () => {
+    const made = await terminal.ok("skein token create shop --role app --json");
+    const { url: SKEIN_URL, token: SKEIN_TOKEN } = JSON.parse(made.stdout);
     const env = {
+      SKEIN_URL,
+      SKEIN_TOKEN,
       HOSTS_WORKER: "1",
       GIT_COMMIT: "4f2a",
       NEXT_MANUAL_SIG_HANDLE: "true",

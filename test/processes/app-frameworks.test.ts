@@ -28,7 +28,7 @@ beforeAll(async () => {
 const decorators = { experimentalDecorators: true, emitDecoratorMetadata: true };
 /** Under a test runner, the master would exit with the first process that used it. */
 const outsideTests = { VITEST: "", NODE_ENV: "", npm_lifecycle_event: "" };
-const stopMaster = async () => void (await terminal.ok("skein master stop"));
+const stopMaster = async () => void (await terminal.ok("skein master stop", { SKEIN_DATA: "" }));
 
 async function write(files: Readonly<Record<string, string | object>>): Promise<void> {
   for (const [name, content] of Object.entries(files)) {
@@ -139,7 +139,8 @@ withNpm(
     const second = terminal.start(start, outsideTests);
     await Promise.all([second.prints(/Listening/), second.prints(/on board/)]);
     second.child.kill("SIGINT");
-    expect(await second.ended).toMatchObject({ code: 0, stderr: "" });
+    const stderr = expect.stringMatching(/^skein: Jobs are stored in .*\n$/);
+    expect(await second.ended).toMatchObject({ code: 0, stderr });
     const printed = (first.text.stdout + second.text.stdout).replaceAll(/^Listening.*\n/gm, "");
     expect(printed).toBe("Hello, Ada\nAda is on board\n");
     expect((await type(list)).stdout).toMatch(/succeeded +welcome/);
@@ -207,7 +208,7 @@ test("the packed worker fails a job that uses a service, and its host survives",
       await worker.close();
     });`,
   });
-  onTestFinished(stopMaster);
+  onTestFinished(async () => void (await terminal.ok("skein master stop --data .skein")));
   const stdout = ["call", "call", "deploy"]
     .map((act) => `A job in the application's own process cannot ${act} services.\n`)
     .join("");

@@ -58,6 +58,7 @@ export class Terminal implements AsyncDisposable {
       PATH: join(this.home, "bin") + delimiter + plain["PATH"],
       SKEIN_DATA: join(this.project, ".skein"),
       XDG_CONFIG_HOME: join(this.home, "config"),
+      XDG_STATE_HOME: join(this.home, "state"),
       LC_ALL: "C.UTF-8",
       TERM: "xterm",
     };

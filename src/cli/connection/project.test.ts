@@ -1,7 +1,16 @@
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { stateDirOf } from "../../lib/project-data.ts";
 import {
   inProject,
   inProjectOrPackage,
@@ -146,5 +155,41 @@ describe.each([
   test("a joined cluster comes first", () => {
     folder("config/skein");
     expect(clientIn(".")).toEqual({ said: [] });
+  });
+});
+
+describe("the folder of data: true", () => {
+  const env = () => ({ XDG_STATE_HOME: join(home, "state") });
+  const found = (path: string) => inProject<Place>({}, env(), folder(path)).data;
+  let data: string;
+
+  beforeEach(() => {
+    data = stateDirOf(shop, env()) ?? "";
+    mkdirSync(launcherDir(data), { recursive: true });
+    rememberProject(data, folder("shop/src"));
+  });
+
+  test("is found with another state directory, without the pointer, and through a link", () => {
+    expect(foundFrom("shop/test")).toBe(data);
+    rmSync(join(shop, ".skein"), { recursive: true });
+    symlinkSync(shop, join(home, "link"));
+    expect([found("shop/test"), found("link/test")]).toEqual([data, data]);
+  });
+
+  test.each(["copy/shop", "shop/build"])("is not found from a copy in %s", (copy) => {
+    cpSync(join(shop, ".skein"), join(folder(copy), ".skein"), { recursive: true });
+    expect(found(copy)).toBe(stateDirOf(folder(copy), env()));
+    expect(found(copy)).not.toBe(data);
+  });
+
+  test("yields to .skein only when the application returns to that", () => {
+    const old = launched("shop/.skein");
+    expect(found("shop")).toBe(data);
+    rememberProject(old, shop);
+    expect(found("shop")).toBe(old);
+  });
+
+  test("ignores a relative XDG_STATE_HOME", () => {
+    expect(stateDirOf(shop, { XDG_STATE_HOME: "state" })).toBe(stateDirOf(shop, {}));
   });
 });

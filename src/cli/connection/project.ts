@@ -14,6 +14,14 @@ import {
 } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
+import { isStateDir, isStateDirOf, stateDirOf, statePointerName } from "../../lib/project-data.ts";
+import {
+  packageAround,
+  pointedTo,
+  pointerName,
+  upwardFrom,
+  usualName,
+} from "../../lib/project-data.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { defaultDataDir, mayHaveJoined, type Environment } from "../../sdk/locate.ts";
 
@@ -24,9 +32,6 @@ export interface Place {
 }
 
 const clusterVariables = ["SKEIN_DATA", "SKEIN_URL", "SKEIN_TOKEN", "SKEIN_TOKEN_FILE"];
-const usualName = ".skein";
-/** A file in the project's `.skein` that names a data directory elsewhere. In node_modules, `npm ci` would delete it. */
-export const pointerName = "location";
 /** A file in the `.skein` of a monorepo's root that lists the packages whose applications have used `data`. */
 export const packagesName = "workspaces";
 
@@ -42,7 +47,7 @@ export function inProject<Options extends Place>(
   cwd?: string,
 ): Options {
   if (selectsCluster(options, env)) return options;
-  const found = nearestFolder(upwardFrom(cwd));
+  const found = nearestFolder(upwardFrom(cwd), env);
   return found === undefined ? options : { ...options, data: found };
 }
 
@@ -59,11 +64,12 @@ export function inProjectOrPackage<Options extends Place>(
   const place = inProject(options, env, cwd);
   const [root] = upwardFrom(cwd);
   if (root === undefined || selectsCluster(place, env)) return place;
-  const folders = [...new Set(packagesOf(root).flatMap((dir) => nearestFolder([dir]) ?? []))];
+  const folders = [...new Set(packagesOf(root).flatMap((dir) => nearestFolder([dir], env) ?? []))];
   if (folders.length === 0) return place;
   const defaultDir = defaultDataDir(env);
   if (leftAddresses(defaultDir).length > 0 || mayHaveJoined(defaultDir, env)) return place;
-  const flags = folders.map((folder) => `--data ${shellWord(relative(root, folder))}`).join(" or ");
+  const shown = (folder: string) => (isStateDir(folder) ? folder : relative(root, folder));
+  const flags = folders.map((folder) => `--data ${shellWord(shown(folder))}`).join(" or ");
   if (folders.length > 1 || existsSync(mastersDir(defaultDir))) {
     say(`To reach an application of this monorepo, pass ${flags}.`);
     return place;
@@ -87,11 +93,14 @@ export function mastersInProject<Options extends Place & { readonly journal?: st
 
 /** Lets commands find this folder from the package in which the application runs, and from the one that contains it. */
 export function rememberProject(dataDir: string, cwd?: string): void {
-  for (const start of [cwd, dirname(dataDir)]) {
-    const root = upwardFrom(start).find((dir) => existsSync(join(dir, "package.json")));
-    if (root === undefined) continue;
+  const isState = isStateDir(dataDir);
+  const roots = isState
+    ? upwardFrom(cwd).filter((dir) => isStateDirOf(dir, dataDir))
+    : [cwd, dirname(dataDir)].flatMap((start) => packageAround(start) ?? []);
+  for (const root of roots) {
     try {
-      if (!pointedTo(root).includes(dataDir)) writePointer(root, dataDir);
+      if (isState) writeStatePointer(root, dataDir);
+      else writePointer(root, dataDir);
       listInMonorepo(root);
     } catch {
       // The project is read-only, as in many containers. Commands then need --data.
@@ -99,8 +108,17 @@ export function rememberProject(dataDir: string, cwd?: string): void {
   }
 }
 
+function writeStatePointer(root: string, dataDir: string): void {
+  // A write could restart an application in watch mode.
+  if (pointedTo(root, statePointerName).includes(dataDir)) return;
+  makeIgnoredDir(join(root, usualName));
+  writeFileSync(join(root, usualName, statePointerName), dataDir);
+}
+
 function writePointer(root: string, dataDir: string): void {
   const usual = join(root, usualName);
+  rmSync(join(usual, statePointerName), { force: true });
+  if (pointedTo(root).includes(dataDir)) return;
   if (dataDir === usual) return rmSync(join(usual, pointerName), { force: true });
   makeIgnoredDir(usual);
   // The path is relative, so that a copy of the project finds its own folder.
@@ -126,8 +144,20 @@ function makeIgnoredDir(dir: string): void {
   writeFileSync(join(dir, ".gitignore"), "*\n");
 }
 
-function nearestFolder(dirs: readonly string[]): string | undefined {
-  return dirs.flatMap((dir) => [...pointedTo(dir), join(dir, usualName)]).find(isOwnLauncherFolder);
+function nearestFolder(dirs: readonly string[], env: Environment): string | undefined {
+  for (const dir of dirs) {
+    const [state] = pointedTo(dir, statePointerName);
+    // The application may have another XDG_STATE_HOME than this command.
+    if (state && isStateDirOf(dir, state) && isOwnLauncherFolder(state)) return state;
+    const derived = stateDirOf(dir, env);
+    // The project was copied, moved or reset, and must not fall back to another cluster.
+    if (state && derived && isOwn(join(dir, usualName))) return derived;
+    // A read-only or cleaned project has no pointer.
+    const folders = [...pointedTo(dir), join(dir, usualName), ...(derived ? [derived] : [])];
+    const found = folders.find(isOwnLauncherFolder);
+    if (found) return found;
+  }
+  return undefined;
 }
 
 function packagesOf(root: string): string[] {
@@ -139,29 +169,14 @@ function packagesOf(root: string): string[] {
   }
 }
 
-/** The folder and its ancestors, up to the root of its repository. */
-function upwardFrom(start: string | undefined): string[] {
-  try {
-    const dir = start ?? process.cwd();
-    const isLast = dirname(dir) === dir || existsSync(join(dir, ".git"));
-    return isLast ? [dir] : [dir, ...upwardFrom(dirname(dir))];
-  } catch {
-    return []; // The working directory was deleted.
-  }
-}
-
-function pointedTo(dir: string): string[] {
-  try {
-    return [resolve(dir, readFileSync(join(dir, usualName, pointerName), "utf8"))];
-  } catch {
-    return []; // No application has used another folder from here.
-  }
-}
-
 /** Anybody can create a folder in /tmp, and would otherwise receive the jobs of those who work below it. */
 function isOwnLauncherFolder(dataDir: string): boolean {
+  return isOwn(launcherDir(dataDir));
+}
+
+function isOwn(path: string): boolean {
   try {
-    const { uid } = statSync(launcherDir(dataDir));
+    const { uid } = statSync(path);
     return uid === (process.getuid?.() ?? uid);
   } catch {
     return false; // It is missing, or closed to this user.

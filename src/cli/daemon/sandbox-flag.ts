@@ -1,9 +1,11 @@
 // The option --sandbox, and the places of Skein's secrets that it hides from tasks.
 
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import type { Command } from "commander";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import { isPostgresUrl, postgresUrlParts, readJournalUrl } from "../../lib/journal-file.ts";
+import { stateDirsName } from "../../lib/project-data.ts";
 import { configDir, defaultDataDir, type Environment } from "../../sdk/locate.ts";
 import type { SandboxOptions } from "../../worker/slots/parent/sandbox.ts";
 import { collected } from "../invocation/options.ts";
@@ -45,8 +47,10 @@ export function sandboxOf(flags: SandboxFlags, env: Environment): SandboxOptions
   }
   // A master of the same user may keep its data in a default place, whatever this worker was told.
   const usual = defaultDataDir({ ...env, SKEIN_DATA: "" });
-  const dataDirs = [data, defaultDataDir(env), usual, defaultDataDir({})];
-  for (const dir of [usual, configDir(env)]) makeEarly(dir);
+  const projectsBeside = (dir: string) => join(dir, "..", stateDirsName);
+  const defaults = [usual, defaultDataDir({})];
+  const dataDirs = [data, defaultDataDir(env), ...defaults, ...defaults.map(projectsBeside)];
+  for (const dir of [usual, projectsBeside(usual), configDir(env)]) makeEarly(dir);
   const keys = dataDirs.flatMap((dir) => journalKeys(readJournalUrl(dir)));
   const files = [...(tokenFile === undefined ? [] : [tokenFile]), ...keys];
   return {

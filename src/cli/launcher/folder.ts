@@ -8,8 +8,9 @@ import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { takesMore } from "../../lib/files/sqlite-code.ts";
 import { makeWholeSync } from "../../lib/files/whole-file.ts";
 import { foldersIn } from "../../lib/master-addresses.ts";
+import { isStateDir, pointerName, statePointerName } from "../../lib/project-data.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { launcherDir, packagesName, pointerName } from "../connection/project.ts";
+import { launcherDir, packagesName } from "../connection/project.ts";
 
 /** What a new volume or a checkout may have in a folder that is otherwise empty. */
 const harmless = [
@@ -19,6 +20,7 @@ const harmless = [
   ".DS_Store",
   "lost+found",
   pointerName,
+  statePointerName,
   packagesName,
 ];
 /** SQLite opens paths of up to 512 bytes, and the names of a master's files need the rest. */
@@ -44,7 +46,9 @@ export function prepareFolder(dataDir: string): void {
   } catch (cause) {
     if (isNoSpace(cause)) throw diskFull(dataDir, cause);
     const message = `The data directory ${dataDir} cannot be written (${systemCode(cause)}).`;
-    const hint = "Choose a folder that this user can write. A container needs a volume for it.";
+    const hint = isStateDir(dataDir)
+      ? "Set XDG_STATE_HOME to a folder that this user can write, or give `data` a path."
+      : "Choose a folder that this user can write. A container needs a volume for it.";
     throw new SkeinError("data_unusable", message, { hint, cause });
   }
   checkPlace(realpathSync.native(dataDir));

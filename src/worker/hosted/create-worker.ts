@@ -34,18 +34,23 @@ import { checkOptions, producerOptions } from "./options.ts";
 import { Siblings, type SiblingWorker } from "./siblings.ts";
 import { afterGraceMs, type ClusterAccess, isAboutOffer } from "./thread-wire.ts";
 import type { DashboardOptions, HostedWorker, HostedWorkerOptions } from "./types.ts";
-import type { MountedDashboard, WorkerEvents, WorkerListener } from "./types.ts";
+import type { AnyWorkerOptions, MountedDashboard, WorkerEvents, WorkerListener } from "./types.ts";
 
 /**
  * Creates a worker that runs jobs inside this process. It does nothing until `start` or the first call of `jobs`.
  * `App` is the type of an object or a module that has the tasks, and gives `jobs` their names and types.
  *
  * @example
- * const worker = createWorker({ app: "shop", data: ".skein" }).handle(send).handle(resize);
+ * const worker = createWorker({ app: "shop", data: true }).handle(send).handle(resize);
  * await worker.start();
  * @throws SkeinError `invalid`
  */
-export function createWorker<App = unknown>(options: HostedWorkerOptions): HostedWorker<App> {
+export function createWorker<App = unknown>(
+  options: HostedWorkerOptions<string | boolean>,
+): HostedWorker<App>;
+// `Parameters` reads the last signature, where released programs expect `data` to be a string.
+export function createWorker<App = unknown>(options: HostedWorkerOptions): HostedWorker<App>;
+export function createWorker<App = unknown>(options: AnyWorkerOptions): HostedWorker<App> {
   checkOptions(options);
   // Types do not cross the wire, so trust the app's definitions.
   return new Host(options) as unknown as HostedWorker<App>;
@@ -57,7 +62,7 @@ const steadyMs = 60_000;
 /** The grace period of a worker that was replaced. Its process stays, so an abort would only repeat work. */
 const replacedGraceMs = 3_600_000;
 
-function finderFor(options: HostedWorkerOptions, host: FinderHost): ClusterFinder {
+function finderFor(options: AnyWorkerOptions, host: FinderHost): ClusterFinder {
   const { data, database } = options;
   if (database) return new DatabaseFinder({ ...options, database }, host);
   return data ? new LocalFinder({ ...options, data }, host) : new GivenFinder(options, host);
@@ -65,7 +70,7 @@ function finderFor(options: HostedWorkerOptions, host: FinderHost): ClusterFinde
 
 class Host implements AsyncDisposable {
   readonly jobs: Producer;
-  readonly #o: HostedWorkerOptions;
+  readonly #o: AnyWorkerOptions;
   readonly #id: string;
   readonly #finder: ClusterFinder;
   readonly #connect: Connect;
@@ -89,7 +94,7 @@ class Host implements AsyncDisposable {
   #left: Promise<void> | undefined;
   #closed: Promise<unknown> | undefined;
 
-  constructor(options: HostedWorkerOptions) {
+  constructor(options: AnyWorkerOptions) {
     const { app } = options;
     const { callTimeout, schema } = producerOptions(options);
     const host = hostname()

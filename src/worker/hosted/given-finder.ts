@@ -6,20 +6,20 @@ import { secretVariable } from "../../sdk/locate.ts";
 import type { ClusterFinder, FinderHost } from "./cluster-finder.ts";
 import { checkNotDatabase } from "./options.ts";
 import type { ClusterAccess } from "./thread-wire.ts";
-import type { HostedWorkerOptions } from "./types.ts";
+import type { AnyWorkerOptions } from "./types.ts";
 
 const paths = process.getBuiltinModule("node:path");
 const variables = ["SKEIN_URL", "SKEIN_TOKEN", "SKEIN_TOKEN_FILE"];
 
 export class GivenFinder implements ClusterFinder {
   readonly source = "url";
-  readonly #o: HostedWorkerOptions;
+  readonly #o: AnyWorkerOptions;
   readonly #host: FinderHost;
   #known: ClusterAccess | undefined;
   /** The variables at the first success. An application may delete its secrets once it has started. */
   #env: NodeJS.ProcessEnv | undefined;
 
-  constructor(options: HostedWorkerOptions, host: FinderHost) {
+  constructor(options: AnyWorkerOptions, host: FinderHost) {
     this.#o = options;
     this.#host = host;
   }
@@ -67,7 +67,7 @@ export class GivenFinder implements ClusterFinder {
 
   #missing(what: string): SkeinError {
     return new SkeinError("invalid", `The worker has no ${what}.`, {
-      hint: `Pass data: ".skein" for a local master, or database with the URL of the masters' PostgreSQL. Or set SKEIN_URL and SKEIN_TOKEN, which \`skein token create ${this.#o.app} --role app\` prints.`,
+      hint: `Pass data: true for a local master, or database with the URL of the masters' PostgreSQL. Or set SKEIN_URL and SKEIN_TOKEN, which \`skein token create ${this.#o.app} --role app\` prints.`,
     });
   }
 }

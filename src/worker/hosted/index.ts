@@ -4,7 +4,7 @@
  * @example
  * import { createWorker, defineTask } from "skein/worker";
  *
- * const worker = createWorker({ app: "shop", data: ".skein" });
+ * const worker = createWorker({ app: "shop", data: true });
  * worker.handle(defineTask({ name: "send", run: (to: string) => mailer.send(to) }));
  * await worker.start();
  * await worker.jobs.enqueue("send", "ada");

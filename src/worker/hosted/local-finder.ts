@@ -5,16 +5,18 @@ import { delay, unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
 import { backoffMs } from "../../lib/backoff.ts";
 import { systemClock } from "../../lib/clock.ts";
+import { packageAround } from "../../lib/project-data.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ClusterFinder, FinderHost } from "./cluster-finder.ts";
 import { CodeWatch } from "./code-watch.ts";
 import { dataWarnings } from "./data-warnings.ts";
 import { absolutePath, ensureMaster, realPath } from "./local-master.ts";
 import { checkOneSource } from "./options.ts";
+import { announce, chooseStateData, type StateData } from "./state-data.ts";
 import type { ClusterAccess } from "./thread-wire.ts";
-import type { HostedWorkerOptions } from "./types.ts";
+import type { AnyWorkerOptions } from "./types.ts";
 
-type FinderOptions = HostedWorkerOptions & { readonly data: string };
+type FinderOptions = AnyWorkerOptions & { readonly data: string | true };
 
 const launchBackoff = { firstMs: 200, maxMs: 5_000 };
 /** The backoff begins again once no launch was needed for this long. */
@@ -22,12 +24,13 @@ const steadyMs = 10_000;
 
 export class LocalFinder implements ClusterFinder {
   readonly source = "data";
-  /** The absolute path of the folder. */
+  /** The absolute path of the folder, or with `data: true` of the project. */
   readonly name: string;
   readonly #o: FinderOptions;
   readonly #host: FinderHost;
   /** The result of the last launch that has succeeded. */
   #last: { readonly dataDir: string; readonly token: string } | undefined;
+  #state: StateData | undefined;
   #isPending = false;
   #warnings: readonly (string | undefined)[] = [];
   #known: ClusterAccess | undefined;
@@ -39,11 +42,15 @@ export class LocalFinder implements ClusterFinder {
     this.#o = options;
     this.#host = host;
     // Otherwise a restart of the master after `process.chdir` would create a second, empty folder.
-    this.name = absolutePath(options.data);
+    const { data } = options;
+    this.name = absolutePath(data === true ? (packageAround(undefined) ?? ".") : data);
   }
 
   async find(): Promise<ClusterAccess> {
-    return this.#known ?? this.#launchOnce(this.#last?.dataDir ?? this.name);
+    if (this.#o.data === true) this.#state ??= chooseStateData(this.name);
+    return (
+      this.#known ?? this.#launchOnce(this.#last?.dataDir ?? this.#state?.dataDir ?? this.name)
+    );
   }
 
   async reach(): Promise<ClusterAccess> {
@@ -96,7 +103,11 @@ export class LocalFinder implements ClusterFinder {
       this.#last = { dataDir: realPath(dataDir), token };
       this.#isPending = outdated !== undefined;
       if (!last) this.#watch(this.#last.dataDir);
-      this.#warn([outdated, ignored, ...(last ? [] : dataWarnings(this.#last.dataDir))]);
+      if (this.#state) announce(this.#state);
+      const ofPlace = last
+        ? []
+        : [...dataWarnings(this.#last.dataDir), ...(this.#state?.warnings ?? [])];
+      this.#warn([outdated, ignored, ...ofPlace]);
       const { origin } = new URL(url);
       // A new object would make the producer open new connections.
       if (this.#known?.masters[0] === origin && this.#known.token === token) return this.#known;

@@ -5,7 +5,7 @@ import type { ProducerOptions } from "../../producer/producer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { checkNames } from "../../protocol/policy/policy-spec.ts";
 import { checkName } from "./describe-task.ts";
-import type { HostedWorkerOptions } from "./types.ts";
+import type { AnyWorkerOptions } from "./types.ts";
 
 const optionNames = [
   "app",
@@ -27,7 +27,7 @@ const optionNames = [
 const databaseCallTimeout = "60s";
 
 /** @throws SkeinError `invalid` */
-export function checkOptions(options: HostedWorkerOptions | undefined): void {
+export function checkOptions(options: AnyWorkerOptions | undefined): void {
   const {
     app,
     version: own = "1",
@@ -42,8 +42,8 @@ export function checkOptions(options: HostedWorkerOptions | undefined): void {
     throw refuse(`${JSON.stringify(value)} is not valid as the option ${name}.`, hint);
   }
   checkNames("", options ?? {}, optionNames);
-  if (typeof data !== "string" || data === "")
-    throw refuse("The option data is not a path.", 'Pass a directory, such as ".skein".');
+  if (typeof data !== "boolean" && (typeof data !== "string" || data === ""))
+    throw refuse("The option data is not a path.", "Pass a directory, or true in development.");
   if (typeof reloadKey !== "string" || reloadKey === "")
     throw refuse("The option reloadKey is not a name.", 'Pass a string, such as "jobs".');
   for (const name of ["url", "token"] as const) {
@@ -55,7 +55,7 @@ export function checkOptions(options: HostedWorkerOptions | undefined): void {
     throw refuse("The option database is not a string.", hint);
   }
   for (const name of ["data", "url", "token"] as const)
-    checkNotDatabase(`The option ${name}`, options?.[name] ?? "");
+    checkNotDatabase(`The option ${name}`, String(options?.[name] ?? ""));
   checkOneSource(options ?? {});
   // The look-up would be too late, because `jobs.sql` needs none.
   const fault = schemaFault(options?.database ?? "");
@@ -78,20 +78,20 @@ export function checkNotDatabase(setting: string, value: string): void {
 }
 
 /** A guess would leave jobs in a cluster that the application no longer uses. */
-export function checkOneSource(options: Partial<HostedWorkerOptions>): void {
+export function checkOneSource(options: Partial<AnyWorkerOptions>): void {
   const { data, database, url, token } = options;
   const all = { data, database, url, token, SKEIN_URL: process.env["SKEIN_URL"] };
   const [first, other] = Object.entries(all).flatMap(([name, value]) => (value ? name : []));
   if (other === undefined || !(data || database)) return;
   const variable = other === "database" ? "DATABASE_URL" : "SKEIN_URL";
   const hint = data
-    ? `Set only one. To switch by environment, use data: process.env.${variable} ? undefined : ".skein".`
+    ? `Set only one. To switch by environment, use data: process.env.${variable} ? undefined : ${JSON.stringify(data)}.`
     : "Set only one. With database, the worker finds the masters and derives its token.";
   throw new SkeinError("invalid", `The worker has both ${first} and ${other}.`, { hint });
 }
 
 /** @throws SkeinError `invalid` */
-export function producerOptions(options: HostedWorkerOptions): ProducerOptions {
+export function producerOptions(options: AnyWorkerOptions): ProducerOptions {
   const { database, callTimeout, schema } = options;
   if (!database) return { callTimeout, schema };
   const own = schemaIn(database) ?? schema;

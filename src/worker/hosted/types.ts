@@ -7,13 +7,16 @@ import type { Duration } from "../../protocol/policy/units.ts";
 import type { AppOptions } from "../../sdk/define-app.ts";
 import type { Task } from "../../sdk/task.ts";
 
-/** The options of `createWorker`. */
-export interface HostedWorkerOptions
+/** The options of `createWorker`. With `data: true`, their type is `HostedWorkerOptions<true>`. */
+export interface HostedWorkerOptions<Data extends string | boolean = string>
   extends Pick<ProducerOptions, "schema">, Pick<AppOptions, "wrap"> {
   /** The name of the app. All processes of an application use the same one. */
   readonly app: string;
-  /** A directory for the jobs. The worker finds or starts the master of that directory. It excludes `database`, `url` and `token`. */
-  readonly data?: string | undefined;
+  /**
+   * A directory for the jobs, or in development `true` for one in the user's state directory. The worker finds or starts
+   * the master of that directory. It excludes `database`, `url` and `token`. `false` counts as not set.
+   */
+  readonly data?: Data | undefined;
   /**
    * The URL of the PostgreSQL database of `skein master --database`. The worker finds the masters there, and derives
    * its token. It excludes `data`, `url` and `token`. An empty string counts as not set.
@@ -176,3 +179,5 @@ export interface WorkerProblem {
   readonly message: string;
   readonly error?: Error;
 }
+
+export type AnyWorkerOptions = HostedWorkerOptions<string | boolean>;

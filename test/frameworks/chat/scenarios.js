@@ -170,8 +170,9 @@ void test("a question that is asked during a deploy gets its answer", async () =
 void test("an EventSource stops after the end of a stream", async () => {
   const { chat, done } = ask([says("Whole")]);
   await done;
-  const [master] = await readdir(".skein/masters");
-  const read = async (file) => (await readFile(`.skein/${file}`, "utf8")).trim();
+  const data = await readFile(".skein/state-location", "utf8");
+  const [master] = await readdir(`${data}/masters`);
+  const read = async (file) => (await readFile(`${data}/${file}`, "utf8")).trim();
   const [address, token] = [await read(`masters/${master}/address`), await read("token")];
   const source = new EventSource(`${address}/v1/jobs/${chat.lastMessage.id}/tasks/0/stream`, {
     fetch: (url, init) =>

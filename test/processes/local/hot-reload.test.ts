@@ -84,13 +84,11 @@ async function expectOnly(edit: number, project: Project, server: Server): Promi
 
 test("under Vite, jobs run the last of ten edits on one worker, and no secret is served", async (t) => {
   const project = await open(t, "dev-servers", "Vite");
-  const script =
-    "require('vite').resolveConfig({ configFile: false }, 'serve').then((c) => console.log(JSON.stringify(c.server.fs.deny)))";
-  const defaults: string[] = JSON.parse((await project.run(`node -e "${script}"`)).stdout);
-  for (const pattern of defaults) expect(project.read("vite.config.js")).toContain(`"${pattern}"`);
   const server = await serve(project, "node vite-server.js");
   expect(await server.greet()).toBe("Edit 0, Ada!");
-  for (const path of ["/.skein/token", "/.skein/token?raw", `/@fs${project.dir}/.skein/token`]) {
+  expect(project.read(".skein/token")).toBe("");
+  const token = `/@fs${project.read(".skein/state-location")}/token`;
+  for (const path of [token, `${token}?raw`]) {
     expect((await fetch(server.url + path)).status).toBe(403);
   }
   await editTenTimes(project, server);

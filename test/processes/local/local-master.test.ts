@@ -281,3 +281,37 @@ test.skipIf(!hasPostgres())(
     expect((await project.run("node server.mjs", {}, 1)).stderr).toContain("moved to PostgreSQL");
   },
 );
+
+test("with data: true, a project's processes share a master outside it, which a copy does not reach", async () => {
+  await using project = await Project.open();
+  const env = { DATA: "true" };
+  const [app] = await Promise.all([project.serve({ ...env, ORDER: "a" }), project.serve(env)]);
+  const data = project.read(".skein/state-location");
+  expect(app.text.stderr).toContain(`Jobs are stored in ${data} (to reset:`);
+  expect(readdirSync(join(project.dir, ".skein"))).toEqual([".gitignore", "state-location"]);
+  expect(project.masters()).toHaveLength(1);
+  const job = await jobOf(app);
+  expect((await project.run("env -C node_modules skein job list --json")).stdout).toContain(job);
+
+  await project.run("cp -a . ../copy");
+  const copy = project.start("env -C ../copy node server.mjs", env);
+  await copy.prints(/listening/);
+  expect(copy.text.stderr).toContain(`The jobs in ${data} do not run here`);
+  expect((await project.run("env -C ../copy skein job list --json")).stdout).not.toContain(job);
+});
+
+test("data: true needs a writable state directory outside production, and reports earlier jobs", async () => {
+  await using project = await Project.open();
+  for (const [env, text] of [
+    [{ NODE_ENV: "production" }, "cannot be used with NODE_ENV=production"],
+    [{ XDG_STATE_HOME: "", HOME: "relative" }, "needs a home directory"],
+    [{ XDG_STATE_HOME: join(project.dir, "package.json") }, "Set XDG_STATE_HOME to a folder"],
+  ] as const) {
+    const { stderr } = await project.run("node server.mjs", { DATA: "true", ...env }, 1);
+    expect(stderr).toContain(text);
+  }
+  await project.run(ensure);
+  const app = await project.serve({ DATA: "true" });
+  expect(app.text.stderr).toContain(`The jobs in ${project.dir}/.skein do not run`);
+  expect(project.read(".skein/token")).not.toBe("");
+});
