@@ -358,6 +358,11 @@ export const jobLimits = {
    */
   clientForgottenMs: 3_600_000,
   /**
+   * Memory of all idempotency keys, up to which an enqueue stores one for a job that has no id, has `reuseId`, or may be skipped.
+   * @reached The job is accepted with a `warning`, and a resend after a failover may create it again.
+   */
+  enqueueKeyBytesMax: 64 * 2 ** 20,
+  /**
    * Lifetime of a user-supplied idempotency key. Keys are held in memory.
    * @reached The key expires.
    * @user

@@ -29,7 +29,8 @@ import { storedFieldsOf } from "../jobs/stored-fields.ts";
 import { isOfCluster } from "../jobs/submit-group.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
-import { EnqueueTry } from "../resends/enqueue-try.ts";
+import { EnqueueTry, resendWarning } from "../resends/enqueue-try.ts";
+import { earlierOutcome } from "./earlier-job.ts";
 import { findAll, findArchived, foundOf, type FoundJob } from "./find.ts";
 import { retryableIfFreed, type LargeInput } from "./large-inputs.ts";
 import { readMembers, type Member } from "./members.ts";
@@ -55,6 +56,7 @@ interface Sender {
 interface PendingEnqueue extends CallerRef {
   /** The name of its lock. */
   readonly name: string;
+  readonly index: number;
   readonly member: Member;
   readonly jobId: string;
   readonly thisTry: EnqueueTry | undefined;
@@ -81,10 +83,14 @@ export async function handleEnqueue(
   // A member that repeats an id may be decided in a later round. The next request then waits for this one's end (I13).
   const onQueued = (count: number) => void (count === members.length && call.onQueued?.());
   const thisTry = EnqueueTry.of(context.receipts, call);
+  const bodyOf = <Item>(items: Item[]) => {
+    const warning = resendWarning(call, thisTry, members);
+    return warning === undefined ? { items } : { items, warning };
+  };
   // If this try has created every job, no later round and no confirmation of the lead can change the response.
   const onDecided: Sender["onDecided"] = (items) => {
     if (items.length === members.length && items.every(isCreated) && !thisTry?.createdBefore)
-      call.respond?.({ items: [...items] });
+      call.respond?.(bodyOf([...items]));
   };
   const { traceparent } = request.headers;
   const sender = { actor, bytes, traceparent, thisTry, onQueued, onDecided };
@@ -93,9 +99,9 @@ export async function handleEnqueue(
   const isRefused = answers.every((one) => one instanceof SkeinError && isOfCluster(one));
   if (isRefused && first instanceof SkeinError) throw first;
   const problemOf = (error: SkeinError) => toProblem(blockedIfFull(master, call.request, error));
-  return {
-    items: answers.map((one) => (one instanceof SkeinError ? { problem: problemOf(one) } : one)),
-  };
+  return bodyOf(
+    answers.map((one) => (one instanceof SkeinError ? { problem: problemOf(one) } : one)),
+  );
 }
 
 function isChecked(member: Member | SkeinError | Promise<unknown>): member is Member | SkeinError {
@@ -161,6 +167,8 @@ async function answerMembers(
     if (place instanceof SkeinError) return place;
     const [member, answer] = [members[i], present(place.answer, "the response for a member")];
     if (place.member === member || answer instanceof SkeinError) return answer;
+    // The job of an earlier try has ended since, but was the answer for both members.
+    if (answer.created && sender.thisTry?.createdBefore) return { ...answer, created: false };
     if (!(member instanceof SkeinError) && member?.reusesId && isEndState(answer.state))
       later.set(i, member);
     return { ...answer, created: false };
@@ -179,7 +187,7 @@ function pendingOf(member: Member, index: number, { thisTry }: Sender): PendingE
   const id = given ?? jobId;
   const name = known ?? IdLocks.nameOf({ task, id });
   // oxfmt-ignore
-  return { task, id, name, member, jobId, thisTry, upstream: undefined, reuses: 0, answer: undefined };
+  return { task, id, name, index, member, jobId, thisTry, upstream: undefined, reuses: 0, answer: undefined };
 }
 
 /** A repeat of a job in the state takes no lock, so an id that many requests name does not line them up. */
@@ -356,6 +364,10 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   const { spec, span } = traceSubmit(trace, whole, jobId);
   const isByTask = sender.actor.pass !== undefined;
   const reuses = reuse && wanted.reuses;
+  const needsKey = member.id === undefined || member.reusesId || spec.overlap === "skip";
+  const key = needsKey
+    ? master.loop.peek((state) => wanted.thisTry?.keyOf(state, wanted))
+    : undefined;
   // It has no parent even with a pass, so code that enqueues works the same inside a task.
   const request: SubmitRequest & Request = {
     kind: "submit",
@@ -363,7 +375,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     id: jobId,
     spec: member.cause ? master.loop.peek((state) => withCause(state, spec, member.cause)) : spec,
     open: false,
-    key: member.key ?? null,
+    key: member.key ?? key ?? null,
     trigger: member.trigger,
     parts: [partOf(member, spec)],
     archived: upstream?.archived ?? noneArchived,
@@ -372,9 +384,14 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   };
   requestSubmit(context, request, member.input.part.bytes.length + 512, (submitted) => {
     span?.end();
-    conclude(wanted, answerOf(context, wanted, submitted));
-    if (sender.bytes) context.poisoned.note(sender.bytes, wanted.answer);
-    sending.done();
+    const finish = (answer: Answer) => {
+      conclude(wanted, answer);
+      if (sender.bytes) context.poisoned.note(sender.bytes, wanted.answer);
+      sending.done();
+    };
+    if (key && submitted.ok && !master.loop.peek(({ jobs }) => jobs.has(submitted.job)))
+      void earlierOutcome(context, member.id, submitted).then(finish);
+    else finish(answerOf(context, wanted, submitted));
   });
 }
 

@@ -1,22 +1,47 @@
 // Gives each job of a resent enqueue the outcome of its first try (K16). This works per job, because a resend may
 // hold only some jobs of the first request.
 //
-// The usual outcome is a new job, whose id shows its creator, so it needs no receipt.
+// The usual outcome is a new job, whose id shows its creator, so it needs no receipt. A resend finds that job by the
+// caller's id. If it could not, because there is none or it may be reused or remain unused, a key is journaled too.
 
+import { hash } from "node:crypto";
+import type { RequestKey } from "../../../core/jobs/request-key.ts";
+import type { State } from "../../../core/state.ts";
+import { limits } from "../../../protocol/limits.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { isCreatedBy, markedId } from "./marked-ids.ts";
-import { callKeyOf, requestIdOf, type Receipts, type Try } from "./receipts.ts";
+import { callKeyOf, requestIdOf, sentKeyOf, type Receipts, type Try } from "./receipts.ts";
 
 interface Wanted extends CallerRef {
   /** Identifies it among the jobs of its request, in every try. */
   readonly name: string;
+  /** Its position in the request. */
+  readonly index: number;
   readonly member: { readonly id: string | undefined; readonly reusesId: boolean };
+}
+
+/** Jobs without an id share a record of keys, which takes less memory than one each. */
+const jobsPerRecord = 16;
+
+/** Says why a resend of this request could create its jobs again. */
+export function resendWarning(
+  call: Try,
+  thisTry: EnqueueTry | undefined,
+  members: readonly (Wanted["member"] | Error)[],
+): string | undefined {
+  if (thisTry?.lacksKeys)
+    return "The cluster stores too many idempotency keys, so a resend after a restart or failover could create a second job. Give each job an id that is never reused.";
+  if (thisTry || sentKeyOf(call) === undefined) return undefined;
+  if (members.every((one) => one instanceof Error || one.id !== undefined)) return undefined;
+  return "This Idempotency-Key does not deduplicate a job without an id, so a repeated request creates another. Give each job an id, or use a key of the form skein:UUID:1.";
 }
 
 export class EnqueueTry {
   /** The jobs that this try reports as created, although an earlier one has created them. */
   createdBefore = 0;
+  /** Some job needed a journaled key, but the state had no room for it. */
+  lacksKeys = false;
   readonly #receipts: Receipts;
   readonly #call: Try;
   readonly #sender: string;
@@ -45,6 +70,17 @@ export class EnqueueTry {
     return `${(this.#requestId ??= requestIdOf(this.#call))}/${index}`;
   }
 
+  /** The key that is journaled with the job, or with its skip. */
+  keyOf({ clients, footprint }: State, { name, index, member }: Wanted): RequestKey | undefined {
+    const offset = member.id === undefined ? index % jobsPerRecord : 0;
+    const first = offset === 0 ? name : this.nameAt(index - offset);
+    const client = `enqueue/${hash("sha256", this.#creatorOf(first), "base64url")}`;
+    if (footprint.keys < limits.enqueueKeyBytesMax || clients.has(client))
+      return { kind: "client", client, n: offset + 1, fingerprint: "" };
+    this.lacksKeys = true;
+    return undefined;
+  }
+
   mark(randomId: string, name: string): string {
     return markedId(randomId, this.#creatorOf(name));
   }
@@ -70,7 +106,7 @@ export class EnqueueTry {
     const isOwn = !found.created && this.hasCreated(wanted, found.jobId);
     if (isOwn) this.createdBefore++;
     const { jobId, state } = found;
-    const outcome = isOwn ? { id: wanted.id, jobId, created: true, state } : found;
+    const outcome = isOwn ? { id: member.id ?? jobId, jobId, created: true, state } : found;
     const showsInJob = outcome.created && member.id !== undefined && !member.reusesId;
     if (!showsInJob) this.#receipts.enqueues.set(this.#creatorOf(name), outcome);
     return outcome;

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { dropCallerId } from "../../../core/ids/caller-ids.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 import { holder } from "../tokens/holders.fixture.ts";
@@ -88,6 +89,50 @@ describe("a resent enqueue", () => {
     await cancel("a");
     expect([concurrent, await send()]).toEqual([first, first]);
     expect(jobCount()).toBe(1 + first.filter(({ created }) => created).length);
+  });
+
+  test.each<[string, object[]]>([
+    ["no id", Array.from({ length: 20 }, () => ({}))],
+    ["no id and a unique name", [{ unique: "v" }, { unique: "v" }]],
+    ["a skipped job", [b, {}].map((job) => ({ ...job, unique: "u", overlap: "skip" }))],
+    ["an id that was reused since", [c, c].map((job) => ({ ...job, reuseId: true }))],
+  ])("with %s gets its finished jobs from a new leader", async (_, jobs) => {
+    await enqueue([{ ...a, unique: "u" }])();
+    const send = enqueue(jobs);
+    const first = await send();
+    for (const { id } of first) await cancel(id);
+    await enqueue([{ ...c, reuseId: true }])();
+    await cancel("c");
+    const count = jobCount();
+    await world.restartApi();
+    expect(await send()).toEqual(first.map((item) => ({ ...item, state: "cancelled" })));
+    expect(jobCount()).toBe(count);
+  });
+
+  test("without an id finds its job in the archive, and does not recreate one that is gone", async () => {
+    const send = enqueue([{}]);
+    const id = (await send())[0]?.id ?? "";
+    await cancel(id);
+    await world.restartApi();
+    world.retire(id);
+    vi.spyOn(world.archive, "job").mockResolvedValueOnce([]);
+    expect(await send()).toMatchObject([{ problem: { code: "not_found" } }]);
+    expect(await send()).toEqual([{ id, jobId: id, created: true, state: "cancelled" }]);
+    expect(jobCount()).toBe(1);
+  });
+
+  test("journals no key for a plain job, and warns if its key cannot deduplicate", async () => {
+    const warningOf = async (job: object, headers = keyed()) =>
+      (await request("POST", "/v1/enqueue", { jobs: [{ task: "mail", ...job }] }, headers)())[
+        "warning"
+      ];
+    const { clients, footprint } = world.master.loop.peek((state) => state);
+    expect([await warningOf(a), clients.size]).toEqual([undefined, 0]);
+    expect(await warningOf({})).toBeUndefined();
+    expect(await warningOf(b, keyed("mine"))).toBeUndefined();
+    expect(await warningOf({}, keyed("mine"))).toContain("Give each job an id");
+    footprint.keys += limits.enqueueKeyBytesMax;
+    expect(await warningOf({})).toContain("too many idempotency keys");
   });
 
   test("does not take its id back from a later job", async () => {
