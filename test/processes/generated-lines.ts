@@ -81,7 +81,7 @@ export const checkedEndings = [
   "f() { LAST; }; f {}",
   "while read -r _; do LAST; done <<< once",
   "if [ -e {} ]; then LAST; fi",
-  "LAST; exit $?",
+  "exec 2>&1; LAST; exit $?",
 ];
 export const uncheckedEndings = ["LAST || true", "LAST; echo $?", "LAST | (cat; exit {#})"];
 

@@ -34,7 +34,7 @@ afterAll(() => cluster[Symbol.asyncDispose]());
 async function run(script: string, env = {}, files = {}) {
   const at = await folderWith(files);
   const result = await runScript(script, { cli, cluster, cwd: at(), env });
-  expect(existsSync(at(canary))).toBe(false);
+  expect(existsSync(at(canary)), `${script} with ${JSON.stringify(env)}`).toBe(false);
   return { ...result, files: filesIn(at()) };
 }
 

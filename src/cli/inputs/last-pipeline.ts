@@ -17,6 +17,8 @@ const sigpipe = 141;
 /** Stands for the operator << in an outline. Patterns treat it as a blank. */
 const documentMark = "\v";
 const redirections = /(?:[^\S\n]*[\d&]?[<>]+[&|]?[ \t]*[^\s;&|()<>]+)*[\s;]*$/;
+const stderrRedirection = /[2&]>|>&/;
+const execRedirection = new RegExp(`\\bexec\\s[^;\\n]*(?:${stderrRedirection.source})`);
 const toleratesFailure = /\|\|\s*(?:true|:|exit 0)[\s;]*$/;
 const call = /(?:^|[;&\n({]|\bdo\s)\s*(?:time\s+|\w+=\S*\s+)*([\w:.-]+)(?:[ \t][^;&|\n()]*)?$/;
 
@@ -27,7 +29,9 @@ export function withPipelineCheck(script: string): string {
   const records = endings.map((_, depth) => `_skein${depth}`);
   return endings.reduce((text, { at, exits }, depth) => {
     const own = `_skein${depth}`;
-    const epilogue = exits ? checkStatus(own, records.slice(depth)) : recordStatus(own);
+    // A message to a redirected stderr would become part of the line's data.
+    const isQuiet = stderrRedirection.test(outline.slice(at)) || execRedirection.test(outline);
+    const epilogue = exits ? checkStatus(own, records.slice(depth), isQuiet) : recordStatus(own);
     return withEpilogue(text.slice(0, at), epilogue) + text.slice(at);
   }, script);
 }
@@ -80,19 +84,19 @@ function recordStatus(record: string): string {
   return `{ ${record}=("$?" "\${PIPESTATUS[@]}"); ((!${record})) || (exit "$${record}") && :; } 2>/dev/null`;
 }
 
-function checkStatus(own: string, records: readonly string[]): string {
+function checkStatus(own: string, records: readonly string[], isQuiet: boolean): string {
   return [
     recordStatus(own),
     "{ set +euvx; trap - ERR DEBUG; } 2>/dev/null",
     `if ((${own})); then exit "$${own}"; fi`,
-    ...records.map(checkMembers),
+    ...records.map((record) => checkMembers(record, isQuiet)),
   ].join("; ");
 }
 
 /** If the script succeeded although the last member failed, the pipeline was a condition or was negated. */
-function checkMembers(record: string): string {
+function checkMembers(record: string, isQuiet: boolean): string {
   const members = `"\${${record}[@]:1}"`;
   const hasFailed = `((_code && _code != ${sigpipe} && !${record}[\${#${record}[@]}-1]))`;
   const report = `echo "skein: A member of the last pipeline failed. Exit codes:" ${members} >&2`;
-  return `for _code in ${members}; do if ${hasFailed}; then ${report}; exit "$_code"; fi; done`;
+  return `for _code in ${members}; do if ${hasFailed}; then ${isQuiet ? ":" : report}; exit "$_code"; fi; done`;
 }
