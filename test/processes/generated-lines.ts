@@ -51,7 +51,8 @@ const redirection = fc.constantFrom("> {.}.out", ">> {#}.log", "&> {//}/new_{/}"
 const condition = withValue(
   "[[ VALUE == *a* ]]",
   "[ -s {} ]",
-  "(({#} % 2))",
+  // GNU parallel quotes no value if the first word of the line has a placeholder.
+  "(( {#} % 2 ))",
   "[[ {#} -gt 2 ]]",
   "yes | grep -q y",
   "(echo y; exit 3) | grep -q y",

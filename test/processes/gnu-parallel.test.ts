@@ -140,6 +140,7 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, () => {
     ["echo {#}", "a\n\nb\n", "1\n2\n3\n", "1\n2\n"],
     ["printf '<%s>' {}", "a\r\n", "<a\r>", "<a>"],
     ['echo "{}"', "a b\n", "'a b'\n", "a b\n"],
+    ["true{#} || echo {}", "a;echo b\n", "a\nb\n", "a;echo b\n"],
     ["echo {} {%}", "a\n", "a 1\n", "a {%}\n"],
   ])("the manual lists how %s differs for %j", async (line, stdin, ...printed) => {
     expect(await both([line], ["--input", "-", "--shell", line], stdin)).toEqual(printed);
