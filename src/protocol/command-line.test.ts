@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
-import { commandLine, jobTitle, programName, shortCommandLine } from "./command-line.ts";
+import { commandLine, programName, shortCommandLine } from "./command-line.ts";
+import { jobTitle } from "./shown-command.ts";
 import { commandArguments, placeholderText } from "./data/command-input.ts";
 
 describe("a command line", () => {

@@ -47,19 +47,32 @@ export function shortCommandLine(argv: readonly string[]): string {
   for (const argument of argv) {
     const word = shellWord(argument.slice(0, lineCharsMax + 1));
     line += line === "" ? word : ` ${word}`;
-    if (line.length > lineCharsMax) return `${line.slice(0, lineCharsMax)}…`;
+    if (line.length > lineCharsMax) break;
   }
-  return line;
+  return shortLine(line);
 }
 
-/** A job's title in lists: its command line, unless the user named the job. */
-export function jobTitle(job: {
-  readonly task: string;
-  readonly command?: string | undefined;
-}): string {
-  if (job.command === undefined) return job.task;
-  const [program = ""] = job.command.split(" ");
-  return programName(program) === job.task ? job.command : job.task;
+export function shortLine(line: string): string {
+  return line.length > lineCharsMax ? `${line.slice(0, lineCharsMax)}…` : line;
+}
+
+/** The inverse of `commandLine`. It also reads a line that was truncated inside quotes. */
+export function argumentsOf(line: string): string[] {
+  const words = [""];
+  const pieces = /\$'((?:\\.|[^'\\])*)'?|'([^']*)'?|\\?(.)/gs;
+  for (const [piece, escapes, quoted, bare] of line.matchAll(pieces)) {
+    const text = escapes?.replace(/\\(?:[0-7]{3}|u\w{4}|.)/g, unescaped) ?? quoted ?? bare;
+    words.push(piece === " " ? "" : `${words.pop()}${text}`);
+  }
+  return words;
+}
+
+function unescaped(escape: string): string {
+  if (escape.length === 2)
+    return Object.keys(named).find((mark) => named[mark] === escape) ?? escape.slice(1);
+  return String.fromCharCode(
+    escape[1] === "u" ? parseInt(escape.slice(2), 16) : parseInt(escape.slice(1), 8),
+  );
 }
 
 /** The default name of a task that runs a program. */

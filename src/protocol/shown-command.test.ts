@@ -1,7 +1,21 @@
 import { expect, test } from "vitest";
-import { shownCommand } from "./shown-command.ts";
+import { argumentsOf, commandLine } from "./command-line.ts";
+import { jobTitle, listedCommand, shownCommand } from "./shown-command.ts";
 
 test("a shell line is shown with quoted values and escaped control characters", () => {
   expect(shownCommand(["sh", "-c", '_1=$1; set --; wc "$_1"', "sh", "a b"])).toBe("wc 'a b'");
   expect(shownCommand(["sh", "-c", "_1=$1; set --; a\nb", "sh", "x"])).toBe("sh -c $'a\\nb'");
+});
+
+test("a list shows the line of --shell, while its JSON keeps the wrapper", () => {
+  const argv = (line: string) => ["sh", "-c", `_1=$1; set --; ${line}`, "sh", "{}"];
+  const short = argv(`grep 'a b' "$_1"`);
+  expect(listedCommand(short)).toBe(commandLine(short));
+  expect(jobTitle({ task: "sh", command: listedCommand(short) })).toBe("grep 'a b' {}");
+  expect(jobTitle({ task: "sh", command: listedCommand(argv("x".repeat(400))) })).toMatch(/^x+…$/);
+});
+
+test("a formatted command line gives its arguments back", () => {
+  const argv = ["a=b", "", "it's", "\\n $'", "'\\\n\u001b\u202e", "é😀"];
+  expect(argumentsOf(commandLine(argv))).toEqual(argv);
 });

@@ -40,7 +40,7 @@ export const jobSchema = z.object({
   kind: z.enum(["function", "command"]),
   /** For a named job: the app that provided its task when it was created. */
   app: z.string().optional(),
-  /** For a command: the shell-quoted command line. A long one is truncated with "…". */
+  /** For a command: the shell-quoted command line, or the line of `--bash`. A long one is truncated with "…". */
   command: z.string().optional(),
   /** For a command, except in lists: all arguments, with `{}` standing for the input. */
   argv: z.array(z.string()).optional(),

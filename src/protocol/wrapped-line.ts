@@ -6,7 +6,7 @@ const checksEnd = "; : skein-line\n";
 const lineEnd = "\n\n# skein-status\n";
 const epilogues = new RegExp(`${lineEnd}.*\n?`, "g");
 const assignments = /^(?:_1=\$1(?: _\d+=[^\s;]+)*; )?set --; /;
-const variables = /'"\$_(\d+)"\$?'|"\$_(\d+)"|\$_(\d+)(?:""(?=\w))?|\$\{_(\d+)-\}/g;
+const variables = /'"\$_\d+"\$?'|(?<![^\\]\\)"\$_\d+"|\$_\d+(?:""(?=\w))?|\$\{_\d+-\}/g;
 
 interface Wrapping {
   /** The placeholders, whose values the script finds in $_1, $_2 and so on. */
@@ -35,20 +35,42 @@ export function withEpilogue(script: string, epilogue: string): string {
 }
 
 /** Returns the user's line for display, with its placeholders or their quoted values. Undefined for any other command. */
-export function lineOf(argv: readonly string[]): string | undefined {
+export function lineOf(argv: readonly string[], { isFilled = false } = {}): string | undefined {
   const [shell, flag, whole = "", name, ...values] = argv;
   const isShell = (shell === "sh" || shell === "bash") && flag === "-c" && name === shell;
   if (!isShell || !assignments.test(whole)) return undefined;
   const checked = whole.replace(assignments, "").split(checksEnd).at(-1) ?? "";
   const script = checked.replace(epilogues, "");
-  return script.replace(variables, (variable) => {
+  return script.replace(variables, (variable, at: number) => {
     const value = values[Number(variable.replace(/\D/g, "")) - 1];
     if (value === undefined) return variable;
-    const word = shellWord(value);
-    if (word === value || /^\{[\p{L}\p{N}_ #./-]*\}$/u.test(value)) return value;
-    if (variable.startsWith('"')) return word;
-    const isEscaped = word.startsWith("$");
-    if (variable.startsWith("'")) return isEscaped ? `'${word}'` : word.slice(1, -1);
-    return isEscaped ? `"${word}"` : value.replace(/["$`\\]/g, "\\$&");
+    if (!isFilled && /^\{[^{}]*\}$/.test(value)) return value;
+    return quotedValue(value, variable, script.slice(0, at), script.slice(at + variable.length));
   });
+}
+
+/** The spelling of the variable tells which quotes surround it. */
+function quotedValue(value: string, variable: string, before: string, after: string): string {
+  const word = shellWord(value);
+  const isPlain = word === value;
+  const isEscaped = word.startsWith("$");
+  const extendsName = /\$[a-z]\w*$/i.test(before);
+  if (variable.startsWith('"')) {
+    // Without quotes, even a plain value could become a descriptor, an assignment or a part of an expansion.
+    const isSyntax =
+      extendsName || /(?:~|\{[^\s}]*)$/.test(before) || /^[<>]/.test(after) || value.includes("=");
+    return isPlain && isSyntax ? `'${value}'` : word;
+  }
+  if (variable.startsWith("'")) {
+    if (isPlain) return value;
+    if (variable.endsWith("$'")) return `'${word}$'`;
+    return isEscaped ? `'${word}'` : word.slice(1, -1);
+  }
+  return isEscaped || extendsName ? `"${word}"` : value.replace(/["$`\\]/g, "\\$&");
+}
+
+/** Whether the wrapper does more than pass values. */
+export function hasChecks(argv: readonly string[]): boolean {
+  const [, , whole = ""] = argv;
+  return (whole.includes(checksEnd) || whole.includes(lineEnd)) && lineOf(argv) !== undefined;
 }

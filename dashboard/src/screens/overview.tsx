@@ -8,7 +8,7 @@ import { useAccess } from "../api/access.ts";
 import { worstTasksQuery } from "../api/app-activity.ts";
 import { seriesQuery, useOverview, useSeries, useStatus } from "../api/queries.ts";
 import type { Span } from "../api/summaries.ts";
-import { jobTitle } from "../../../src/protocol/command-line.ts";
+import { jobTitle } from "../../../src/protocol/shown-command.ts";
 import type { JobView, OverviewView, SeriesView } from "../../../src/client/index.ts";
 import { useCli } from "../ui/cli.tsx";
 import { percent, rate } from "../ui/format.ts";

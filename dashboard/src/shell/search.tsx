@@ -5,7 +5,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useRouter } from "@tanstack/react-router";
 import { useEffect, useState } from "react";
 import type { JobView } from "../../../src/client/index.ts";
-import { jobTitle } from "../../../src/protocol/command-line.ts";
+import { jobTitle } from "../../../src/protocol/shown-command.ts";
 import { anyLabel, isTerm } from "../../../src/protocol/filter-fields.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { servicesQueue } from "../../../src/protocol/model/services.ts";

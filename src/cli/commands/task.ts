@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import type { AnyItem, AnyView, TaskDetailView } from "../../client/index.ts";
 import { devicesText } from "../../protocol/compute/devices.ts";
+import { shownLine } from "../../protocol/shown-command.ts";
 import { placeholderText } from "../../protocol/data/command-input.ts";
 import { isFullTail } from "../../protocol/data/command-result.ts";
 import { labelOf } from "../../protocol/summary-text.ts";
@@ -251,7 +252,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
     [
       ["task", name],
       ["state", state(shownState(task), style) + reason],
-      ["command", task.command, "verbatim"],
+      ["command", task.command && shownLine(task.command, { isFilled: true }), "verbatim"],
       ["worker", task.worker ?? undefined],
       ["reused", origin && `from ${shortId(origin.job)}/${origin.task}, computed ${origin.at}`],
       ["ran as", reusedFrom && `${shortId(reusedFrom.job)}/${reusedFrom.task}`],

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { wholeWhy } from "../../client/from-leader.ts";
 import type { AnyView, WhyView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { shownLine } from "../../protocol/shown-command.ts";
 import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { parseServiceName } from "../services/service-name.ts";
 import { failureAdvice } from "../submit/unsent-files.ts";
@@ -149,7 +150,10 @@ function whyPage(why: AnyView<"why">, advice: string, cli: Cli): string {
   const [job = "", task = ""] = why.task.split("/");
   const name = style.bold(`${shortId(job)}/${task}`);
   const verdict = linesOf(`task ${name}, ${state(shownState(why), style)}: ${why.verdict}`, style);
-  const command = why.command === undefined ? "" : `${truncate(why.command, style.width, style)}\n`;
+  const command =
+    why.command === undefined
+      ? ""
+      : `${truncate(shownLine(why.command, { isFilled: true }), style.width, style)}\n`;
   const input = why.inputLabel === undefined ? "" : `input: ${why.inputLabel}\n`;
   // Omit the reasons if they only repeat the verdict.
   const alone = why.reasons.every(({ text }) => why.verdict.includes(text));

@@ -10,7 +10,9 @@ import { shownInput } from "../../protocol/data/decode.ts";
 import { encodeValue } from "../../protocol/data/encode.ts";
 import { parseExact } from "../../protocol/data/exact-json.ts";
 import { plural } from "../../protocol/text.ts";
+import { lineOf } from "../../protocol/wrapped-line.ts";
 import type { Task } from "../../sdk/task.ts";
+import { commandStart, scanLine } from "../inputs/bash-syntax.ts";
 import { filesIn, replaceFiles } from "../inputs/input-file.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { type Cli, jsonLineOf } from "../invocation/cli.ts";
@@ -45,11 +47,23 @@ export async function printDryRun(
       text = `${jsonLineOf({ ...(command ? { command } : { input: parseExact(input) }), files })}\n`;
     } else {
       const lines = own.map((file) => fileLine(file, "  sends"));
-      text = `${command ? shownCommand(command) : input}\n${lines.join("")}`;
+      text = `${command ? scriptLine(command) : input}\n${lines.join("")}`;
     }
     if (!cli.print(text)) await cli.io.stdout.drained();
   }
   if (cli.io.stderr.isTTY) cli.say(`${plural(tasks, "task")} would run. Nothing was submitted.`);
+}
+
+const changesShell = new RegExp(
+  `${commandStart}(?:\\w+=|\\w+\\s*\\(\\)|(?:\\.|alias|cd|eval|exec|exit|export|readonly|set|source|trap|ulimit|umask|unset)(?![\\w./-]))`,
+);
+
+/** Released scripts pipe the lines of --shell into one shell, where a `cd` or an `exit` must not affect the next line. */
+function scriptLine(argv: readonly string[]): string {
+  const shown = shownCommand(argv, { isFilled: true });
+  if (argv[0] !== "sh" || shown !== lineOf(argv, { isFilled: true })) return shown;
+  if (!changesShell.test(scanLine(shown, []).only("command"))) return shown;
+  return shown.includes("#") ? `sh -c ${shellWord(shown)}` : `( ${shown} )`;
 }
 
 function sharedFiles({ in: paths = [], dir }: CommandFlags): ListedFile[] {

@@ -1,7 +1,7 @@
 // The tables of `skein job list` and `skein job errors`.
 
 import type { JobErrorsView, JobView } from "../../client/index.ts";
-import { jobTitle } from "../../protocol/command-line.ts";
+import { jobTitle } from "../../protocol/shown-command.ts";
 import {
   callerIdOf,
   errorOf,

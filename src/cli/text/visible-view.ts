@@ -11,8 +11,8 @@ import {
 
 /** Stored values are saved and not shown. Logs keep their colors, and have a filter of their own. */
 const exactPaths = /^\/v1\/(?:data\/[^/]+$|payloads|attempt\/)|\/logs$/;
-/** These are shown as JSON, or saved. */
-const exactFields = new Set(["input", "result", "value", "payloads"]);
+/** These are shown as JSON, or saved. `shownCommand` escapes `argv`, and needs its line ends. */
+const exactFields = new Set(["input", "result", "value", "payloads", "argv"]);
 /** The keys of these are users' words too, so a label named "input" is not exact. */
 const labelFields = new Set(["labels", "required", "preferred"]);
 

@@ -8,7 +8,7 @@ import type {
   SeriesView,
   ServiceView,
 } from "../../client/index.ts";
-import { jobTitle } from "../../protocol/command-line.ts";
+import { jobTitle } from "../../protocol/shown-command.ts";
 import { servicesQueue } from "../../protocol/model/services.ts";
 import { replicasText, worstFirst } from "../../protocol/services/service-words.ts";
 import { serviceTable } from "../services/service-text.ts";

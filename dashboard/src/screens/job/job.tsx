@@ -3,7 +3,7 @@
 import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
 import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
-import { commandLine } from "../../../../src/protocol/command-line.ts";
+import { shownCommand } from "../../../../src/protocol/shown-command.ts";
 import { environmentText } from "../../../../src/protocol/compute/environment.ts";
 import { isSingle } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
@@ -230,7 +230,7 @@ function JobHead({ job }: { readonly job: JobView }) {
           <Actions job={job} now={now} />
         </Allowed>
       </div>
-      {job.argv === undefined ? null : <Command text={commandLine(job.argv)} />}
+      {job.argv === undefined ? null : <Command text={shownCommand(job.argv)} />}
       {isSingle(job) ? null : <StateBar {...job} thick />}
       {isSingle(job) ? null : <StateLegend counts={shownCounts(job)} />}
       <dl className="facts">

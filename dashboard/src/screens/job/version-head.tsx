@@ -3,7 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
-import { commandLine } from "../../../../src/protocol/command-line.ts";
+import { shownCommand } from "../../../../src/protocol/shown-command.ts";
 import { count } from "../../../../src/protocol/text.ts";
 import { Ago, Command, Fact, Id, Name } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
@@ -32,7 +32,7 @@ export function VersionHead(props: {
           ? "Each replica is one of its tasks, and the other tasks are unused."
           : "This version is no longer retained."}
       </p>
-      {job.argv === undefined ? null : <Command text={commandLine(job.argv)} />}
+      {job.argv === undefined ? null : <Command text={shownCommand(job.argv)} />}
       <dl className="facts">
         <Fact name="Replicas on workers">{count(job.counts.assigned)}</Fact>
         <Fact name="Starts">{count(job.attempts)}</Fact>

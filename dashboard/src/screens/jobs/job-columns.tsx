@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
-import { jobTitle } from "../../../../src/protocol/command-line.ts";
+import { jobTitle } from "../../../../src/protocol/shown-command.ts";
 import {
   callerIdOf,
   errorOf,

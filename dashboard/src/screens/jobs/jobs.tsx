@@ -3,7 +3,7 @@
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
-import { jobTitle } from "../../../../src/protocol/command-line.ts";
+import { jobTitle } from "../../../../src/protocol/shown-command.ts";
 import { plural, shortId } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { filterOption, valuesOf, withoutState } from "../../api/filter.ts";

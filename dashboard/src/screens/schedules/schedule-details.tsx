@@ -3,7 +3,7 @@
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { ScheduleView } from "../../../../src/client/index.ts";
-import { commandLine } from "../../../../src/protocol/command-line.ts";
+import { shownCommand } from "../../../../src/protocol/shown-command.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { localTime, missedWords } from "../../../../src/protocol/schedules/schedule-words.ts";
 import { overlapWords, timingText } from "../../../../src/protocol/schedules/schedule-words.ts";
@@ -58,7 +58,7 @@ export function ScheduleDetails({ name }: { readonly name: string }) {
           </Fact>
         ) : null}
         <Fact name={argv ? "Command" : "Task"}>
-          <code>{argv ? commandLine(argv) : schedule.task}</code>
+          <code>{argv ? shownCommand(argv) : schedule.task}</code>
         </Fact>
         {env.length > 0 ? <Fact name="Variables">{env.join(", ")}</Fact> : null}
         <Fact name="Queue">{schedule.queue}</Fact>

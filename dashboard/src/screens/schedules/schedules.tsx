@@ -2,6 +2,7 @@
 
 import type { ScheduleView } from "../../../../src/client/index.ts";
 import { scheduleState, timingText } from "../../../../src/protocol/schedules/schedule-words.ts";
+import { shownLine } from "../../../../src/protocol/shown-command.ts";
 import { useSchedules } from "../../api/queries.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { NamedList } from "../../ui/named-list.tsx";
@@ -81,7 +82,7 @@ const columns: readonly Column<ScheduleView>[] = [
     head: "Runs",
     from: 940,
     width: "minmax(160px, 1.5fr)",
-    cell: ({ command, task }) => <Name text={command ?? task} />,
+    cell: ({ command, task }) => <Name text={shownLine(command ?? task)} />,
   },
   { id: "by", head: "By", from: 1_080, width: "100px", cell: ({ by }) => <Name text={by} /> },
 ];

@@ -3,6 +3,7 @@
 import { Link, useParams } from "@tanstack/react-router";
 import { useState } from "react";
 import { devicesText } from "../../../../src/protocol/compute/devices.ts";
+import { shownLine } from "../../../../src/protocol/shown-command.ts";
 import { placeholderText } from "../../../../src/protocol/data/command-input.ts";
 import type { AnyView, TaskDetailView } from "../../../../src/client/index.ts";
 import { count, duration, shortId } from "../../../../src/protocol/text.ts";
@@ -211,7 +212,9 @@ function Head(props: {
           <Prose text={why.verdict} />
         </p>
       ) : null}
-      {task.command === undefined ? null : <Command text={task.command} />}
+      {task.command === undefined ? null : (
+        <Command text={shownLine(task.command, { isFilled: true })} />
+      )}
       <TaskProgress task={task} />
     </header>
   );

@@ -1,7 +1,7 @@
 // Renders schedules for the terminal. Times are those of each schedule's own zone.
 
 import type { ScheduleView } from "../../../client/index.ts";
-import { commandLine } from "../../../protocol/command-line.ts";
+import { shownCommand, shownLine } from "../../../protocol/shown-command.ts";
 import {
   localTime,
   missedWords,
@@ -28,7 +28,12 @@ export function scheduleTable(schedules: readonly ScheduleView[], cli: Cli): str
       { title: "WHEN", cell: timingText, shrinks: true },
       { title: "NEXT", cell: next },
       { title: "LAST", cell: last },
-      { title: "RUNS", cell: ({ command, task }) => command ?? task, shrinks: true, spare: true },
+      {
+        title: "RUNS",
+        cell: ({ command, task }) => shownLine(command ?? task),
+        shrinks: true,
+        spare: true,
+      },
     ],
     schedules,
     style,
@@ -59,7 +64,7 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
       ],
       ["skipped", skipped ? `${localTime(schedule, skipped.scheduled)}. ${skipped.why}` : ""],
       ["failed", failures > 0 ? `${plural(failures, "run")} since the last success` : ""],
-      argv ? ["command", commandLine(argv), "verbatim"] : ["task", schedule.task],
+      argv ? ["command", shownCommand(argv), "verbatim"] : ["task", schedule.task],
       ["cwd", schedule.cwd],
       ["env", schedule.env?.join(", ")],
       ["queue", schedule.queue],

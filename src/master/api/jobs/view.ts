@@ -5,7 +5,7 @@ import { waitLeft } from "../../../core/explain/wait-left.ts";
 import { heldTasksOf } from "../../../core/flows/held.ts";
 import { blockerOf, phaseOf } from "../../../core/jobs/phases.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { shortCommandLine } from "../../../protocol/command-line.ts";
+import { listedCommand } from "../../../protocol/shown-command.ts";
 import { withoutResumeLabel } from "../../../protocol/compute/resume.ts";
 import type { Code, JobSpec } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
@@ -122,7 +122,7 @@ function delayOf(
 
 /** The shortened command line that lists show. */
 export function commandOf(code: Code): Pick<JobView, "command"> {
-  return code.kind === "command" ? { command: shortCommandLine(code.argv) } : {};
+  return code.kind === "command" ? { command: listedCommand(code.argv) } : {};
 }
 
 export function wholeCommandOf(code: Code): Pick<JobView, "argv" | "env" | "cwd"> {
