@@ -3,7 +3,8 @@
 
 import { isUtf8 } from "node:buffer";
 import { lstat, readdir, stat } from "node:fs/promises";
-import { dirname, join, parse, resolve, sep } from "node:path";
+import { homedir } from "node:os";
+import { dirname, isAbsolute, join, parse, resolve, sep } from "node:path";
 import { withSlashes } from "../../lib/platform/paths.ts";
 import { quoted } from "../../lib/tar/format.ts";
 import { usageError } from "../text/errors.ts";
@@ -36,11 +37,55 @@ export async function glob(
     await walk(path, segments, { wantsFolders, found, skipped, links });
     if (omitsStart) found.delete(folder);
   }
+  report({ found, skipped, links }, say);
+  return [...found].toSorted();
+}
+
+/**
+ * Expands a pattern as bash does with `globstar` and `nullglob`: paths keep the pattern's spelling, and include
+ * folders. Returns one unsorted list for each alternative of its braces.
+ */
+export async function spelledGlob(
+  typed: string,
+  cwd: string,
+  say: (notice: string) => void,
+): Promise<string[][]> {
+  const pattern = withSlashes(typed).replace(/^~(?=\/)/, () => withSlashes(homedir()));
+  const search = { found: new Set<string>(), skipped: new Set<string>(), links: new Set<string>() };
+  const start = await fixedPart(pattern, cwd);
+  const lists: string[][] = [];
+  for (const alternative of expandBraces(start.rest)) {
+    const word = pattern.slice(0, pattern.length - start.rest.length) + alternative;
+    const { rest } = await fixedPart(word, cwd);
+    if (!/[*?[\\]/.test(rest)) {
+      lists.push([word]);
+      continue;
+    }
+    const base = isAbsolute(word) ? "" : join(cwd, sep);
+    const path = Buffer.from(base + word.slice(0, -rest.length));
+    const segments = rest.split("/").filter(Boolean).map(parseSegment);
+    const wantsFolders = word.endsWith("/");
+    const spelled = new Set<string>();
+    if (segments.at(-1) === "**") {
+      await walk(path, segments.slice(0, -1), { ...search, wantsFolders: true, spelled });
+      segments.push(parseSegment("*"));
+    }
+    await walk(path, segments, { ...search, wantsFolders, spelled });
+    const names = [...spelled].map((one) => withSlashes(one.slice(base.length))).filter(Boolean);
+    lists.push(wantsFolders ? names.map((name) => name.replace(/\/?$/, "/")) : names);
+  }
+  report(search, say);
+  return lists;
+}
+
+function report(
+  { found, skipped, links }: Omit<Search, "wantsFolders">,
+  say: (notice: string) => void,
+): void {
   for (const link of unvisited(links, found))
     skipped.add(`${quoted(link)}, because ** does not follow links to directories`);
   for (const what of [...skipped].toSorted().slice(0, noticesMax)) say(`--input: skipped ${what}.`);
   if (skipped.size > noticesMax) say(`--input: skipped ${skipped.size - noticesMax} more.`);
-  return [...found].toSorted();
 }
 
 /** Another part of the pattern may have entered a link, as in `**` followed by the link's name. */
@@ -69,15 +114,33 @@ async function literalStart(folder: string, pattern: string) {
   return { folder, rest: segments.slice(at).join("/") };
 }
 
-/** Expands "a{b,c}d" to "abd" and "acd", and "{1..2}" to "1" and "2", innermost braces first. */
+/** Expands "a{b,c}d" to "abd" and "acd", and "{1..2}" to "1" and "2", in the order of bash. */
 function expandBraces(pattern: string): readonly string[] {
-  for (const { 0: braces, 1: inner = "", index } of pattern.matchAll(/(?<!\\)\{([^{}]*)\}/g)) {
-    const choices = inner.includes(",") ? inner.split(",") : parseRange(inner, true)?.items;
+  for (const { index } of pattern.matchAll(/(?<!\\)\{/g)) {
+    const parts = bracedParts(pattern.slice(index));
+    const inner = parts.join();
+    const choices = parts.length > 1 ? parts : parseRange(inner, true)?.items;
     if (!choices) continue;
-    const [before, after] = [pattern.slice(0, index), pattern.slice(index + braces.length)];
+    const [before, after] = [pattern.slice(0, index), pattern.slice(index + inner.length + 2)];
     return [...choices].flatMap((choice) => expandBraces(`${before}${choice}${after}`));
   }
   return [pattern];
+}
+
+/** Splits the braces that begin the text at their own commas. Returns nothing if they are not closed. */
+function bracedParts(text: string): string[] {
+  const parts: string[] = [];
+  let depth = 0;
+  let from = 1;
+  for (const { 0: mark, index } of text.matchAll(/\\.|[{},]/gs)) {
+    if (depth === 1 && (mark === "," || mark === "}")) {
+      parts.push(text.slice(from, index));
+      from = index + 1;
+    }
+    if (mark === "{") depth++;
+    if (mark === "}" && --depth === 0) return parts;
+  }
+  return [];
 }
 
 /** The part of a pattern between two slashes: "**", a literal name, or a name with wildcards. */
@@ -142,6 +205,8 @@ function literal(text: string): string {
 interface Search {
   readonly wantsFolders: boolean;
   readonly found: Set<string>;
+  /** If set, it gets the paths without normalization, and folders and broken links match like files. */
+  readonly spelled?: Set<string>;
   /** Each path that could not be examined, with the reason. */
   readonly skipped: Set<string>;
   /** The links to folders that ** has not followed. */
@@ -152,7 +217,8 @@ interface Search {
 async function walk(path: Buffer, segments: readonly Segment[], search: Search): Promise<void> {
   const [segment, ...rest] = segments;
   if (segment === undefined) {
-    const stats = await stat(path).catch((error) => skip(path, error, search));
+    const examine = search.spelled && !search.wantsFolders ? lstat : stat;
+    const stats = await examine(path).catch((error) => skip(path, error, search));
     if (stats) collect(path, stats.isDirectory(), search);
     return;
   }
@@ -181,13 +247,14 @@ async function leadsToFolder(link: Buffer): Promise<boolean> {
 }
 
 function collect(bytes: Buffer, isFolder: boolean, search: Search): void {
-  if (isFolder !== search.wantsFolders) return;
+  if (search.wantsFolders ? !isFolder : isFolder && !search.spelled) return;
   const path = resolve(bytes.toString());
   if (!isUtf8(bytes)) {
     const message = `--input: the name of ${path} is not UTF-8, so no task could open it.`;
     throw usageError(message, "Rename the file or its directory, or exclude it from the pattern.");
   }
   search.found.add(path);
+  search.spelled?.add(bytes.toString());
 }
 
 /** Records why a path could not be examined, unless nothing is there. */

@@ -1,6 +1,9 @@
 // Reads --grid NAME=VALUES, and crosses the lists with each other and with the other inputs. The result is rows, which
 // are generated as they are submitted. As in nested loops, the last name changes fastest.
 
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import { shellWord } from "../../protocol/command-line.ts";
 import { crossedInputKey } from "../../protocol/data/command-input.ts";
 import { isRounded, objectInOrder } from "../../protocol/data/exact-json.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -14,6 +17,8 @@ import { parseDecimalRange, parseRange, type Range } from "./range.ts";
 export interface Axis {
   readonly name: string;
   readonly ranges: readonly Range[];
+  /** The values as they were typed. */
+  readonly list: string;
 }
 
 type Cell = readonly [name: string, value: unknown];
@@ -38,7 +43,7 @@ function parseAxis(word: string, isCommand: boolean): Axis {
   const ranges = parts.map((one) =>
     typeof one === "string" ? { items: [isNumeric ? Number(one) : one], size: 1 } : one,
   );
-  return { name, ranges };
+  return { name, ranges, list };
 }
 
 function rangeOf(value: string, isCommand: boolean): Range | undefined {
@@ -51,6 +56,48 @@ function rangeOf(value: string, isCommand: boolean): Range | undefined {
 
 function isNumber(text: string): boolean {
   return /^-?(?:(?:0|[1-9]\d*)(?:\.\d+)?|\.\d+)(?:e[-+]?\d+)?$/i.test(text) && !isRounded(text);
+}
+
+interface GridUse {
+  readonly cwd: string;
+  readonly isCommand: boolean;
+  readonly isBash: boolean;
+  readonly say: (notice: string) => void;
+}
+
+/** Finds the values that a shell would have expanded or split. Released forms may mean a pattern literally. */
+export async function checkGrid(axes: readonly Axis[], use: GridUse): Promise<void> {
+  for (const { name, list } of axes) {
+    const pattern = use.isCommand ? await matchingPattern(list, use) : undefined;
+    if (pattern !== undefined) {
+      const message = `--grid ${name}: ${shellWord(pattern)} matches files, but a grid does not expand patterns.`;
+      const hint = `Use --input ${shellWord(pattern)} with {}, or list the files with commas.`;
+      if (use.isBash)
+        throw usageError(message, `${hint} To pass the pattern itself, put it in --rows.`);
+      use.say(`${message} ${hint}`);
+    } else if (/^(?:[[({][^\])}\\]*,[^\])}]*[\])}]|-?[\d.]+(?:\s+-?[\d.]+)+)$/.test(list)) {
+      use.say(
+        `--grid ${name}: only commas separate values, and brackets are part of them. Write a list as ${name}=1,2,3.`,
+      );
+    }
+  }
+}
+
+async function matchingPattern(
+  list: string,
+  { cwd, isBash }: GridUse,
+): Promise<string | undefined> {
+  // The commas of "*.{png,jpg}" belong to the pattern.
+  for (const value of list.split(/(?<!\\),(?![^{]*\})/).map((text) => text.trim())) {
+    if (!/[*?]|\[.+\]/.test(value)) continue;
+    const { spelledGlob } = await import("./glob.ts");
+    // A mere notice is not worth reading an entire tree.
+    const pattern = isBash ? value : value.replaceAll("**", "*");
+    // A value that cannot be expanded is plain text.
+    const lists = await spelledGlob(pattern, cwd, () => {}).catch(() => []);
+    if (lists.flat().some((path) => path !== value && existsSync(resolve(cwd, path)))) return value;
+  }
+  return undefined;
 }
 
 export function crossed(

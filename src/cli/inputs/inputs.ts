@@ -10,7 +10,7 @@ import { withSlashes } from "../../lib/platform/paths.ts";
 import type { Io } from "../process/io.ts";
 import { usageError } from "../text/errors.ts";
 import { decoded, type TextSource } from "./decoded.ts";
-import { InputFile, nameAmong } from "./input-file.ts";
+import { asArgument, InputFile, nameAmong } from "./input-file.ts";
 import { jsonValues } from "./json-values.ts";
 import { parseDecimalRange, parseRange } from "./range.ts";
 import { rowsOf } from "./rows.ts";
@@ -44,6 +44,8 @@ export interface InputOptions extends ReadOptions {
   readonly null?: boolean | undefined;
   /** A file or folder becomes an `InputFile` instead of its path. */
   readonly sends?: boolean;
+  /** If set, paths are spelled and ordered as by a bash with these variables. */
+  readonly bashEnv?: NodeJS.ProcessEnv | undefined;
 }
 
 export interface RowOptions extends ReadOptions {
@@ -107,7 +109,7 @@ async function readOne(word: string, options: InputOptions): Promise<MapInputs> 
   if (found.kind === "pipe") return linesOf(found, { ...options, text: text || isCommand });
   if (text) return linesOf(found, options);
   mentionPlainFile(word, options);
-  const paths = [resolve(options.cwd, word)];
+  const paths = [options.bashEnv ? asArgument(word) : resolve(options.cwd, word)];
   return options.sends ? toSend(paths, [options.cwd]) : { items: paths, size: 1 };
 }
 
@@ -145,7 +147,10 @@ async function find(
   return { kind, source: { name: word, bytes: readOnce(path, stats), encoding, say } };
 }
 
-async function matching(word: string, { cwd, sends, say }: InputOptions): Promise<MapInputs> {
+async function matching(
+  word: string,
+  { cwd, sends, say, bashEnv }: InputOptions,
+): Promise<MapInputs> {
   if (!/[*?[{]/.test(word)) {
     throw usageError(
       `--input: there is no file "${word}", and it is not a range.`,
@@ -157,7 +162,9 @@ async function matching(word: string, { cwd, sends, say }: InputOptions): Promis
   const [pattern, from] = withSlashes(word).startsWith("~/")
     ? [word.slice(2), homedir()]
     : [word, cwd];
-  const paths = await glob(pattern, from, say);
+  const paths = bashEnv
+    ? await (await import("./bash-paths.ts")).bashPaths(word, cwd, bashEnv, say)
+    : await glob(pattern, from, say);
   if (paths.length > 0 && sends)
     return toSend(paths, [cwd, (await fixedPart(pattern, from)).folder]);
   if (paths.length > 0) return { items: paths, size: paths.length };

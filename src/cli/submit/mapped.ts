@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { plural } from "../../protocol/text.ts";
 import type { Task } from "../../sdk/task.ts";
 import { warnOnce } from "../../sdk/warn-once.ts";
-import { crossed, parseGrid } from "../inputs/grid.ts";
+import { checkGrid, crossed, parseGrid } from "../inputs/grid.ts";
 import { allOf, type MapInputs, readInputs, readRowFiles } from "../inputs/inputs.ts";
 import { shellNotices } from "../inputs/line-notices.ts";
 import type { OwnPath } from "../inputs/own-files.ts";
@@ -123,7 +123,7 @@ async function mappedCommand(
   if (usesOut && options.cwd !== undefined) {
     throw usageError(
       "{out} cannot be combined with --cwd or --here, because it is relative to the task's own directory.",
-      `${inOwnDirectory} To use --out, run the command with sh -c and write to $SKEIN_OUT.`,
+      `${inOwnDirectory} To use --out, run the command with --bash and write to $SKEIN_OUT.`,
     );
   }
   // The SDK would otherwise repeat those about ambiguous placeholders.
@@ -212,11 +212,14 @@ async function inputsOf(
   const axes = parseGrid(grid, isCommand);
   const say = (notice: string) => cli.say(notice);
   const reading = { stdin: cli.io.stdin, cwd: process.cwd(), encoding, isCommand, say };
+  const isBash = options.bash !== undefined;
+  await checkGrid(axes, { ...reading, isBash });
   const lines = {
     ...reading,
     text: options.text ?? options.null ?? false,
     null: options.null,
     sends: sends && options.cwd === undefined,
+    bashEnv: isBash && options.here ? cli.io.env : undefined,
   };
   const parts = [
     ...(input.length > 0 ? [await readInputs(input, lines)] : []),
