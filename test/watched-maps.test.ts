@@ -67,3 +67,33 @@ test("a list does not show a job as done that was cancelled before it had all in
   await world.post(`/v1/jobs/${job}/cancel`, {});
   expect((await run("job list", { env })).stdout).toMatch(/cancelled .* 0\/3\+ /);
 });
+
+async function detached(flags: string) {
+  const { code, stderr } = await run(`map -d ${flags}`, { env });
+  expect(code).toBe(0);
+  return stderr.replaceAll(/\s+/g, " ");
+}
+
+test("-j says when the CPUs allow fewer tasks", async () => {
+  expect(await detached("-j 8 --input 1..9 -- a")).toContain("allow only 6 tasks");
+  expect(await detached("-j 3 --needs cpu=2 --input 1..9 -- b")).toContain("allow only 2 tasks");
+  for (const flags of [
+    "-j 6 --input 1..9",
+    "-j 8 --input 1..6",
+    "-j 8 --needs cpu=0.5 --input 1..9",
+  ])
+    expect(await detached(`${flags} -- c`)).not.toContain("CPUs");
+});
+
+test("a rerun names the earlier job that it repeats or waits behind", async () => {
+  const { io, code, job } = await start();
+  io.interrupt();
+  await code;
+  expect(await detached("--input 1..6 -- echo {}")).toMatch(
+    /same command .* waits behind it.* twice/,
+  );
+  expect(await detached("--input 1..6 -- echo corrected {}")).toContain(
+    `skein job cancel ${job.slice(0, 6)}`,
+  );
+  expect(await detached("--input 1..6 -- other")).not.toContain("earlier job");
+});

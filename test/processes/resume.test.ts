@@ -1,7 +1,8 @@
 // `skein map` with --here, -j and --resume, against a real cluster.
 
+import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { chmod, readFile, rm, writeFile } from "node:fs/promises";
+import { chmod, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { startTestCluster, type TestCluster } from "skein/testing";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { fakeIo, run, wordsOf, type FakeOptions } from "../../src/cli/fakes.fixture.ts";
@@ -158,4 +159,61 @@ test.each([
 test("GNU parallel's ::: is refused with its equivalent", async () => {
   for (const line of ["map echo ::: a b", "map -- echo ::: a b"])
     expect((await skein(line)).stderr).toContain("--grid");
+});
+
+test("--bash --here gives the paths of bash, in its order", async () => {
+  const names = [
+    "a/1.x",
+    "a/B.x",
+    "a/b c.y",
+    "a/d.x/e",
+    "a/d/f.x",
+    "a/.h",
+    "a-b/2.x",
+    "../x/3",
+    "../x/y/4",
+  ];
+  const at = await folderWith(Object.fromEntries(names.map((name) => [`w/${name}`, ""])));
+  process.chdir(at("w"));
+  await Promise.all([symlink("../x/y", "link"), symlink("none", "a/broken.x")]);
+  const patterns =
+    "./a/*.x ../x/* a/*/ */ */*.x a//*.y a/../a/?.x link/../* a/*.{y,x} a/{1,{B,z}}.x a/{*,1}.x **/*.x a/** a/**/ ** */d a/ ./a/1.x";
+  for (const pattern of [...patterns.split(" "), at("x/*")]) {
+    const script = `printf '%s\\n' ${pattern}`;
+    const wanted = execFileSync("bash", ["--norc", "-O", "globstar", "-c", script], {
+      env: envOf(),
+    });
+    const { stdout } = await skein(`map --dry-run --here --input ${pattern} --bash echo`);
+    expect.soft(String(execFileSync("bash", { input: stdout })), pattern).toBe(String(wanted));
+  }
+});
+
+test("tags, the job log and --resume use the spelled paths, and pages show the line", async () => {
+  await writeFile("-a.x", "1\n");
+  const line = "map --here --resume --tag --joblog log --input *.x --bash 'cat {} | sort'";
+  await skein(line);
+  await writeFile("b c.x", "2\n");
+  const { stdout, stderr } = await skein(line);
+  expect(stdout).toBe("./-a.x\t1\nb c.x\t2\n");
+  expect(stderr).toContain("Skipped 1 of 2");
+  expect(await readFile("log", "utf8")).toContain("\t./-a.x\t");
+  const [job] = await newestJobs(1);
+  for (const page of ["job list", `job get ${job?.id}`])
+    expect((await skein(page)).stdout).toContain(" cat {} | sort");
+  for (const page of ["task get", "why"])
+    expect((await skein(`${page} ${job?.id}/1`)).stdout).toContain("cat 'b c.x' | sort\n");
+});
+
+test.each([
+  `echo {} "{}" '{}' "a{}b" "\\"{}" $none{} "$none{}" {}>&1`,
+  "pwd; cd ..; echo {}",
+  "echo $n {}; n=1",
+  "echo {}; exit # done",
+])("a shell that reads the dry run of --shell `%s` prints what the tasks print", async (line) => {
+  const output = async (...flags: string[]) => {
+    const io = fakeIo({ env: envOf(), stdin: '2\nit\'s\n{a  b}\n"$(echo x)" *\n' });
+    expect(await runCli(["map", "--here", "--input", "-", ...flags, "--shell", line], io)).toBe(0);
+    return io.text.stdout;
+  };
+  expect(String(execFileSync("sh", { input: await output("--dry-run") }))).toBe(await output());
 });

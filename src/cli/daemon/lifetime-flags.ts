@@ -21,7 +21,7 @@ export function lifetimeOptions(command: Command): Command {
     .option("--idle-exit <time>", "exit after this long without a task, once its data is copied")
     .option(
       "--time-limit <time>",
-      "drain in time to exit within this long (default: until SLURM_JOB_END_TIME)",
+      "drain in time to exit within this long, or by SLURM_JOB_END_TIME if that is earlier",
     );
 }
 

@@ -3,18 +3,39 @@
 /** Each row has the spellings of options, and the hint for them. */
 const hints: readonly (readonly [flags: string, hint: string])[] = [
   [
-    "::: :::+",
+    ":::",
     "Use --grid NAME=a,b,c with {NAME}, repeated for all combinations, or --input 'PATTERN' for files.",
   ],
-  [":::: ::::+ -a --arg-file", "Use --text --input FILE."],
-  ["--link --xapply", "Put the values in the columns of a table, and use --rows FILE."],
-  ["-C --colsep --col-sep --csv", "Use --rows FILE, with --separator MARK or --no-header."],
+  [
+    ":::: -a --arg-file",
+    "Use --text --input FILE. Several of them are concatenated, so use --grid for combinations.",
+  ],
+  [
+    "--link --xapply :::+ ::::+",
+    "Make the lists the columns {1} and {2} of a table: paste A B | skein map --rows - --no-header --separator tab",
+  ],
+  [
+    "-C --colsep --col-sep --csv",
+    "Use --rows FILE --separator MARK, and --no-header unless its first row names the columns.",
+  ],
   ["--header --skip-first-line", "Use --rows FILE, whose first row names the columns."],
   ["--delimiter", "Inputs are lines. With -0, they end with NUL."],
   ["-k --keep-order --group", "Omit it. Output is always grouped by task, in input order."],
   ["-u --ungroup --line-buffer --linebuffer --lb", "Use --detach, and then skein logs JOB -f."],
   ["-q --quote", "Omit it. The command runs without a shell, unless you use --bash."],
-  ["-P --max-procs", "Use -j N."],
+  ["-P --max-procs", "Use -j N, or omit it to run one task per CPU."],
+  [
+    "-N0 -n0",
+    "To repeat a command without an argument, discard the input: --input 1..10 --bash ': {}; COMMAND'",
+  ],
+  [
+    "--process-slot-var",
+    "There are no slot numbers. Use {#} for a unique number, or --needs gpu=1 for a GPU.",
+  ],
+  [
+    "--record-env --session",
+    "Exported functions are not sent, so put them in a script. Pass a variable with --env NAME=VALUE.",
+  ],
   ["--load --use-cores-instead-of-threads", "Use --needs cpu=N for each task, or -j N."],
   ["--memfree --memsuspend", "Use --needs memory=4GiB."],
   ["--nice", "Use --priority N to order the jobs of a queue, or put nice before the command."],
@@ -47,11 +68,11 @@ const hints: readonly (readonly [flags: string, hint: string])[] = [
   ["--fg --wait", "skein map waits by default. For a detached job, use skein output JOB -f."],
   [
     "-n -N -L -l -m -X --xargs --max-args --max-replace-args --max-lines",
-    "Each task gets one input. To pass several values, put them in a row of --rows FILE.",
+    "Each task gets one input. Batches of arguments are not supported. To pass several values, put them in a row of --rows FILE.",
   ],
   [
-    "--pipe --spreadstdin --pipepart --pipe-part --block --block-size --recstart --recend --round-robin",
-    "Split the data into files, and use --input 'parts/*' --send.",
+    "--pipe --spreadstdin --pipepart --pipe-part --block --block-size --recstart --recend --round-robin --cat --fifo --tee",
+    "Splitting stdin among tasks is not supported. Run `split -l 1000 FILE part-`, and use --input 'part-*' --send --bash 'COMMAND < {}'.",
   ],
   ["-I -i --replace --plus --rpl", "The placeholders are fixed: {}, {.}, {/}, {//}, {/.} and {#}."],
   ["--shuf", "Shuffle the inputs first: shuf FILE | skein map --input -"],
@@ -61,6 +82,23 @@ const hints: readonly (readonly [flags: string, hint: string])[] = [
 
 /** Returns undefined if GNU parallel has no such option. A short one may have its value attached, as in -n1. */
 export function parallelHint(word: string): string | undefined {
-  const flag = /^-\w/.test(word) ? word.slice(0, 2) : word;
+  const flag = /^-(?![nN]0$)\w/.test(word) ? word.slice(0, 2) : word;
   return hints.find(([flags]) => flags.split(" ").includes(flag))?.[1];
+}
+
+/** The equivalent of a value of -j that is not a number of tasks, such as +0 or 200%. */
+export function jobsHint(text: string): string | undefined {
+  if (/^(?:[+-]0|100%|all|auto)$/.test(text)) return "Omit -j. The default is one task per CPU.";
+  if (/^(?:0|unlimited)$/.test(text))
+    return "Omit -j to run one task per CPU, and add --needs cpu=0.1 to run ten per CPU.";
+  const percent = Number(/^([\d.]+)%$/.exec(text)?.[1]);
+  if (percent > 0) return `Use --needs cpu=${cpuShare(100, percent)} instead of -j.`;
+  if (!/^[+-][1-9]\d*$/.test(text)) return undefined;
+  const more = text.startsWith("+") ? ", with --needs cpu=0.5 to run more tasks than CPUs" : "";
+  return `Specify the number of tasks. For this machine, that is -j $(($(nproc)${text}))${more}.`;
+}
+
+/** The largest need at which the tasks fit. Amounts are counted in thousandths. */
+export function cpuShare(cpus: number, tasks: number): number {
+  return Math.max(1, Math.floor((cpus * 1_000) / tasks)) / 1_000;
 }

@@ -51,8 +51,38 @@ test.each([
   ["map --input 1..2 --shell echo {}", "Quote the entire line"],
   ["map --grid a=LICENSE,none --in {a} -- wc", 'input 2: there is no file or directory "none"'],
   ["map --grid a=LICENSE --in {a} --cwd . -- wc", "--cwd cannot be combined with --in"],
+  ["map --grid a=x,LICEN* --bash 'wc {a}'", "--input 'LICEN*'"],
+  ["map --grid a=*.{md,none} --bash 'wc {a}'", "matches files"],
+  ["map --input 1..2 -j+0 -- wc", "Omit -j."],
+  ["map --input 1..2 -j0 -- wc", "cpu=0.1"],
+  ["map --input 1..2 -j 200% -- wc", "cpu=0.5"],
+  ["map --input 1..2 -j-1 -- wc", "$(nproc)-1"],
+  ["map --input 1..2 -N0 -- wc", "discard the input"],
+  ["map --input 1..2 -N2 -- wc", "Batches of arguments"],
+  ["map --input 1..2 --pipe -- wc", "not supported"],
   ["map --grid a=LICENSE --send -- wc", "--in {NAME}"],
   ["map --grid a=1 --dry-run --in none -- wc", "no file or directory"],
 ])("`%s` is refused before a cluster is contacted", async (line, message) => {
   expect(await run(line)).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
+});
+
+test.each([
+  ["a=LICEN* -- wc", /matches files/],
+  ["a=[1,2,3] -- wc", /only commas/],
+  ["'a=1 2 3' -- wc", /only commas/],
+  ["a=none*,LICENSE,{1..3},{5..6} --bash wc", /^$/],
+])(
+  "--grid %s is accepted, with a notice if a shell would read it differently",
+  async (flags, notice) => {
+    const { code, stderr } = await run(`map --dry-run --grid ${flags}`);
+    expect([code, stderr]).toEqual([0, expect.stringMatching(notice)]);
+  },
+);
+
+test("only --bash with --here keeps paths relative", async () => {
+  const lines = async (flags: string) =>
+    (await run(`map --dry-run --input ./LICEN*E --input LICENSE ${flags} wc`)).stdout;
+  expect(await lines("--here --bash")).toBe("wc ./LICENSE\nwc LICENSE\n");
+  for (const flags of ["--bash", "--here --shell", "--here --"])
+    expect(await lines(flags)).toBe(`wc ${process.cwd()}/LICENSE\n`.repeat(2));
 });

@@ -17,18 +17,19 @@ import type { MapInputs } from "../inputs/inputs.ts";
 import { onInterrupts } from "../process/interrupts.ts";
 import type { CommandFlags } from "./command-options.ts";
 import { detachedOption, skippedText, wasSkipped } from "./flow-submit.ts";
-import { toSubmitOptions, type JobOptions } from "./job-options.ts";
+import { toSubmitOptions } from "./job-options.ts";
 import { JobOutput, outputStep, type OutputFlags } from "./job-output.ts";
 import { doneTasks, incompleteText } from "../text/job-text.ts";
+import { sayMapNotices } from "./map-notices.ts";
+import type { SubmitFlags } from "./map-submit.ts";
 import type { MapSubmit } from "./map-work.ts";
 import { sayRaised } from "./say-raised.ts";
 import { warnIfStuck, warnIfStuckLater } from "./warn-stuck.ts";
 import { stepsText, type Suggestion } from "../text/wrap.ts";
 
-export interface MapRunOptions extends JobOptions, CommandFlags, OutputFlags {
+export interface MapRunOptions extends SubmitFlags, CommandFlags, OutputFlags {
   readonly detach?: boolean;
   readonly stop?: boolean;
-  readonly resume?: boolean;
   readonly json?: boolean | undefined;
 }
 
@@ -110,6 +111,8 @@ export class MapRun {
     try {
       const job = await this.#submit(onJob);
       this.#fed = true;
+      const submitted = { skein: this.#skein, task, id: job.id, flags: this.#options };
+      if (!this.#isSkipped) await sayMapNotices(submitted, cli, signal);
       if (this.#options.detach) {
         this.#detached(job.id, steps(job.id));
         return await warnIfStuck(this.#skein.client, job.id, cli);

@@ -1,11 +1,12 @@
 // Submits a map with the options -j and --resume. A command's job is always submitted so that it can be resumed.
 
 import { hash, randomUUID } from "node:crypto";
-import { Option, type Command } from "commander";
+import { InvalidArgumentError, Option, type Command } from "commander";
 import { resumeLabel } from "../../protocol/compute/resume.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { wholeNumber } from "../invocation/options.ts";
+import { jobsHint } from "../invocation/parallel-flags.ts";
 import { usageError } from "../text/errors.ts";
 import type { JobOptions } from "./job-options.ts";
 import type { MapSubmit, MapWork, SubmitSettings } from "./map-work.ts";
@@ -22,7 +23,7 @@ export function submitFlags(map: Command): Command {
   return map
     .addOption(
       new Option("-j, --jobs <n>", "run at most n of the job's tasks concurrently")
-        .argParser(wholeNumber(1, 1e6))
+        .argParser(parseJobs)
         .conflicts(["concurrency", "holdKey"]),
     )
     .addOption(
@@ -31,6 +32,12 @@ export function submitFlags(map: Command): Command {
         "attach to the same job, or skip the inputs that have already succeeded",
       ).conflicts(["key", "unique"]),
     );
+}
+
+function parseJobs(text: string): number {
+  const hint = jobsHint(text);
+  if (hint !== undefined) throw new InvalidArgumentError(hint);
+  return wholeNumber(1, 1e6)(text);
 }
 
 export async function mapSubmit(cli: Cli, work: MapWork, flags: SubmitFlags): Promise<MapSubmit> {
@@ -62,7 +69,10 @@ export async function mapSubmit(cli: Cli, work: MapWork, flags: SubmitFlags): Pr
 }
 
 /** Returns undefined for a job that cannot be resumed. */
-function labelOf({ skein, task }: MapWork, flags: SubmitFlags): string | undefined {
+export function labelOf(
+  { skein, task }: Pick<MapWork, "skein" | "task">,
+  flags: SubmitFlags,
+): string | undefined {
   const without = (why: string, hint: string) => {
     if (flags.resume) throw usageError(`--resume ${why}.`, hint);
     return undefined;
