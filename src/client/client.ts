@@ -111,13 +111,7 @@ export interface PresentClient
   request(request: NamedRequest, options?: CallOptions): Promise<unknown>;
 }
 
-/**
- * A client of a cluster.
- *
- * @example
- * const client = createClient({ masters: ["http://127.0.0.1:7420"], token });
- * const { items } = await client.jobs({ filter: "state:failed created>2h" });
- */
+/** Programs get the one in create-client.ts. */
 export function createClient(options: ClientOptions & { readonly at: At }): PastClient;
 export function createClient(options: ClientOptions): WholeClient;
 /** A mock of this function follows its last signature, so it may return any `Client`. */

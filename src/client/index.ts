@@ -8,7 +8,7 @@
  * const job = await client.job("4f2a");
  * for await (const record of client.outcomes(job.id, { follow: true })) …
  */
-export { createClient } from "./client.ts";
+export { createClient } from "./create-client.ts";
 export type { Client, ClientOptions, PastClient, WholeClient } from "./client.ts";
 export type { Page, UncountedPage } from "./ask.ts";
 export type { LoginCode, SteppedDown, VersionView } from "./cluster-calls.ts";

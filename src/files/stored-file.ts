@@ -3,6 +3,7 @@
 
 import { fileMark, type FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { skeinCheck } from "./unbundled-checks.ts";
 
 export interface FileAccess {
   /** Yields exactly the bytes from `from` up to but not including `to`, or throws. Chunks are not reused. */
@@ -184,6 +185,9 @@ export class FileSlice implements AsyncIterable<Uint8Array> {
     throw new SkeinError("too_large", message, { hint: "Use stream(), slice() or save()." });
   }
 }
+
+skeinCheck(StoredFile);
+skeinCheck(FileSlice);
 
 /** The cluster sets a damaged copy aside when it notices it, so a second try reads another copy. */
 function againIfDamaged(read: () => Promise<void>): Promise<void> {

@@ -3,14 +3,16 @@
 
 import { chunksOf } from "../link/link.ts";
 import { linkKey, sharedLinks } from "../link/shared-links.ts";
+import { checkCall } from "../protocol/calls/check-call.ts";
 import { linkHeader } from "../protocol/routes/link.ts";
 import { byFetch, type Exchange } from "./fetch-send.ts";
 import { isFetchDirect } from "./direct-fetch.ts";
-import { producerOver, type Producer, type ProducerOptions } from "./producer.ts";
+import { producerNames, producerOver, type Producer, type ProducerOptions } from "./producer.ts";
 
 export { SkeinError } from "../protocol/errors.ts";
 
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
+  checkCall("createProducer", [producerNames], arguments);
   return producerOver(options, isNode() ? byLink : byFetch);
 }
 

@@ -10,6 +10,12 @@ import { namedQueue } from "../client/named/queue.ts";
 import { scheduleCalls } from "../client/named/schedules.ts";
 import type { NamedScheduleOptions, ScheduleTiming } from "../client/named/schedules.ts";
 import { selectedJobs } from "../client/named/selected-jobs.ts";
+import {
+  enqueueNames,
+  namedJobSignatures,
+  namedSignatures,
+  timingNames,
+} from "../client/named/signatures.ts";
 import { enqueueSql } from "../client/named/sql.ts";
 import type { SendNamed } from "../client/named/tries.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
@@ -23,6 +29,8 @@ import { closable } from "../client/resume.ts";
 import type { StreamOptions } from "../client/task-stream.ts";
 import type { Added } from "../protocol/added.ts";
 import { calledWhileLoading } from "../protocol/apps/while-loading.ts";
+import { checkCall, checkMethods } from "../protocol/calls/check-call.ts";
+import { ifUnknown, names, type Names, type Signatures } from "../protocol/calls/signature.ts";
 import type { Duration } from "../protocol/data/duration.ts";
 import { sendNamed, skeinSlot } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -141,8 +149,28 @@ export interface Producer<App = unknown> extends Added<QueueCalls<App>> {
  * const { width } = await jobs.job("resize", id).result();
  */
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
+  checkCall("createProducer", [producerNames], arguments);
   return producerOver(options, byFetch);
 }
+
+export const producerNames = names(
+  "url",
+  "token",
+  "callTimeout",
+  "skein",
+  "schema",
+) satisfies Names<ProducerOptions>;
+
+const signatures = {
+  ...namedSignatures("validate"),
+  schedule: [
+    "scalar",
+    ifUnknown("validate", timingNames),
+    "scalar",
+    "data",
+    ifUnknown("validate", enqueueNames),
+  ],
+} as const satisfies Signatures<Producer>;
 
 export function producerOver<App>(options: ProducerOptions, exchange: Exchange): Producer<App> {
   const own = ownConnection(options, exchange);
@@ -165,7 +193,7 @@ export function producerOver<App>(options: ProducerOptions, exchange: Exchange):
     job: (task, id) => {
       const on = <T>(act: (job: ConnectedJob) => Promise<T>) =>
         use((jobs) => act(jobs.job(task, id)));
-      return {
+      const handle: NamedJob = {
         task,
         id,
         view: (given) => on((job) => job.view(timed(given))),
@@ -178,10 +206,11 @@ export function producerOver<App>(options: ProducerOptions, exchange: Exchange):
         send: (name, value, given) => on((job) => job.send(name, value, timed(given))),
         delete: (given) => on((job) => job.delete(timed(given))),
       };
+      return checkMethods(handle, namedJobSignatures, "job.");
     },
   };
   // Types do not cross the wire, so trust the app's definitions.
-  return producer as unknown as Producer<App>;
+  return checkMethods(producer, signatures) as unknown as Producer<App>;
 }
 
 /**

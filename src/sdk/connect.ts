@@ -1,9 +1,12 @@
 // Connects to an existing cluster, or starts a private laptop cluster if no address is given.
 
 import { resolve } from "node:path";
+import { createClient } from "../client/client.ts";
 import { nodeTransport } from "../link/node-transport.ts";
+import { checkCall } from "../protocol/calls/check-call.ts";
+import { names, type Names } from "../protocol/calls/signature.ts";
 import { skeinSlot, type SlotMark } from "../protocol/data/slot-mark.ts";
-import { createClient, type Transport } from "../client/index.ts";
+import type { Transport } from "../client/index.ts";
 import { ProbeMissed } from "../client/liveness.ts";
 import { isSilence } from "../client/transport.ts";
 import { SubmitGroups } from "../client/submit-groups.ts";
@@ -44,6 +47,17 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+const connectNames = names(
+  "url",
+  "token",
+  "dataDir",
+  "temporary",
+  "workers",
+  "masters",
+  "retryMs",
+  "signal",
+) satisfies Names<ConnectOptions>;
+
 const connectMs = 5_000;
 const slowMsDefault = 30_000;
 
@@ -58,6 +72,7 @@ const slowMsDefault = 30_000;
  * @throws SkeinError `inside_task`, `other_cluster`, `unauthorized`, `unreachable`
  */
 export async function connect(options: ConnectOptions = {}): Promise<Skein> {
+  checkCall("connect", [connectNames], arguments);
   const slot = skeinSlot<Skein>();
   if (slot?.isApp && !namesOtherCluster(slot, options)) return connectInApp(slot, options);
   const { dataDir, signal, retryMs } = options;
@@ -101,7 +116,11 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
     const known = laptop ? undefined : await client.masters({ signal, retryMs: 0 }).catch(() => {});
     if (known) cluster.remember?.(known.items.map(({ address }) => address));
     new RequestMultiplexer().add({ client });
-    return new Skein(client, closeAll, { isOwnCluster: laptop !== undefined, onLater });
+    return new Skein(client, closeAll, {
+      isForProgram: true,
+      isOwnCluster: laptop !== undefined,
+      onLater,
+    });
   } catch (error) {
     await closeAll();
     throw error;

@@ -2,6 +2,7 @@
 
 import { skeinGuardSteps } from "./step-guard.ts";
 import type { TaskContext } from "./task-context.ts";
+import { skeinCheck } from "./unbundled-checks.ts";
 
 /** The options of `defineApp`. */
 export interface AppOptions {
@@ -33,6 +34,7 @@ interface Wrapper {
  * });
  */
 export function defineApp(options: AppOptions = {}): AppOptions {
+  skeinCheck<AppOptions>("defineApp", arguments);
   const wrap = options.wrap && { wrap: skeinGuardSteps(options.wrap, 0) };
   // A slot looks for this mark, and the worker checks the options.
   return { ...options, ...wrap, [Symbol.for("skein.app")]: true };

@@ -10,6 +10,7 @@ import { skeinGuardSteps, skeinGuardUndo } from "./step-guard.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
 import type { TaskPolicy, UndoRetry } from "../protocol/policy/policy.ts";
 import { taskMark, withModule, type Task } from "./task.ts";
+import { skeinCheck } from "./unbundled-checks.ts";
 import { withCodec } from "./values/task-codec.ts";
 import type { CommandResult, Json } from "./values/types.ts";
 import { parseCores, type Cores } from "../protocol/policy/units.ts";
@@ -125,6 +126,7 @@ export function defineTask(
     readonly input?: StandardSchemaV1 | undefined;
   },
 ): Task<never, unknown> {
+  skeinCheck<typeof options>("defineTask", arguments);
   const { name, input, run, setup, undo, undoRetry, errors, module, ...rest } = options;
   const { events: _events, emits: _emits, ...policy } = rest;
   const task: Task<never, unknown> = {
@@ -179,6 +181,7 @@ export function defineCommand<Input = unknown, Name extends string = string>(
   options: Omit<CommandOptions<Input, Cores>, "concurrency"> &
     KeyOptions<NoInfer<Input>> & { readonly name: Name },
 ): Task<Input, CommandResult, Name> {
+  skeinCheck<CommandOptions<unknown>>("defineCommand", arguments);
   const { name, argv, env = {}, stdin = "none", fill, cwd, input, ...policy } = options;
   const command = { argv, env, stdin, fill, cwd };
   const task: Task<Input, CommandResult, Name> = {

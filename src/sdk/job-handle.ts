@@ -18,6 +18,8 @@ import { closable } from "../client/resume.ts";
 import { onAbort } from "../client/wait.ts";
 import type { Given } from "../client/past-types.ts";
 import { handledIf } from "../lib/handled.ts";
+import { checkMethods } from "../protocol/calls/check-call.ts";
+import type { Signatures } from "../protocol/calls/signature.ts";
 import { incompleteJob, isAttemptOver, SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { isEndState, taskState } from "../protocol/model.ts";
@@ -48,6 +50,7 @@ import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
 import { multiplexed, type Receipt } from "./multiplexing/registry.ts";
 import { parseDuration, type Duration } from "../protocol/policy/units.ts";
 import type { JobUseView } from "../protocol/compute/use-view.ts";
+import { jobHandleSignatures, taskHandleSignatures } from "./signatures.ts";
 
 /** What the submit that made a handle knows about its job. */
 export interface Submitted {
@@ -378,6 +381,12 @@ export class JobHandle<out Output, out Emitted = unknown> {
   }
 }
 
+checkMethods(
+  JobHandle.prototype,
+  jobHandleSignatures satisfies Signatures<JobHandle<unknown>>,
+  "job.",
+);
+
 /** A job with a single task, as returned by `skein.submit`. */
 export class TaskHandle<out Output, out Emitted = unknown> {
   /** The job's id. */
@@ -452,6 +461,12 @@ export class TaskHandle<out Output, out Emitted = unknown> {
     return this.job.stream(options);
   }
 }
+
+checkMethods(
+  TaskHandle.prototype,
+  taskHandleSignatures satisfies Signatures<TaskHandle<unknown>>,
+  "handle.",
+);
 
 /** The result of a submit that has waited for it, which usually came in the same response. */
 export async function resultOfRun<Output>(

@@ -4,7 +4,7 @@ import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.
 import { timingFields, type ScheduleTiming } from "../client/named/schedules.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import { checkNames, checkObject, type PolicySpec } from "../protocol/policy/policy-spec.ts";
+import { checkObject, type PolicySpec } from "../protocol/policy/policy-spec.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
@@ -39,16 +39,6 @@ export async function setSchedule(
   { spec: whole, options, bundle, part, gangSize }: Submit,
 ): Promise<ScheduleChangedView> {
   checkObject("The timing", timing, '{ cron: "30 2 * * *" } or { every: "1h" }');
-  checkNames("", timing, [
-    "cron",
-    "timezone",
-    "every",
-    "missed",
-    "overlap",
-    "start",
-    "end",
-    "runs",
-  ]);
   const wrong = notRepeated.find((option) => options[option] !== undefined);
   if (wrong !== undefined) {
     throw new SkeinError("invalid", `A schedule does not accept the option ${wrong}.`, {

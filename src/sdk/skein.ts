@@ -1,5 +1,6 @@
 // The SDK's main class, with `submit`, `run`, `map` and `call`. It owns its connections and any laptop cluster.
 
+import { checkedClient } from "../client/checked-client.ts";
 import type { CallOptions, Client, ScheduleChangedView, WholeClient } from "../client/index.ts";
 import type { ScheduleView } from "../client/index.ts";
 import type { NamedJobs } from "../client/named/named-jobs.ts";
@@ -15,6 +16,8 @@ import type { NamedCallOptions, NamedJob } from "../client/named/types.ts";
 import type { SqlOptions, SqlStatement } from "../client/named/types.ts";
 import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
+import { checkMethods } from "../protocol/calls/check-call.ts";
+import type { Signatures } from "../protocol/calls/signature.ts";
 import { capture, captureInputs } from "../protocol/data/capture.ts";
 import { sendNamed, skeinSlot } from "../protocol/data/slot-mark.ts";
 import { deferUnusable } from "../protocol/data/unusable.ts";
@@ -25,6 +28,7 @@ import { filesOf } from "./data/files.ts";
 import type { KeepOptions } from "./data/names.ts";
 import type { CommandOutputs, SaveOutputsOptions } from "./data/save-files.ts";
 import type { PutOptions } from "./data/put.ts";
+import { skeinSignatures } from "./signatures.ts";
 import { codeOf, warnOfUntrackedPackages, type TaskCode } from "./submit/task-code.ts";
 import type { Task } from "./task.ts";
 import { submitsChildren, type Parent } from "./submit/parent.ts";
@@ -38,7 +42,7 @@ import type { ServiceCaller } from "./services/calling.ts";
 import type { FetchInit } from "./services/fetch.ts";
 import type { Servable, Served, ServeOptions } from "./services/serve.ts";
 import type { Receipt } from "./multiplexing/registry.ts";
-import { checkNames, keysFromOf } from "../protocol/policy/policy-spec.ts";
+import { keysFromOf } from "../protocol/policy/policy-spec.ts";
 import { toNamedSpec, toSpec, type SubmitOptions } from "./spec.ts";
 import { cancelAborted, Cancels } from "./submit/cancels.ts";
 import { eachOutput, warnIfPartial } from "./submit/each-output.ts";
@@ -58,6 +62,8 @@ type OutputOf<T> = T extends Task<never, infer Output> ? Output : unknown;
 type MorePlan = Partial<Pick<JobPlan, "dependencies" | "onJob" | "traceparent">>;
 
 interface Setting {
+  /** A program gets this connection directly, so `client` checks its arguments. */
+  readonly isForProgram?: boolean;
   /** `connect` had no address, and started a cluster. */
   readonly isOwnCluster?: boolean;
   /** Is told of work that is planned for later, which a temporary cluster may not live to run. */
@@ -73,10 +79,11 @@ const runWaitMs = 10_000;
 export class Skein implements AsyncDisposable {
   /** The low-level client, which has a method for every API route. */
   readonly client: WholeClient;
+  readonly #client: WholeClient;
   readonly #uploads: Uploads;
   readonly #keyOrder = new KeyOrder();
   readonly #close: () => Promise<void>;
-  readonly #cancels = new Cancels((job) => cancelAborted(this.client, job));
+  readonly #cancels = new Cancels((job) => cancelAborted(this.#client, job));
   readonly #isOwnCluster: boolean;
   readonly #onLater: Setting["onLater"];
   readonly #parent: Parent | undefined;
@@ -89,7 +96,8 @@ export class Skein implements AsyncDisposable {
     this.#onLater = setting.onLater;
     this.#parent = setting.parent;
     // Only a mock lacks calls.
-    this.client = client as WholeClient;
+    this.#client = client as WholeClient;
+    this.client = setting.isForProgram ? checkedClient(this.#client) : this.#client;
     this.#uploads = new Uploads(client);
     this.#close = close;
   }
@@ -109,7 +117,7 @@ export class Skein implements AsyncDisposable {
   ): Promise<TaskHandle<Output, Emitted>> {
     options = capture(options);
     const job = await this.#one(task, input, options);
-    return new TaskHandle(this.client, job.id, this.#submitted(job, options));
+    return new TaskHandle(this.#client, job.id, this.#submitted(job, options));
   }
 
   /**
@@ -126,9 +134,9 @@ export class Skein implements AsyncDisposable {
     const { signal } = options;
     const job = await this.#one(task, input, capture(options), runWaitMs);
     try {
-      return await resultOfRun<Output>(this.client, job, signal);
+      return await resultOfRun<Output>(this.#client, job, signal);
     } catch (error) {
-      if (signal?.aborted && !job.skipped) await cancelAborted(this.client, job.id);
+      if (signal?.aborted && !job.skipped) await cancelAborted(this.#client, job.id);
       return deferUnusable(error) as Output;
     }
   }
@@ -167,18 +175,18 @@ export class Skein implements AsyncDisposable {
     { traceparent, rejected }: Pick<JobPlan, "traceparent"> & Pick<InputFeed, "rejected">,
   ): Promise<JobHandle<Output, Emitted>> {
     const { signal, onJob } = options;
-    const paired = isOutputs(inputs) && (await wholeIds(this.client, signal)(inputs.job));
+    const paired = isOutputs(inputs) && (await wholeIds(this.#client, signal)(inputs.job));
     const plan = await this.#plan(task, options, {
       dependencies: paired ? [{ job: paired, mode: "each" }] : [],
       onJob:
         onJob &&
-        ((job) => onJob(new JobHandle(this.client, job.id, { isNew: this.#isNew(job, options) }))),
+        ((job) => onJob(new JobHandle(this.#client, job.id, { isNew: this.#isNew(job, options) }))),
       traceparent,
     });
-    const items = paired ? await eachOutput(this.client, paired, signal) : inputs;
+    const items = paired ? await eachOutput(this.#client, paired, signal) : inputs;
     const builder = this.#builder(task, options);
     const hasInputKeys = keysFromOf(task.policy) !== undefined;
-    const writer = new JobWriter(this.client, this.#uploads, { ...plan, hasInputKeys });
+    const writer = new JobWriter(this.#client, this.#uploads, { ...plan, hasInputKeys });
     try {
       await feed(checkInputList(items, task.name), {
         builder,
@@ -197,11 +205,11 @@ export class Skein implements AsyncDisposable {
         job = await whenThereIsRoom(signal, () => writer.whole(part, builder.jobs));
         plan.onJob?.(job);
       }
-      return new JobHandle(this.client, job.id, this.#submitted(job, options));
+      return new JobHandle(this.#client, job.id, this.#submitted(job, options));
     } catch (error) {
       if (error instanceof Skipped) {
         plan.onJob?.(error.job);
-        return new JobHandle(this.client, error.job.id);
+        return new JobHandle(this.#client, error.job.id);
       }
       await writer.abandon("its client could not send all inputs");
       throw error;
@@ -237,7 +245,7 @@ export class Skein implements AsyncDisposable {
     const builder = this.#builder(defined, options);
     await builder.add(input === undefined ? noInputFor(defined) : input);
     const { setSchedule } = await import("./schedule.ts");
-    const cluster = { client: this.client, uploads: this.#uploads };
+    const cluster = { client: this.#client, uploads: this.#uploads };
     return setSchedule(cluster, name, timing, { ...plan, part: builder.take(), gangSize });
   }
 
@@ -262,7 +270,7 @@ export class Skein implements AsyncDisposable {
    */
   async serve(what: Servable, options: ServeOptions<Cores> = {}): Promise<Served> {
     [what, options] = capture([what, options]);
-    return (await import("./services/serve.ts")).serve(this.client, what, options);
+    return (await import("./services/serve.ts")).serve(this.#client, what, options);
   }
 
   /**
@@ -338,7 +346,7 @@ export class Skein implements AsyncDisposable {
   job(first: string, id?: unknown): JobHandle<unknown> | NamedJob {
     // `ids.map(job)` passes an index.
     if (typeof id === "string") return this.#namedJobs().job(first, id);
-    return new JobHandle(this.client, first);
+    return new JobHandle(this.#client, first);
   }
 
   /**
@@ -352,9 +360,8 @@ export class Skein implements AsyncDisposable {
    */
   async put(source: PutSource, options: PutOptions = {}): Promise<StoredFile> {
     [source, options] = capture([source, options]);
-    checkNames("", options, ["name", "without", "signal", "onProgress"]);
     const { put } = await import("./data/put.ts");
-    return filesOf(this.client)(await put(this.client, source, options));
+    return filesOf(this.#client)(await put(this.#client, source, options));
   }
 
   /**
@@ -370,9 +377,8 @@ export class Skein implements AsyncDisposable {
     options: SaveOutputsOptions = {},
   ): Promise<void> {
     [result, options] = capture([result, options]);
-    checkNames("", options, ["signal", "onNote"]);
     const { saveOutputs } = await import("./data/save-files.ts");
-    await saveOutputs(this.client, result, folder, options);
+    await saveOutputs(this.#client, result, folder, options);
   }
 
   /**
@@ -385,7 +391,7 @@ export class Skein implements AsyncDisposable {
   async keep(name: string, value: unknown, options: KeepOptions = {}): Promise<void> {
     [value, options] = [capture(value), capture(options)];
     const loading = import("./data/names.ts");
-    await this.#tracked(loading.then(({ keep }) => keep(this.client, name, value, options)));
+    await this.#tracked(loading.then(({ keep }) => keep(this.#client, name, value, options)));
   }
 
   /** Returns the value that is kept under a name, or undefined. Its type is not checked. */
@@ -394,12 +400,12 @@ export class Skein implements AsyncDisposable {
     { signal }: Pick<KeepOptions, "signal"> = {},
   ): Promise<Value | undefined> {
     const { kept } = await import("./data/names.ts");
-    return (await kept(this.client, name, signal)) as Value | undefined;
+    return (await kept(this.#client, name, signal)) as Value | undefined;
   }
 
   /** Downloads a stored payload, such as a command's named output. */
   payload(stored: Pick<StoredPayload, "hash">, options: CallOptions = {}): Promise<Uint8Array> {
-    return this.client.payload(stored.hash, options);
+    return this.#client.payload(stored.hash, options);
   }
 
   /** Closes the connections and stops a laptop cluster. Jobs on any other cluster keep running. */
@@ -420,14 +426,14 @@ export class Skein implements AsyncDisposable {
     const slot = skeinSlot<NamedJobs>();
     if (slot?.isOffline && slot.sink) return slot.sink;
     const parent = this.#parent;
-    return (this.#named ??= namedJobsOf(this.client, parent, parent?.traceparent ?? inherited()));
+    return (this.#named ??= namedJobsOf(this.#client, parent, parent?.traceparent ?? inherited()));
   }
 
   #calls(): Promise<ServiceCaller> {
     if (this.#closed)
       throw new SkeinError("unreachable", "The connection to the cluster was closed.");
     this.#calling ??= import("./services/calling.ts").then(({ openCalling }) =>
-      openCalling(this.client, this.#isOwnCluster),
+      openCalling(this.#client, this.#isOwnCluster),
     );
     return this.#calling;
   }
@@ -448,14 +454,14 @@ export class Skein implements AsyncDisposable {
       const builder = this.#builder(task, options);
       const late = builder.add(input === undefined ? noInputFor(task) : input);
       if (late) await late;
-      const writer = new JobWriter(this.client, this.#uploads, plan);
+      const writer = new JobWriter(this.#client, this.#uploads, plan);
       return writer.whole(builder.take(), builder.jobs, waitMs);
     });
   }
 
   #builder(task: InputRules, { signal }: Pick<CallOptions, "signal">): PartBuilder {
-    const check = (job: string) => warnIfPartial(this.client, job, signal);
-    return new PartBuilder(task, fileMaker(this.client), wholeIds(this.client, signal), check);
+    const check = (job: string) => warnIfPartial(this.#client, job, signal);
+    return new PartBuilder(task, fileMaker(this.#client), wholeIds(this.#client, signal), check);
   }
 
   #tracked<T>(change: Promise<T>): Promise<T> {
@@ -463,7 +469,7 @@ export class Skein implements AsyncDisposable {
   }
 
   #mayBeClaimed(options: SubmitOptions<Cores>): boolean {
-    return !isDetached(options) && submitsChildren(this.client);
+    return !isDetached(options) && submitsChildren(this.#client);
   }
 
   /** A job that was skipped to belongs to an earlier submit, so this one's signal does not cancel it. */
@@ -503,7 +509,10 @@ export class Skein implements AsyncDisposable {
     if (!(options.environment ?? task.policy.environment ?? layers ?? parent?.environment))
       return plan;
     return import("./submit/job-environment.ts").then(({ withEnvironment }) =>
-      withEnvironment(plan, { client: this.client, task, layers, parent }),
+      withEnvironment(plan, { client: this.#client, task, layers, parent }),
     );
   }
 }
+
+// The compiler sees only the last overload of `job`.
+checkMethods(Skein.prototype, skeinSignatures satisfies Signatures<Omit<Skein, "job">>);

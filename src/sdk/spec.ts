@@ -1,6 +1,7 @@
 // Builds a job spec from a task definition and submit options. Defaults are left for the master to fill in.
 
 import type { NamedJobOptions } from "../client/named/types.ts";
+import { checkNames } from "../protocol/calls/check-call.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
 import type { Dependency, Overlap } from "../protocol/model.ts";
 import { fieldNames, plainNames } from "../protocol/model/job-fields.ts";
@@ -8,7 +9,6 @@ import { withOlderNames } from "../protocol/policy/older-names.ts";
 import {
   addedNames,
   checkMemoryMax,
-  checkNames,
   checkFitsNamed,
   givenSpec,
   plainOptions,

@@ -1,5 +1,7 @@
 // Passes a type to `defineTask` as an option. A type argument would turn off the inference of all the others.
 
+import { skeinCheck } from "./unbundled-checks.ts";
+
 declare const declaredType: unique symbol;
 
 /**
@@ -19,5 +21,6 @@ export interface TypeOnly<in out Type> {
  * defineTask({ name: "order", events: typeOnly<{ paid: Payment }>(), emits: typeOnly<Progress>(), run });
  */
 export function typeOnly<Type>(): TypeOnly<Type> {
+  skeinCheck("typeOnly", arguments);
   return { typeOnly: true };
 }

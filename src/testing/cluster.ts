@@ -10,6 +10,8 @@ import { version } from "../lib/version.ts";
 import { startMaster } from "../master/master.ts";
 import type { RunningMaster } from "../master/running-master.ts";
 import type { Added } from "../protocol/added.ts";
+import { checkCall } from "../protocol/calls/check-call.ts";
+import { names, type Names } from "../protocol/calls/signature.ts";
 import { defer } from "../sdk/deferred.ts";
 import { connect, type Skein } from "../sdk/index.ts";
 import { appFailed, type WorkerApp } from "../worker/apps/app-options.ts";
@@ -34,6 +36,23 @@ export interface TestWorker extends PrepareOptions {
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
 
+const clusterNames = {
+  workers: [names("devices", "labels", "prepare", "prepareEnv", "environmentsBytesMax")],
+  cpus: true,
+  app: names(
+    "file",
+    "dir",
+    "version",
+    "imports",
+    "envFiles",
+    "watch",
+    "graceMs",
+    "inspectPort",
+    "onOutput",
+  ),
+  log: true,
+} as const satisfies Names<TestClusterOptions>;
+
 /** The members that a master had in 0.1.0. */
 type FirstOfMaster = "url" | "token" | "closed" | "stop" | typeof Symbol.asyncDispose;
 
@@ -55,6 +74,7 @@ export interface TestCluster extends AsyncDisposable, Added<TestGateway> {
 
 /** Starts a cluster in a temporary directory. Disposing of it stops everything and removes the directory. */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  checkCall("startTestCluster", [clusterNames], arguments);
   const { log = silentLog, workers: wanted = 1 } = options;
   await using opening = new Closer();
   const dir = await mkdtemp(resolve(tmpdir(), "skein-test-"));

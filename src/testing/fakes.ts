@@ -10,6 +10,9 @@ import { openSource, refOf } from "../files/source.ts";
 import { StoredFile } from "../files/stored-file.ts";
 import { stepKey } from "../lib/step-key.ts";
 import { checkStepName } from "../protocol/apps/step-name.ts";
+import { checkCall, checkMethods } from "../protocol/calls/check-call.ts";
+import { contextSignatures, logSignatures } from "../protocol/policy/context-signatures.ts";
+import { names, type Names, type Signatures } from "../protocol/calls/signature.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { RetryAfter } from "../protocol/data/retry-after.ts";
@@ -17,12 +20,13 @@ import { emittedJson } from "../protocol/data/stream-items.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { eitherName } from "../protocol/policy/older-names.ts";
+import type { OnceStepOptions, StepOptions } from "../protocol/policy/policy.ts";
 import type { CommandResult, Saved, StepArgument, StepValue, TaskContext } from "../sdk/index.ts";
 import { awaitable, whyNotStored } from "../worker/slots/common/returned-value.ts";
 import { SlotGang } from "../worker/slots/gang/gang.ts";
 import { stepPolicyOf } from "../worker/slots/steps/step-options.ts";
-import { unknownOption } from "../worker/slots/steps/step-texts.ts";
 import { unusableValue } from "../worker/slots/steps/step-values.ts";
+import { contextNames } from "./signatures.ts";
 
 /**
  * Creates the context of a first attempt. Members of `given` override the defaults. `put` and
@@ -35,6 +39,18 @@ import { unusableValue } from "../worker/slots/steps/step-values.ts";
  */
 export function fakeTaskContext<Setup = undefined>(
   given: Partial<TaskContext<Setup>> = {},
+): Required<TaskContext<Setup>> {
+  checkCall("fakeTaskContext", [contextNames], arguments);
+  return contextWith(given);
+}
+
+/** The compiler sees only the last overload of `step`, which has no options. */
+const signatures = contextSignatures satisfies Signatures<Omit<TaskContext<unknown>, "step">> & {
+  readonly step: readonly [unknown, unknown, Names<StepOptions | OnceStepOptions>];
+};
+
+export function contextWith<Setup>(
+  given: Partial<TaskContext<Setup>>,
 ): Required<TaskContext<Setup>> {
   const ignore = () => {};
   let last: Saved | undefined;
@@ -88,6 +104,8 @@ export function fakeTaskContext<Setup = undefined>(
     lastCheckpoint,
     saved: lastCheckpoint,
   };
+  checkMethods(own, signatures, "ctx.");
+  checkMethods(own.log, logSignatures satisfies Signatures<TaskContext["log"]>, "ctx.log.");
   const context = { ...own, ...Object.fromEntries(Object.entries(given).filter(isGiven)) };
   // The getter is not enumerable, so that the context can be spread and compared.
   if (!given.skein) Object.defineProperty(context, "skein", { get: noCluster });
@@ -112,6 +130,11 @@ export function fakeCommandResult({
   stdout = "",
   outputs = {},
 }: FakeCommandResult = {}): CommandResult {
+  checkCall(
+    "fakeCommandResult",
+    [names("stdout", "outputs") satisfies Names<FakeCommandResult>],
+    arguments,
+  );
   const files = Object.entries(outputs).map(([name, content]) => {
     return [name, fileInMemory({ ...stored(Buffer.from(content)), encoding: "bytes", name })];
   });
@@ -127,8 +150,6 @@ function directStep(signal = new AbortController().signal) {
   ) => {
     const policy =
       options === undefined || options === null ? undefined : stepPolicyOf(name, options);
-    for (const option of policy?.unknownNames ?? [])
-      console.error(`[skein] ${unknownOption(name, option)}`);
     const value = await awaitable(
       policy ? run(Object.defineProperty({ signal }, "noEffect", { value: rethrow })) : run(),
     );

@@ -5,8 +5,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
 import { toTaskError } from "../worker/slots/common/task-errors.ts";
-import { entryPoint } from "../worker/slots/steps/call-sites.ts";
-import type { SlotStepCalls } from "../worker/slots/steps/step-calls.ts";
+import { stepCall, type SlotStepCalls } from "../worker/slots/steps/step-calls.ts";
 
 export class MemoryFlow {
   readonly enqueued: JobToEnqueue[];
@@ -45,13 +44,13 @@ export class MemoryFlow {
       return calls.step(name, cancelling, options);
     };
     return {
-      step: entryPoint(step),
-      sleep: entryPoint(calls.sleep),
-      waitFor: entryPoint(calls.waitFor),
-      stopWaiting: entryPoint(calls.stopWaiting),
-      invoke: entryPoint(calls.invoke),
-      invokeAll: entryPoint(calls.invokeAll),
-      invokeAllSettled: entryPoint(calls.invokeAllSettled),
+      step: stepCall("step", step),
+      sleep: stepCall("sleep", calls.sleep),
+      waitFor: stepCall("waitFor", calls.waitFor),
+      stopWaiting: stepCall("stopWaiting", calls.stopWaiting),
+      invoke: stepCall("invoke", calls.invoke),
+      invokeAll: stepCall("invokeAll", calls.invokeAll),
+      invokeAllSettled: stepCall("invokeAllSettled", calls.invokeAllSettled),
     };
   }
 

@@ -1,5 +1,7 @@
 // The `ctx.skein` of `runTask`. It notes the jobs that a task enqueues, through whichever producer.
 
+import { namedSignatures } from "../client/named/signatures.ts";
+import { checkMethods } from "../protocol/calls/check-call.ts";
 import { sendNamed, skeinSlot, slotKey, type SlotMark } from "../protocol/data/slot-mark.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { NamedJobs } from "../client/named/named-jobs.ts";
@@ -39,6 +41,7 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
     queue: (name: string) => namedQueue(manage, name),
     where: (selection: JobSelection) => selectedJobs(manage, selection),
   };
+  checkMethods(own, namedSignatures("defer"));
   // `await` looks for `then`.
   const get = (_: object, name: string | symbol) =>
     name in own || name === "then" || typeof name === "symbol"

@@ -4,6 +4,9 @@ import { randomUUID } from "node:crypto";
 import { asError } from "../lib/as-error.ts";
 import { isInstance } from "../lib/untrusted.ts";
 import { validateJson } from "../lib/validate-json.ts";
+import { checkCall, checked } from "../protocol/calls/check-call.ts";
+import { contextSignatures } from "../protocol/policy/context-signatures.ts";
+import { warnOfUnsafeIntegers } from "../protocol/calls/unsafe-integers.ts";
 import { capture } from "../protocol/data/capture.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { parseDuration } from "../protocol/data/duration.ts";
@@ -48,7 +51,7 @@ import {
 import { StepRun } from "../worker/slots/steps/step-run.ts";
 import { refusedStep } from "../worker/slots/steps/step-texts.ts";
 import { failuresIn } from "../worker/slots/steps/step-work.ts";
-import { fakeTaskContext, fileInMemory } from "./fakes.ts";
+import { contextWith, fileInMemory } from "./fakes.ts";
 import { checkInputKeys } from "./job-keys.ts";
 import { activeResources, lateCallOf, quietMs } from "./late-calls.ts";
 import { asInSlot, memorySkein } from "./memory-skein.ts";
@@ -59,6 +62,7 @@ import { attemptsAsNumber, unlimitedAttempts } from "../protocol/model/unlimited
 import { undoneTask, type UndoWork } from "../worker/slots/child/undone-task.ts";
 import type { EmittedValue, RanStep, RanTask, RunTaskOptions } from "./run-task-types.ts";
 import { awaitOverdue, graceMs, type RunTimeout, withinRunTimeout } from "./run-timeout.ts";
+import { runTaskNames } from "./signatures.ts";
 import { atRealDate, withDateAhead } from "./virtual-date.ts";
 import { undoRetryOf } from "../protocol/policy/policy-spec.ts";
 
@@ -76,9 +80,10 @@ export async function runTask<Input, Output, Events = unknown, Emitted = unknown
   input: NoInfer<Input>,
   options: NoInfer<RunTaskOptions<Events>> = {},
 ): Promise<RanTask<Output, Emitted>> {
+  checkCall("runTask", ["data", "data", runTaskNames], arguments);
   const flow = new MemoryFlow(options.cancelAt);
   // Each run stands for another job, so a fake provider must not see the keys of an earlier one.
-  const { stepKey } = fakeTaskContext({ job: randomUUID(), ...options.context });
+  const { stepKey } = contextWith({ job: randomUUID(), ...options.context });
   const keyed = {
     // Declared events are a special case of arbitrary ones.
     ...(options as RunTaskOptions),
@@ -120,6 +125,7 @@ async function runWith(
     });
   }
   const json = encodeValue(input ?? null);
+  warnOfUnsafeIntegers(task.name, json);
   const failed = new AbortController();
   const runs: Promise<unknown>[] = [];
   const childValues: ChildValues = new Map();
@@ -136,7 +142,7 @@ async function runWith(
   });
   const { attempts: attemptsMax = 1, finalErrors = [] } = task.policy.retry ?? {};
   const skein = options.context?.skein ?? memorySkein(flow.enqueued);
-  const base = fakeTaskContext<unknown>({
+  const base = contextWith<unknown>({
     name: task.name,
     queue: task.policy.queue ?? "default",
     ...options.context,
@@ -194,7 +200,7 @@ async function runUndo(
   // The cast stands for the type that `defineTask` has checked.
   const run = (value: never, ctx: never) => undo(value, ctx, undone as never);
   const name = undoName(task.name);
-  const { stepKey } = fakeTaskContext({ job: base.stepKey(name) });
+  const { stepKey } = contextWith({ job: base.stepKey(name) });
   const own = {
     ...context,
     name,
@@ -401,7 +407,7 @@ function contextOf(trial: Trial, run: StepRun, number: number, readSignal: () =>
     ...flow.watching(stepCallsOf(run)),
     attempt: number,
     fence: number,
-    emit: emitOf(trial, run),
+    emit: checked("ctx.emit", contextSignatures.emit, emitOf(trial, run)),
   };
   const getters = {
     signal: readSignal,
@@ -463,7 +469,7 @@ async function childResults(
   const optionsOf = (index: number): RunTaskOptions => ({
     children,
     advanceDate,
-    context: { ...inherited, stepKey: fakeTaskContext({ job: seed, task: index }).stepKey },
+    context: { ...inherited, stepKey: contextWith({ job: seed, task: index }).stepKey },
   });
   const results: unknown[] = [];
   const resultOf = async (one: unknown) => {

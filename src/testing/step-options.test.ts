@@ -226,6 +226,11 @@ describe("the options", () => {
   });
 
   test("cause a type error and one warning if they are unknown", async () => {
+    using _emit = vi
+      .spyOn(process, "emitWarning")
+      .mockImplementation((text) => void warnings.push(String(text)));
+    // Other files may have used up the current minute's warnings.
+    using _now = vi.spyOn(Date, "now").mockReturnValue(0);
     await ran(async (ctx) => {
       // @ts-expect-error -- It is misspelled.
       for (const name of ["a", "b"]) await ctx.step(name, () => 1, { onse: true });
@@ -233,7 +238,7 @@ describe("the options", () => {
       await ctx.step("c", () => 1, { retry: { attempt: 1 } });
     });
     expect(warnings).toEqual([
-      expect.stringContaining('"a" has the unknown option "onse"'),
+      expect.stringContaining('ctx.step() has the unknown option "onse"'),
       expect.stringContaining('"retry.attempt"'),
     ]);
   });

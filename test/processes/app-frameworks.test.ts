@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { startTestCluster, type WorkerApp } from "../../src/testing/index.ts";
+import { failOnArgumentWarnings } from "../tools/argument-warnings.ts";
 import { commandsIn, programsIn } from "../tools/document-programs.ts";
 import { freePorts } from "../tools/etcd.ts";
 import { installApp, installSkein, recipeOf, registryEnv } from "../tools/frameworks.ts";
@@ -13,6 +14,8 @@ import { hasPostgres, Postgres } from "../tools/postgres.ts";
 import { hasNginx, startRouter } from "../tools/router.ts";
 import { Terminal } from "../tools/terminal.ts";
 import { endProcess } from "./tools.ts";
+
+failOnArgumentWarnings();
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const terminal = await Terminal.open();

@@ -1,5 +1,5 @@
 // Asks the compiler what the package's entry points export, and returns it as plain data. TypeScript 7 calls
-// this API unstable, so no other file uses it.
+// this API unstable, so only this file and calls.ts use it.
 
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -50,6 +50,20 @@ interface Declaration extends Node {
 const pathOf = (file: string) => fileURLToPath(new URL(`../../${file}`, import.meta.url));
 
 export function readEntryPoints(): EntryPoint[] {
+  return mapEntryPoints(({ name, text, symbols }, checker) => ({
+    name,
+    comment: uncommented(/^\/\*\*[^]*?\*\//.exec(text)?.[0] ?? ""),
+    exports: symbols.map((one) => exportOf(one, checker)),
+  }));
+}
+
+interface Module {
+  readonly name: string;
+  readonly text: string;
+  readonly symbols: readonly Named[];
+}
+
+export function mapEntryPoints<T>(read: (module: Module, checker: Checker) => T): T[] {
   const manifest = JSON.parse(readFileSync(pathOf("package.json"), "utf8")) as {
     exports: Record<string, { default?: { types: string } }>;
   };
@@ -65,9 +79,8 @@ export function readEntryPoints(): EntryPoint[] {
       const module = file && project?.checker.getSymbolAtLocation(file);
       if (!project || !module) throw new Error(`${path} is not in entry-points.json.`);
       const { checker } = project;
-      const exports = checker.getExportsOfModule(module).map((one) => exportOf(one, checker));
-      const comment = uncommented(/^\/\*\*[^]*?\*\//.exec(file.text)?.[0] ?? "");
-      return { name: `skein${key.slice(1)}`, comment, exports };
+      const symbols = checker.getExportsOfModule(module);
+      return [read({ name: `skein${key.slice(1)}`, text: file.text, symbols }, checker)];
     });
   } finally {
     api.close();

@@ -1,7 +1,8 @@
 // The page's only data source: Skein's regular client, with this browser's session. It fails over to another
 // master when its own stops responding.
 
-import { createClient, pageTransport, SkeinError } from "../../../src/client/index.ts";
+import { createClient } from "../../../src/client/client.ts";
+import { pageTransport, SkeinError } from "../../../src/client/index.ts";
 import type { Transport } from "../../../src/client/index.ts";
 import { onlyFromMaster } from "../../../src/client/transport.ts";
 import { errorIn } from "../../../src/protocol/responses.ts";

@@ -1,7 +1,8 @@
 // skein completion SHELL, and what its scripts call: skein __complete -- WORDS…
 
 import { Argument, type Command } from "commander";
-import { createClient, type Client } from "../../client/index.ts";
+import { createClient } from "../../client/client.ts";
+import type { Client } from "../../client/index.ts";
 import { httpTransportBy } from "../../link/http-transport.ts";
 import { clusterName, personFiles } from "../../sdk/joined.ts";
 import type { Cli } from "../invocation/cli.ts";

@@ -1,7 +1,8 @@
 // skein watch [JOB]: shows the cluster or a job live, until Ctrl-C or the end of the job.
 
 import type { Command } from "commander";
-import { createClient, SkeinError, type Client, type JobView } from "../../client/index.ts";
+import { createClient } from "../../client/client.ts";
+import { SkeinError, type Client, type JobView } from "../../client/index.ts";
 import type { ServiceView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";

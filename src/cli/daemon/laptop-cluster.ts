@@ -1,8 +1,9 @@
 // Starts and stops the master, worker and gateway processes of `skein up`.
 
 import { join } from "node:path";
+import { createClient } from "../../client/client.ts";
 import { readSavedText } from "../../lib/files/saved-text.ts";
-import { createClient, type Client } from "../../client/index.ts";
+import type { Client } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { usable } from "../../lib/capacity.ts";
 import { httpTransport } from "../../link/http-transport.ts";

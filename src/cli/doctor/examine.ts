@@ -1,13 +1,8 @@
 // Runs the local checks and, if a cluster is configured, the cluster checks.
 
 import { join } from "node:path";
-import {
-  addresses,
-  createClient,
-  type CallOptions,
-  type Client,
-  type WorkerView,
-} from "../../client/index.ts";
+import { createClient } from "../../client/client.ts";
+import { addresses, type CallOptions, type Client, type WorkerView } from "../../client/index.ts";
 import { journalFile } from "../../lib/journal-file.ts";
 import { version } from "../../lib/version.ts";
 import { isWindows } from "../../lib/platform.ts";

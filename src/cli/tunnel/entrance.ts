@@ -4,7 +4,8 @@
 //   on a master's own machine if it may have to fail over to another master.
 // - A lone master on this machine, a cluster that does not listen, and a proxy need no tunnel.
 
-import { createClient, type Client } from "../../client/index.ts";
+import { createClient } from "../../client/client.ts";
+import type { Client } from "../../client/index.ts";
 import { openTunnel } from "../../lib/port/tunnel.ts";
 import { httpTransportBy } from "../../link/http-transport.ts";
 import { parseToken } from "../../protocol/access/token.ts";

@@ -1,6 +1,7 @@
 // The calls about one job that is identified by its task and its caller's id. Each is retried until it gets a
 // response or times out.
 
+import { checkMethods } from "../../protocol/calls/check-call.ts";
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { mayRemain } from "../../protocol/apps/may-remain.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
@@ -14,6 +15,7 @@ import type { WaitOptions, WaitParticipant } from "../wait-multiplexer.ts";
 import { checkPlain, toPlain } from "../../protocol/data/plain-json.ts";
 import { checkSegment, timeText } from "./plain-json.ts";
 import { resend, unanswered } from "./resend.ts";
+import { namedJobSignatures } from "./signatures.ts";
 import { isRetried } from "./tries.ts";
 import { newKey } from "../retry.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
@@ -66,7 +68,7 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
     await read({ method: "DELETE", path: own }, left).catch(unlessMissing);
     return true;
   };
-  return {
+  const job: NamedJob<Output> = {
     task,
     id,
     view: async (options) => view(limitOf(options)),
@@ -93,6 +95,7 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
     },
     delete: (options) => line().track(remove(options)),
   };
+  return checkMethods(job, namedJobSignatures, "job.");
 }
 
 export function segment(text: string, what: string): string {

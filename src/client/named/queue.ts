@@ -1,5 +1,6 @@
 // The calls about one queue. Those about its jobs select them with a term for the queue.
 
+import { checkMethods } from "../../protocol/calls/check-call.ts";
 import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
@@ -11,6 +12,7 @@ import type { NamedQueue } from "./queue-types.ts";
 import { callsOf } from "./requests.ts";
 import { deleteJobs, listJobs, recoverJobs, retryJobs } from "./selected-jobs.ts";
 import { allStates, filterOf, nameHint, oneOf, type Selection } from "./selection-filter.ts";
+import { queueSignatures } from "./signatures.ts";
 import type { SendNamed } from "./tries.ts";
 
 export function namedQueue(send: SendNamed, name: string): NamedQueue {
@@ -24,7 +26,7 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
     if ("queue" in given) throw invalid("Unknown option queue.", "Use jobs.where({ queue }).");
     return { ...given, queue: name };
   };
-  return {
+  const queue: NamedQueue = {
     name,
     async counts(options) {
       // The other methods take these, so a program without types would expect them to apply.
@@ -63,6 +65,7 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
       return deleteJobs(calls, within(given), options);
     },
   };
+  return checkMethods(queue, queueSignatures, "queue.");
 }
 
 function msOf(time: Duration | null | undefined, what: string): number | null | undefined {

@@ -1,5 +1,6 @@
 // Lists and changes the jobs of a selection, through the routes that take a filter. A queue's calls use these too.
 
+import { checkMethods } from "../../protocol/calls/check-call.ts";
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { invalid, SkeinError } from "../../protocol/errors.ts";
 import { unknownField } from "../../protocol/old-messages.ts";
@@ -16,8 +17,9 @@ import type {
   SelectionRetryOptions,
 } from "./queue-types.ts";
 import { callsOf, type Page } from "./requests.ts";
-import { checkForChange, filterOf, phases, rejectUnknown } from "./selection-filter.ts";
+import { checkForChange, filterOf, phases } from "./selection-filter.ts";
 import type { Selection } from "./selection-filter.ts";
+import { selectionSignatures } from "./signatures.ts";
 import type { SendNamed } from "./tries.ts";
 import type { NamedCallOptions } from "./types.ts";
 
@@ -26,40 +28,37 @@ const undoneAdvice =
 
 export function selectedJobs(send: SendNamed, selection: Selection): SelectedJobs {
   const calls = callsOf(send, "the selected jobs");
-  /** A field of the selection among the options would otherwise be ignored. */
-  const check = (options: object, ...own: string[]) => {
+  const check = () => {
     if (typeof selection !== "object" || selection === null)
       throw invalid("where needs an object.", 'For example: where({ tenant: "acme" }).');
-    const known = [...own, "callTimeout", "signal"];
-    const others = Object.entries(options).filter(([name]) => !known.includes(name));
-    rejectUnknown(Object.fromEntries(others), known);
   };
-  return {
+  const jobs: SelectedJobs = {
     async list(options = {}) {
-      check(options, "after", "limit", "oldestFirst");
+      check();
       return listJobs(calls, selection, options);
     },
     async count(options = {}) {
-      check(options);
+      check();
       const query = { filter: filterOf(selection), limit: 1 };
       return (await calls.read<Page<JobView>>(producerPaths.jobs, query, options)).total;
     },
     async cancel(options = {}) {
-      check(options, "reason", "dryRun");
+      check();
       checkForChange(selection);
       return cancelJobs(calls, selection, options);
     },
     async retry(options = {}) {
-      check(options, "fromStart", "dryRun");
+      check();
       checkForChange(selection);
       return retryJobs(calls, selection, options);
     },
     async recover(options = {}) {
-      check(options, "restartUndone", "overtakenUndos", "timeout", "dryRun");
+      check();
       checkForChange(selection);
       return recoverJobs(calls, selection, options);
     },
   };
+  return checkMethods(jobs, selectionSignatures, "where().");
 }
 
 type Calls = ReturnType<typeof callsOf>;

@@ -1,11 +1,13 @@
 // Translates a selection of jobs into a filter. A mistake is an error, because ignoring it would select more jobs.
 
+import { checkNames } from "../../protocol/calls/check-call.ts";
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { jobPhases } from "../../protocol/model.ts";
 import type { JobSelection } from "./queue-types.ts";
+import { selectionNames } from "./signatures.ts";
 
 // Importing these lists would add the entire model to the producer's bundle.
 // oxfmt-ignore
@@ -13,7 +15,7 @@ export const phases: typeof jobPhases = ["ready", "running", "delayed", "retryin
 const endStates = ["failed", "cancelled", "succeeded"];
 export const allStates: readonly string[] = [...phases, ...endStates];
 
-const fields = ["tenant", "labels", "task", "state", "queue", "olderThan"];
+const fields = Object.keys(selectionNames);
 
 /** The fields that released callers may leave undefined. */
 type Optional = "task" | "state" | "queue" | "olderThan";
@@ -22,8 +24,8 @@ export type Selection = Omit<JobSelection, Optional> & {
 };
 
 export function filterOf(selection: Selection, states = allStates, usual?: "failed"): string {
-  const { tenant, labels, task, state = usual, queue, olderThan, ...unknown } = selection;
-  rejectUnknown(unknown, fields);
+  const { tenant, labels, task, state = usual, queue, olderThan } = selection;
+  checkNames("", selection, fields);
   // A retry stands for its original, which would otherwise remain failed whatever became of the work.
   const terms = ["retried:false"];
   if (queue !== undefined) terms.unshift(isTerm("queue", textOf(queue, "The queue")));
@@ -45,11 +47,6 @@ export function checkForChange(selection: Selection): void {
   const given = Object.entries(selection);
   if (given.length === 0) throw invalid("An empty selection would change all jobs.", oneOf(fields));
   for (const [field, value] of given) if (field !== "labels") textOf(value, `The ${field}`);
-}
-
-export function rejectUnknown(others: object, known: readonly string[]): void {
-  const [wrong] = Object.keys(others);
-  if (wrong !== undefined) throw invalid(`Unknown option ${wrong}.`, oneOf(known));
 }
 
 const omitIt = "Pass a value. To select jobs with any value, leave the field out.";

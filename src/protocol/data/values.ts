@@ -172,11 +172,15 @@ const warningsMax = 100;
 export function warnOnce(code: string, subject: string, text: () => string): void {
   if (warnedSubjects.has(subject) || warnedSubjects.size >= warningsMax) return;
   warnedSubjects.add(subject);
+  emitWarning(code, text());
+}
+
+export function emitWarning(code: string, text: string): void {
   try {
-    Reflect.get(globalThis, "process").emitWarning(text(), { code });
+    Reflect.get(globalThis, "process").emitWarning(text, { code });
   } catch {
     // An edge runtime has no `process`, or one whose methods throw.
-    console.warn(text());
+    console.warn(text);
   }
 }
 

@@ -1,5 +1,6 @@
 // Turns the settings that users write into the fields of a job's spec. Defaults are left to the spec's schema.
 
+import { checkNames } from "../calls/check-call.ts";
 import { parseDelay } from "../data/duration.ts";
 import { parseRate } from "../data/rate.ts";
 import { SkeinError } from "../errors.ts";
@@ -184,23 +185,6 @@ const needNames = ["cpu", "memory", "gpu", "custom", "labels"];
 /** An option that is set to undefined does not override the definition. */
 function merged<T extends object>(definition: T | undefined, options: T | undefined): Partial<T> {
   return options ? { ...definition, ...defined(options) } : (definition ?? {});
-}
-
-/** Rejects unknown names at run time. A misspelled need would otherwise let the task run anywhere. */
-export function checkNames(
-  where: string,
-  given: object,
-  names: readonly string[],
-  olderNames: readonly string[] = [],
-): void {
-  const wrong = Object.keys(given).find(
-    (name) => !names.includes(name) && !olderNames.includes(name),
-  );
-  if (wrong === undefined) return;
-  const known = names.map((name) => `${where}${name}`).join(", ");
-  throw new SkeinError("invalid", `Unknown option ${where}${wrong}.`, {
-    hint: `Use one of ${known}.`,
-  });
 }
 
 /** A number has no names to check, so a program without types would otherwise lose its `retry: 3` silently. */

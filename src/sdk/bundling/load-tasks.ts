@@ -7,6 +7,7 @@ import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { bundleHint } from "../../files/bundle-hint.ts";
 import { withFoundPackages } from "../../files/bundle-packages.ts";
+import { checkCall } from "../../protocol/calls/check-call.ts";
 import { isErrorCode, SkeinError } from "../../protocol/errors.ts";
 import { type Bundle, bundleFile, keepBundle, withoutNatives } from "./bundle.ts";
 import { isTask, withModule, type Task } from "../task.ts";
@@ -23,6 +24,7 @@ import { isTask, withModule, type Task } from "../task.ts";
 export async function loadTasks(
   path: string,
 ): Promise<ReadonlyMap<string, Task<unknown, unknown>>> {
+  checkCall("loadTasks", ["scalar"], arguments);
   const file = resolve(path);
   const exported = await importBundle(file, await bundleFile(file)).catch((error: unknown) =>
     withoutNatives(file, error, async ({ bundle }) => {

@@ -39,6 +39,15 @@ export const packageRoot: Plugin = {
 /** This is not a promise, because a build that has failed must be tried again. */
 let inTaskSource: string | undefined;
 
+/** esbuild removes the calls of an empty function, so the checks of arguments add nothing to a bundle. */
+const withoutChecks: Plugin = {
+  name: "without-checks",
+  setup(build) {
+    const contents = "export function skeinCheck() {}";
+    build.onLoad({ filter: /unbundled-checks\.[jt]s$/ }, () => ({ contents }));
+  },
+};
+
 /** Prebundles in-task.ts, so that Skein's install path does not appear in a bundle. */
 async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {
   const { outputFiles } = await esbuild.build({
@@ -53,6 +62,7 @@ async function buildInTask(esbuild: PluginBuild["esbuild"]): Promise<string> {
     define: { console: "globalThis.console", WeakSet: "globalThis.WeakSet" },
     banner: { js: "typeof process;" },
     absWorkingDir: dirname(ours("in-task")),
+    plugins: [withoutChecks],
   });
   return withCoarseMap(withValuesEnclosed(outputFiles[0]?.text ?? ""));
 }

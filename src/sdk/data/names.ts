@@ -10,7 +10,6 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { dataNameProblem } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { StoredPayload } from "../../protocol/model.ts";
-import { checkNames } from "../../protocol/policy/policy-spec.ts";
 import { parseDuration, type Duration } from "../../protocol/policy/units.ts";
 import { filesOf } from "./files.ts";
 import { put } from "./put.ts";
@@ -28,7 +27,6 @@ export async function keep(
   value: unknown,
   options: KeepOptions,
 ): Promise<void> {
-  checkNames("", options, ["for", "signal"]);
   const problem = dataNameProblem(name);
   if (problem !== undefined)
     throw new SkeinError("invalid", problem, { hint: "Choose another name." });

@@ -2,9 +2,10 @@
 
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
+import { checkNames } from "../../protocol/calls/check-call.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { checkNames, checkObject, ms } from "../../protocol/policy/policy-spec.ts";
+import { checkObject, ms } from "../../protocol/policy/policy-spec.ts";
 import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
 import { listed } from "../../protocol/text.ts";
 import { warnOnce } from "../warn-once.ts";

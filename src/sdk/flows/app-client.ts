@@ -1,7 +1,7 @@
 // Opens the SDK for the calls of an app that do not use the pass of an attempt. They still go through the worker,
 // which knows the way to the leader and verifies its certificate.
 
-import { createClient } from "../../client/index.ts";
+import { createClient } from "../../client/client.ts";
 import type { NamedJobs } from "../../client/named/named-jobs.ts";
 import { namedJobsOf } from "../../client/named/over-client.ts";
 import { Skein } from "../skein.ts";
@@ -12,7 +12,9 @@ type Route = Pick<Parent, "url" | "token">;
 
 /** The connection lasts as long as the process. Without `token`, it uses the pass of the app. */
 export async function openForApp(pass: Route, token = pass.token): Promise<Skein> {
-  return new Skein(createClient({ ...routeOf(pass), token }), async () => {});
+  return new Skein(createClient({ ...routeOf(pass), token }), async () => {}, {
+    isForProgram: true,
+  });
 }
 
 /** The calls use `token`, but otherwise behave like the attempt's own: they delay its success and wait out an outage. */

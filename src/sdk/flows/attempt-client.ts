@@ -6,12 +6,8 @@
 //   becomes of children (F3), and a next attempt claims them (F2).
 
 import { Caller } from "../../client/calls.ts";
-import {
-  createClient,
-  type Client,
-  type SubmittedView,
-  type WholeClient,
-} from "../../client/index.ts";
+import { createClient } from "../../client/client.ts";
+import type { Client, SubmittedView, WholeClient } from "../../client/index.ts";
 import { groupCalls, revoke } from "../../client/job-calls.ts";
 import { IdempotencyKeys, newClientId } from "../../client/keys.ts";
 import { withoutWait } from "../../client/named/tries.ts";

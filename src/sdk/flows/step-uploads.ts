@@ -2,7 +2,8 @@
 // `ctx.put` in it.
 
 import type { CallerOptions } from "../../client/calls.ts";
-import { createClient, type Client } from "../../client/index.ts";
+import { createClient } from "../../client/client.ts";
+import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { lineFor } from "../data/names.ts";
 import { put } from "../data/put.ts";

@@ -9,7 +9,6 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { callHeaders } from "../../protocol/services/calls.ts";
 import type { Task } from "../task.ts";
-import { checkNames } from "../../protocol/policy/policy-spec.ts";
 import { parseDuration, type Duration } from "../../protocol/policy/units.ts";
 import type { GatewayCalls } from "./gateway-calls.ts";
 import { timeSpan } from "../../protocol/text.ts";
@@ -30,13 +29,11 @@ export interface FunctionCall {
   readonly makeFile: MakeFile;
 }
 
-const optionNames = ["timeout", "signal"];
 /** Node fires a longer timer at once. */
 const timerMsMax = 2 ** 31 - 1;
 
 export async function callFunction(gateways: GatewayCalls, call: FunctionCall): Promise<unknown> {
   const { task, input, options, makeFile } = call;
-  checkNames("", options, optionNames);
   const name = nameOf(task);
   const isRepeatable = typeof task !== "string" && (task.policy.retry?.attempts ?? 1) > 1;
   const json = await callWithJson(gateways, { name, isRepeatable }, jsonOf(input), options);

@@ -6,10 +6,9 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { checkServiceName } from "../../protocol/services/names.ts";
 import { exposureText } from "../../protocol/services/service-words.ts";
 import { put } from "../data/put.ts";
-import { checkNames } from "../../protocol/policy/policy-spec.ts";
 import { nameOfModule, sendCode, type CommandFolder } from "./code.ts";
 import { informGateways, routeUrls, sendChange, untilDone } from "./deploy.ts";
-import { settingNames, toChange, type ServiceSettings } from "./settings.ts";
+import { toChange, type ServiceSettings } from "./settings.ts";
 import type { Cores } from "../../protocol/policy/units.ts";
 import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
 
@@ -45,15 +44,6 @@ export async function serve(
   what: Servable,
   options: ServeOptions<Cores>,
 ): Promise<Served> {
-  checkNames("", options, [
-    ...settingNames,
-    "name",
-    "dir",
-    "exclude",
-    "npm",
-    "environment",
-    "signal",
-  ]);
   const { signal } = options;
   const given = what instanceof URL ? fileURLToPath(what) : what;
   const name = nameOf(given, options);

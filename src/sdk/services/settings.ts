@@ -33,19 +33,6 @@ export interface ServiceSettings<Cpu = number> {
   readonly needs?: TaskNeeds<Cpu> | undefined;
 }
 
-export const settingNames: readonly string[] = [
-  "replicas",
-  "routes",
-  "concurrency",
-  "timeout",
-  "start",
-  "drain",
-  "health",
-  "env",
-  "stopFirst",
-  "needs",
-] satisfies (keyof ServiceSettings)[];
-
 /** `prefix` comes before the name of a setting in messages. @throws SkeinError `invalid` */
 export function toChange(settings: ServiceSettings<Cores>, prefix = ""): ServiceChangeInput {
   const { replicas, routes, concurrency, health, env, stopFirst, needs } = settings;

@@ -3,13 +3,13 @@
 import { readFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { manifestTaskSchema } from "../../protocol/apps/manifest-schema.ts";
+import { checkNames } from "../../protocol/calls/check-call.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest, ManifestTask } from "../../protocol/model/apps.ts";
 import {
   checkMemoryMax,
-  checkNames,
   checkUndo,
   defined,
   policySpec,

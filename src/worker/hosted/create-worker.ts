@@ -11,8 +11,8 @@ import { inRootContext } from "../../lib/root-context.ts";
 import { version } from "../../lib/version.ts";
 import { createProducer, type Producer } from "../../producer/producer.ts";
 import { workerIdPrefix } from "../../protocol/access/app-scope.ts";
+import { checkCall, checkMethods } from "../../protocol/calls/check-call.ts";
 import { isErrorCode, SkeinError } from "../../protocol/errors.ts";
-import { checkNames } from "../../protocol/policy/policy-spec.ts";
 import { type Duration, parseDuration } from "../../protocol/policy/units.ts";
 import { listed } from "../../protocol/text.ts";
 import { busyController } from "../payloads/busy-signal.ts";
@@ -32,6 +32,7 @@ import { mountDashboard } from "./mount/adapters.ts";
 import { Offers } from "./offers.ts";
 import { checkOptions, producerOptions } from "./options.ts";
 import { Siblings, type SiblingWorker } from "./siblings.ts";
+import { dashboardNames, workerNames, workerSignatures } from "./signatures.ts";
 import { afterGraceMs, type ClusterAccess, isAboutOffer } from "./thread-wire.ts";
 import type { DashboardOptions, HostedWorker, HostedWorkerOptions } from "./types.ts";
 import type { AnyWorkerOptions, MountedDashboard, WorkerEvents, WorkerListener } from "./types.ts";
@@ -52,6 +53,7 @@ export function createWorker<App = unknown>(
 export function createWorker<App = unknown>(options: HostedWorkerOptions): HostedWorker<App>;
 export function createWorker<App = unknown>(options: AnyWorkerOptions): HostedWorker<App> {
   checkOptions(options);
+  checkCall("createWorker", [workerNames], arguments);
   // Types do not cross the wire, so trust the app's definitions.
   return new Host(options) as unknown as HostedWorker<App>;
 }
@@ -156,6 +158,7 @@ class Host implements AsyncDisposable {
   }
 
   dashboard(options: DashboardOptions): MountedDashboard {
+    checkCall("worker.dashboard", [dashboardNames], arguments);
     return mountDashboard(this.#o.app, this.#connect, options);
   }
 
@@ -194,7 +197,6 @@ class Host implements AsyncDisposable {
       const hint = 'Use close() or close({ grace: "30s" }).';
       throw new SkeinError("invalid", "The argument of close is not an object.", { hint });
     }
-    checkNames("", options, ["grace"]);
     await (this.#closed ??= this.#close(parseDuration(options.grace ?? "10s", "grace")));
   }
 
@@ -389,6 +391,8 @@ class Host implements AsyncDisposable {
     this.#offers.interrupt(error);
   }
 }
+
+checkMethods(Host.prototype, workerSignatures, "worker.");
 
 function closedError(isReplaced: boolean): SkeinError {
   if (!isReplaced) {

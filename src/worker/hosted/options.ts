@@ -3,23 +3,9 @@
 import { isPostgresUrl, postgresUrlParts, schemaFault } from "../../lib/journal-file.ts";
 import type { ProducerOptions } from "../../producer/producer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { checkNames } from "../../protocol/policy/policy-spec.ts";
 import { checkName } from "./describe-task.ts";
 import type { AnyWorkerOptions } from "./types.ts";
 
-const optionNames = [
-  "app",
-  "data",
-  "database",
-  "url",
-  "token",
-  "version",
-  "reloadKey",
-  "labels",
-  "wrap",
-  "callTimeout",
-  "schema",
-];
 /**
  * A platform may take 30 s to replace a container, a master 15 s to restore a million jobs, and the look-up 5 s to
  * notice. A longer wait would outlast the request that has made the call, which most proxies end after a minute.
@@ -41,7 +27,6 @@ export function checkOptions(options: AnyWorkerOptions | undefined): void {
     const hint = `Use 1 to 214 ASCII characters without spaces, as in createWorker({ app: "shop" }).`;
     throw refuse(`${JSON.stringify(value)} is not valid as the option ${name}.`, hint);
   }
-  checkNames("", options ?? {}, optionNames);
   if (typeof data !== "boolean" && (typeof data !== "string" || data === ""))
     throw refuse("The option data is not a path.", "Pass a directory, or true in development.");
   if (typeof reloadKey !== "string" || reloadKey === "")

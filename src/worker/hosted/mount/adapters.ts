@@ -4,7 +4,6 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { asError } from "../../../lib/as-error.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { checkNames } from "../../../protocol/policy/policy-spec.ts";
 import type { Connect } from "../hosted-jobs.ts";
 import type { DashboardOptions, MountedDashboard } from "../types.ts";
 import { respond, type Incoming, type Mount } from "./mount.ts";
@@ -62,7 +61,6 @@ function checkedOptions(options: DashboardOptions): Pick<Mount, "authorize" | "m
       hint: "It shows the jobs of every tenant. Pass { authorize: (request) => request.user?.isAdmin === true }.",
     });
   }
-  checkNames("", options, ["authorize", "readOnly"]);
   const { readOnly = true } = options;
   if (typeof readOnly !== "boolean") {
     const hint = "Pass false to allow changes.";

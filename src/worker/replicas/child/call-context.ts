@@ -1,5 +1,7 @@
 // The `ctx` argument of a task's `run` in a call. Job, task and attempt are those of the replica.
 
+import { checkMethods } from "../../../protocol/calls/check-call.ts";
+import { contextSignatures, logSignatures } from "../../../protocol/policy/context-signatures.ts";
 import {
   RetryAfter,
   type RetryAfterOptions,
@@ -21,6 +23,8 @@ export interface ReplicaAccess {
   readonly skein: SlotSkein["skein"];
 }
 
+const checkedLog = checkMethods({ ...taskLog }, logSignatures, "ctx.log.");
+
 export class CallContext {
   readonly name: string;
   readonly job: string;
@@ -36,7 +40,7 @@ export class CallContext {
   readonly failures = 0;
   readonly maxAttempts = 1;
   readonly #receivedWall = Date.now();
-  readonly log: SlotTaskLog = taskLog;
+  readonly log: SlotTaskLog = checkedLog;
   /** All calls share the replica's connection. */
   readonly skein: SlotSkein["skein"];
   readonly #files: SlotFiles;
@@ -179,6 +183,7 @@ export class CallContext {
 }
 
 makeAssignable(CallContext.prototype);
+checkMethods(CallContext.prototype, contextSignatures, "ctx.");
 
 async function cannotWait(): Promise<never> {
   throw new SkeinError("cannot_wait", "A service call cannot be suspended, so it cannot wait.", {

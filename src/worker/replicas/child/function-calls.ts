@@ -5,6 +5,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { isInstance } from "../../../lib/untrusted.ts";
 import { validateJson } from "../../../lib/validate-json.ts";
+import { warnOfUnsafeIntegers } from "../../../protocol/calls/unsafe-integers.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { parseDuration } from "../../../protocol/data/duration.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -97,6 +98,7 @@ export class FunctionCalls {
     try {
       const codec = task[codecMark];
       input = codec ? codec.decode(text, this.#access.files.makeFile) : JSON.parse(text);
+      warnOfUnsafeIntegers(task.name, text);
     } catch (error) {
       throw new SkeinError(
         "bad_input",

@@ -1,6 +1,8 @@
 // An attempt inside a slot's process, and what its code needs from the main loop. There are two such loops:
 // slot-runner.ts runs one attempt at a time, and slot-sharing.ts runs many.
 
+import { channel } from "node:diagnostics_channel";
+import { warningChannelName, type CallWarning } from "../../../protocol/calls/warn-caller.ts";
 import type { Member } from "../gang/member.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import type { MaskedOutput } from "../common/secret-mask.ts";
@@ -195,12 +197,25 @@ export function mayHaveRecords(attempt: RunnerAttempt): boolean {
   return attempt.attempt > 1 || mayBeRetry(attempt);
 }
 
-/** Lets the producers that have their own connections find the running attempt. Returns a function that stops this. */
+/** Lets producers with their own connections, and warnings about arguments, find the running attempt. Returns a function that stops this. */
 export function serveProducers(host: AttemptHost & { readonly isInSetup: boolean }): () => void {
-  return SlotSkein.offer(() => {
+  const stopOffering = SlotSkein.offer(() => {
     const attempt = host.isInSetup ? undefined : host.running;
     return attempt && skeinOf(host, attempt);
   });
+  const claim = (message: unknown) => {
+    const attempt = host.running;
+    if (!attempt) return;
+    const report = (text: string) => warn(host, attempt, text);
+    // Only `warnCaller` publishes there.
+    (message as CallWarning).attempt ??= { task: attempt.job.name, report };
+  };
+  const warnings = channel(warningChannelName);
+  warnings.subscribe(claim);
+  return () => {
+    stopOffering();
+    warnings.unsubscribe(claim);
+  };
 }
 
 /**

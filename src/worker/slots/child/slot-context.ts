@@ -5,6 +5,12 @@ import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import type { StoredFile } from "../../../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../../../lib/log.ts";
 import { orElse } from "../../../lib/untrusted.ts";
+import { checked, checkMethods } from "../../../protocol/calls/check-call.ts";
+import {
+  attemptSignatures,
+  contextSignatures,
+  logSignatures,
+} from "../../../protocol/policy/context-signatures.ts";
 import { capture } from "../../../protocol/data/capture.ts";
 import {
   RetryAfter,
@@ -33,8 +39,7 @@ import type { SlotJob } from "../common/wire.ts";
 import type { SlotScope, SlotTaskLog, TaskDefinition } from "./slot-scope.ts";
 import { encodeSave } from "./slot-result.ts";
 import { handledIfOver, type SlotSkein } from "./slot-skein.ts";
-import { entryPoint } from "../steps/call-sites.ts";
-import { stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
+import { stepCall, stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
 import { never } from "../steps/step-port.ts";
 import { beginSteps } from "./slot-steps.ts";
 import type { StepRun } from "../steps/step-run.ts";
@@ -138,8 +143,10 @@ export class SlotTaskContext {
   }
 
   get log(): SlotTaskLog {
-    const at = (level: LogLevel) => (message: string, fields?: LogFields) =>
-      this.#runner.within(this.#attempt, () => this.#runner.scope.log[level](message, fields));
+    const at = (level: LogLevel) =>
+      checked(`ctx.log.${level}`, logSignatures[level], (message: string, fields?: LogFields) =>
+        this.#runner.within(this.#attempt, () => this.#runner.scope.log[level](message, fields)),
+      );
     return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
   }
 
@@ -176,11 +183,15 @@ export class SlotTaskContext {
   }
 
   get emit(): (value: unknown) => void {
-    return (this.#emit ??= createEmit(this.#runner, this.#attempt));
+    return (this.#emit ??= checked(
+      "ctx.emit",
+      contextSignatures.emit,
+      createEmit(this.#runner, this.#attempt),
+    ));
   }
 
   get step(): SlotStepCalls["step"] {
-    return entryPoint((name, act, options) => {
+    return stepCall("step", (name, act, options) => {
       // The steps reject any other value. The cast adds only that the function can be called.
       const bound =
         typeof act === "function" && boundTo(this.#runner, this.#attempt, act as () => unknown);
@@ -198,27 +209,27 @@ export class SlotTaskContext {
   }
 
   get sleep(): SlotStepCalls["sleep"] {
-    return entryPoint((name, time) => this.#steps().sleep(name, time));
+    return stepCall("sleep", (name, time) => this.#steps().sleep(name, time));
   }
 
   get waitFor(): SlotStepCalls["waitFor"] {
-    return entryPoint((name, options) => this.#steps().waitFor(name, options));
+    return stepCall("waitFor", (name, options) => this.#steps().waitFor(name, options));
   }
 
   get stopWaiting(): SlotStepCalls["stopWaiting"] {
-    return entryPoint((name) => this.#steps().stopWaiting(name));
+    return stepCall("stopWaiting", (name) => this.#steps().stopWaiting(name));
   }
 
   get invoke(): SlotStepCalls["invoke"] {
-    return entryPoint((...call) => this.#steps().invoke(...call));
+    return stepCall("invoke", (...call) => this.#steps().invoke(...call));
   }
 
   get invokeAll(): SlotStepCalls["invokeAll"] {
-    return entryPoint((...call) => this.#steps().invokeAll(...call));
+    return stepCall("invokeAll", (...call) => this.#steps().invokeAll(...call));
   }
 
   get invokeAllSettled(): SlotStepCalls["invokeAllSettled"] {
-    return entryPoint((...call) => this.#steps().invokeAllSettled(...call));
+    return stepCall("invokeAllSettled", (...call) => this.#steps().invokeAllSettled(...call));
   }
 
   #steps(): SlotStepCalls {
@@ -270,6 +281,7 @@ export class SlotTaskContext {
 }
 
 makeAssignable(SlotTaskContext.prototype);
+checkMethods(SlotTaskContext.prototype, attemptSignatures, "ctx.");
 Object.defineProperty(SlotTaskContext.prototype, stepOptionsMark, { value: true });
 
 /** @throws SkeinError `not_yet` */
@@ -287,7 +299,9 @@ export class SlotSetupContext {
 
   constructor(job: SlotJob, { files, scope }: AttemptHost) {
     this.#scope = scope;
-    this.kept = (name) => handledIfOver(files.kept(name));
+    this.kept = checked("ctx.kept", contextSignatures.kept, (name: string) =>
+      handledIfOver(files.kept(name)),
+    );
     this.worker = job.worker;
   }
 
@@ -297,6 +311,6 @@ export class SlotSetupContext {
   }
 
   get log(): SlotTaskLog {
-    return this.#scope.log;
+    return checkMethods({ ...this.#scope.log }, logSignatures, "ctx.log.");
   }
 }

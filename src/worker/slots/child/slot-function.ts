@@ -4,6 +4,7 @@
 import { types } from "node:util";
 import { isInstance } from "../../../lib/untrusted.ts";
 import { validateJson } from "../../../lib/validate-json.ts";
+import { warnOfUnsafeIntegers } from "../../../protocol/calls/unsafe-integers.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { hookInputStart } from "../../../protocol/model/hooks.ts";
@@ -176,6 +177,7 @@ export class FunctionRunner {
     let input: unknown;
     try {
       input = this.#decode(json);
+      warnOfUnsafeIntegers(ready.task.name, json);
     } catch (error) {
       if (isBadValue(error)) return this.#refuse(attempt, error.message);
       return this.#refuse(attempt, `the input is not valid JSON: ${(error as Error).message}`);

@@ -10,6 +10,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { isGeneratorObject } from "node:util/types";
+import { checkedClient } from "../../../client/checked-client.ts";
 import { offerAttempts } from "../../../client/named/attempt-line.ts";
 import type { WaiterName } from "../../../client/named/waiter-line.ts";
 import { namedQueue } from "../../../client/named/queue.ts";
@@ -20,16 +21,19 @@ import type { Transport } from "../../../client/transport.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { handledIf } from "../../../lib/handled.ts";
 import { isInstance } from "../../../lib/untrusted.ts";
+import { checkMethods } from "../../../protocol/calls/check-call.ts";
+import { attemptSignatures, putSource } from "../../../protocol/policy/context-signatures.ts";
 import { capture, captureInputs } from "../../../protocol/data/capture.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { deferUnusable } from "../../../protocol/data/unusable.ts";
 import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
+import { skeinSignatures } from "../../../sdk/signatures.ts";
 import type { Skein } from "../../../sdk/skein.ts";
 import type { Saved } from "../../../sdk/data/saves.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
-import { standIn } from "../common/stand-in.ts";
+import { standIn, type AtOnce } from "../common/stand-in.ts";
 import type { ReplayedSubmits } from "./replayed-submits.ts";
 import { type AttemptFiles, Unanswered } from "./slot-files.ts";
 import { type AttemptStalls, isRecordingStalled } from "./slot-stalls.ts";
@@ -90,6 +94,12 @@ interface Steps {
 
 /** The step in which a call was made. An unawaited submit may be sent after that step has ended. */
 const callingStep = new AsyncLocalStorage<string>();
+
+/** `put` is that of the context here. It accepts the options of both. */
+const ownSignatures = {
+  ...skeinSignatures,
+  put: [putSource, { ...attemptSignatures.put[1], signal: true, onProgress: true }],
+} as const;
 
 /** The calls that a producer makes. */
 export type NamedCalls = Pick<Skein, "enqueue" | "enqueueMany" | typeof sendNamed> & {
@@ -514,55 +524,53 @@ export class SlotSkein {
       whileRunning(() => files.put(capture(source), capture(options)));
     const close = async () => {};
     const send: Skein[typeof sendNamed] = (...all) => this.#use((one) => one[sendNamed](...all));
-    return standIn<Skein>(
-      {
-        client: standIn<Skein["client"]>(
-          // Idempotency keys are scoped to the slot, so this client has no id of its own.
-          { clientId: "", hasPass: true },
-          {
-            outcomes: true,
-            results: true,
-            logs: true,
-            events: true,
-            payloadStream: true,
-            submitGroup: true,
-            waitJobs: true,
-            taskStream: true,
-            namedStream: true,
-          },
-          (act) => this.#use(({ client }) => act(client)),
-        ),
-        // The cast is needed because one function implements both overloads.
-        job: ((first: string, id?: unknown) =>
-          typeof id === "string" ? this.#named(first, id) : this.#handle(first)) as Skein["job"],
-        sql: enqueueSql,
-        [sendNamed]: send,
-        queue: (name) => namedQueue(send, name),
-        where: (selection) => selectedJobs(send, selection),
-        map: (task, inputs, given) => {
-          this.#canSeeEnd = true;
-          const [copies, options] = [captureInputs(inputs), capture(given)];
-          return this.#submit((skein) => skein.map(task, copies, options));
+    const own: AtOnce<Skein> & Partial<Skein> = {
+      client: standIn<Skein["client"]>(
+        // Idempotency keys are scoped to the slot, so this client has no id of its own.
+        { clientId: "", hasPass: true },
+        {
+          outcomes: true,
+          results: true,
+          logs: true,
+          events: true,
+          payloadStream: true,
+          submitGroup: true,
+          waitJobs: true,
+          taskStream: true,
+          namedStream: true,
         },
-        submit: (task, value, given) => {
-          this.#canSeeEnd = true;
-          const [input, options] = [capture(value), capture(given)];
-          return this.#submit((skein) => skein.submit(task, input, options));
-        },
-        run: (task, value, given) => {
-          const [input, options] = [capture(value), capture(given)];
-          return this.#submit((skein) => skein.run(task, input, options));
-        },
-        enqueueMany: (...given) => handledIfOver(enqueueCopies((act) => this.#use(act), ...given)),
-        ...(!isReplica && { put }),
-        // The type of a kept value is not checked.
-        kept: <Value>(name: string) => whileRunning(() => files.kept(name) as Promise<Value>),
-        close,
-        [Symbol.asyncDispose]: close,
+        (act) => this.#use(({ client }) => act(checkedClient(client))),
+      ),
+      // The cast is needed because one function implements both overloads.
+      job: ((first: string, id?: unknown) =>
+        typeof id === "string" ? this.#named(first, id) : this.#handle(first)) as Skein["job"],
+      sql: enqueueSql,
+      [sendNamed]: send,
+      queue: (name) => namedQueue(send, name),
+      where: (selection) => selectedJobs(send, selection),
+      map: (task, inputs, given) => {
+        this.#canSeeEnd = true;
+        const [copies, options] = [captureInputs(inputs), capture(given)];
+        return this.#submit((skein) => skein.map(task, copies, options));
       },
-      {},
-      (act) => this.#use(act),
-    );
+      submit: (task, value, given) => {
+        this.#canSeeEnd = true;
+        const [input, options] = [capture(value), capture(given)];
+        return this.#submit((skein) => skein.submit(task, input, options));
+      },
+      run: (task, value, given) => {
+        const [input, options] = [capture(value), capture(given)];
+        return this.#submit((skein) => skein.run(task, input, options));
+      },
+      enqueueMany: (...given) => handledIfOver(enqueueCopies((act) => this.#use(act), ...given)),
+      ...(!isReplica && { put }),
+      // The type of a kept value is not checked.
+      kept: <Value>(name: string) => whileRunning(() => files.kept(name) as Promise<Value>),
+      close,
+      [Symbol.asyncDispose]: close,
+    };
+    // The connection checks the calls that are passed on unchanged.
+    return standIn<Skein>(checkMethods(own, ownSignatures), {}, (act) => this.#use(act));
   }
 
   #named(task: string, id: string): NamedJob {

@@ -1,6 +1,8 @@
 // Builds the third argument of an `undo` from the records of its task. It needs no slot, so `runTask` uses it too.
 
 import type { KeySource } from "../../../lib/step-key.ts";
+import { checkMethods } from "../../../protocol/calls/check-call.ts";
+import { undoneSignatures } from "../../../protocol/policy/context-signatures.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import { checkStepName } from "../../../protocol/apps/step-name.ts";
 import type { StepEvidence } from "../../../protocol/model/step-evidence.ts";
@@ -49,7 +51,7 @@ export async function undoneTask(work: UndoWork, reader: Reader) {
     const found = collected.has(name) ? undefined : await uncollected(reader, name, child);
     if (found) values.push([name, found.value]);
   }
-  return {
+  const undone = {
     state,
     error,
     values: Object.fromEntries(values),
@@ -58,6 +60,7 @@ export async function undoneTask(work: UndoWork, reader: Reader) {
     mayHaveRun: (name: string) => mayHaveRun(name, evidence, reader.code),
     keyOf: (name: string) => checkedKey(origin, name),
   };
+  return checkMethods(undone, undoneSignatures);
 }
 
 /** The step has `once` in the undo's own code, so an attempt of that code cannot have run it without a record (Q30). */

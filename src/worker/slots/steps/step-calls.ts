@@ -1,7 +1,10 @@
 // The members of `ctx` that belong to steps. They are plain functions, so a task can take them out of its context.
 // A call begins only after the earlier records have been read, so its arguments are copied here (Y4).
 
+import { checked } from "../../../protocol/calls/check-call.ts";
+import { contextSignatures } from "../../../protocol/policy/context-signatures.ts";
 import { capture, captureInputs } from "../../../protocol/data/capture.ts";
+import { entryPoint } from "./call-sites.ts";
 import type { StepRun } from "./step-run.ts";
 
 export function stepCallsOf(run: StepRun) {
@@ -30,3 +33,11 @@ export function stepCallsOf(run: StepRun) {
 }
 
 export type SlotStepCalls = ReturnType<typeof stepCallsOf>;
+
+/** The check is inside the entry point, so that its frame does not count as one of the task's. */
+export function stepCall<Given extends unknown[], Result>(
+  name: keyof SlotStepCalls,
+  call: (...given: Given) => Result,
+) {
+  return entryPoint(checked(`ctx.${name}`, contextSignatures[name], call));
+}

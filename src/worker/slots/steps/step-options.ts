@@ -15,16 +15,12 @@ export interface StepPolicy {
   readonly timeoutMs: number | undefined;
   /** What it omits is taken from the task's policy. */
   readonly retry: OwnRetry | undefined;
-  readonly unknownNames: readonly string[];
 }
 
 interface OwnRetry extends Pick<StepRetry, "backoff"> {
   readonly attempts: number | undefined;
   readonly finalErrors: readonly string[];
 }
-
-const optionNames = ["retry", "timeout", "once"];
-const retryNames = ["attempts", "backoff", "backoffMax", "finalErrors"];
 
 /** @throws SkeinError `invalid` */
 export function stepPolicyOf(step: string, given: unknown): StepPolicy {
@@ -59,10 +55,6 @@ function policyOf(given: unknown): StepPolicy {
     once,
     timeoutMs: timeout === undefined ? undefined : timeoutOf(timeout),
     retry: retry === undefined ? undefined : retryOf(retry),
-    unknownNames: [
-      ...unknownIn(options, optionNames),
-      ...unknownIn(retry ?? {}, retryNames).map((name) => `retry.${name}`),
-    ],
   };
 }
 
@@ -90,8 +82,4 @@ function retryOf(retry: NonNullable<StepOptions["retry"]>): OwnRetry {
   if (isValid) return { attempts, finalErrors, backoff };
   const message = `retry.attempts must be an integer from 1 to ${limits.stepAttemptsMax}.`;
   throw invalid(message, "Omit it to use the task's attempts.");
-}
-
-function unknownIn(given: object, names: readonly string[]): string[] {
-  return Object.keys(given).filter((name) => !names.includes(name));
 }

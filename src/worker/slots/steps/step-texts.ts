@@ -90,10 +90,6 @@ export function optionsNotYet(name: string): SkeinError {
   });
 }
 
-export function unknownOption(name: string, option: string): string {
-  return `The step ${quoted(name)} has the unknown option ${quoted(option)}, which is ignored. A step accepts once, timeout and retry, which can have attempts, backoff, backoffMax and finalErrors.`;
-}
-
 export function retryInGang(name: string): SkeinError {
   const message = `The step ${quoted(name)} cannot have retry, because the members of a gang are retried together.`;
   return invalid(message, "Set retry on the task instead.");

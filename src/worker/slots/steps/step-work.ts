@@ -55,7 +55,6 @@ export class StepWork {
   /** The names that `ctx.stopWaiting` was called with. A step among them gets no further try. */
   readonly stopped = new Set<string>();
   #abort: { readonly reason: unknown } | undefined;
-  #unknownOptions: Set<string> | undefined;
   #cutOff: SkeinError | undefined;
 
   constructor(parts: RunParts, recorder: StepRecorder, inputs: InvokeInputs) {
@@ -170,11 +169,6 @@ export class StepWork {
     const { host } = this.#o;
     const { name, parent } = call;
     const policy = stepPolicyOf(name, options);
-    const warned = (this.#unknownOptions ??= new Set());
-    for (const option of policy.unknownNames) {
-      if (!warned.has(option)) host.warn(texts.unknownOption(name, option));
-      warned.add(option);
-    }
     const { once, timeoutMs, retry } = policy;
     if (!host.hasOptions && (once || timeoutMs || retry)) throw texts.optionsNotYet(name);
     if (retry && host.attemptsMax === undefined) throw texts.retryInGang(name);

@@ -1,0 +1,196 @@
+// The client that programs get, which checks the arguments of its calls. Skein's own code uses the plain one, because it
+// passes wider options on, and keeps state by a client's identity.
+
+import { checked } from "../protocol/calls/check-call.ts";
+import {
+  names,
+  type AnySignatures,
+  type Names,
+  type Signatures,
+} from "../protocol/calls/signature.ts";
+import type { PresentClient } from "./client.ts";
+import type { LinesSubmit } from "./job-calls.ts";
+
+type Call = (...given: never) => unknown;
+
+/** Returns a view, so that a call which a test replaces on it is also replaced for the connection that owns it. */
+export function checkedClient<T extends object>(client: T): T {
+  const calls = new WeakMap<Call, Call>();
+  const replaced = new Set<string | symbol>();
+  return new Proxy(client, {
+    get(_, name) {
+      const member: Call = Object(client)[name];
+      const signature =
+        typeof name === "string" && Object.hasOwn(signatures, name) && signatures[name];
+      if (!signature || !member || replaced.has(name)) return member;
+      if (!calls.has(member)) calls.set(member, checked(`client.${name}`, signature, member));
+      return calls.get(member);
+    },
+    defineProperty(_, name, member) {
+      replaced.add(name);
+      return Reflect.defineProperty(client, name, member);
+    },
+  });
+}
+
+const call = names("signal", "retryMs", "strong");
+const read = { ...call, at: true } as const;
+const waiting = { ...call, waitMs: true } as const;
+const ranged = { ...call, range: names("from", "to") };
+const page = names("limit", "cursor", "filter", "fields");
+/** A master ignores unknown fields here, because the gateway may be newer. */
+const gatewayBeat = {
+  ...names("incarnation", "n", "uptimeMs", "journalId", "have", "port", "advertise", "listens"),
+  ...names("pin", "network", "state", "calls", "progressing", "services"),
+};
+const linesSubmit = { head: "json", lines: true } as const satisfies Names<LinesSubmit>;
+const submitted = (submit: object) => ("head" in submit ? linesSubmit : "json");
+
+const signatures: AnySignatures = {
+  acknowledgeLoss: ["scalar", call],
+  appActivity: [names("app", "span", "limit"), call],
+  apps: [call],
+  attemptSteps: ["json", call],
+  beginDrill: ["scalar", "json", call],
+  blobs: [call],
+  cancelJob: ["scalar", "json", call],
+  cancelJobs: ["json", call],
+  cancelNamedJob: ["scalar", "scalar", "json", call],
+  cancelTask: ["scalar", "scalar", "json", call],
+  changeJob: ["scalar", "json", call],
+  changeNamedJob: ["scalar", "scalar", "json", call],
+  checkUpload: ["json", call],
+  close: ["scalar", "json", call],
+  cordonWorker: ["scalar", "json", call],
+  createToken: ["json", call],
+  deleteJob: ["scalar", call],
+  deleteJobs: ["json", call],
+  demand: [names("pool", "max", "cpus", "memory", "amounts", "labels"), call],
+  drainWorker: ["scalar", "json", call],
+  endDrill: ["scalar", call],
+  endTokens: ["scalar", call],
+  enqueue: ["json", call],
+  errors: ["scalar", call],
+  eventList: [{ ...page, ...names("topics", "after", "journal") }, call],
+  events: [{ ...call, ...names("topics", "after") }],
+  findTasks: [page, read],
+  forgetWorker: ["scalar", { ...call, force: true }],
+  freeResults: ["scalar", call],
+  gatewayBeat: ["scalar", gatewayBeat, waiting],
+  gateways: [waiting],
+  graph: ["scalar", call],
+  grid: ["scalar", names("cells"), call],
+  hook: ["scalar", call],
+  hookWork: [call],
+  hooks: [call],
+  incidents: [names("since", "until"), call],
+  job: ["scalar", { ...read, ...names("waitMs", "deletion") }],
+  jobAttempts: ["scalar", page, call],
+  jobCounts: [names("filter", "phases"), call],
+  jobErrors: [names("filter"), call],
+  jobLogs: ["scalar", { ...page, ...names("grep", "since", "stream") }, call],
+  jobUse: ["scalar", call],
+  jobs: [{ ...page, ...names("sort", "preview", "values") }, read],
+  join: [names("hash", "name", "on"), call],
+  keep: ["scalar", "scalar", { ...call, forMs: true }],
+  kept: ["scalar", call],
+  leave: [call],
+  loginCode: [call],
+  logs: [
+    "scalar",
+    "scalar",
+    { ...call, ...names("attempt", "stream", "from", "follow", "grep", "tail", "since", "step") },
+  ],
+  loss: ["scalar", names("after"), call],
+  makeToken: ["json", call],
+  markTask: ["scalar", "scalar", "json", call],
+  masters: [call],
+  nameInfo: ["scalar", call],
+  namedJob: ["scalar", "scalar", waiting],
+  namedResult: ["scalar", "scalar", waiting],
+  namedResults: ["json", waiting],
+  namedStream: ["scalar", "scalar", { ...call, ...names("after", "onEnd") }],
+  names: [names("limit", "cursor", "fields", "prefix"), call],
+  openapi: [call],
+  outcomes: ["scalar", { ...call, ...names("after", "follow") }],
+  overview: [call],
+  part: ["scalar", "scalar", "scalar", { ...call, ...names("payloads", "first") }],
+  passed: ["data", call],
+  pauseHook: ["scalar", "json", call],
+  pauseSchedule: ["scalar", "json", call],
+  payload: ["scalar", ranged],
+  payloadCopies: ["scalar", call],
+  payloadStream: ["scalar", ranged],
+  poolBeat: ["scalar", "json", call],
+  probe: ["json", call],
+  putPayload: ["scalar", "data", { ...call, bundle: true }],
+  putSmallPayloads: ["data", call],
+  queue: ["scalar", read],
+  queueActivity: [names("queues", "span"), call],
+  queues: [page, read],
+  removeApp: ["scalar", call],
+  removeHook: ["scalar", call],
+  removeName: ["scalar", call],
+  removeSchedule: ["scalar", call],
+  removeService: ["scalar", waiting],
+  report: [names("since", "until", "incident"), call],
+  request: [names("method", "path", "body", "key", "waitMs", "callMs", "order"), call],
+  results: ["scalar", { ...call, ...names("from", "follow") }],
+  retryJob: [
+    "scalar",
+    { ...call, ...names("fromStart", "again", "from", "later", "unlessSuperseded", "dryRun") },
+  ],
+  retryJobs: ["json", call],
+  retryNamedJob: ["scalar", "scalar", "json", call],
+  retryTask: ["scalar", "scalar", call],
+  revokeTokens: ["scalar", call],
+  runSchedule: ["scalar", "json", call],
+  save: ["scalar", "scalar", call],
+  saved: [call],
+  schedule: ["scalar", read],
+  schedules: [names("limit", "cursor", "prefix"), read],
+  sendEvent: ["scalar", "scalar", "json", call],
+  sendNamedEvent: ["data", "scalar", "json", call],
+  series: [names("span"), call],
+  service: ["scalar", read],
+  serviceWhy: ["scalar", read],
+  services: [{ ...read, waitMs: true }],
+  setHook: ["scalar", "json", call],
+  setQueue: ["scalar", "json", call],
+  setSchedule: ["scalar", "json", call],
+  setService: ["scalar", "json", waiting],
+  smallPayloads: ["data", call],
+  status: [read],
+  stepDown: ["json", call],
+  steps: ["scalar", { ...call, task: true }],
+  stream: ["scalar", names("from", "to", "bars"), call],
+  submit: [
+    submitted,
+    {
+      ...call,
+      ...names("waitMs", "cancelOnAbort", "ifClientGone", "step", "requestKey", "traceparent"),
+    },
+  ],
+  submitGroup: ["json", { ...call, ...names("waitMs", "callMs", "step") }],
+  submitJobs: ["json", call],
+  task: ["scalar", "scalar", read],
+  taskImage: ["scalar", "scalar", call],
+  taskStream: ["scalar", "scalar", { ...call, ...names("after", "onEnd") }],
+  tasks: ["scalar", { ...page, ...names("from", "inputs") }, read],
+  tokens: [names("all"), call],
+  undoWork: [call],
+  upload: [names("open", "hash", "size", "once"), call],
+  version: [call],
+  waitForVersion: ["scalar", "scalar", waiting],
+  waitJobs: [
+    { jobs: [names("job", "pass", "task", "id", "waits")], takeOver: true },
+    { ...call, ...names("waitMs", "callMs", "step") },
+  ],
+  waits: ["scalar", call],
+  whatIf: ["json", call],
+  whoami: [call],
+  why: ["scalar", "scalar", { ...read, waited: true }],
+  worker: ["scalar", read],
+  workerAttempts: ["scalar", page, call],
+  workers: [page, read],
+} as const satisfies Signatures<PresentClient>;

@@ -1,0 +1,18 @@
+// Checks the arguments of a stored file's calls. A bundle gets an empty function instead
+// (src/sdk/bundling/package-root.ts), because a task's files are created by its slot.
+
+import { checkMethods } from "../protocol/calls/check-call.ts";
+
+const signatures = {
+  bytes: [],
+  arrayBuffer: [],
+  text: [],
+  stream: [],
+  slice: ["scalar", "scalar"],
+  save: ["scalar"],
+  path: [],
+} as const;
+
+export function skeinCheck(file: { readonly prototype: object }): void {
+  checkMethods(file.prototype, signatures, "file.");
+}

@@ -1,0 +1,87 @@
+// Describes the parameters of public calls to `checkCall`. The compiler requires a signature for every method of a
+// type, a shape for every parameter, and an entry for every option.
+
+/**
+ * - "scalar": a string, a number or a function. An object literal in its place holds misplaced options.
+ * - "data": any value. The call stores it faithfully or rejects it.
+ * - "json": a value that is sent with `JSON.stringify`, and whose names the master validates.
+ */
+type ValueShape = "scalar" | "data" | "json";
+
+export const onUnknown: unique symbol = Symbol("onUnknown");
+
+/**
+ * What a call does with an unknown option, unless it ignores it. Nested objects inherit this.
+ *
+ * - "refuse": `checkCall` throws.
+ * - "validate": a converter or the master fails the call, so it needs no warning.
+ * - "defer": the call succeeds, but a cluster rejects what it has built.
+ * - "keep": the program may add its own members, so only a probable mistake gets a warning.
+ */
+export type OnUnknown = "ignore" | "refuse" | "validate" | "defer" | "keep";
+
+export interface AnyNames {
+  /** False marks a name that validation lets through, although the call ignores it. */
+  readonly [name: string]: boolean | AnyShape;
+  readonly [onUnknown]?: OnUnknown;
+}
+
+/** A tuple describes the items of a list, and a function chooses the shape of an object. */
+export type AnyShape = ValueShape | AnyNames | readonly [AnyShape] | ((value: object) => AnyShape);
+
+type KeyOf<T> = T extends unknown ? keyof T & string : never;
+type FieldOf<T, Key> = T extends unknown ? T[Key & keyof T] : never;
+
+/** All options of a type. True leaves an option's value to the call. */
+export type Names<T> = { readonly [Key in KeyOf<T>]: true | Shape<FieldOf<T, Key>> };
+
+type Shape<T> = ValueShape | ((value: object) => AnyShape) | ObjectShape<Extract<T, object>>;
+
+type ObjectShape<T> = [T] extends [never]
+  ? never
+  : [T] extends [Iterable<infer Item>]
+    ? readonly [Shape<Item>]
+    : Names<T>;
+
+type Shapes<Given extends readonly unknown[]> = {
+  readonly [At in keyof Given]-?: Shape<Given[At]>;
+};
+
+export type Signature<Call> = Call extends (...given: infer Given) => unknown
+  ? Shapes<Given>
+  : never;
+
+export type Signatures<T> = {
+  readonly [
+    Name in keyof T & string as NonNullable<T[Name]> extends (...given: never) => unknown
+      ? Name
+      : never
+  ]: Signature<T[Name]>;
+};
+
+export type AnySignatures = Readonly<Record<string, readonly AnyShape[]>>;
+
+export function names<const Name extends string>(...all: Name[]): Record<NoInfer<Name>, true> {
+  // Object.fromEntries loses the types of the keys.
+  return Object.fromEntries(all.map((name) => [name, true])) as Record<Name, true>;
+}
+
+export function without<T extends object, const Name extends keyof T>(
+  all: T,
+  ...omitted: Name[]
+): Omit<T, NoInfer<Name>> {
+  const rest = { ...all };
+  for (const name of omitted) Reflect.deleteProperty(rest, name);
+  return rest;
+}
+
+export function ifUnknown<const T extends object>(action: OnUnknown, known: T): NoInfer<T> {
+  return { ...known, [onUnknown]: action };
+}
+
+/** Whether this is an object literal, also one of another realm. */
+export function isLiteral(value: unknown): value is Readonly<Record<string, unknown>> {
+  if (typeof value !== "object" || value === null) return false;
+  const parent: unknown = Object.getPrototypeOf(value);
+  return parent === null || Object.getPrototypeOf(parent) === null;
+}

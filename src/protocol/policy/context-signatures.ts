@@ -1,0 +1,59 @@
+// The signatures of the calls of a task's context. Slots cannot import its type, so src/testing/fakes.ts ties them to it.
+
+import { jobNames, retryNames } from "./job-names.ts";
+import { ifUnknown, names, without } from "../calls/signature.ts";
+
+const invokeNames = without(jobNames, "unique", "uniqueScope", "overlap", "delayMax");
+
+const invoke = [
+  "scalar",
+  "data",
+  "data",
+  ifUnknown("defer", { ...invokeNames, onJob: false }),
+] as const;
+
+const stepSignatures = {
+  step: ["scalar", "scalar", { once: true, timeout: true, retry: retryNames }],
+  sleep: ["scalar", "scalar"],
+  waitFor: ["scalar", names("timeout")],
+  stopWaiting: ["scalar"],
+  invoke,
+  invokeAll: invoke,
+  invokeAllSettled: invoke,
+} as const;
+
+const path = names("path");
+
+/** Any other source is bytes or a stream. */
+export const putSource = (source: object) =>
+  "path" in source && Object.getPrototypeOf(source) === Object.prototype ? path : "data";
+
+export const attemptSignatures = {
+  progress: ["scalar", "scalar"],
+  stepKey: ["scalar"],
+  kept: ["scalar"],
+  put: [putSource, names("name", "without", "skipFolder", "onRead", "ignoreMtimes", "onListed")],
+  retryAfter: ["scalar", names("pauseKey")],
+  checkpoint: ["scalar", "data"],
+  save: ["scalar", "data"],
+  lastCheckpoint: [],
+  saved: [],
+} as const;
+
+export const contextSignatures = {
+  ...stepSignatures,
+  ...attemptSignatures,
+  emit: ["data"],
+} as const;
+
+const line = ["data", "data"] as const;
+
+export const logSignatures = { debug: line, info: line, warn: line, error: line };
+
+export const gangSignatures = {
+  send: ["scalar", "data"],
+  receive: ["scalar"],
+  barrier: [],
+} as const;
+
+export const undoneSignatures = { keyOf: ["scalar"], mayHaveRun: ["scalar"] } as const;

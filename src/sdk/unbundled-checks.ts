@@ -1,0 +1,43 @@
+// Checks the arguments of definitions. A bundle gets an empty function instead (bundling/package-root.ts), because the
+// program that submits a task has evaluated the same definitions.
+
+import { checkCall } from "../protocol/calls/check-call.ts";
+import { retryNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
+import { ifUnknown, names } from "../protocol/calls/signature.ts";
+
+const fromInput = names("from", "prefix");
+
+// A definition that copies another one's `policy` has `keysFrom`.
+const common = ifUnknown("defer", {
+  ...names("name", "input", "keysFrom"),
+  ...taskPolicyNames,
+  tenant: fromInput,
+  concurrency: { ...taskPolicyNames.concurrency, key: fromInput },
+});
+
+const signatures = {
+  defineTask: [
+    {
+      ...common,
+      ...names("run", "setup", "undo", "errors", "module", "events", "emits"),
+      undoRetry: retryNames,
+    },
+  ],
+  defineCommand: [{ ...common, ...names("argv", "fill", "cwd", "env", "stdin") }],
+  defineApp: [ifUnknown("defer", names("name", "perSlot", "wrap"))],
+  typeOnly: [],
+} as const;
+
+/** The names of the calls whose signatures have all of these options. */
+type CallWith<Options> = {
+  [Call in keyof typeof signatures]: keyof Options extends keyof (typeof signatures)[Call][number]
+    ? Call
+    : never;
+}[keyof typeof signatures];
+
+export function skeinCheck<Options = object>(
+  call: CallWith<Options>,
+  given: ArrayLike<unknown>,
+): void {
+  checkCall(call, signatures[call], given);
+}

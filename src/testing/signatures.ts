@@ -1,0 +1,20 @@
+// The names in a task's context, and the options of `runTask`, for `checkCall`.
+
+import { contextSignatures } from "../protocol/policy/context-signatures.ts";
+import { ifUnknown, names, type Names } from "../protocol/calls/signature.ts";
+import type { TaskContext } from "../sdk/task-context.ts";
+import type { RunTaskOptions } from "./run-task-types.ts";
+
+// Object.keys loses the types of the keys.
+const calls = Object.keys(contextSignatures) as (keyof typeof contextSignatures)[];
+
+export const contextNames = ifUnknown("keep", {
+  ...names(...calls, "log", "worker", "signal", "job", "labels", "task", "attempt", "fence"),
+  ...names("traceparent", "setup", "name", "id", "queue", "enqueuedAt", "failures"),
+  ...names("maxAttempts", "gang", "skein", "isLastAttempt"),
+}) satisfies Names<TaskContext>;
+
+export const runTaskNames = {
+  ...names("events", "eventDelays", "advanceDate", "children", "cancelAt"),
+  context: contextNames,
+} satisfies Names<RunTaskOptions>;
