@@ -1,9 +1,8 @@
 // The leader's part of steps for `runTask`: the records of one task in memory, under a virtual clock.
 
-import { longestBackoff } from "../core/retries/backoff.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { Backoff } from "../protocol/model.ts";
-import { backoffWith } from "../protocol/model/backoff.ts";
+import { backoffWith, longestBackoff } from "../protocol/model/backoff.ts";
 import {
   failuresAfter,
   isStepStop,

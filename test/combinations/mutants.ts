@@ -35,8 +35,8 @@ export const combinationMutants: readonly Mutant[] = [
   one(
     "a list of delays has only its first",
     "src/protocol/model/backoff.ts",
-    "backoffListMs: list }",
-    "backoffListMs: list.slice(0, 1) }",
+    "backoffListMs: list };",
+    "backoffListMs: list.slice(0, 1) };",
     18,
   ),
   one(

@@ -1,6 +1,7 @@
 // Computes the delay before a retry.
 
-import { backoffMaxDefaultMs, type Backoff } from "../../protocol/model.ts";
+import type { Backoff } from "../../protocol/model.ts";
+import { longestBackoff } from "../../protocol/model/backoff.ts";
 import type { Job } from "../state.ts";
 
 /**
@@ -21,17 +22,4 @@ export function backoff(
   hash = Math.imul(hash ^ (hash >>> 15) ^ attempt, 0x2c1b3c6d);
   const thousandths = ((hash ^ (hash >>> 13)) >>> 0) % 501;
   return Math.max(least, Math.floor((ceiling * (500 + thousandths)) / 1000));
-}
-
-/** The delay without jitter. */
-export function longestBackoff(
-  failures: number,
-  { backoffMs, backoffMaxMs, backoffListMs: list }: Backoff,
-): number {
-  if (list) return list[Math.min(failures, list.length) - 1] ?? backoffMs;
-  // Up to 0.6.0, jobs and schedules with a longer backoff were stored with the default maximum.
-  if (backoffMaxMs === backoffMaxDefaultMs && backoffMs > backoffMaxMs) return backoffMs;
-  let ceiling = backoffMs;
-  for (let i = 1; i < failures && ceiling < backoffMaxMs; i++) ceiling *= 2;
-  return Math.min(ceiling, backoffMaxMs);
 }

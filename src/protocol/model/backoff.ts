@@ -1,4 +1,4 @@
-// How the backoff that a user gave is combined with a default or with a task's definition.
+// How the backoff that a user gave is combined with a default or with a task's definition, and the delays that result.
 
 import { backoffMaxDefaultMs, type Backoff, type Some } from "../model.ts";
 
@@ -21,4 +21,17 @@ export function backoffWith(defined: Backoff, given: Some<Backoff>): Backoff {
   const usual = defined.backoffListMs ? defaultBackoff : defined;
   const { backoffMaxMs = Math.max(backoffMs, usual.backoffMaxMs) } = given;
   return { backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs };
+}
+
+/** The delay without jitter. */
+export function longestBackoff(
+  failures: number,
+  { backoffMs, backoffMaxMs, backoffListMs: list }: Backoff,
+): number {
+  if (list) return list[Math.min(failures, list.length) - 1] ?? backoffMs;
+  // Up to 0.6.0, jobs and schedules with a longer backoff were stored with the default maximum.
+  if (backoffMaxMs === backoffMaxDefaultMs && backoffMs > backoffMaxMs) return backoffMs;
+  let ceiling = backoffMs;
+  for (let i = 1; i < failures && ceiling < backoffMaxMs; i++) ceiling *= 2;
+  return Math.min(ceiling, backoffMaxMs);
 }

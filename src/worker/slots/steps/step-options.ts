@@ -5,7 +5,7 @@ import { parseDuration } from "../../../protocol/data/duration.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { StepRetry } from "../../../protocol/model.ts";
-import { backoffWith, defaultBackoff } from "../../../protocol/model/backoff.ts";
+import { backoffWith, defaultBackoff, longestBackoff } from "../../../protocol/model/backoff.ts";
 import { parseBackoff } from "../../../protocol/policy/backoff.ts";
 import type { StepOptions } from "../../../protocol/policy/policy.ts";
 import { invalid } from "./step-texts.ts";
@@ -41,9 +41,7 @@ export function isBusyLoop({ attempts, backoff }: OwnRetry): boolean {
 
 /** The delay before the next try, without jitter. It is 0 if it depends on the task's policy. */
 export function ownDelayOf({ tries, backoff }: StepRetry): number {
-  const own = backoffWith({ ...defaultBackoff, backoffMs: 0 }, backoff);
-  if (own.backoffListMs) return own.backoffListMs.slice(0, tries).at(-1) ?? 0;
-  return own.backoffMs === 0 ? 0 : Math.min(own.backoffMs * 2 ** (tries - 1), own.backoffMaxMs);
+  return longestBackoff(tries, backoffWith({ ...defaultBackoff, backoffMs: 0 }, backoff));
 }
 
 function policyOf(given: unknown): StepPolicy {
