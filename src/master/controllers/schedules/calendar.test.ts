@@ -14,6 +14,9 @@ test.each([
   ["30 2 * * *", newYork, "2027-03-13T12:00", "14T07:00 15T06:30"],
   ["15 2 * * *", lordHowe, "2027-10-02T12:00", "02T15:30 03T15:15"],
   ["30 2,14 * * *", berlin, "2027-03-27T23:00", "28T01:00 28T12:30 29T00:30"],
+  ["30 23 * * *", "America/Nuuk", "2027-03-27T12:00", "28T01:00 29T00:30"],
+  ["0,30 23 * * SAT", "America/Nuuk", "2027-03-27T12:00", "28T01:00 04T00:00"],
+  ["0 0,23 * * *", "America/Nuuk", "2027-03-27T12:00", "28T01:00 29T00:00"],
   // A time that exists twice runs the first time.
   ["30 2 * * *", berlin, "2027-10-30T12:00", "31T00:30 01T01:30"],
   ["30 1 * * *", newYork, "2027-11-06T12:00", "07T05:30 08T06:30"],
@@ -40,6 +43,38 @@ test.each([
     }
     wall = next;
   }
+});
+
+test("in every zone, a fixed time runs when Intl's clock first reaches it", () => {
+  const [quarterMs, weekMs] = [900_000, 7 * 86_400_000];
+  let changes = 0;
+  for (const timeZone of Intl.supportedValuesOf("timeZone")) {
+    const format = new Intl.DateTimeFormat("sv", {
+      timeZone,
+      dateStyle: "short",
+      timeStyle: "short",
+    });
+    const clock = (wall: number) => Date.parse(`${format.format(wall)}Z`);
+    const isSteady = (wall: number, ms: number) => clock(wall + ms) - clock(wall) === ms;
+    const check = (local: number, from: number) => {
+      const date = new Date(local);
+      const timing = cron(`${date.getUTCMinutes()} ${date.getUTCHours()} * * *`, timeZone);
+      let due = from;
+      while (clock(due) < local) due += quarterMs;
+      const found = [calendar.after(timing, from), calendar.latest(timing, due + 4 * quarterMs)];
+      expect(found, `${timing.cron} in ${timeZone}`).toEqual([due, due]);
+    };
+    const start = Date.UTC(2027, 0);
+    check(clock(start), start - quarterMs);
+    for (let week = start; week < Date.UTC(2028, 0); week += weekMs) {
+      if (isSteady(week, weekMs)) continue;
+      changes++;
+      let last = week;
+      for (const ms of [24 * quarterMs, quarterMs]) while (isSteady(last, ms)) last += ms;
+      for (const n of [0, 1, 2, 5]) check(clock(last) + n * quarterMs, last - quarterMs);
+    }
+  }
+  expect(changes).toBeGreaterThan(100);
 });
 
 test.each([

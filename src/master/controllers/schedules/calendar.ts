@@ -6,22 +6,63 @@ import type * as Croner from "croner";
 import type { Calendar, CronTiming } from "../../../core/schedules/calendar.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { cronDoubt, spelledOut } from "./cron-line.ts";
+import { instantOf, offsetAt } from "./local-time.ts";
 import { checkZoneExists, zoneDoubt } from "./zones.ts";
 
 export const calendar: Calendar = {
-  after: (timing, wall) => timeOf(timing, (cron) => cron.nextRun(new Date(wall))),
-  latest: (timing, wall) => timeOf(timing, (cron) => cron.previousRuns(1, new Date(wall + 1))[0]),
+  after: (timing, wall) => timeOf(timing, wall, { plain: after, fixed: fixedAfter }),
+  latest: (timing, wall) => timeOf(timing, wall, { plain: latest, fixed: fixedLatest }),
   text: (wall) => new Date(wall).toISOString(),
 };
 
-function timeOf(timing: CronTiming, find: (cron: Croner.Cron) => Date | null | undefined): number {
-  const { Cron } = croner();
+/** No zone sets its clocks back by more than this. */
+const setBackMaxMs = 3 * 3_600_000;
+
+type Search = (cron: Croner.Cron, wall: number, zone: string) => number;
+
+/** Croner drops a fixed time whose gap ends on the next day, so it gets no zone for those, and finds only local times. */
+function timeOf(
+  timing: CronTiming,
+  wall: number,
+  search: Record<"plain" | "fixed", Search>,
+): number {
+  const { Cron, CronPattern } = croner();
+  const { timezone } = timing;
   try {
-    return find(new Cron(spelledOut(timing.cron), optionsOf(timing)))?.getTime() ?? 0;
+    const [text, options] = [spelledOut(timing.cron), optionsOf(timing)];
+    if (timezone === "UTC" || !new CronPattern(text, undefined, options).isFixedTime)
+      return search.plain(new Cron(text, options), wall, timezone);
+    return search.fixed(new Cron(text, optionsOf({ ...timing, timezone: "UTC" })), wall, timezone);
   } catch {
     // The master that accepted the schedule knew a time zone that this one does not.
     return 0;
   }
+}
+
+function after(cron: Croner.Cron, wall: number): number {
+  return cron.nextRun(new Date(wall))?.getTime() ?? 0;
+}
+
+function latest(cron: Croner.Cron, wall: number): number {
+  return cron.previousRuns(1, new Date(wall + 1))[0]?.getTime() ?? 0;
+}
+
+function fixedAfter(cron: Croner.Cron, wall: number, zone: string): number {
+  for (let local = after(cron, wall + offsetAt(zone, wall)); local; local = after(cron, local)) {
+    const instant = instantOf(zone, local);
+    if (instant > wall) return instant;
+  }
+  return 0;
+}
+
+function fixedLatest(cron: Croner.Cron, wall: number, zone: string): number {
+  // In a repeated hour, the clock has already shown later times.
+  const offset = Math.max(offsetAt(zone, wall), offsetAt(zone, wall - setBackMaxMs));
+  for (let local = latest(cron, wall + offset); local; local = latest(cron, local - 1)) {
+    const instant = instantOf(zone, local);
+    if (instant <= wall) return instant;
+  }
+  return 0;
 }
 
 let loaded: typeof Croner | undefined;
