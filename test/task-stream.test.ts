@@ -178,14 +178,25 @@ test("a step is reset even if the values that its reader has seen died with thei
 });
 
 /** The cursor of a reader that has got these values, which later readers cannot get. */
-async function cursorOfLost(texts: string[]): Promise<string | undefined> {
+async function cursorOfLost(
+  texts: string[],
+  again = ["z\n1"],
+  silent?: string,
+): Promise<string | undefined> {
   const once = { offset: 0, bytes: recordsOf(...texts), end: null };
   vi.spyOn(world.master.keptLogs, "next").mockResolvedValueOnce(once);
   await loseWorker();
   worker = await world.register("w2", undefined, manifest);
   await settled();
-  await push(recordsOf("z\n1"), { attempt: 2 });
-  await run(["z\n1"], { attempt: 2 });
+  if (silent) {
+    const call = { code: "c", after: 0, timing: { attempt: 2, afterMs: 0, runMs: 1 } };
+    const record = { n: 1, wall: 0, type: "value", name: silent, value: "1", call } as const;
+    vi.spyOn(world.archive, "steps").mockImplementation(async (_job, _task, n) =>
+      [record].slice(n),
+    );
+  }
+  await push(recordsOf(...again), { attempt: 2 });
+  await run(again, { attempt: 2 });
   const { items } = await read();
   return items[texts.length - 1]?.cursor;
 }
@@ -203,7 +214,30 @@ test.each([
 ])("a cursor stays short by naming only the last %i of its steps", async (kept, names) => {
   const after = await cursorOfLost(names.map((name) => `${name}\n1`));
   const resets = names.slice(-kept).map((name) => `reset ${name}`);
-  expect((await read(`${path}?after=${after}`)).brief).toEqual(["gap", ...resets, "z=1"]);
+  expect((await read(`${path}?after=${after}`)).brief).toEqual([
+    "gap",
+    "reset null",
+    ...resets,
+    "reset z",
+    "z=1",
+  ]);
+});
+
+test("a step that neither the cursor nor the log names is reset when it runs again, wherever its reader resumes", async () => {
+  const lost = Array.from({ length: 12 }, (_, i) => `s${i}\n1`);
+  const after = await cursorOfLost(lost, ["s0\n2", "s1\n2", "s0\n3"], "s2");
+  const { items } = await read(`${path}?after=${after}`);
+  for (const [i, { cursor }] of items.entries()) {
+    let shown = lost.map((text) => text.replace("\n", "="));
+    for (const item of [
+      ...items.slice(0, i + 1),
+      ...(await read(`${path}?after=${cursor}`)).items,
+    ]) {
+      if (item.kind === "reset") shown = shown.filter((one) => !one.startsWith(`${item.step}=`));
+      if (item.kind === "value") shown.push(briefOf(item));
+    }
+    expect(shown).toEqual(["s3=1", "s0=2", "s1=2", "s0=3"]);
+  }
 });
 
 test("a cursor stays with its job when a retry takes over the id, and not after a deletion", async () => {

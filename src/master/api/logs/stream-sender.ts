@@ -5,6 +5,8 @@
 //   emitted, and no offset from a client is ever taken for the start of a record.
 // - A step that runs again may write nothing, so its `reset` is derived: it has emitted in an attempt that did not
 //   finish it, and another attempt has begun.
+// - If a cursor omits steps and their values are lost, their names are unknown. From then on, that reader gets a `reset`
+//   for every step that runs: before its first value in an attempt, or else at the attempt's end.
 
 import { onInterval } from "../../../lib/deadline.ts";
 import type { StreamItem } from "../../../protocol/data/stream-items.ts";
@@ -33,6 +35,8 @@ export class StreamSender implements Disposable {
   /** The last try of each step, from the first `#recordCount` records. */
   readonly #tries = new Map<string, { attempt: number | undefined; isFinal: boolean }>();
   #recordCount = 0;
+  /** The reader has resumed in an attempt whose log may lack steps that the cursor omits. */
+  #hasLostSteps = false;
   /** A tick must not land inside another event. */
   #isWriting = false;
 
@@ -82,40 +86,66 @@ export class StreamSender implements Disposable {
     const start = this.#startOf(attempt);
     const resets = unfinished.map((step, i) => {
       if (i === unfinished.length - 1) this.#at = start;
-      return this.#item({ kind: "reset", cursor: cursorText(this.#at), step: step || null });
+      return this.#reset(step);
     });
     this.#at = start;
     await this.#write(resets.join(""));
   }
 
   #startOf(attempt: number): StreamCursor {
-    return { job: this.#at.job, task: this.#at.task, attempt, offset: 0, steps: [] };
+    const { job, task, hasUnknownSteps = false } = this.#at;
+    return {
+      job,
+      task,
+      attempt,
+      offset: 0,
+      steps: [],
+      hasUnknownSteps: hasUnknownSteps || this.#hasLostSteps,
+    };
   }
 
   /** Returns the steps that have emitted. */
   async #sendValues(first: StreamedAttempt): Promise<ReadonlySet<string>> {
     const steps = new Set(this.#at.steps);
+    const { omitsSteps, hasUnknownSteps } = this.#at;
+    // A step that seems new must not be reset if the reader may have its values from this very attempt.
+    const resetsAll = () => hasUnknownSteps && !(omitsSteps && this.#hasLostSteps);
+    const textOf = (found: Found) => {
+      if (found.kind === "gap" && omitsSteps) this.#hasLostSteps = true;
+      if (found.kind === "gap" || steps.has(found.step)) return this.#textOf(found);
+      steps.add(found.step);
+      const isDue = resetsAll() && found.offset > this.#at.offset;
+      return (isDue ? this.#reset(found.step) : "") + this.#textOf(found);
+    };
     const values = new AttemptValues(this.#context, {
       ...this.#at,
       signal: this.#body.signal,
-      onFound: (all) => {
-        for (const found of all) if (found.kind === "value") steps.add(found.step);
-        return this.#write(all.map((found) => this.#textOf(found)).join(""));
-      },
+      onFound: (all) => this.#write(all.map(textOf).join("")),
     });
     let ran = first;
     for (let ms = pollMs.first; !(await values.read(ran)); ms = Math.min(pollMs.max, 2 * ms)) {
       await this.#watch.changed(ms);
       ran = (await this.#look()).find(({ attempt }) => attempt === first.attempt) ?? ran;
     }
+    if (resetsAll()) await this.#resetSilent(steps, first.attempt);
+    // The code outside steps has no record that would show that it has run again.
+    if (omitsSteps && this.#hasLostSteps) steps.add("");
     return steps;
+  }
+
+  /** Resets the steps that have run in this attempt without emitting. */
+  async #resetSilent(emitted: ReadonlySet<string>, attempt: number): Promise<void> {
+    await this.#readTries();
+    const silent = [...this.#tries].filter(
+      ([step, last]) => last.attempt === attempt && !emitted.has(step),
+    );
+    await this.#write(silent.map(([step]) => this.#reset(step)).join(""));
   }
 
   #textOf(found: Found): string {
     const { offset } = found;
     if (offset <= this.#at.offset) return "";
-    const steps = found.kind === "value" ? withStep(this.#at.steps, found.step) : this.#at.steps;
-    this.#at = { ...this.#at, offset, steps };
+    this.#at = { ...(found.kind === "value" ? withStep(this.#at, found.step) : this.#at), offset };
     const cursor = cursorText(this.#at);
     if (found.kind === "gap") return this.#item({ kind: "gap", cursor, message: found.message });
     return this.#item({ kind: "value", cursor, step: found.step || null, value: found.value });
@@ -124,6 +154,14 @@ export class StreamSender implements Disposable {
   /** Returns those of the steps that a later attempt runs again. The code outside steps always does. */
   async #unfinished(steps: ReadonlySet<string>, attempt: number): Promise<string[]> {
     if (steps.size === 0) return [];
+    await this.#readTries();
+    return [...steps].toSorted().filter((step) => {
+      const last = this.#tries.get(step);
+      return !(last?.isFinal && last.attempt === attempt);
+    });
+  }
+
+  async #readTries(): Promise<void> {
     const { archive } = this.#context.master;
     for (const record of await archive.steps(this.#job, this.#at.task, this.#recordCount)) {
       const { n, type, name, call } = record;
@@ -134,10 +172,10 @@ export class StreamSender implements Disposable {
       // A manual retry repeats a failed step, unless the function has continued past it.
       else if (type === "error" && last) last.isFinal = true;
     }
-    return [...steps].toSorted().filter((step) => {
-      const last = this.#tries.get(step);
-      return !(last?.isFinal && last.attempt === attempt);
-    });
+  }
+
+  #reset(step: string): string {
+    return this.#item({ kind: "reset", cursor: cursorText(this.#at), step: step || null });
   }
 
   #item(item: StreamItem): string {
