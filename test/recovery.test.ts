@@ -413,6 +413,20 @@ describe("the cancel of a failed job", () => {
     expect((await ask({ filter: "child:true" })).items).toMatchObject([{ id: child, ok: false }]);
   });
 
+  test.each([
+    ["cancelled", () => world.post("/v1/tasks/mail/jobs/7/cancel", {})],
+    ["superseded", () => enqueue("mail", { id: "7", reuseId: true })],
+  ])("a retry that was %s keeps bulk retries from its original's children", async (text, end) => {
+    const id = await enqueue("mail", { id: "7" });
+    const child = await invoked(id, "mail");
+    for (const one of [child, id]) await fail(world, one);
+    const { json } = await world.post(`/v1/jobs/${id}/retry`, { fromStart: true });
+    await fail(world, String(json["id"]));
+    await end();
+    const message = expect.stringContaining(`which was ${text}`);
+    expect((await ask({ ids: [child] })).items).toMatchObject([{ ok: false, message }]);
+  });
+
   test("by a filter needs state:failed, and another filter says so", async () => {
     const id = await failed("mail");
     const cancel = async (filter: string) => (await world.post("/v1/jobs:cancel", { filter })).json;

@@ -50,7 +50,7 @@ interface Findings {
   successor?: string | undefined;
   /** A successor that has started, so that an undo in or below this job could reverse its work. */
   overtakenBy?: string | undefined;
-  /** A future retry of its parent may need it. */
+  /** A future retry of its parent may need it, or its own retry may need its claims. */
   isNeeded?: boolean;
   /** A retry of its parent is running, and has inherited the record of this child. */
   isClaimed?: boolean;
@@ -114,9 +114,14 @@ export function runsOf(lineage: Lineage, job: Member): Member[] {
   return withDescendants(lineage, [job, ...originalsOf(lineage, job)], () => false);
 }
 
+/** The job, followed by its retries and theirs. */
+export function withRetries(lineage: Lineage, job: Member): Member[] {
+  return withDescendants(lineage, [job], () => false);
+}
+
 /** The job's retries, and theirs, that have not ended. */
 export function runningRetriesOf(lineage: Lineage, job: Member): Member[] {
-  const [, ...retries] = withDescendants(lineage, [job], () => false);
+  const [, ...retries] = withRetries(lineage, job);
   return retries.filter(({ state }) => state === null);
 }
 

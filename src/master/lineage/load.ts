@@ -107,6 +107,7 @@ export function memberOf(job: JobJson): Member {
     // A command has no step keys, so it shares none.
     seed: (spec.code.kind !== "command" && spec.origin?.seed) || id,
     releases: spec.releases,
+    successor: idReusedBy,
     heldId: (retriedBy ?? idReusedBy) === undefined ? job.callerId : undefined,
   };
 }

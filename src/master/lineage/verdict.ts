@@ -18,6 +18,7 @@ import {
   runsOf,
   sameWorkOf,
   withDescendants,
+  withRetries,
   type Lineage,
   type Member,
 } from "./lineage.ts";
@@ -111,26 +112,35 @@ function checkReversed(lineage: Lineage): Refusal | undefined {
 /** Nobody wants the work of a job that was cancelled after it had failed, apart from its undo (I19). */
 function checkCancelled(lineage: Lineage): Refusal | undefined {
   const { id } = lineage.job;
-  const above = ancestorsOf(lineage).flatMap(({ job, isAboveUndo }) => (isAboveUndo ? [] : [job]));
-  const job = [lineage.job, ...above].find(({ isCancelledLate }) => isCancelledLate);
+  const job = ownersOf(lineage).find(({ isCancelledLate }) => isCancelledLate);
   if (!job) return undefined;
   const what = job.id === id ? "" : ` belongs to job ${job.id}, which`;
   return refuseInBulk(id, `Job ${id}${what} was cancelled after it had failed.`);
 }
 
+/**
+ * The job, and the ancestors whose work it does. Their retries count too, because a cancel or a reuse of the caller's id
+ * marks only the latest run, while a child stays with the run that created it.
+ */
+function ownersOf(lineage: Lineage): Member[] {
+  const ancestors = ancestorsOf(lineage).filter(({ isAboveUndo }) => !isAboveUndo);
+  return [lineage.job, ...ancestors.flatMap(({ job }) => withRetries(lineage, job))];
+}
+
 /** Old work must not run after newer work (I14). An undo is still owed, so only a successor that has started counts. */
 function checkSuccessors(lineage: Lineage): Refusal | undefined {
   const { id } = lineage.job;
-  const line = [{ job: lineage.job, isAboveUndo: false }, ...ancestorsOf(lineage)];
-  for (const { job, isAboveUndo } of line) {
-    if (job.overtakenBy !== undefined) return refuseOvertaken(id, job.overtakenBy);
-    if (isAboveUndo || job.successor === undefined) continue;
+  const line = [lineage.job, ...ancestorsOf(lineage).map(({ job }) => job)];
+  const overtaker = line.find(({ overtakenBy }) => overtakenBy !== undefined)?.overtakenBy;
+  if (overtaker !== undefined) return refuseOvertaken(id, overtaker);
+  const job = ownersOf(lineage).find(({ successor }) => successor !== undefined);
+  if (job) {
     const what = job.id === id ? "" : ` belongs to job ${job.id}, which`;
     const message = `Job ${id}${what} was superseded by job ${job.successor}, a later job with the same id or unique name.`;
     return refuseInBulk(id, message);
   }
   // Retention may remove a parent before its child. Nothing would then use or undo what the child does.
-  if (!line.at(-1)?.job.isInvoked) return undefined;
+  if (!line.at(-1)?.isInvoked) return undefined;
   const message = `Job ${id} is part of a job that is no longer retained, and that may have been undone or superseded.`;
   return refuseInBulk(id, message);
 }
@@ -145,7 +155,7 @@ function checkSuccesses(lineage: Lineage): Refusal | undefined {
   const ancestors = ancestorsOf(lineage).filter(({ isAboveUndo }) => !isAboveUndo);
   for (const job of [lineage.job, ...ancestors.map((one) => one.job)]) {
     const originals = originalsOf(lineage, job);
-    const later = withDescendants(lineage, [job], () => false);
+    const later = withRetries(lineage, job);
     // Only a later run is certain to have this one's tasks, unless the other has completed them all.
     const hasDoneIt = (run: Member) =>
       later.includes(run) ? run.hasSuccess : run.state === "succeeded" && !originals.includes(run);
@@ -196,7 +206,7 @@ function checkParentRetries(lineage: Lineage, askedBy: number | undefined): Obje
 function checkHandled(lineage: Lineage): string | undefined {
   const [parent] = ancestorsOf(lineage);
   if (!parent || parent.isAboveUndo) return undefined;
-  const runs = withDescendants(lineage, [parent.job], () => false);
+  const runs = withRetries(lineage, parent.job);
   const run = runs.find(({ state }) => state === "succeeded" || state === null);
   if (!run) return undefined;
   const state = run.state === null ? "has not finished" : "has succeeded";
