@@ -55,6 +55,10 @@ const groups = [
   { without: [], seeds: [720_799] },
   // A recovery blamed a tolerated error, although a later wait had timed out.
   { without: [], seeds: [209_702_735_408] },
+  // Retention removed the original of a bulk restart, and with it the claim of a step that had got `once` since.
+  { without: [], seeds: [731_864] },
+  // A bulk retry ran a child although the retry of its parent had been cancelled.
+  { without: [], seeds: [730_325] },
   // Mutants depend on these.
   { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.

@@ -4,7 +4,7 @@
 // rivals out from before the lookup until the start is durable, and the core refuses a lookup from an earlier term.
 
 import type { AttemptName } from "../../../core/flows/flow.ts";
-import { isOnlyRun, onceUseOf } from "../../../core/steps/once.ts";
+import { isOnlyRun } from "../../../core/steps/once.ts";
 import { steppingJob } from "../../../core/steps/record.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { claimsProtocol, isStart, type StepAsk } from "../../../protocol/model/steps.ts";
@@ -101,10 +101,9 @@ async function holdersOf(master: Master, runs: EqualRuns, task: number, steps: r
   return holders;
 }
 
-/** Records that are gone count as claims if any job of the task has ever begun a step with `once`. */
+/** Records that are gone count as claims, even at the task's first use of `once`: they may include an earlier success. */
 async function possibleClaims(master: Master, runs: EqualRuns, rivals: readonly Member[]) {
   const { task } = runs.rowOf(runs.lineage.job);
-  if (!master.loop.peek((state) => onceUseOf(state, task))) return [];
   const claimBy = (id: string, batch = 0): Claim => ({
     holder: { id, number: 0, task },
     batch,

@@ -67,6 +67,24 @@ export const stepCases: readonly ArchiveCase[] = [
     },
   },
   {
+    name: "the original of a restart that has released no claims stays as long as that retry does",
+    async run({ open }) {
+      await using archive = await open();
+      const own = { retryOf: jobEvent(1).facts.id, releases: { batch: 0, steps: [] } };
+      const retry = { app: "shop", own };
+      archive.add(1, 5, [jobEvent(1), endEvent(1, "failed"), { kind: "retired", job: 1 }]);
+      archive.add(2, 6, [
+        jobEvent(2, retry),
+        { kind: "retried", job: 1, by: jobEvent(2).facts.id },
+      ]);
+      deepEqual(await archive.neededOriginals([1, 2]), [1]);
+      deepEqual((await archive.prune({ bytesMax: 0 })).jobs, 0);
+      archive.add(3, 20, [endEvent(2, "failed", retry), { kind: "retired", job: 2 }]);
+      deepEqual((await archive.prune({ endedBefore: 10 })).jobs, 0);
+      deepEqual((await archive.prune({ endedBefore: 30 })).jobs, 2);
+    },
+  },
+  {
     name: "an invoked child without a recorded value stays with its retries, as long as its parent does",
     async run({ open }) {
       await using archive = await open();

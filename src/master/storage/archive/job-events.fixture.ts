@@ -13,7 +13,7 @@ export interface TestJob {
   readonly priority?: number;
   readonly labels?: Labels;
   readonly own?: Partial<
-    Pick<JobSpec, "unique" | "tenant" | "scheduled" | "retryOf"> & {
+    Pick<JobSpec, "unique" | "tenant" | "scheduled" | "retryOf" | "releases"> & {
       readonly childOf: object;
       readonly callerId: string;
     }

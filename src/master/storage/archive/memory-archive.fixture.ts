@@ -31,6 +31,7 @@ import { MemoryFacts } from "./memory-facts.fixture.ts";
 import { MemoryOutcomes } from "./memory-outcomes.fixture.ts";
 import { amendRow, copied, markSuperseded, valueOf, type Job } from "./memory-rows.fixture.ts";
 import { MemoryStepRecords } from "./memory-steps.fixture.ts";
+import { isNeededOriginal } from "./needed-originals.ts";
 import { MemoryTimeline, MemoryTimelineDisk } from "./memory-timeline.fixture.ts";
 import { MemoryTasks } from "./named/memory-tasks.fixture.ts";
 import {
@@ -59,6 +60,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
   readonly stepBatch = this.#steps.batch;
   readonly steppedTasks = this.#steps.tasks;
   readonly neededChildren = this.#steps.needed;
+  readonly neededOriginals = this.#steps.originals;
   readonly #outcomes = new MemoryOutcomes();
   readonly blocks = this.#outcomes.blocks;
   readonly inputs = this.#outcomes.inputs;
@@ -318,6 +320,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
       const much = this.#bytes() > Math.max(bytesMax, floor);
       if (!old && !much) break;
       if (this.#steps.isNeeded(row.number)) continue;
+      if (isNeededOriginal(this.#steps.row, row.number, much ? Infinity : endedBefore)) continue;
       this.#drop(row.number);
       this.#disk.pruned.add(row.number);
       this.#disk.prunedUntil = Math.max(this.#disk.prunedUntil, row.ended ?? 0);

@@ -2,6 +2,7 @@
 
 import type { JobRow } from "./archive.ts";
 import { isNeededChild } from "./needed-children.ts";
+import { isNeededOriginal } from "./needed-originals.ts";
 import type { ArchivedStep, StepReads, StepsRecorded } from "./step-records.ts";
 
 interface Held {
@@ -42,16 +43,20 @@ export class MemoryStepRecords {
   readonly needed: StepReads["neededChildren"] = async (jobs, by) =>
     jobs.filter((job) => this.isNeeded(job, by));
 
+  readonly originals: StepReads["neededOriginals"] = async (jobs) =>
+    jobs.filter((job) => isNeededOriginal(this.row, job));
+
+  readonly row = (ref: number | string) =>
+    this.#rows().find(({ number, id }) => ref === number || ref === id);
+
   isNeeded(job: number, by?: number): boolean {
     const invoked = this.#all.filter(({ record }) => record.type === "invoked");
     if (invoked.length === 0) return false;
-    const row = (ref: number | string) =>
-      this.#rows().find(({ number, id }) => ref === number || ref === id);
     const invokers = (child: string) =>
       invoked
         .filter((one) => one.record.value === child && !this.#hasValue(one))
         .map((one) => one.job);
-    return isNeededChild({ row, invokers }, job, by);
+    return isNeededChild({ row: this.row, invokers }, job, by);
   }
 
   #hasValue({ job, task, record }: Held): boolean {

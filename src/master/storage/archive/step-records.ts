@@ -12,6 +12,8 @@ export interface StepReads {
   steppedTasks(job: JobNumber): Promise<readonly TaskNumber[]>;
   /** Those of these jobs that the retry of a parent may need (needed-children.ts). With `by`, only that job's records count. */
   neededChildren(jobs: readonly JobNumber[], by?: JobNumber): Promise<readonly JobNumber[]>;
+  /** Those of these jobs that may hold claims against their retries (needed-originals.ts). */
+  neededOriginals(jobs: readonly JobNumber[]): Promise<readonly JobNumber[]>;
 }
 
 /** The records first … first + records.length - 1 of a task. */

@@ -13,6 +13,7 @@ import {
 import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
 import { jobSchema } from "../../../../protocol/views.ts";
 import { propose } from "../../../deciding/loop/propose.ts";
+import { expireByQueue } from "../../../storage/disk/queue-retention.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
 import { fail, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
 
@@ -441,6 +442,39 @@ describe("the claim of a step", () => {
     const next = await restartInBulk(id);
     expect([await claim(next, {}, "mail"), await claim(next)]).toEqual([id, "granted"]);
   });
+
+  async function expire(): Promise<number> {
+    await world.call("PATCH", "/v1/queues/default", { body: '{"keepMs":3600000}' });
+    return expireByQueue(world.master, world.clock.wall() + 7_200_000);
+  }
+
+  test("outlasts the retention of such a success, and of the runs in between", async () => {
+    const id = await failed(await submit("post"), value("publish"));
+    const resumed = await retry(await failed(await restartInBulk(id)));
+    const last = await retry(await failed(resumed.id));
+    expect(await expire()).toBe(0);
+    expect(await claim(last.id)).toBe(id);
+    await failed(last.id);
+    expect(await expire()).toBe(4);
+  });
+
+  test("outlasts an expired child, even if no step has had `once` before", async () => {
+    const parent = await submit("campaign");
+    const child = await childOf(parent, "post", "invoked");
+    await record(child, value("publish"));
+    await succeed(world, child);
+    const next = await restartInBulk(await failed(parent, value("child")));
+    expect(await expire()).toBe(1);
+    expect(await claim(await childOf(next, "post", "invoked"))).toBe(child);
+  });
+
+  test.each([{}, { fromStart: true }])(
+    "retains no original of a retry by id with %j",
+    async (body) => {
+      await retry(await failed(await submit("post"), value("publish")), body);
+      expect(await expire()).toBe(1);
+    },
+  );
 
   test("is released by --from only for the steps that it repeats", async () => {
     const [a, b] = await twoRetries();

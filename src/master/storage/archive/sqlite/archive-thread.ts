@@ -9,6 +9,7 @@
 // - Reads see the open transaction, so only snapshots and trims wait for a commit.
 
 import { isNeededChild } from "../needed-children.ts";
+import { isNeededOriginal } from "../needed-originals.ts";
 import type { Pruning } from "./job-table.ts";
 import { setImmediate as pause, setTimeout as sleep } from "node:timers/promises";
 import { notifyParent, serveCalls, type ThreadHandlers } from "../../../../lib/thread-calls.ts";
@@ -115,6 +116,10 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   neededChildren(jobs, by) {
     const { store } = withJobsWritten();
     return jobs.filter((job) => isNeeded(store, job, by));
+  },
+  neededOriginals(jobs) {
+    const { store } = withJobsWritten();
+    return jobs.filter((job) => isNeededOriginal(rowsOf(store), job));
   },
   facts: (job, task, count) => readable().store.facts.of(job, task, count),
   use: (jobs) => readUse(readable().store.connection, jobs),
@@ -386,7 +391,12 @@ async function prune(query: PruneQuery): Promise<Pruned> {
   await inSlices(() => {
     if (clearSlice(store)) return true;
     const before = jobs.bytes;
-    const slice = { after, count: sliceJobs, isNeeded: (job: number) => isNeeded(store, job) };
+    const slice: Pruning = {
+      after,
+      count: sliceJobs,
+      isNeeded: (job) => isNeeded(store, job),
+      isNeededOriginal: (job, dueBefore) => isNeededOriginal(rowsOf(store), job, dueBefore),
+    };
     const { gone, last } = jobs.prune(query, slice);
     after = last ?? after;
     for (const job of gone) ends.drop(job);
@@ -407,10 +417,14 @@ async function prune(query: PruneQuery): Promise<Pruned> {
   return pruned;
 }
 
-function isNeeded({ jobs, steps }: ArchiveStore, job: number, by?: number): boolean {
-  const row = (ref: number | string) =>
+function isNeeded(store: ArchiveStore, job: number, by?: number): boolean {
+  const invokers = (child: string) => store.steps.invokers(child);
+  return isNeededChild({ row: rowsOf(store), invokers }, job, by);
+}
+
+function rowsOf({ jobs }: ArchiveStore) {
+  return (ref: number | string) =>
     (typeof ref === "number" ? jobs.byNumber(ref) : jobs.byPrefix(ref))[0];
-  return isNeededChild({ row, invokers: (child) => steps.invokers(child) }, job, by);
 }
 
 function clearSlice(store: ArchiveStore): boolean {

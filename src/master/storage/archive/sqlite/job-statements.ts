@@ -9,12 +9,13 @@ import { columnCount } from "./job-row.ts";
 // oxfmt-ignore
 export type ExpiredJobRow = [
   number: number, group: number, kind: number | null, state: number, ended: number, bytes: number,
-  spilled: number, retired: number, mayBeChild?: number,
+  spilled: number, retired: number, mayBeChild?: number, mayBeRetried?: number,
 ];
 
 export function prepareAll({ db }: ArchiveConnection) {
   const doomed = (where: string) => {
-    const columns = `number, job_group, kind, state, ended, bytes, spilled, retired, instr(labels, '"flow"')`;
+    const mayBeRetried = `instr(own, '"retriedBy"') OR instr(own, '"replacedBy"')`;
+    const columns = `number, job_group, kind, state, ended, bytes, spilled, retired, instr(labels, '"flow"'), ${mayBeRetried}`;
     const statement = db.prepare(`SELECT ${columns} FROM job_rows WHERE ${where}`);
     statement.setReturnArrays(true);
     return statement;

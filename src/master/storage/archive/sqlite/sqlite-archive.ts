@@ -92,6 +92,7 @@ class SqliteArchive implements ArchiveFile {
   readonly stepBatch = this.#remote("stepBatch");
   readonly steppedTasks = this.#remote("steppedTasks");
   readonly neededChildren = this.#remote("neededChildren");
+  readonly neededOriginals = this.#remote("neededOriginals");
   readonly inputs = this.#remote("inputs");
   readonly endedTasks = this.#remote("endedTasks");
   readonly endedInOrder = this.#remote("endedInOrder");
