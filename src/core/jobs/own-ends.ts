@@ -1,4 +1,4 @@
-// Tells the tasks that finished by themselves from those that were cut short, which is no advance (X29).
+// Tells the tasks that finished by themselves from those that were cut short, which does not count as progress (X29).
 
 import { endReason, endReasons } from "../../protocol/model.ts";
 import { countEnds, storedBit } from "../../protocol/outcome-block.ts";

@@ -183,7 +183,7 @@ export class MasterHttp implements AsyncDisposable {
     }
   }
 
-  /** Large bytes become a stream, because one write would show no advance until its end. */
+  /** Large bytes become a stream, because one write would show no progress until its end. */
   #counted(given: HttpRequest["body"]): HttpRequest["body"] {
     const isLarge = given instanceof Uint8Array && given.length > chunkBytes;
     const body = isLarge ? Readable.from(chunksOf(given), { highWaterMark: 1 }) : given;

@@ -5,7 +5,7 @@ import { countEnds, storedBit } from "../../../src/protocol/outcome-block.ts";
 
 /** All times are cluster times. */
 export class WorkHistory {
-  /** By job and task. Another try is no advance, so only the first assignment counts. */
+  /** By job and task. Another try does not count as progress, so only the first assignment counts. */
   readonly assignedAt = new Map<string, number>();
   /** By job and worker. */
   readonly succeededAt = new Map<string, number>();

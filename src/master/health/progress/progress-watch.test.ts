@@ -232,7 +232,7 @@ describe("other stalls", () => {
     expect([cluster.run(59), cluster.run(5)]).toEqual([[], ["warn"]]);
   });
 
-  test("an attempt that replaces a hung one starts over, but a cancel is no advance", () => {
+  test("an attempt that replaces a hung one starts over, but a cancel does not count as progress", () => {
     const { cluster, worker, one } = shop();
     const job = one("send");
     expect(cluster.run(300)).toEqual(["warn"]);

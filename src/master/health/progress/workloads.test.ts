@@ -467,7 +467,12 @@ const rules: Row[] = [
     flow(hangs, limited),
     each(7, cancelOldest),
   ],
-  ["a repeated percentage is no advance", paged, hosted, flow(takes(Infinity, { percent: 10 }))],
+  [
+    "a repeated percentage does not count as progress",
+    paged,
+    hosted,
+    flow(takes(Infinity, { percent: 10 })),
+  ],
   ["CPU use is an advance", "", processes(), flow(takes(Infinity, { sign: "cpu" }))],
   [
     "an advance ends a page",
