@@ -36,11 +36,13 @@ export function fakeIo({ env = {}, columns, stdin = "" }: FakeOptions = {}): Fak
   const pieces: Piece[] = [];
   const listeners = new Set<() => void>();
   const keyListeners = new Set<(key: string) => void>();
+  const decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
   const sink = (name: "stdout" | "stderr"): Sink => ({
     isTTY: columns !== undefined,
     columns,
     write: (data) => {
-      const written = typeof data === "string" ? data : new TextDecoder().decode(data);
+      const written =
+        typeof data === "string" ? data : decoders[name].decode(data, { stream: true });
       text[name] += written;
       pieces.push({ stream: name, text: written });
       return true;

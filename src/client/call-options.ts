@@ -48,6 +48,8 @@ export interface LogsOptions extends CallOptions {
   readonly since?: number | undefined;
   /** Only what this step printed in the attempt, without its nested steps. */
   readonly step?: string | undefined;
+  /** Return a command's stdout as it was printed, with its secrets. A filtered log is always masked. */
+  readonly unmasked?: boolean | undefined;
 }
 
 /** A moment: a Date, a time in ISO 8601 with an offset, or the id of an event. */

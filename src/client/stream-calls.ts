@@ -45,7 +45,8 @@ export function streamCalls(caller: Caller) {
         // Positions count both streams, so a plain read fetches both. Search results carry their own positions.
         const searches = (grep ?? since ?? last ?? step) !== undefined;
         const stream = searches ? (options.stream ?? "both") : "both";
-        const query = { stream, follow: options.follow ? "1" : "0", grep, since, step };
+        const unmasked = options.unmasked ? "1" : undefined;
+        const query = { stream, follow: options.follow ? "1" : "0", grep, since, step, unmasked };
         return logRecords(
           (from, attempt, tail) =>
             open(pathOf("logs", { job, task }, { ...query, from, attempt, tail }), options, {

@@ -94,6 +94,7 @@ export async function* logRecords(
     readonly stream?: "stdout" | "stderr" | "both" | undefined;
     readonly tail?: number | undefined;
     readonly step?: string | undefined;
+    readonly unmasked?: boolean | undefined;
   },
 ): AsyncGenerator<FoundRecord, void, undefined> {
   let from = options.from ?? 0;
@@ -113,6 +114,8 @@ export async function* logRecords(
     signal: options.signal,
     reader: (response) => {
       const records = new LogRecordReader(from);
+      // A master before 0.11.0 sends those bytes unasked.
+      records.unmasks = options.unmasked === true;
       const ignoresStep = options.step !== undefined && !response.header("skein-log-step");
       return {
         *push(chunk) {

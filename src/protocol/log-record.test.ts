@@ -1,6 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { encodeLogRecord, LogRecordReader } from "./log-record.ts";
+import {
+  encodeLogRecord,
+  encodeLogUnmasked,
+  LogRecordReader,
+  unmaskedEraser,
+} from "./log-record.ts";
 
 const record = fc.record({
   stream: fc.constantFrom("stdout" as const, "stderr" as const),
@@ -8,6 +13,22 @@ const record = fc.record({
 });
 
 describe("log records", () => {
+  it("lose their unmasked bytes and nothing else, whatever the size of the chunks", () => {
+    const [secret, stars] = [
+      encodeLogUnmasked(7, Buffer.from("warehouse")),
+      encodeLogRecord("stdout", Buffer.from("***")),
+    ];
+    // Printed bytes may look like such a record.
+    const logOf = (mark: Uint8Array) =>
+      Buffer.concat([mark, stars, encodeLogRecord("stdout", secret), stars, mark, stars]);
+    const log = logOf(secret);
+    for (let size = 1; size <= log.length; size++) {
+      const [erase, chunks] = [unmaskedEraser(), [] as Uint8Array[]];
+      for (let at = 0; at < log.length; at += size) chunks.push(erase(log.subarray(at, at + size)));
+      expect(Buffer.concat(chunks)).toEqual(logOf(secret.slice().fill(0, 13)));
+    }
+  });
+
   it("come back however they are cut", () => {
     fc.assert(
       fc.property(

@@ -19,6 +19,8 @@
 //                         that values may be missing here, because a write failed.
 //   3 emitted part        a leading part of such content that is too large for one record. Further parts follow
 //                         immediately, and the last has the tag "emitted". Only the first part has a newline.
+//   4 unmasked            the next record's bytes before their secrets were masked. Only a command's stdout has this,
+//                         because it is a value. A master zeroes the tag and the bytes unless a reader asks for them.
 
 // Every runtime has these, but this layer is compiled without their types.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
@@ -32,7 +34,7 @@ const time = 3;
 const missing = 4;
 const picked = { stdout: 5, stderr: 6 } as const;
 export const logHeadBytes = 5;
-const tags = { step: 1, emitted: 2, emittedPart: 3 } as const;
+const tags = { step: 1, emitted: 2, emittedPart: 3, unmasked: 4 } as const;
 const timeBytes = logHeadBytes + 8;
 export const emittedHeadBytes = timeBytes + 1;
 /** The JSON of a value up to this size takes one record, and masters before 0.9.0 can read no other. */
@@ -47,8 +49,13 @@ export interface LogRecord {
   readonly step?: string | undefined;
 }
 
+export interface LogOutput extends LogRecord {
+  /** Set if masking has changed a command's stdout. */
+  readonly unmasked?: Uint8Array | undefined;
+}
+
 /** What a worker adds to a log: output, or the content of a record with the tag "emitted". */
-export type LogEntry = LogRecord | { readonly stream: "emitted"; readonly bytes: Uint8Array };
+export type LogEntry = LogOutput | { readonly stream: "emitted"; readonly bytes: Uint8Array };
 
 /** `end` is the log position after the record. With `hasMore`, the content continues in the next one. */
 export type OnEmitted = (content: Uint8Array, end: number, hasMore: boolean) => void;
@@ -84,6 +91,33 @@ export function encodeLogEmitted(wall: number, content: Uint8Array): Uint8Array[
     records.push(tagged(wall, tags.emittedPart, rest.subarray(0, partBytesMax)));
   records.push(tagged(wall, tags.emitted, rest));
   return records;
+}
+
+export function encodeLogUnmasked(wall: number, bytes: Uint8Array): Uint8Array {
+  return tagged(wall, tags.unmasked, bytes);
+}
+
+/** Returns a function that zeroes the unmasked stdout in consecutive chunks of a log. All positions stay valid. */
+export function unmaskedEraser(): (chunk: Uint8Array) => Uint8Array {
+  /** The current record up to its tag, and how much of the record has passed. */
+  const start = new Uint8Array(timeBytes + 1);
+  let passed = 0;
+  return (chunk) => {
+    let erased = chunk;
+    for (let at = 0; at < chunk.length;) {
+      if (passed < start.length) start.set(chunk.subarray(at, at + start.length - passed), passed);
+      const available = chunk.length - at;
+      const size = recordSize(start.subarray(0, passed + available), 0) ?? Infinity;
+      const count = Math.min(available, size - passed);
+      if (passed + count > timeBytes && start[0] === time && start[timeBytes] === tags.unmasked) {
+        if (erased === chunk) erased = new Uint8Array(chunk);
+        erased.fill(0, at + Math.max(0, timeBytes - passed), at + count);
+      }
+      at += count;
+      passed = (passed + count) % size;
+    }
+    return erased;
+  };
 }
 
 function tagged(wall: number, tag: number, bytes: Uint8Array): Uint8Array {
@@ -130,7 +164,10 @@ export class LogRecordReader {
   #position: number;
   #at: number | undefined;
   #step: string | undefined;
+  #unmasked: Uint8Array | undefined;
   readonly #onEmitted: OnEmitted | undefined;
+  /** Whether to return a command's stdout as it was printed. */
+  unmasks = false;
   /** The size of the output and the values so far, to compare with the `logBytes` that the worker has reported. */
   contentBytes = 0;
 
@@ -177,9 +214,11 @@ export class LogRecordReader {
     const isPlaced = (kind ?? 0) >= missing && record.length >= logHeadBytes + 8;
     if (isPlaced) this.#position = floatAt(record, logHeadBytes);
     else this.contentBytes += record.length - logHeadBytes;
+    const unmasked = kind === logStreams.stdout ? this.#unmasked : undefined;
+    this.#unmasked = undefined;
     into.push({
       stream: kind === logStreams.stdout || kind === picked.stdout ? "stdout" : "stderr",
-      bytes: record.subarray(isPlaced ? logHeadBytes + 8 : logHeadBytes),
+      bytes: unmasked ?? record.subarray(isPlaced ? logHeadBytes + 8 : logHeadBytes),
       at: this.#at,
       end: this.#position,
       missing: kind === missing,
@@ -192,6 +231,7 @@ export class LogRecordReader {
     const tag = record[timeBytes];
     if (tag === undefined) this.#step = undefined;
     else if (tag === tags.step) this.#step = utf8.decode(record.subarray(timeBytes + 1));
+    else if (tag === tags.unmasked && this.unmasks) this.#unmasked = record.subarray(timeBytes + 1);
     else if (tag === tags.emitted || tag === tags.emittedPart) {
       this.contentBytes += record.length - emittedHeadBytes;
       this.#onEmitted?.(

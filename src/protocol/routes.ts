@@ -398,6 +398,8 @@ export const routes = {
       since: sinceQuery.optional(),
       /** Only what this step printed, without its nested steps. */
       step: z.string().refine(isStepName, stepNameRule).optional(),
+      /** Also send a command's stdout as it was printed, with its secrets. A filtered log is always masked. */
+      unmasked: z.enum(["0", "1"]).optional(),
     }),
     /** Log records: see `log-record.ts`. */
     gives: ["application/octet-stream"],

@@ -29,8 +29,7 @@ import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { Quit, usageError } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { checkDelivered } from "../task-output/cut-output.ts";
-import { followCommand } from "../task-output/follow-task.ts";
+import { CommandFollower } from "../task-output/follow-command.ts";
 import { duration, plural, shortId } from "../../protocol/text.ts";
 import { onInterrupts } from "../process/interrupts.ts";
 import { detachedOption, replacedText, skippedText, wasSkipped } from "../submit/flow-submit.ts";
@@ -165,7 +164,7 @@ async function runCommand(
   using _warning = warnIfStuckLater(skein.client, handle.id, cli);
   try {
     const outcome = await ("job" in handle
-      ? awaitTask(skein.client, handle, cli, signal)
+      ? awaitTask(skein.client, handle, options, cli, signal)
       : (await import("../submit/gang-run.ts")).awaitGang(skein.client, handle, cli, signal));
     const job = "job" in handle ? handle.job : handle;
     if (options.memoryMax !== undefined)
@@ -203,16 +202,20 @@ async function submit(
 async function awaitTask(
   client: Client,
   handle: TaskHandle<CommandResult>,
+  { attempts = 1, onFailure, memoryMax }: RunOptions,
   cli: Cli,
   signal: AbortSignal,
 ): Promise<Outcome<CommandResult>> {
+  const follower = new CommandFollower(client, { job: handle.id, task: 0 }, cli);
+  // A held task is retried manually, and one that outgrows its memory is retried without a charge.
+  const isOpenEnded = onFailure === "hold" || onFailure === "ask" || memoryMax !== undefined;
   // A task lends its processor while it waits for an outcome, and the child may need it to start.
-  const [delivered, early] = await Promise.all([
-    followCommand(client, { job: handle.id, task: 0 }, cli, signal),
+  const [, early] = await Promise.all([
+    follower.follow(isOpenEnded ? Infinity : attempts, signal),
     client.hasPass ? handle.outcome({ signal }) : undefined,
   ]);
   const outcome = early ?? (await handle.outcome({ signal }));
-  checkDelivered(outcome, delivered.get(outcome.attempt), cli);
+  await follower.conclude(outcome, signal);
   return outcome;
 }
 

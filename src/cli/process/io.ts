@@ -2,6 +2,7 @@
 // memory.
 
 import { setMaxListeners, once } from "node:events";
+import { fstatSync } from "node:fs";
 import { isatty } from "node:tty";
 import { exitCodes } from "./exit-codes.ts";
 import type { StdinSource } from "./stdin-source.ts";
@@ -26,6 +27,8 @@ export interface Io {
   };
   readonly stdout: Sink;
   readonly stderr: Sink;
+  /** Whether stdout and stderr are one file or pipe, as after `2>&1`. */
+  sharesOutput?(): boolean;
   /** Milliseconds since 1970. */
   now(): number;
   /** Aborted when writing to stdout fails. If the reason is PipeClosed, the CLI exits silently. */
@@ -79,6 +82,11 @@ export function processIo(): Io {
     },
     stdout: sinkOf(process.stdout, pipe.signal),
     stderr: sinkOf(process.stderr, left.signal),
+    sharesOutput: () => {
+      const [out, err] = [fstatSync(1), fstatSync(2)];
+      // On Windows, no pipe has an inode.
+      return out.ino !== 0 && out.ino === err.ino && out.dev === err.dev;
+    },
     now: () => Date.now(),
     signal: pipe.signal,
     outliveStdout: (listener) =>

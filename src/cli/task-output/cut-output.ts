@@ -1,5 +1,6 @@
 // Keeps `skein run` and `skein map` from exiting with 0 if they have delivered only part of a command's stdout (K15).
 
+import { wholeStdoutOf } from "../../protocol/data/command-result.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import { sizeText } from "../../protocol/text.ts";
@@ -28,10 +29,16 @@ export function checkDelivered(
 export function whyIncomplete(outcome: Outcome<unknown>, delivered: Delivered): string | undefined {
   // A function, or a task that an operator has marked as succeeded, may have any value.
   const result = outcome.state === "succeeded" ? (outcome.value as CommandResult | null) : null;
-  if (!result?.stdout) return undefined;
+  if (!result?.stdout && !result?.stdoutBytes) return undefined;
+  // Workers up to 0.9.0 do not report the size of a long stdout.
+  const size = result.stdoutBytes ?? wholeStdoutOf(result)?.length;
+  if (size !== undefined && delivered.stdout >= size) return undefined;
   const bytes = delivered.stdout + delivered.stderr;
   // Only the worker's note about a cut takes a log past its limit.
   if (bytes > limits.logBytesMax)
     return `an attempt's log is limited to ${sizeText(limits.logBytesMax)}`;
-  return bytes < (outcome.logBytes ?? 0) ? "part of its log is lost or has expired" : undefined;
+  if (bytes < (outcome.logBytes ?? 0)) return "part of its log is lost or has expired";
+  return size === undefined
+    ? undefined
+    : "part of its log is lost, or a worker of 0.10.0 has masked a secret in it";
 }

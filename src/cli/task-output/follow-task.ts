@@ -5,7 +5,6 @@ import type { Client, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { hasNoLog } from "../../protocol/summary-text.ts";
-import { plural, shortId } from "../../protocol/text.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { truncate } from "../text/render.ts";
 import { hasEnded } from "../text/job-text.ts";
@@ -45,38 +44,16 @@ export async function followTask(
   signal: AbortSignal,
 ): Promise<void> {
   for await (const { attempt } of startedAttempts(client, address, cli, signal))
-    await followAttempt(client, address, attempt, cli, signal);
+    await followAttempt(client, address, { attempt }, cli, signal);
 }
 
-/** Like `followTask`, for a command whose stdout may be data. Returns what it has delivered, by attempt. */
-export async function followCommand(
-  client: Client,
-  address: TaskAddress,
-  cli: Cli,
-  signal: AbortSignal,
-): Promise<Map<number, Delivered>> {
-  const all = new Map<number, Delivered>();
-  let stdoutBytes = 0;
-  for await (const { attempt } of startedAttempts(client, address, cli, signal)) {
-    if (stdoutBytes > 0) {
-      cli.say(
-        `${cli.err.symbols.warn} Attempt ${attempt} is starting, and stdout already has ${plural(stdoutBytes, "byte")} from earlier attempts. To get only this attempt's output: skein logs ${shortId(address.job)} --attempt ${attempt}`,
-      );
-    }
-    const delivered = await followAttemptBriefly(client, address, attempt, cli, signal);
-    stdoutBytes += delivered.stdout;
-    all.set(attempt, delivered);
-  }
-  return all;
-}
-
-/** Yields each attempt as it begins, until the task ends. Meanwhile it shows why the task waits. */
+/** Yields each attempt as it begins, with the number of failures before it, until the task ends. Meanwhile it shows why the task waits. */
 export async function* startedAttempts(
   client: Client,
   { job, task }: TaskAddress,
   cli: Cli,
   signal: AbortSignal,
-): AsyncGenerator<AttemptView> {
+): AsyncGenerator<AttemptView & { readonly failures: number }> {
   let shown = 0;
   let heldAfter: number | undefined;
   let lookMs = lookMsFirst;
@@ -86,7 +63,8 @@ export async function* startedAttempts(
     const next = view.attempts.find((one) => one.attempt > shown && mayHavePrinted(one));
     if (next) {
       cli.progress("");
-      yield next;
+      const failed = view.attempts.filter((one) => one.attempt < next.attempt && one.charged);
+      yield { ...next, failures: failed.length };
       shown = next.attempt;
       lookMs = lookMsFirst;
       continue;
@@ -106,7 +84,7 @@ export async function* startedAttempts(
   }
 }
 
-/** Like `followAttempt`, but reduces the build of an environment to a line of progress. */
+/** Like `followAttempt`, but with a command's exact stdout, and the build of an environment as one line of progress. */
 export async function followAttemptBriefly(
   client: Client,
   address: TaskAddress,
@@ -117,7 +95,7 @@ export async function followAttemptBriefly(
 ): Promise<Delivered> {
   const builds = new BuildOutput(cli, write);
   const delivered = { stdout: 0, stderr: 0 };
-  await followAttempt(client, address, attempt, cli, signal, (record) => {
+  await followAttempt(client, address, { attempt, unmasked: true }, cli, signal, (record) => {
     if (!record.missing) delivered[record.stream] += record.bytes.length;
     return builds.push(record);
   });
@@ -134,14 +112,19 @@ export function mayHavePrinted(attempt: AttemptView): boolean {
 async function followAttempt(
   client: Client,
   { job, task }: TaskAddress,
-  attempt: number,
+  { attempt, unmasked }: { readonly attempt: number; readonly unmasked?: boolean },
   cli: Cli,
   signal: AbortSignal,
   write = (record: OutputRecord) => writeRecord(record, cli),
 ): Promise<void> {
   for (let tries = 1; ;) {
     try {
-      for await (const record of client.logs(job, task, { attempt, follow: true, signal })) {
+      for await (const record of client.logs(job, task, {
+        attempt,
+        unmasked,
+        follow: true,
+        signal,
+      })) {
         // The master may report missing output before it knows that the attempt never started.
         const nothing =
           record.missing && (await printedNothing(client, { job, task }, attempt, signal));
@@ -155,7 +138,7 @@ async function followAttempt(
       // Lost output is not an error: the task can still succeed on another worker.
       const isOld = one?.ended && cli.io.now() - Date.parse(one.ended) > settledMs;
       if (tries === missingTries || isOld) {
-        return cli.say(cli.err.dim(`The output of attempt ${attempt} is lost: ${error.message}`));
+        return cli.say(cli.err.dim(`The log of attempt ${attempt} is lost: ${error.message}`));
       }
       // The output of a very short attempt may not have reached the disk yet.
       await delay(missingMs * tries, signal);

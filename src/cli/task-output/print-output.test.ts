@@ -1,24 +1,43 @@
 import { expect, test } from "vitest";
-import type { Client } from "../../client/index.ts";
-import { reuseWarningMark } from "../../protocol/compute/cache.ts";
-import type { Outcome } from "../../sdk/results/outcomes.ts";
-import { fakeIo } from "../fakes.fixture.ts";
-import { Cli } from "../invocation/cli.ts";
 import { printOutput } from "./print-output.ts";
 
-test("a warning about the cache is printed once, although every worker logs it", async () => {
-  const lines = [`${reuseWarningMark}that are doubtful.\n`, "note\n"];
+/** Prints a successful outcome whose log has only these records. */
+async function print(value: object, records: readonly (readonly [string, string])[]) {
+  const said = { stdout: "", stderr: "" };
+  const cli = {
+    exitCode: 0,
+    io: { stdout: {}, stderr: {} },
+    err: { symbols: { fail: "x" } },
+    say: (text: string) => (said.stderr += text),
+    writeTo: (stream: "stdout", bytes: Uint8Array) =>
+      (said[stream] += Buffer.from(bytes).toString()) !== undefined,
+  };
   const client = {
-    async *logs() {
-      for (const line of lines) yield { stream: "stderr", bytes: Buffer.from(line) };
-    },
-  } as unknown as Client;
-  const logBytes = lines.join("").length;
-  const outcome = { state: "succeeded", attempt: 1, logBytes, value: { stdout: "" } };
-  const io = fakeIo();
-  const cli = new Cli(io, { debug: false, noColor: true, ascii: false });
-  const options = { signal: io.signal, warnings: new Set<string>() };
-  for (const task of [0, 1, 2])
-    await printOutput(client, { job: "job", task }, outcome as Outcome<unknown>, cli, options);
-  expect(io.text.stderr).toBe(`${lines[0]}note\nnote\nnote\n`);
+    logs: () => records.map(([stream, text]) => ({ stream, bytes: Buffer.from(text) })),
+    tasks: async () => ({ items: [{ task: 0, inputLabel: "b.fq" }] }),
+  };
+  const outcome = { state: "succeeded", task: 0, attempt: 1, logBytes: 9_999, value };
+  const options = { signal: new AbortController().signal, warnings: new Set<string>() };
+  await printOutput(
+    client as never,
+    { job: "j", task: 0 },
+    outcome as never,
+    cli as never,
+    options,
+  );
+  return { ...said, code: cli.exitCode };
+}
+
+test.for([
+  ["is gone", []],
+  ["lacks its beginning", [["stdout", "house\n"]]],
+  ["was masked by a worker of 0.10.0", [["stdout", "1,***\n"]]],
+] as const)("stdout that the result holds is printed if the log %s", async ([, records]) => {
+  const stdout = "1,warehouse\n";
+  expect(await print({ stdout }, records)).toEqual({ stdout, stderr: "", code: 0 });
+});
+
+test("stdout that only the lost log had fails the command, which names the input", async () => {
+  const said = await print({ stdout: "x".repeat(4_096), stdoutBytes: 9_000 }, []);
+  expect(said).toMatchObject({ stdout: "", stderr: expect.stringContaining("b.fq"), code: 1 });
 });

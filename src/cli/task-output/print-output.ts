@@ -2,8 +2,8 @@
 
 import type { Client } from "../../client/index.ts";
 import { reuseWarningMark } from "../../protocol/compute/cache.ts";
+import { stdoutSecretMark, wholeStdoutOf } from "../../protocol/data/command-result.ts";
 import type { LogRecord } from "../../protocol/log-record.ts";
-import type { CommandResult } from "../../protocol/model.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { checkDelivered, whyIncomplete } from "./cut-output.ts";
@@ -15,7 +15,7 @@ interface PrintOptions {
   readonly signal: AbortSignal;
   /** Begins each line, followed by a tab. */
   readonly tag?: string | undefined;
-  /** The warnings about the cache that the job's other tasks have printed. This adds to them. */
+  /** The warnings about the cache and secrets that the job's other tasks have printed. This adds to them. */
   readonly warnings: Set<string>;
 }
 
@@ -35,26 +35,31 @@ export async function printOutput(
   if (attempt === 0 || logBytes === 0) return;
   const lines = tag === undefined ? undefined : new TaggedLines(tag);
   const write = async (record: LogRecord) => {
-    if (isRepeatedWarning(record, warnings)) return;
+    if (record.bytes.length === 0 || isRepeatedWarning(record, warnings)) return;
     await writeRecord(lines ? lines.tagged(record) : record, cli);
   };
-  // A task that an operator has marked as succeeded may have any value.
-  const result = outcome.state === "succeeded" ? (outcome.value as CommandResult | null) : null;
-  const stdout = result?.stdout;
-  // The result includes the tail of stdout. That is often the whole output, which saves fetching the log.
-  const isWhole =
-    typeof stdout === "string" &&
-    Buffer.byteLength(stdout) === logBytes &&
-    !stdout.includes("\ufffd");
-  if (isWhole) return write({ stream: "stdout", bytes: Buffer.from(stdout) });
+  const whole = outcome.state === "succeeded" ? wholeStdoutOf(outcome.value) : undefined;
+  // That is often all of the output, which saves fetching the log.
+  if (whole && whole.length === logBytes) return write({ stream: "stdout", bytes: whole });
+  if (whole) {
+    // The log may be gone, so it only provides stderr and the order of the two streams.
+    let at = 0;
+    await followAttemptBriefly(client, address, attempt, cli, signal, ({ stream, bytes }) =>
+      write({
+        stream,
+        bytes: stream === "stdout" ? whole.subarray(at, (at += bytes.length)) : bytes,
+      }),
+    );
+    return write({ stream: "stdout", bytes: whole.subarray(at) });
+  }
   const delivered = await followAttemptBriefly(client, address, attempt, cli, signal, write);
   if (whyIncomplete(outcome, delivered) !== undefined)
     checkDelivered(outcome, delivered, cli, await fetchLabel(client, address, signal));
 }
 
 function isRepeatedWarning({ stream, bytes }: LogRecord, warnings: Set<string>): boolean {
-  const start = Buffer.from(bytes.subarray(0, reuseWarningMark.length)).toString();
-  if (stream !== "stderr" || start !== reuseWarningMark) return false;
+  const begins = (mark: string) => Buffer.from(bytes.subarray(0, mark.length)).toString() === mark;
+  if (stream !== "stderr" || ![reuseWarningMark, stdoutSecretMark].some(begins)) return false;
   const text = Buffer.from(bytes).toString();
   if (warnings.has(text)) return true;
   warnings.add(text);

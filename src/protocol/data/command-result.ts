@@ -9,6 +9,9 @@ declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 /** A result keeps this much of the end of stdout, and an error as much of both streams. */
 export const outputTailBytes = 4 * 1_024;
 
+/** Begins the warning in a command's log, by which `skein map` prints it only once. */
+export const stdoutSecretMark = "[skein] Stdout contains the secret in ";
+
 /** The files that the command left in its temporary working directory, if any. */
 export function discardedIn(result: unknown): readonly string[] | undefined {
   const { discarded } = fieldsOf(result);
@@ -23,6 +26,14 @@ export function hasPartialStdout(result: unknown): boolean {
   // Workers up to version 0.9.0 never report the size.
   if (stdoutBytes === undefined) return isFullTail(stdout);
   return stdoutBytes !== new TextEncoder().encode(stdout).length || stdout.includes("\ufffd");
+}
+
+/** The exact bytes of stdout, if the result has all of them. */
+export function wholeStdoutOf(result: unknown): Uint8Array | undefined {
+  const { stdout } = fieldsOf(result);
+  const isExact =
+    typeof stdout === "string" && !stdout.includes("\ufffd") && !hasPartialStdout(result);
+  return isExact ? new TextEncoder().encode(stdout) : undefined;
 }
 
 /** A tail does not begin in the middle of a character, so a full one may be three bytes short. */

@@ -12,6 +12,9 @@ import { decodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import type { WorkerData } from "../data/worker-data.ts";
 import type { Executor, SlotAttempt } from "../slots/executor.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
+import { CommandStdout } from "../slots/common/command-stdout.ts";
+import { type Print, SecretMask } from "../slots/common/secret-mask.ts";
+import { secretsIn } from "../slots/common/secret-variables.ts";
 import { CacheAnswers, type CacheAnswersOptions } from "./cache-answers.ts";
 import { unkeyedVariables } from "./cache-key.ts";
 import { CacheSlot, type CacheLookup } from "./cache-slot.ts";
@@ -70,16 +73,29 @@ async function prepare(
   const take = (given: SlotAttempt, isLegacy: boolean) => {
     const { task, attempt } = given;
     const job = given.job.id;
-    const print = (stream: "stdout" | "stderr", text = "") =>
-      text.length && logs.appendTo({ job, task, attempt }, { stream, bytes: Buffer.from(text) });
+    let logBytes = 0;
+    const print: Print = (stream, bytes, unmasked) => {
+      logBytes += logs.appendTo({ job, task, attempt }, { stream, bytes, unmasked });
+    };
     for (const hash of payloads.concat(stored?.hash ?? [])) data.results.refer(hash);
     const warnings = [isLegacy ? legacyWarning(given.job) : "", variableWarning(given, origin)];
-    const logBytes = print("stderr", warnings.join("")) + print("stdout", result.stdout);
+    if (warnings.some(Boolean)) print("stderr", Buffer.from(warnings.join("")));
+    if (result.stdout)
+      new CommandStdout(maskOf(given.job), print).push(Buffer.from(result.stdout), true);
     logs.ended(job, task, attempt);
     const files = payloads.length > 0 && { payloads };
     return { task, attempt, code, value, micros: 0, logBytes, ...files };
   };
   return { origin, take };
+}
+
+const masks = new WeakMap<JobDescriptor, SecretMask>();
+
+function maskOf(job: JobDescriptor): SecretMask {
+  const own = job.code.kind === "command" ? job.code.env : {};
+  const mask = masks.get(job) ?? new SecretMask([...secretsIn(process.env), ...secretsIn(own)]);
+  masks.set(job, mask);
+  return mask;
 }
 
 function legacyWarning(job: JobDescriptor): string | undefined {

@@ -3,7 +3,8 @@
 
 import { type LogPlace, logStart } from "../../protocol/log-push.ts";
 import { emittedHeadBytes, encodeLogEmitted, encodeLogRecord } from "../../protocol/log-record.ts";
-import { encodeLogTime, type LogEntry, type LogRecord } from "../../protocol/log-record.ts";
+import { encodeLogTime, encodeLogUnmasked } from "../../protocol/log-record.ts";
+import type { LogEntry, LogOutput } from "../../protocol/log-record.ts";
 import type { AttemptAddress } from "./log-address.ts";
 import type { OwnFile } from "./own-file.ts";
 
@@ -76,13 +77,17 @@ export class AttemptLog {
     return content.length;
   }
 
-  #addOutput({ stream, bytes, step }: LogRecord, wall: number, bytesMax: number): number {
+  #addOutput({ stream, bytes, step, unmasked }: LogOutput, wall: number, bytesMax: number): number {
     if (step !== this.#step || Math.abs(wall - this.#markedAt) >= markMs) this.#mark(wall, step);
     const room = this.address.rolls ? Infinity : Math.max(0, bytesMax - this.#usedBytes);
     const kept = bytes.length > room ? bytes.subarray(0, room) : bytes;
-    this.#usedBytes += kept.length;
-    for (let from = 0; from < kept.length; from += outputBytesMax) {
-      const part = kept.length > outputBytesMax ? kept.subarray(from, from + outputBytesMax) : kept;
+    // Masking never makes the output longer.
+    const { length } = unmasked ?? kept;
+    this.#usedBytes += length;
+    for (let from = 0; from < length; from += outputBytesMax) {
+      const to = from + outputBytesMax;
+      if (unmasked) this.#push(encodeLogUnmasked(wall, unmasked.subarray(from, to)));
+      const part = length > outputBytesMax ? kept.subarray(from, to) : kept;
       this.#push(encodeLogRecord(stream, part));
     }
     if (kept.length < bytes.length) this.#cut(bytesMax);

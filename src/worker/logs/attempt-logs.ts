@@ -92,7 +92,7 @@ export class AttemptLogs {
     return this.appendTo({ job, task, attempt }, record);
   }
 
-  appendTo(address: AttemptAddress, record: LogRecord): number {
+  appendTo(address: AttemptAddress, record: LogEntry): number {
     return this.print(this.of(address), record);
   }
 

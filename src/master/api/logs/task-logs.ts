@@ -3,6 +3,7 @@
 
 import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { unmaskedEraser } from "../../../protocol/log-record.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { capitalized } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
@@ -15,7 +16,7 @@ import { memberAttempt } from "../tasks/members.ts";
 import { noSuchTask } from "../tasks/view.ts";
 import { LogDelivery, type LoggedAttempt } from "./log-delivery.ts";
 import { isSearch, LogSearch, searchStart, type LogFilter } from "./log-search.ts";
-import { hasJustLeft, isComing } from "./worker-log.ts";
+import { hasJustLeft, isComing, type LogBody } from "./worker-log.ts";
 
 export async function handleLogs(
   context: ApiContext,
@@ -69,7 +70,8 @@ export async function handleLogs(
     ...(lacks !== undefined && { "skein-log-missing": lacks }),
   };
   return streamResponse(context, { reply, type, headers }, async (body) => {
-    if (!isSearch(filter)) return cutUnless(body, await first.copy(body));
+    if (!isSearch(filter))
+      return cutUnless(body, await first.copy(query.unmasked === "1" ? body : masked(body)));
     const search = new LogSearch(filter, query.from, body);
     let whole = await first.copy(search);
     if (whole && follow && tail !== undefined) {
@@ -81,6 +83,15 @@ export async function handleLogs(
     if (whole) await search.end();
     cutUnless(body, whole);
   });
+}
+
+function masked(body: LogBody): LogBody {
+  const erase = unmaskedEraser();
+  return {
+    write: (bytes) => body.write(erase(bytes)),
+    begin: () => body.begin(),
+    onStop: (listener) => body.onStop(listener),
+  };
 }
 
 /** Aborts an incomplete response, so that the reader notices and resumes. */

@@ -39,7 +39,7 @@ export function createPrint(runner: Printer): Print {
   let seq = -1;
   let left = 0;
   let saidAt = 0;
-  return (stream, bytes) => {
+  return (stream, bytes, unmasked) => {
     if (runner.printing !== seq) {
       seq = runner.printing;
       left = limits.logBytesMax;
@@ -53,6 +53,7 @@ export function createPrint(runner: Printer): Print {
       const { running, outbox } = runner;
       const step = running?.steps?.currentStep?.name;
       if (step !== undefined) outbox.send({ kind: "log", seq, stream, bytes: kept, step });
+      else if (unmasked) outbox.send({ kind: "log", seq, stream, bytes: kept, unmasked });
       else if (runner.isShared ?? running?.isAmongJobs) outbox.printLater(seq, stream, kept);
       else if (runner.runsCommands) outbox.sendSoon({ kind: "log", seq, stream, bytes: kept });
       else outbox.send({ kind: "log", seq, stream, bytes: kept });

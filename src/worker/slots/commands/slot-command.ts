@@ -16,11 +16,12 @@ import { limits } from "../../../protocol/limits.ts";
 import { type CommandResult, type EndReason, endReasons } from "../../../protocol/model.ts";
 import { duration, listed } from "../../../protocol/text.ts";
 import { ProgressScanner, OutputTail } from "../common/command-output.ts";
+import { CommandStdout } from "../common/command-stdout.ts";
 import { commandRefusal, killCommand, terminateCommand } from "../common/descendants.ts";
 import { cookieName, killStrays } from "../common/process-tree.ts";
 import { PassMask } from "../common/pass-mask.ts";
 import { passOnPriority } from "../common/priority.ts";
-import { maskWith, secretWarning } from "../common/process-secrets.ts";
+import { maskWith } from "../common/process-secrets.ts";
 import { onceAllRead, type Piped, type RealPipes } from "../common/real-pipes.ts";
 import { phase } from "../common/rows.ts";
 import { MaskedOutput, type Print, type SecretMask } from "../common/secret-mask.ts";
@@ -238,22 +239,26 @@ class CommandRun {
     const { pass } = this.#attempt;
     // These listeners come first, so the others see the masked bytes.
     if (pass) for (const stream of [stdout, stderr]) hidePass(stream, pass.token);
-    const output = new MaskedOutput(
+    const errors = new MaskedOutput(
       () => this.#mask,
-      (stream, chunk) => {
-        this.#printed(stream === "stdout" ? stdout : stderr, stream, chunk);
-        if (stream === "stdout") scanner.push(chunk);
-      },
+      (stream, chunk) => this.#printed(stderr, stream, chunk),
     );
+    const output = new CommandStdout(this.#mask, (stream, chunk, unmasked) => {
+      // A build's stdout is no value, so its secrets are neither kept nor worth a warning.
+      if (stream === "stdout") {
+        this.#printed(stdout, stream, chunk, this.#isBuild ? undefined : unmasked);
+        scanner.push(chunk);
+      } else if (!this.#isBuild) this.#options.print(stream, chunk);
+    });
     stdout.on("data", (chunk: Buffer) => {
-      output.push("stdout", chunk);
-      // The result is a value, which is never changed.
+      output.push(chunk);
       this.#stdout.push(chunk);
     });
-    stderr.on("data", (chunk: Buffer) => output.push("stderr", chunk));
+    stderr.on("data", (chunk: Buffer) => errors.push("stderr", chunk));
     child.on("exit", (exitCode, signal) => {
       const closed = () => {
         output.flush();
+        errors.flush();
         this.#closed(exitCode, signal);
       };
       this.#endRest(pid, exitCode, () =>
@@ -286,8 +291,13 @@ class CommandRun {
     else setTimeout(done, signalMs);
   }
 
-  #printed(from: Readable, stream: "stdout" | "stderr", chunk: Uint8Array): void {
-    this.#options.print(stream, chunk);
+  #printed(
+    from: Readable,
+    stream: "stdout" | "stderr",
+    chunk: Uint8Array,
+    unmasked?: Uint8Array,
+  ): void {
+    this.#options.print(stream, chunk, unmasked);
     this.#tail.push(chunk);
     if (this.#runner.outbox.backlog < backlogMax) return;
     from.pause();
@@ -340,11 +350,6 @@ class CommandRun {
     // A large result would be stored in the cluster, with the secrets that the build has printed.
     if (this.#isBuild) return endWithText(this.#runner, this.#attempt, "null");
     const stdout = this.#stdout.toString();
-    const secret = this.#mask.nameIn(JSON.stringify(stdout));
-    if (secret) {
-      const warning = secretWarning("The field stdout of the result", secret);
-      this.#options.print("stderr", Buffer.from(`[skein] ${warning}\n`));
-    }
     const { job, seq } = this.#attempt;
     if (job.isCached && !this.#stdout.isWhole) this.#runner.outbox.uncacheable(seq, "stdout");
     let left: Outputs;

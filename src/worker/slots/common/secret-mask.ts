@@ -1,6 +1,7 @@
 // Replaces known secrets in strings, and in output that arrives in chunks (Y7).
 
-export type Print = (stream: "stdout" | "stderr", bytes: Uint8Array) => void;
+/** `unmasked` is set if masking has changed a command's stdout. */
+export type Print = (stream: "stdout" | "stderr", bytes: Uint8Array, unmasked?: Uint8Array) => void;
 
 /** A secret, and the name of the variable that it comes from. */
 export type Secret = readonly [name: string, value: string];
@@ -10,6 +11,7 @@ const stars = "***";
 const lineCharsMin = 8;
 
 export class SecretMask {
+  readonly #lines: readonly Secret[];
   readonly #inJson: readonly Secret[];
   /** The longest comes first, because one secret may contain another. */
   readonly #forms: readonly string[];
@@ -21,6 +23,7 @@ export class SecretMask {
       linesOf(value).map((line): Secret => [name, line]),
     );
     const forms = new Set(lines.flatMap(([, line]) => formsOf(line)));
+    this.#lines = lines;
     this.#inJson = lines.map(([name, line]) => [name, jsonEscaped(line)]);
     this.#forms = [...forms].sort((a, b) => b.length - a.length);
     this.#byteForms = this.#forms.map((form) => Buffer.from(form).toString("latin1"));
@@ -34,6 +37,14 @@ export class SecretMask {
   /** Returns the name of a variable whose secret the JSON contains. */
   nameIn(json: string): string | undefined {
     return this.#inJson.find(([, form]) => json.includes(form))?.[0];
+  }
+
+  /** Returns the names of the variables whose secrets `hide` would replace. */
+  namesIn(text: string): string[] {
+    const found = this.#lines.filter(([, line]) =>
+      formsOf(line).some((form) => text.includes(form)),
+    );
+    return found.map(([name]) => name);
   }
 
   /** Returns what may be shown now, and the end of the bytes if a secret may begin with it. */

@@ -286,6 +286,8 @@ export interface SlotLog {
   readonly seq: number;
   readonly stream: "stdout" | "stderr";
   readonly bytes: Uint8Array;
+  /** A command's stdout before masking, if that has changed it. */
+  readonly unmasked?: Uint8Array;
   /** The step whose function printed it. */
   readonly step?: string;
 }
