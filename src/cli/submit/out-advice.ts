@@ -8,7 +8,7 @@ import { outFolder } from "../inputs/placeholders.ts";
 
 const inShell = isWindows
   ? "cmd /c PROGRAM %SKEIN_OUT%\\FILE"
-  : `sh -c 'PROGRAM "$SKEIN_OUT/FILE"'`;
+  : `--bash 'PROGRAM "$SKEIN_OUT/FILE"'`;
 
 export const inOwnDirectory =
   "With --here or --cwd, files stay where the command writes them, so replace {out} with a directory.";
