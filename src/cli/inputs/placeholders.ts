@@ -248,7 +248,9 @@ async function* filled(items: AsyncIterable<unknown>, filling: Filling): AsyncGe
     const own = ownPaths.length > 0 ? ownFilesOf(ownPaths, input, cwd) : undefined;
     const textAt = (mark: string) => {
       const { text, part } = input.valueOf(mark);
-      return part(own?.moved.get(text) ?? text);
+      const value = own?.moved.get(text) ?? text;
+      // The folder of "d/e/" is "d" in GNU parallel, but "d/e" in the released forms.
+      return part(filling.bash && part === folderOf ? value.replace(/(?<=.)\/+$/, "") : value);
     };
     watch?.(number, textAt);
     const sent = own ? own.files : input.file;

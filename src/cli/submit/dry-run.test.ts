@@ -86,3 +86,9 @@ test("only --bash with --here keeps paths relative", async () => {
   for (const flags of ["--bash", "--here --shell", "--here --"])
     expect(await lines(flags)).toBe(`wc ${process.cwd()}/LICENSE\n`.repeat(2));
 });
+
+test("under --bash, {//} ignores the final slash of a directory", async () => {
+  const line = (flag: string) => run(`map --dry-run --grid a=d/e/,d/,/ ${flag} 'ls {a//}'`);
+  expect((await line("--bash")).stdout).toBe("ls d\nls .\nls /\n");
+  expect((await line("--shell")).stdout).toBe("ls d/e\nls d\nls /\n");
+});
