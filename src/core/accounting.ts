@@ -137,9 +137,10 @@ function useLendable(state: State, worker: Worker, job: Job, sign: 1 | -1): void
 /** Changes what the job's attempts use, by `change` attempts. */
 function use(state: State, worker: Worker, job: Job, change: number, only?: typeof isLendable) {
   const queue = state.queues.get(job.spec.queue) ?? broken(`queue ${job.spec.queue} is missing`);
-  const before = memoryShares(worker, job);
+  const shares = isShared(job);
+  const before = shares ? memoryShares(worker, job) : 0;
   const slots = useSlots(worker, job, change);
-  const ofMemory = isShared(job) ? memoryShares(worker, job) - before : slots;
+  const ofMemory = shares ? memoryShares(worker, job) - before : slots;
   for (const [name, amount] of job.amounts) {
     if (only && !only(name)) continue;
     const times = name === "memory" ? ofMemory : slots;
@@ -149,7 +150,7 @@ function use(state: State, worker: Worker, job: Job, change: number, only?: type
 }
 
 function memoryShares(worker: Worker, job: Job): number {
-  return isShared(job) ? timesReserved(worker.sharing.get(job.shareKey), "memory") : 0;
+  return timesReserved(worker.sharing.get(job.shareKey), "memory");
 }
 
 /** Changes the number of the job's awake attempts. Returns the change in slots. */
@@ -218,7 +219,7 @@ function deactivate(state: State, worker: Worker, job: Job, count: number): void
   if (active > count) return void worker.active.set(job.number, active - count);
   worker.active.delete(job.number);
   worker.alone.delete(job.number);
-  forgetLoan(worker, job.number);
+  if (worker.loans) forgetLoan(worker, job.number);
   worker.hosted?.suspected.delete(job);
 }
 
@@ -245,6 +246,7 @@ function takeAhead(worker: Worker, job: Job, count: number, end: "front" | "back
 
 /** `freed` is the job whose attempts have made room. */
 function promote(state: State, worker: Worker, freed: Job): void {
+  if (worker.ahead.length === 0) return;
   if (worker.hosted) return promoteToPlaces(state, worker, worker.hosted, freed);
   for (let run = worker.ahead[0]; run; run = worker.ahead[0]) {
     const job = state.jobs.get(run.job) ?? broken(`job ${run.job} is missing`);

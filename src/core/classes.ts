@@ -89,8 +89,26 @@ function makeClass(job: Job): TaskClass {
 function shapeOf(job: Job): string {
   if (job.spec.queue === drillQueue) return job.classKey;
   if (waitsAsSuspect(job)) return keyOfClass(job);
-  const version = isSplit(job, versionMark) ? [{ versionRank: job.versionRank }] : [];
-  return JSON.stringify([...needsOf(raisedSpec(job)), ...version]) + onceKey(job);
+  const needs = needsKeyOf(job);
+  if (!isRestricted(job)) return needs;
+  return needs + (isSplit(job, versionMark) ? versionMark + job.versionRank : "") + onceKey(job);
+}
+
+/** A class lasts only while it has ready tasks, so a lone job creates one. */
+const needsKeys = new WeakMap<JobSettings, string>();
+
+function needsKeyOf(job: Job): string {
+  const spec = raisedSpec(job);
+  const known = needsKeys.get(spec);
+  if (known !== undefined) return known;
+  const key = JSON.stringify(needsOf(spec));
+  if (spec === job.kind.spec) needsKeys.set(spec, key);
+  return key;
+}
+
+/** Whether anything in the job's past may limit its workers. */
+function isRestricted({ versionRank, hasOnce, retries, suspects }: Job): boolean {
+  return (versionRank ?? hasOnce ?? retries ?? suspects) !== undefined;
 }
 
 const splitMark = "\n+";
@@ -159,6 +177,7 @@ function apartKeyOf(state: State, job: Job): string | null {
 
 /** The key of the class for a job with ready tasks, if their past restricts where they may run. */
 export function restrictedKey(state: State, job: Job): string | undefined {
+  if (!isRestricted(job)) return undefined;
   const version = hasOlderVersion(state, job) ? `${versionMark}${job.versionRank}` : "";
   const groups = groupsKey(job);
   const split = version + onceKey(job) + (groups === "" ? "" : `${splitMark}failed on ${groups}`);
@@ -200,7 +219,7 @@ function changeClass(state: State, job: Job, change: number, now: number): void 
   own.ready += change;
   if (own.ready === 0) {
     own.headSince = -1;
-    reserve(state, own, 0);
+    if (own.reserved !== 0) reserve(state, own, 0);
     dropClass(state, own);
   } else if (change < 0 || own.headSince < 0) {
     own.headSince = state.time;

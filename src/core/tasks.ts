@@ -166,15 +166,14 @@ export function assign(
     run.since[task] = since;
     sumTask(job, task, 1);
   }
-  count(job, taskState.ready, -range.count);
-  count(job, taskState.assigned, range.count);
+  count(job, taskState.assigned, range.count, taskState.ready);
   readyAssigned(state, job, range.count, job.tasks.counts[taskState.ready] ?? 0);
   const queue = present(state.queues.get(job.spec.queue), "queue");
   queue.assigned += range.count;
   queue.waiting -= range.count;
   useKey(state, job, range.count);
-  countStarts(state, queue, job, range.count);
-  if (loanOf(worker, job)?.task === range.first) bookBorrower(state, worker, job);
+  if (queue.pace ?? job.spec.concurrency) countStarts(state, queue, job, range.count);
+  if (worker.loans && loanOf(worker, job)?.task === range.first) bookBorrower(state, worker, job);
   else book(state, worker, job, range.count);
   addTasksOn(state, worker, { job: job.number, first: range.first, count: range.count });
   job.attempts += range.count;
@@ -251,8 +250,7 @@ function takeBack(
     sumTask(job, task, 1);
     if (job.retries && range.to === taskState.ready) noteRetryReady(state, job, task, false);
   }
-  count(job, taskState.assigned, -range.count);
-  count(job, range.to, range.count);
+  count(job, range.to, range.count, taskState.assigned);
   const queue = present(state.queues.get(job.spec.queue), "queue");
   queue.assigned -= range.count;
   queue.waiting += range.count;
@@ -289,8 +287,7 @@ export function endTask(
   ownColumns(job).state[task] = terminating ? end.state | taskState.terminating : end.state;
   if (run !== null) run.reason[task] = end.reason;
   sumTask(job, task, 1);
-  count(job, before, -1);
-  count(job, end.state, 1);
+  count(job, end.state, 1, before);
   if (terminating) {
     job.tasks.terminating++;
     queue.terminating++;
@@ -405,13 +402,15 @@ function move(job: Job, task: number, from: number, to: number): void {
   sumTask(job, task, -1);
   ownColumns(job).state[task] = to;
   sumTask(job, task, 1);
-  count(job, from, -1);
-  count(job, to, 1);
+  count(job, to, 1, from);
 }
 
-function count(job: Job, taskStateByte: number, change: number): void {
+/** Counts tasks that enter the state `to`. Unless they are new, they leave the state `from`. */
+function count(job: Job, to: number, tasks: number, from?: number): void {
+  const { counts } = job.tasks;
   countPhase(job, -1);
-  job.tasks.counts[taskStateByte] = (job.tasks.counts[taskStateByte] ?? 0) + change;
+  if (from !== undefined) counts[from] = (counts[from] ?? 0) - tasks;
+  counts[to] = (counts[to] ?? 0) + tasks;
   countPhase(job, 1);
 }
 

@@ -50,25 +50,26 @@ export function expire(turn: Turn): boolean {
     if (!timer) break;
     fire(turn, timer, slice);
   }
-  const hasMoreOverdue = endOverdueWaits(turn);
-  const hasMoreDelays = endOverdueDelays(turn);
-  const hasMoreWaits = endWaitsByWall(turn) || hasMoreOverdue || hasMoreDelays;
+  const hasMoreOverdue = turn.state.overdue.length > 0 && endOverdueWaits(turn);
+  const hasMoreDelays = turn.state.overdueDelays.size > 0 && endOverdueDelays(turn);
+  const hasMoreByWall = turn.state.wallTimers.heap.length > 0 && endWaitsByWall(turn);
+  const hasMoreWaits = hasMoreByWall || hasMoreOverdue || hasMoreDelays;
   for (const number of turn.state.sweeping) {
     if (turn.swept >= limits.sliceTasksMax) break;
     const job = turn.state.jobs.get(number);
     if (job) sweepSlice(turn, job);
     else turn.state.sweeping.delete(number);
   }
-  wakeSome(turn);
+  if (turn.state.wakeChecks.size > 0) wakeSome(turn);
   if (turn.state.orphans.size + turn.state.rested.size > 0) releaseOrphans(turn);
   if (turn.state.losses.needsReview) reviewLosses(turn);
   if (turn.state.undosReady.size > 0) startUndos(turn);
   if (turn.state.outgrown.size > 0) raiseMemory(turn);
   noteHolders(turn);
   finishDrains(turn);
-  forgetWorkers(turn);
-  expireNames(turn);
-  forgetSome(turn);
+  if (turn.state.away.size > 0) forgetWorkers(turn);
+  if (turn.state.nameTimers.heap.length > 0) expireNames(turn);
+  if (turn.state.kept.size > 0) forgetSome(turn);
   // A job that ended in this batch stays for one more: the archive and followers read its end from the state.
   const fresh = new Set<number>();
   for (const effect of turn.effects) if (effect.kind === "jobEnded") fresh.add(effect.job);

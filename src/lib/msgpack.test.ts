@@ -1,7 +1,7 @@
 import { decode, encode } from "@msgpack/msgpack";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { ExactDecoder, ExactEncoder, isFragile } from "./msgpack.ts";
+import { BoundedDecoder, ExactDecoder, ExactEncoder, isFragile, QuickEncoder } from "./msgpack.ts";
 import { anyText, oddNumber } from "./odd-values.fixture.ts";
 
 const again = (value: unknown) => new ExactDecoder().decode(new ExactEncoder().encode(value));
@@ -12,6 +12,25 @@ test("any UTF-16 string comes back unchanged, as a value and as a key", () => {
     expect(again([text, { [`${key}.`]: text }])).toStrictEqual([text, { [`${key}.`]: text }]);
   });
   fc.assert(property, settings);
+});
+
+test("the quick encoder writes the library's bytes", () => {
+  const ascii = fc.constantFrom(31, 32, 255, 256, 1_024, 1_025).map((length) => "x".repeat(length));
+  const item = fc.oneof(fc.jsonValue(), anyText, ascii, fc.uint8Array(), fc.constant(new Date(7)));
+  const property = fc.property(fc.array(item), (value) => {
+    expect(
+      Buffer.compare(new QuickEncoder({ initialBufferSize: 1 }).encode(value), encode(value)),
+    ).toBe(0);
+  });
+  fc.assert(property, { numRuns: 300 });
+});
+
+test("a bounded decoder has its entire budget for each message, and rejects trailing bytes", () => {
+  const decoder = new BoundedDecoder(1_000, () => expect.unreachable("too large"));
+  const message = [1, 2, "x".repeat(9_000)];
+  for (let n = 0; n < 9; n++) expect(decoder.decode(encode(message))).toEqual(message);
+  expect(() => decoder.decode(encode(Array(9).fill(0)))).toThrow("too large");
+  expect(() => decoder.decode(Buffer.concat([encode(message), encode(1)]))).toThrow("Extra");
 });
 
 test("any number comes back unchanged", () => {

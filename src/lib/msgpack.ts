@@ -12,6 +12,8 @@ import { Decoder, Encoder, type DecoderOptions, type EncoderOptions } from "@msg
 /** Up to these sizes, the library uses its own UTF-8 routines, which are lossless. */
 const exactUnitsMax = 50;
 const exactBytesMax = 200;
+/** A longer string is copied faster by native code. */
+const loopUnitsMax = 1_024;
 const halfPair = /(\p{Cs})/u;
 const byteOrderMark = "\ufeff";
 
@@ -32,6 +34,9 @@ interface EncoderInside extends Cursor, Pick<Encoder, "encode" | "encodeSharedRe
   encodeNumber(value: number): void;
   encodeNumberAsFloat(value: number): void;
   encodeMap(map: object, depth: number): void;
+  encodeObject(value: unknown, depth: number): void;
+  encodeArray(items: readonly unknown[], depth: number): void;
+  encodeBinary(bytes: Uint8Array): void;
   doEncode(value: unknown, depth: number): void;
   writeU8(value: number): void;
   writeU32(value: number): void;
@@ -51,25 +56,21 @@ interface DecoderInside extends Cursor, Pick<Decoder, "decode"> {
 const OpenEncoder = Encoder as unknown as new (options?: EncoderOptions) => EncoderInside;
 const OpenDecoder = Decoder as unknown as new (options?: DecoderOptions) => DecoderInside;
 
-/** Use this only for data that Skein itself reads back. Other programs may reject WTF-8. */
-export class ExactEncoder extends OpenEncoder {
+/** Writes the same bytes as the library, with fewer calls for what most messages consist of. */
+export class QuickEncoder extends OpenEncoder {
   override encodeString(text: string): void {
-    if (text.length < 256 && this.#encodeAscii(text)) return;
-    super.encodeString(text);
-    if (text.length <= exactUnitsMax || !halfPair.test(text)) return;
-    // U+FFFD takes three bytes too, so the length is right already.
-    const exact = toWtf8(text);
-    this.bytes.set(exact, this.pos - exact.length);
+    if (text.length > loopUnitsMax || !this.#encodeAscii(text)) super.encodeString(text);
   }
 
   /** A fast path for ASCII, with one pass instead of three. A small job consists mostly of ids, labels and hashes. */
   #encodeAscii(text: string): boolean {
     const { length } = text;
-    this.ensureBufferSizeToWrite(2 + length);
+    this.ensureBufferSizeToWrite(3 + length);
     const { bytes } = this;
     let at = this.pos;
-    if (length >= 32) bytes[at++] = 0xd9;
-    bytes[at++] = length >= 32 ? length : 0xa0 + length;
+    if (length >= 32) bytes[at++] = length >= 256 ? 0xda : 0xd9;
+    if (length >= 256) bytes[at++] = length >> 8;
+    bytes[at++] = length >= 32 ? length & 0xff : 0xa0 + length;
     for (let i = 0; i < length; i++) {
       const unit = text.charCodeAt(i);
       if (unit > 0x7f) return false;
@@ -77,6 +78,30 @@ export class ExactEncoder extends OpenEncoder {
     }
     this.pos = at;
     return true;
+  }
+
+  /** The library offers every object to its extensions, although the only one is for dates. */
+  override encodeObject(value: unknown, depth: number): void {
+    if (Array.isArray(value)) this.encodeArray(value, depth);
+    else if (value instanceof Uint8Array) this.encodeBinary(value);
+    else if (value?.constructor === Object) this.encodeMap(value, depth);
+    else super.encodeObject(value, depth);
+  }
+
+  override writeU8(value: number): void {
+    if (this.pos === this.bytes.length) this.ensureBufferSizeToWrite(1);
+    this.bytes[this.pos++] = value;
+  }
+}
+
+/** Use this only for data that Skein itself reads back. Other programs may reject WTF-8. */
+export class ExactEncoder extends QuickEncoder {
+  override encodeString(text: string): void {
+    super.encodeString(text);
+    if (text.length <= exactUnitsMax || !halfPair.test(text)) return;
+    // U+FFFD takes three bytes too, so the length is right already.
+    const exact = toWtf8(text);
+    this.bytes.set(exact, this.pos - exact.length);
   }
 
   override encodeNumber(value: number): void {
@@ -105,18 +130,20 @@ export class ExactDecoder extends OpenDecoder {
 /** Upper bounds on the heap. The largest item is an empty `Buffer`, and the key "1000" allocates an array. */
 const itemBytes = 128;
 const indexKeyBytes = 12 * 1024;
+const keptBytesMax = 4 * 1024;
 
 /**
- * Decodes one message from an untrusted sender. The library allocates whatever a header announces, so five bytes could
- * take 256 MiB. This calls `onExceeded`, which must throw, before the message would take more than `heapBytesMax`.
+ * Decodes messages from an untrusted sender. The library allocates whatever a header announces, so five bytes could
+ * take 256 MiB. This calls `onExceeded`, which must throw, before one message would take more than `heapBytesMax`.
  */
 export class BoundedDecoder extends ExactDecoder {
   readonly #onExceeded: () => never;
-  #bytesLeft: number;
+  readonly #bytesMax: number;
+  #bytesLeft = 0;
 
   constructor(heapBytesMax: number, onExceeded: () => never) {
     super();
-    this.#bytesLeft = heapBytesMax;
+    this.#bytesMax = heapBytesMax;
     this.#onExceeded = onExceeded;
     const convert = this.mapKeyConverter;
     this.mapKeyConverter = (key) => {
@@ -124,6 +151,15 @@ export class BoundedDecoder extends ExactDecoder {
         this.#spend(indexKeyBytes);
       return convert(key);
     };
+  }
+
+  override doDecodeSync(): unknown {
+    this.#bytesLeft = this.#bytesMax;
+    const message = super.doDecodeSync();
+    // An idle connection must not keep its last message in memory. Trailing bytes are left for `decode` to report.
+    if (this.pos === this.bytes.length && this.pos > keptBytesMax)
+      this.setBuffer(new Uint8Array(0));
+    return message;
   }
 
   override pushArrayState(size: number): void {

@@ -9,7 +9,7 @@ export class ByteWriter {
   }
 
   varint(value: number): void {
-    this.#room(8);
+    if (this.length + 8 > this.#bytes.length) this.#grow(8);
     let rest = value;
     while (rest >= 0x80) {
       this.#bytes[this.length++] = (rest & 0x7f) | 0x80;
@@ -23,12 +23,12 @@ export class ByteWriter {
   }
 
   byte(value: number): void {
-    this.#room(1);
+    if (this.length === this.#bytes.length) this.#grow(1);
     this.#bytes[this.length++] = value;
   }
 
   bytes(value: Uint8Array): void {
-    this.#room(value.length);
+    if (this.length + value.length > this.#bytes.length) this.#grow(value.length);
     this.#bytes.set(value, this.length);
     this.length += value.length;
   }
@@ -43,10 +43,8 @@ export class ByteWriter {
     return this.#bytes.slice(0, this.length);
   }
 
-  #room(count: number): void {
-    const needed = this.length + count;
-    if (needed <= this.#bytes.length) return;
-    const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
+  #grow(count: number): void {
+    const grown = new Uint8Array(Math.max(this.length + count, this.#bytes.length * 2));
     grown.set(this.#bytes);
     this.#bytes = grown;
   }
@@ -62,15 +60,12 @@ export class ByteReader {
   }
 
   varint(): number {
-    const first = this.byte();
-    return first < 0x80 ? first : this.#longVarint(first);
-  }
-
-  #longVarint(first: number): number {
-    let value = first & 0x7f;
-    let scale = 0x80;
+    let value = 0;
+    let scale = 1;
     for (;;) {
-      const byte = this.byte();
+      const byte = this.#bytes[this.offset];
+      if (byte === undefined) throw new TruncatedInput();
+      this.offset++;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80 && value <= Number.MAX_SAFE_INTEGER) return value;
       scale *= 0x80;

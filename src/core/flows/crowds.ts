@@ -30,12 +30,12 @@ function programOf(argv: readonly string[]): string {
 
 /** The number of attempts like the job's that sleep on a worker. */
 export function asleepOn(state: State, job: Job, worker: WorkerNumber): number {
-  if (state.asleep.size === 0) return 0;
   return state.asleep.get(job.parentKey)?.get(worker) ?? 0;
 }
 
 /** Whether so many tasks like the job's sleep on the worker that it gets no more of them. */
 export function hasEnoughAsleep(state: State, job: Job, worker: Worker): boolean {
+  if (state.asleep.size === 0) return false;
   const count = asleepOn(state, job, worker.number);
   return count > 0 && count >= asleepMaxOn(job, worker);
 }

@@ -34,8 +34,15 @@ export function hostingApp({ definitions }: State, job: Job): string | undefined
   return version.isHosted || isDeclared(version) ? app.name : undefined;
 }
 
-export function placesOf({ limits }: HostedUse, { spec }: Job): Places {
-  return placesFor(limits, spec);
+/** A job asks for its places about ten times, and they depend only on its kind and the worker's limits. */
+const knownPlaces = new WeakMap<HostedUse["limits"], WeakMap<Job["kind"], Places>>();
+
+export function placesOf({ limits }: HostedUse, { kind }: Job): Places {
+  let byKind = knownPlaces.get(limits);
+  if (!byKind) knownPlaces.set(limits, (byKind = new WeakMap()));
+  let places = byKind.get(kind);
+  if (!places) byKind.set(kind, (places = placesFor(limits, kind.spec)));
+  return places;
 }
 
 /** Changes the number of the job's attempts that are awake on the worker. */

@@ -38,7 +38,7 @@ import { setUndo } from "../steps/hold.ts";
 import { forgetUndo } from "../undos/due.ts";
 import { isUnwinding, originalOf, owesUndo } from "../undos/status.ts";
 import { isOutstanding, jobAbove } from "../settling/settled.ts";
-import { trackEnded, untrack } from "../settling/track.ts";
+import { isLinked, trackEnded, untrack } from "../settling/track.ts";
 import { stopFailing } from "../undos/failing.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
@@ -76,7 +76,7 @@ export function endJobIfDone(
   if (job.spec.undoOf) undoEnded(state, job, job.spec.undoOf.task);
   if (job.gang) gangEnded(state, job, effects);
   noteSettling(state, job);
-  dropKey(state, job);
+  if (job.spec.concurrency) dropKey(state, job, job.spec.concurrency);
   if (job.spec.scheduled) noteRunEnded(state, job, effects, lastOutcomes);
   if (state.hooks.size > 0) noteJobForHooks(state, job, job.ended);
   if (job.spec.childOf) childEnded(state, job, effects);
@@ -109,9 +109,7 @@ function undoEnded(state: State, undo: Job, task: number): void {
   else setUndo(state, original, task, { kind: "failed", job: undo.number });
 }
 
-function dropKey(state: State, job: Job): void {
-  if (job.spec.concurrency === null) return;
-  const { key, rate } = job.spec.concurrency;
+function dropKey(state: State, job: Job, { key, rate }: NonNullable<Job["spec"]["concurrency"]>) {
   const use = present(state.concurrency.get(key), "concurrency key");
   sumKey(state, key, use, -1);
   use.jobs--;
@@ -141,8 +139,8 @@ function dropKeyIfUnused(state: State, job: Job): void {
 function isRetirable(state: State, job: Job): boolean {
   if (job.ended === "" || job.tasks.terminating > 0 || job.dependents.size > 0) return false;
   // An undo that has not succeeded needs both jobs, so that it can be retried (Q19).
-  if (owesUndo(job) || originalOf(state, job)) return false;
-  return !job.flow?.families.size && familyAbove(state, job) === undefined;
+  if (owesUndo(job) || job.flow?.families.size) return false;
+  return !isLinked(job) || !(originalOf(state, job) ?? familyAbove(state, job));
 }
 
 /** Call whenever `isRetirable` may have changed. It can turn false again: a new job may depend on this one. */
@@ -157,9 +155,11 @@ export function noteRetirable(state: State, job: Job | undefined): void {
 /** Call whenever an ended job may have become settled or unsettled, which also affects the ended jobs above it. */
 export function noteSettling(state: State, job: Job | undefined): void {
   if (!job || job.ended === "") return;
-  trackEnded(state, job);
-  // Those above come first, because they have usually ended earlier, and jobs retire in this order.
-  noteSettling(state, jobAbove(state, job.spec));
+  if (job.ended !== "succeeded" || isLinked(job)) {
+    trackEnded(state, job);
+    // Those above come first, because they have usually ended earlier, and jobs retire in this order.
+    noteSettling(state, jobAbove(state, job.spec));
+  }
   noteRetirable(state, job);
 }
 

@@ -37,7 +37,8 @@ export function isCopyOf(a: JobSettings, b: JobSettings): boolean {
   // A job with a rate is rare, and slow anyway.
   if (one?.limit !== other?.limit || one?.rate !== other?.rate) return false;
   if (one?.hold !== other?.hold) return false;
-  return commonNames.every((name) => a[name] === b[name]);
+  for (const name of commonNames) if (a[name] !== b[name]) return false;
+  return true;
 }
 
 export function rareOf(spec: JobSettings): RareFields | null {

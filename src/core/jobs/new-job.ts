@@ -28,7 +28,7 @@ import { setUndo } from "../steps/hold.ts";
 import { markOnce } from "../steps/once.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { countJob } from "../footprint.ts";
-import { trackNew } from "../settling/track.ts";
+import { isLinked, trackNew } from "../settling/track.ts";
 import { pin } from "../apps/pins.ts";
 
 /** A spec as the state holds it. */
@@ -75,7 +75,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: SplitSpec, ef
   if (!spec.serves) state.totals.submitted++;
   (state.queues.get(spec.queue) ?? broken(`queue ${spec.queue} is missing`)).jobs++;
   if (spec.after.length > 0 || job.waitsFor.size > 0) followUpstream(state, job);
-  trackNew(state, job);
+  if (isLinked(job)) trackNew(state, job);
   noteUpstream(state, job);
   if (spec.parentRank !== undefined) pin(state, job, spec.parentRank);
   if (spec.undoOf) takeOverUndo(state, job, spec.undoOf);

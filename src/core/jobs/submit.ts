@@ -208,11 +208,17 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   if (!keyed.ok) return keyed;
   const spec = keyed.spec.childOf ? withoutParent(keyed.spec) : keyed.spec;
   const request = spec === given.spec ? given : { ...given, spec };
-  const { key, id } = request;
   const misused =
     checkDelayMax(spec) ?? (spec.uniqueScope === "task" && checkTaskScope(turn.state, request));
   if (misused) return misused;
-  const earlier = spec.unique === undefined ? none : namesakesOf(turn.state, spec);
+  if (spec.unique !== undefined) return submitUnique(turn, request);
+  return checkJob(turn, request) ?? { ok: true, job: createJob(turn, request), isNew: true };
+}
+
+/** The job is skipped for the unfinished ones with its name, or replaces or follows them. */
+function submitUnique(turn: Turn, request: SubmitRequest): Submitted {
+  const { spec, key, id } = request;
+  const earlier = namesakesOf(turn.state, spec);
   const newest = earlier.at(-1);
   if (newest && spec.overlap === "skip") {
     if (key) emit(turn, { kind: "keyNoted", v: 1, job: newest.number, key, skipped: true });
@@ -231,8 +237,6 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   const created = bounded === spec ? request : { ...request, spec: bounded };
   return { ok: true, job: createJob(turn, created, follows), isNew: true };
 }
-
-const none: readonly Job[] = [];
 
 /** An overdue job behind a running one can still be replaced, because its replacement starts just as soon. */
 function toFollow(turn: Turn, earlier: readonly Job[]): Job | undefined {

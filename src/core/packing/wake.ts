@@ -25,7 +25,6 @@ export function endDelayAt(turn: Turn, timer: WakeTimer): void {
 /** Returns true if the next turn may be able to end more. */
 export function endOverdueDelays(turn: Turn): boolean {
   const { overdueDelays } = turn.state;
-  if (overdueDelays.size === 0) return false;
   const held = queuesHoldingDelays(turn);
   const [oldest] = [...overdueDelays]
     .filter(([queue]) => !held.has(queue))

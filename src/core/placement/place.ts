@@ -111,7 +111,7 @@ function fill(
 ): boolean {
   const { state } = turn;
   const totals = totalAmounts(room.workers);
-  stuck.push(...passedBefore(state));
+  if (state.passedOver.size > 0) stuck.push(...passedBefore(state));
   const isNew = ({ key }: TaskClass) => !state.passedOver.has(key);
   let lines = queueLines(state, totals, state.passedOver.size > 0 ? isNew : null);
   // Each queue costs one or two looks, but half of the budget is always left for placing.
@@ -203,10 +203,13 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     room.looks--;
     if (job.stopping !== null) continue;
     if (step.isHolding && isFirstStart(job)) return 0;
-    const byRate = rateRoom(state, queue, job, turn.time);
+    const isLimited = Boolean(queue.pace ?? job.spec.concurrency);
+    const byKeyAndRate = isLimited
+      ? Math.min(keyRoom(state, job), rateRoom(state, queue, job, turn.time))
+      : Infinity;
     const spare = roomBesideGang(state, job);
     if (spare === 0) continue;
-    const most = Math.min(step.most, spare, queueRoom(queue), keyRoom(state, job), byRate);
+    const most = Math.min(step.most, spare, queueRoom(queue), byKeyAndRate);
     if (most === 0) return 0;
     const avoids = job.deaths.size > 0;
     if (avoids && looked >= limits.headTasksMax) continue;

@@ -8,7 +8,12 @@ import { lineOf, turnOf, updateLine } from "./ordered-keys.ts";
 import { idAbove, isOutstanding, outstandingBelow } from "./settled.ts";
 import { dropPredecessor, indexPredecessor, isPredecessor } from "./successors.ts";
 
-/** Called when a job is added. */
+/** Whether other jobs must know when this one has settled, whatever its outcome: one above it, or those with its ordered key. */
+export function isLinked({ spec }: Job): boolean {
+  return (spec.childOf ?? spec.undoOf) !== undefined || spec.concurrency?.hold === true;
+}
+
+/** Called when a linked job is added. */
 export function trackNew(state: State, job: Job): void {
   linkAbove(state, job, true);
   if (job.spec.concurrency?.hold) updateLine(state, job);
@@ -43,9 +48,9 @@ export function deriveSettling(state: State): void {
   for (const job of jobs) noteUpstream(state, job);
 }
 
-function linkAbove({ outstanding }: State, job: Job, isLinked: boolean): void {
+function linkAbove({ outstanding }: State, job: Job, isMember: boolean): void {
   const id = idAbove(job.spec);
-  if (id !== undefined) setMember(outstanding, id, job, isLinked);
+  if (id !== undefined) setMember(outstanding, id, job, isMember);
 }
 
 /** Applies a change to the line of the job's key, and passes the turn on. */

@@ -24,7 +24,7 @@ export function endWaitsAt(turn: Turn, timer: StepTimer): void {
 /** Returns true if the next turn can end more. */
 export function endOverdueWaits(turn: Turn): boolean {
   const { overdue } = turn.state;
-  if (overdue.length === 0 || holdsWakes(turn)) return false;
+  if (holdsWakes(turn)) return false;
   for (const timer of overdue.splice(0, overduePerTurn)) endNow(turn, timer);
   return overdue.length > 0;
 }

@@ -22,6 +22,7 @@ function isUndoDefined(state: State, job: Job): boolean {
 
 /** Whether one of its tasks has an undo that has not succeeded. */
 export function owesUndo(job: Job): boolean {
+  if (!job.steps) return false;
   return undosIn(job, "due") + undosIn(job, "running") + undosIn(job, "failed") > 0;
 }
 

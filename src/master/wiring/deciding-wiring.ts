@@ -14,7 +14,7 @@ import { readInStep } from "../deciding/recovery/load-state.ts";
 import { WatchedWaits } from "../deciding/watched-waits.ts";
 import type { Metrics } from "../health/metrics/metrics.ts";
 import { traceQueued } from "../health/metrics/queued-spans.ts";
-import { isArchiveCrowded } from "../storage/disk/archive-limit.ts";
+import { archiveCrowding } from "../storage/disk/archive-limit.ts";
 import { checkBucket } from "../storage/store/store.ts";
 import type { Wiring, WiringOptions } from "./context.ts";
 import type { Master } from "./parts.ts";
@@ -31,6 +31,7 @@ export function loopPorts(
   const isStored = (hash: string) => stores.payloads.has(hash);
   const needsStore = stores.objects.database !== undefined;
   const isOnWorkers = (hash: string) => parts().blobs.has(hash);
+  const isArchiveCrowded = archiveCrowding();
   return {
     clock,
     log,
@@ -52,12 +53,14 @@ export function loopPorts(
     appending: (index, isRenewal) => parts().peers.appending(index, isRenewal),
     look: (done) => parts().tail.look(done),
     perform(durable) {
-      const { loop } = parts();
-      const wrongBucket = loop.peek(({ store }) => checkBucket(store.bucket, stores.objects));
+      const master = parts();
+      const wrongBucket = master.loop.peek(({ store }) =>
+        checkBucket(store.bucket, stores.objects),
+      );
       if (wrongBucket) return halt(wrongBucket);
-      perform(parts(), durable, halt);
-      parts().keyWatch?.look();
-      observe(parts(), durable);
+      perform(master, durable, halt);
+      master.keyWatch?.look();
+      observe(master, durable);
     },
     rebuild: (why) => void rebuild(options, parts(), why),
     stuck: () => parts().stoppedWriters?.stuck(),

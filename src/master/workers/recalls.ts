@@ -34,7 +34,7 @@ export class Recalls {
 
   /** The workers that get no tasks for now. */
   resting(): ReadonlySet<number> {
-    this.restIsOver();
+    if (this.#restsSince.size > 0) this.restIsOver();
     return new Set(this.#restsSince.keys());
   }
 

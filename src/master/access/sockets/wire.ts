@@ -1,10 +1,9 @@
 // Framing on a WebSocket, for worker sessions and between masters. A frame is the MessagePack array [n, ack,
 // messages]. Incoming frames are validated, and outgoing messages are batched per turn of the event loop.
 
-import { Encoder } from "@msgpack/msgpack";
 import { WebSocket } from "ws";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
-import { BoundedDecoder } from "../../../lib/msgpack.ts";
+import { BoundedDecoder, QuickEncoder } from "../../../lib/msgpack.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { MessageError } from "./message-fields.ts";
 
@@ -22,13 +21,14 @@ export interface WireOptions<Sent, Received> {
 /** With more than this unsent, the other side is not reading and is disconnected. */
 const unsentBytesMax = 64 * 1024 * 1024;
 const weightDefault = 256;
-const encoder = new Encoder();
+const encoder = new QuickEncoder();
 
 export class Wire<Sent, Received> {
   readonly remote: string;
   readonly #socket: WebSocket;
   readonly #options: WireOptions<Sent, Received>;
   readonly #clock: Clock;
+  readonly #decoder: BoundedDecoder;
   #sent = 0;
   #received = 0;
   #pings = 0;
@@ -42,6 +42,7 @@ export class Wire<Sent, Received> {
     this.#socket = socket;
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
+    this.#decoder = new BoundedDecoder(options.parsedBytesMax ?? Infinity, refuseFrame);
     this.remote = options.remote;
   }
 
@@ -99,8 +100,7 @@ export class Wire<Sent, Received> {
   }
 
   read(data: Uint8Array): readonly Received[] {
-    const { parsedBytesMax = Infinity } = this.#options;
-    const frame = new BoundedDecoder(parsedBytesMax, refuseFrame).decode(data);
+    const frame = this.#decoder.decode(data);
     if (!Array.isArray(frame) || typeof frame[0] !== "number" || !Array.isArray(frame[2])) {
       throw new TypeError("a frame must be [n, ack, messages]");
     }

@@ -122,10 +122,9 @@ function handle(
 ): Promise<unknown> {
   const params = undefined;
   const respond = (answer: unknown) => endWithJson(context, response, answer);
-  const beginWait = (route: "attemptSteps" | "waitJobs") => {
+  const beginWait = (route: WaitingRoute) => {
     const stop = () => response.stop();
-    // The cast is safe, because the route's schema has validated the query.
-    const query = parse(routes[route].query, request.query, "The query") as { wait?: number };
+    const query = waitQueryOf(route, queryText, request);
     if (bearer.party !== "master") response.onStop(context.requests.watch(bearer, stop));
     if (isPublic(request.raw)) response.onStop(whenDeposed(context, stop));
     return query;
@@ -154,6 +153,21 @@ function handle(
       return runHandler(context, handlers, name, call, () => handlers[name](context, call));
     }
   }
+}
+
+type WaitingRoute = "attemptSteps" | "waitJobs";
+type WaitQuery = Readonly<{ wait?: number }>;
+
+/** Nearly all requests of a route have the same query. */
+const lastQueries = new Map<WaitingRoute, { text: string | undefined; query: WaitQuery }>();
+
+function waitQueryOf(route: WaitingRoute, text: string | undefined, request: BareRequest) {
+  const last = lastQueries.get(route);
+  if (last && last.text === text) return last.query;
+  // The cast is safe, because the route's schema has validated the query.
+  const query = parse(routes[route].query, request.query, "The query") as WaitQuery;
+  lastQueries.set(route, { text, query });
+  return query;
 }
 
 function endWithJson({ reads }: ApiContext, response: LinkResponse, answer: unknown): void {

@@ -247,17 +247,18 @@ async function decideAll(
   const { master } = context;
   // The request that had the lock before may have made some.
   const live = inState(context, all);
-  const unseen = all.filter((one) => !one.answer && !live.has(one) && one.reuses === 0);
-  const doubtful = unseen.filter(
-    (one) => one.member.id !== undefined && master.archive.mayHave(one),
+  const isOpen = (one: PendingEnqueue) => !one.answer && !live.has(one);
+  const doubtful = all.filter(
+    (one) =>
+      isOpen(one) && one.reuses === 0 && one.member.id !== undefined && master.archive.mayHave(one),
   );
   if (doubtful.length > 0) await answerFrom(doubtful, findArchived(master, doubtful));
-  const fresh = all.filter((one) => !one.answer && !live.has(one));
+  const fresh = all.filter(isOpen);
   const dependent = fresh.filter(({ member }) => member.own?.after?.length);
   if (dependent.length > 0) await Promise.all(dependent.map((one) => findUpstream(context, one)));
   if (fresh.some(({ member }) => member.input.large)) await storeInputs(context, sender, fresh);
   const specs: Specs = new Map();
-  const unanswered = fresh.filter(({ answer }) => !answer);
+  const unanswered = fresh.filter(isOpen);
   let open = unanswered.length;
   const decided = new Promise<void>((resolve) => {
     if (open === 0) resolve();

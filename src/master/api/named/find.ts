@@ -86,6 +86,7 @@ export async function findAll(
     }),
   );
   const rest = callers.filter((caller, i) => !live[i] && master.archive.mayHave(caller));
+  if (rest.length === 0) return live;
   const archived = await findArchived(master, rest);
   return callers.map((caller, i) => live[i] ?? archived.get(caller));
 }

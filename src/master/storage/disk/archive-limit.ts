@@ -98,3 +98,18 @@ export function isArchiveCrowded(master: Master): boolean {
   const { bytes, by } = archiveLimit(master);
   return by !== "archive" && master.archive.extent.unretiredBytes > bytes * unretiredShare;
 }
+
+/** Returns `isArchiveCrowded` for the turns of one master. It computes the limit only after a new measurement. */
+export function archiveCrowding(): (master: Master) => boolean {
+  let last: { extent: ArchiveExtent; space: unknown; room: string; isCrowded: boolean } | undefined;
+  return (master) => {
+    const { archive, troubles, database } = master;
+    const [{ extent }, { space }] = [archive, troubles.disk];
+    const room = database
+      ? `${database.room.archiveFileBytesMax} ${database.room.endedBefore}`
+      : "";
+    if (last?.extent !== extent || last.space !== space || last.room !== room)
+      last = { extent, space, room, isCrowded: isArchiveCrowded(master) };
+    return last.isCrowded;
+  };
+}
