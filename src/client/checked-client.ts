@@ -99,7 +99,10 @@ const signatures: AnySignatures = {
   logs: [
     "scalar",
     "scalar",
-    { ...call, ...names("attempt", "stream", "from", "follow", "grep", "tail", "since", "step") },
+    {
+      ...call,
+      ...names("attempt", "stream", "from", "follow", "grep", "tail", "unmasked", "since", "step"),
+    },
   ],
   loss: ["scalar", names("after"), call],
   makeToken: ["json", call],

@@ -1,0 +1,92 @@
+// Reduces V8's call counters to what one unit of work runs, and compares that with a recorded list.
+
+import { readFileSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
+import { expect } from "vitest";
+
+export interface Called {
+  readonly url: string;
+  readonly name: string;
+  readonly offset: number;
+  readonly count: number;
+}
+
+/** The calls by "module function". */
+type Counts = Map<string, number>;
+
+const margins = { functions: 1.02, calls: 1.05 };
+
+/** Each sample has the calls during one unit. With UPDATE_COUNTS=1, this rewrites the list instead. */
+export function expectRecorded(list: string, samples: readonly (readonly Called[])[]): void {
+  const file = new URL(list, import.meta.url);
+  const counts = typicalCounts(samples);
+  if (process.env["UPDATE_COUNTS"]) writeFileSync(file, textOf(counts));
+  const recorded = parse(readFileSync(file, "utf8"));
+  const news = [...counts]
+    .filter(([name, calls]) => calls > (recorded.get(name) ?? 0))
+    .map(([name, calls]) => `  ${name}: ${calls} calls, ${recorded.get(name) ?? "none"} recorded`);
+  const why = `New since ${list}:\n${news.join("\n")}\nSkip that work, or record it with UPDATE_COUNTS=1 and give the reason in the commit`;
+  expect(counts.size, why).toBeLessThanOrEqual(recorded.size * margins.functions);
+  expect(sumOf(counts), why).toBeLessThanOrEqual(sumOf(recorded) * margins.calls);
+  expect(counts.size, "The probe is broken, or the list is outdated").toBeGreaterThan(
+    recorded.size * 0.8,
+  );
+}
+
+/** A function's lower quartile leaves out periodic work. */
+function typicalCounts(samples: readonly (readonly Called[])[]): Counts {
+  const byPlace = new Map<string, Called[]>();
+  for (const one of samples.flat().sort((a, b) => a.offset - b.offset || b.count - a.count)) {
+    const place = `${one.url} ${one.offset} ${one.name}`;
+    byPlace.set(place, [...(byPlace.get(place) ?? []), one]);
+  }
+  const counts: Counts = new Map();
+  for (const descending of byPlace.values()) {
+    const typical = descending[Math.floor(0.75 * samples.length)];
+    if (!typical) continue;
+    // The bundler numbers equal names.
+    let name = `${moduleOf(typical)} ${typical.name.replace(/(?<=[a-z])\d+$/, "") || "(anonymous)"}`;
+    while (counts.has(name)) name += "'";
+    counts.set(name, typical.count);
+  }
+  return counts;
+}
+
+const modulesByBundle = new Map<string, RegExpExecArray[]>();
+
+/** A comment precedes each module of a bundle. Generated code has no URL. */
+function moduleOf({ url, offset }: Called): string {
+  if (!url.includes("/bundles/"))
+    return url.split("node_modules/")[1] ?? (basename(url) || "(generated)");
+  const modules = modulesByBundle.get(url) ?? [
+    ...readFileSync(url.startsWith("file:") ? new URL(url) : url, "utf8").matchAll(
+      /^\/\/ (?:dist|node_modules)\/(\S+)\.\w+$/gm,
+    ),
+  ];
+  modulesByBundle.set(url, modules);
+  return modules.findLast(({ index }) => index <= offset)?.[1] ?? basename(url);
+}
+
+function sumOf(counts: Counts): number {
+  return [...counts.values()].reduce((sum, calls) => sum + calls, 0);
+}
+
+function textOf(counts: Counts): string {
+  const lines = [...counts].map(([name, calls]) => `${name}\t${calls}`).sort();
+  const subjects = new Map<string, Counts>();
+  for (const [name, calls] of counts) {
+    const subject = /^(master\/\w+|core\/(jobs|placement)|[^/ ]+)/.exec(name)?.[0] ?? "";
+    subjects.set(subject, (subjects.get(subject) ?? new Map<string, number>()).set(name, calls));
+  }
+  const totalOf = ([name, own]: [string, Counts]) =>
+    `# ${name}: ${own.size} functions, ${sumOf(own)} calls`;
+  return [totalOf(["total", counts]), ...[...subjects].map(totalOf).sort(), ...lines, ""].join(
+    "\n",
+  );
+}
+
+function parse(text: string): Counts {
+  return new Map(
+    Array.from(text.matchAll(/^(.+)\t(\d+)$/gm), ([, name = "", calls]) => [name, Number(calls)]),
+  );
+}
