@@ -36,7 +36,13 @@ export function startUndos(turn: Turn): void {
     const parts = [{ bytes, count: 1, sum: bytes.length, payloads: [] }];
     const rest = { key: null, open: false, archived: new Map(), strictQueues: false };
     // No check for room: a refusal would have nobody to go to.
-    createJob(turn, { kind: "submit", id: jobIdOf(turn), spec: specOf(job, task), parts, ...rest });
+    createJob(turn, {
+      kind: "submit",
+      id: jobIdOf(turn),
+      spec: specOfUndo(job, task),
+      parts,
+      ...rest,
+    });
   }
 }
 
@@ -44,7 +50,7 @@ export function startUndos(turn: Turn): void {
  * An undo runs where its task did, and with the same policy except for `undoRetry`. Nothing delays it, replaces it or
  * hides its failure.
  */
-function specOf(job: Job, task: number): JobSpec {
+export function specOfUndo(job: Job, task: number): JobSpec {
   const {
     undo: _undo,
     undoRetry: _undoRetry,

@@ -352,7 +352,7 @@ async function tasksToRetry(
 }
 
 /** A retry is no scheduled run. It repeats old work, so it must not replace a newer job. */
-function specOfRetry(source: JobSpec): JobSpec {
+export function specOfRetry(source: JobSpec): JobSpec {
   const { scheduled, resumes: _resumes, delayMaxMs: _max, debouncedMs: _ms, ...spec } = source;
   // The work is still that of the time that was meant, and a command may depend on it.
   const code = scheduled ? withScheduled(spec.code, scheduled.wall) : spec.code;

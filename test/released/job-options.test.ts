@@ -1,0 +1,64 @@
+// Gives the same generated job options to this source and to the real 0.10.0. The results are compared as text,
+// because the order of fields determines hashes and stored bytes.
+
+import { afterAll, expect, test } from "vitest";
+import { z } from "zod";
+import { Random } from "../simulator/random.ts";
+import { currentBuild, releasedBuild, type Build } from "./job-options/builds.ts";
+import { commandOf, routes } from "./job-options/routes.ts";
+import { installRelease } from "./releases.ts";
+
+const seeds = 1_000;
+const installed = installRelease("0.10.0");
+afterAll(() => installed[Symbol.dispose]());
+const released = await releasedBuild(installed.folder);
+
+/** A hint that lists the known options also has those that were added since. */
+const addedNames = Object.keys(currentBuild.enqueuedJobSchema.shape).filter(
+  (name) => !(name in released.enqueuedJobSchema.shape),
+);
+
+function outcomeOf(run: () => unknown): string {
+  try {
+    return JSON.stringify(run(), withAllDetails);
+  } catch (error) {
+    return JSON.stringify(error, withAllDetails);
+  }
+}
+
+function withAllDetails(this: Record<string, unknown>, key: string, json: unknown): unknown {
+  const value = this[key];
+  if (!(value instanceof Error)) return json === undefined ? "(undefined)" : json;
+  const [code, hint, fields] = ["code", "hint", "fields"].map((name) => Reflect.get(value, name));
+  const parts = String(hint)
+    .split(", ")
+    .filter((part) => !addedNames.includes(part));
+  return { error: value.message, code, hint: parts.join(", "), fields };
+}
+
+test.for(Object.entries(routes))("0.10.0 agrees on %s", ([name, route]) => {
+  let accepted = 0;
+  for (let seed = 0; seed < seeds; seed++) {
+    const outcome = (build: Build) =>
+      outcomeOf(() => route(build, new Random(`${name}/${seed}`), released));
+    const expected = outcome(released);
+    expect(outcome(currentBuild), `seed ${seed}`).toBe(expected);
+    if (!expected.includes('{"error":')) accepted++;
+  }
+  // Two builds that fail on everything would also agree.
+  expect(accepted).toBeGreaterThan(seeds / 5);
+  expect(accepted).toBeLessThan(seeds);
+});
+
+test.for([false, true])("each flag of 0.10.0 keeps its help (many tasks: %s)", (manyTasks) => {
+  const helpOf = (build: Build) =>
+    commandOf(build, manyTasks).options.map((one) =>
+      [one.flags, one.description, one.hidden, one.helpGroupHeading].join(" | "),
+    );
+  expect(helpOf(currentBuild)).toEqual(expect.arrayContaining(helpOf(released)));
+});
+
+test("the API describes each option of a schedule as 0.10.0 did", () => {
+  const described = (build: Build) => z.toJSONSchema(build.scheduleSettingsSchema, { io: "input" });
+  expect(described(currentBuild)).toMatchObject(described(released));
+});

@@ -1,0 +1,158 @@
+// The routes that job options take, each as a function from a seed to what a build sends, stores or derives.
+// The casts to `never` pass what an untyped program could, or only the fields that a function reads.
+
+import { Command } from "commander";
+import type { Request } from "../../../src/core/machine.ts";
+import type { JobSpec } from "../../../src/protocol/model.ts";
+import { ownTokenName } from "../../../src/protocol/model/cluster.ts";
+import { defineTask } from "../../../src/sdk/define-task.ts";
+import type { Random } from "../../simulator/random.ts";
+import type { Build } from "./builds.ts";
+import {
+  drawArguments,
+  drawDefinition,
+  drawInternalFields,
+  drawOptions,
+  earlierJob,
+} from "./draw.ts";
+
+const wall = 1_700_000_000_000;
+const id = "00000000000000e2";
+const by = ownTokenName;
+const code = { kind: "function", bundle: "a".repeat(64) } as const;
+const input = Buffer.from('{"shop":"north"}\n');
+const memory = { budget: { parsedBytesMax: Infinity }, parsedBytes: 0 } as never;
+const task = defineTask({ name: "send" }, () => null);
+
+type Route = (build: Build, random: Random, released: Build) => unknown;
+
+export const routes: Readonly<Record<string, Route>> = {
+  "the request of a submit": (build, random) => sentSpec(build, random, random.chance(0.5)),
+
+  "a parsed submit and its identity as a child"(build, random) {
+    const body = parsedSubmit(build, random, random.chance(0.5));
+    return [body.head, build.workOf(build.createState("test"), body)];
+  },
+
+  "the journal entries of a submit"(build, random) {
+    const { spec } = parsedSubmit(build, random).head;
+    const parts = [{ bytes: input, count: 1, sum: 1, payloads: [] }];
+    const archived = new Map([[earlierJob, "succeeded"]]);
+    const rest = { key: null, open: false, strictQueues: false };
+    return entriesOf(build, { kind: "submit", id, spec, parts, archived, ...rest });
+  },
+
+  "an enqueue over HTTP"(build, random) {
+    const body = { jobs: [{ task: "send", ...drawOptions(random) }] };
+    return build.readMembers(Buffer.from(JSON.stringify(body)), wall, memory)[0];
+  },
+
+  "a producer's row in the outbox"(build, random) {
+    const { values } = build.enqueueSql("send", 1, drawOptions(random));
+    const row = { task: "send", id: "7", input: "1", options: values[2] };
+    return [values, build.readRow(row as never, { wall, policies: new Map() }, memory)];
+  },
+
+  "the request of a command line"(build, random, released) {
+    const usages = commandOf(released).options.map(({ flags }) => flags);
+    const command = commandOf(build).parse(drawArguments(random, usages), { from: "user" });
+    const options = build.toSubmitOptions(command.opts());
+    const spec = build.toSpec(task, random.chance(0.5) ? code : undefined, options);
+    return [spec, options.key, options.after];
+  },
+
+  "the refusal at a lower feature level"(build, random) {
+    const state = build.createState("test");
+    state.featureLevel = random.between(1, 9);
+    state.masters.set("m2", { id: "m2", levels: [1, state.featureLevel] } as never);
+    const { spec } = parsedSubmit(build, random).head;
+    const named = random.chance(0.2) && {
+      code: { kind: "app", app: "shop", retry: spec.retry } as const,
+    };
+    const resumed = random.chance(0.1) && { resumes: "" };
+    return build.checkSpecLevel(state, { ...spec, ...named, ...resumed });
+  },
+
+  "an undo": (build, random) => build.specOfUndo(jobOf(storedSpec(build, random)), 0),
+
+  "a retry"(build, random) {
+    const spec = storedSpec(build, random);
+    const plan = { source: { id, spec }, invokes: [] };
+    return build.plannedSpec(build.specOfRetry(spec), plan as never);
+  },
+
+  "a child"(build, random) {
+    const parent = jobOf(storedSpec(build, random));
+    const { spec, inherits } = parsedSubmit(build, random).head;
+    return build.childSpec(build.createState("test"), spec, parent, { task: 0, inherits } as never);
+  },
+
+  "the options of an invoke": (build, random) =>
+    build.invokedTask({ name: "step", task, input: 1, options: drawOptions(random), isMany: false })
+      .name,
+
+  "the journal entries of a schedule and its run"(build, random) {
+    const { overlap = random.pick(["follow", "allow"]), ...spec } = sentSpec(build, random);
+    const settings = scheduleOf(build, { spec, overlap });
+    const common = { name: "nightly", by, anyOwner: false, key: null, calendar: build.calendar };
+    return entriesOf(
+      build,
+      { kind: "setSchedule", settings, ...common },
+      { kind: "runSchedule", id, wall: random.chance(0.3) ? 5_000 : null, ...common },
+    );
+  },
+
+  "the settings and fingerprint of a named schedule"(build, random) {
+    const given = drawOptions(random);
+    if (random.chance(0.5)) return scheduleOf(build, { task: "send", enqueueOptions: given });
+    const { task: name, ...options } = build.toNamedSpec("send", given);
+    return scheduleOf(build, { task: name, options });
+  },
+};
+
+export function commandOf(build: Build, manyTasks = false): Command {
+  const command = new Command().exitOverride().configureOutput({ writeErr() {} });
+  for (const option of build.cacheOptions()) command.addOption(option);
+  return build.jobOptions(command, { manyTasks });
+}
+
+function sentSpec(build: Build, random: Random, isNamed = false) {
+  const options = drawOptions(random);
+  const spec = build.toSpec(drawDefinition(random) as never, isNamed ? undefined : code, options);
+  const after = build.allDependencies(options, []);
+  return after.length > 0 ? { ...spec, after } : spec;
+}
+
+/** Each seed has its own submitter, because the master caches the specs that it has validated. */
+function parsedSubmit(build: Build, random: Random, isNamed = false) {
+  const head = Buffer.from(`${JSON.stringify({ spec: sentSpec(build, random, isNamed) })}\n`);
+  const submitter = random.hex(12);
+  const read = () => build.readSubmit(Buffer.concat([head, input]), true, submitter);
+  const uncached = read();
+  return random.chance(0.5) ? uncached : read();
+}
+
+function storedSpec(build: Build, random: Random): JobSpec {
+  return { ...parsedSubmit(build, random).head.spec, ...drawInternalFields(random) };
+}
+
+function jobOf({ labels, delayMs, ...spec }: JobSpec) {
+  return { id, spec, labels: JSON.stringify(labels), delayMs } as never;
+}
+
+function scheduleOf(build: Build, fields: object) {
+  const text = JSON.stringify({ everyMs: 60_000, lines: input.toString(), ...fields });
+  const body = build.parseBody(build.scheduleSettingsSchema, JSON.parse(text));
+  const sent = { body, bytes: Buffer.from(text) };
+  return build.toSettings(sent, by, wall, undefined, (head) => head).settings;
+}
+
+function entriesOf(build: Build, ...requests: Request[]) {
+  const state = Object.assign(build.createState("test"), { term: 1, featureLevel: 10 });
+  const turn = build.openTurn(state, 1, 1_000, wall);
+  for (const request of requests) {
+    const answer = build.decide(turn, request);
+    if (!answer.ok) throw Object.assign(new Error(answer.message), answer);
+  }
+  return turn.entries;
+}
