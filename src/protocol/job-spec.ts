@@ -6,7 +6,8 @@ import { concurrencyKey, hash, jobRef, labels, milliseconds, name } from "./fiel
 import { limits } from "./limits.ts";
 import { backoffMaxDefaultMs, failureModes, overlaps, uniqueScopes } from "./model.ts";
 import { backoffWith, defaultBackoff } from "./model/backoff.ts";
-import { plainNames, type FieldName } from "./model/job-fields.ts";
+import type { FieldName } from "./model/job-fields.ts";
+import { plainNames } from "./model/job-options.ts";
 import { unlimitedAttempts } from "./model/unlimited-attempts.ts";
 
 export const rateSchema = z.strictObject({

@@ -1,7 +1,7 @@
 // Splits a submitted spec into what many submits have in common, and the fields that usually differ. A client
 // sends the common part once for a group, and a master validates it once.
 
-import { ownOptionNames } from "./model/job-fields.ts";
+import { ownOptionNames } from "./model/job-options.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 

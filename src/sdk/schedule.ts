@@ -1,9 +1,14 @@
 // `skein.schedule`: stores a submit that the cluster repeats at set times.
 
 import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.ts";
-import { timingFields, type ScheduleTiming } from "../client/named/schedules.ts";
+import {
+  timingFields,
+  type NamedScheduleOptions,
+  type ScheduleTiming,
+} from "../client/named/schedules.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
+import { namesOf, refusedOptions } from "../protocol/model/job-options.ts";
 import { checkObject, type PolicySpec } from "../protocol/policy/policy-spec.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
@@ -14,14 +19,17 @@ import type { Cores } from "../protocol/policy/units.ts";
 /** The options of each run. Aborting `signal` cancels only the request. */
 export type ScheduleOptions<Cpu = number> = Omit<
   SubmitOptions<Cpu>,
-  (typeof notRepeated)[number] | "overlap"
+  "key" | "after" | "overlap"
 > & {
   /** Each run is a gang of this many tasks, which all get the same input. */
   readonly gangSize?: number | undefined;
 };
 
-/** These are about one submit. */
-const notRepeated = ["key", "after"] as const;
+/** These are about one submit. The public types spell them out, for the reference. */
+const notRepeated = ["key", ...namesOf(refusedOptions("scheduled"))] satisfies Exclude<
+  keyof SubmitOptions,
+  keyof ScheduleOptions | keyof NamedScheduleOptions
+>[];
 
 interface Submit {
   /** A task by name has no code, and only the options that were given. */

@@ -2,6 +2,7 @@
 
 import { namedSignatures, streamNames, timingNames } from "../client/named/signatures.ts";
 import { putSource } from "../protocol/policy/context-signatures.ts";
+import { namesOf, refusedOptions } from "../protocol/model/job-options.ts";
 import { jobNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
 import { ifUnknown, names, without } from "../protocol/calls/signature.ts";
 
@@ -28,7 +29,7 @@ export const skeinSignatures = {
     ifUnknown("refuse", timingNames),
     "data",
     "data",
-    { ...without(submit, "key", "after"), gangSize: true },
+    { ...without(submit, "key", ...namesOf(refusedOptions("scheduled"))), gangSize: true },
   ],
   serve: ["data", ifUnknown("refuse", serve)],
   call: ["data", "data", ifUnknown("refuse", names("timeout", "signal"))],

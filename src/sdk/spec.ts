@@ -1,10 +1,15 @@
 // Builds a job spec from a task definition and submit options. Defaults are left for the master to fill in.
 
-import type { NamedJobOptions } from "../client/named/types.ts";
 import { checkNames } from "../protocol/calls/check-call.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
-import type { Dependency, Overlap } from "../protocol/model.ts";
-import { fieldNames, plainNames } from "../protocol/model/job-fields.ts";
+import type { Dependency } from "../protocol/model.ts";
+import {
+  definitionOptionNames,
+  durationOptions,
+  namesOf,
+  plainNames,
+} from "../protocol/model/job-options.ts";
+import type { PerJobOptions } from "../protocol/policy/per-job-options.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
 import {
   addedNames,
@@ -16,50 +21,18 @@ import {
 } from "../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
-import type { Cores, Duration } from "../protocol/policy/units.ts";
+import type { Cores } from "../protocol/policy/units.ts";
 import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
 import { checkCache } from "../protocol/compute/cache.ts";
 import { checkList } from "../protocol/data/plain-json.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
-export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
+export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu>, PerJobOptions {
   /**
    * An idempotency key. For 24 hours, the same key and inputs return the same job, and different inputs are
    * rejected. With a key, inputs from a slow source are sent in full parts rather than as they arrive.
    */
   readonly key?: string | undefined;
-  /** The job's labels. Lists can be filtered by them, and tasks can read them from `ctx.labels`. */
-  readonly labels?: Readonly<Record<string, string>> | undefined;
-  /** The tasks wait at least this long. */
-  readonly delay?: Duration | undefined;
-  /**
-   * With `unique`: the longest that new jobs can postpone a run by replacing each other, counted from the first of
-   * them. It overrides a longer `delay`.
-   */
-  readonly delayMax?: Duration | undefined;
-  /**
-   * Jobs that must succeed first. With `on: "ended"`, that job only has to finish, in any state. Jobs whose outputs appear
-   * in the inputs are added automatically.
-   */
-  readonly after?:
-    | readonly (string | { readonly id: string; readonly on?: "ended" | undefined })[]
-    | undefined;
-  /** Your jobs with this name run one at a time. */
-  readonly unique?: string | undefined;
-  /** With "task", the `unique` name of a named job belongs to its task instead of its submitter. */
-  readonly uniqueScope?: "submitter" | "task" | undefined;
-  /**
-   * What happens while an earlier job with the same `unique` name is unfinished. With "follow" (the default), the
-   * new job waits, and replaces one that has not started. "replace" cancels the earlier job. "skip" submits
-   * nothing, and returns the earlier job with `isNew: false`.
-   */
-  readonly overlap?: Overlap | undefined;
-  /**
-   * The tenant that the job runs for, such as a customer id. Tenants in the same queue and priority are served
-   * round-robin, so one with many jobs cannot starve the others. It overrides the task's own `tenant`. A child
-   * without either inherits its parent's tenant.
-   */
-  readonly tenant?: string | undefined;
   /** Inside a task: the job is not its child, so it keeps running if the task fails. The task cannot wait for it. */
   readonly detached?: boolean | undefined;
   /** The former name of `detached`. */
@@ -88,7 +61,7 @@ export function toSpec(
   }
   const policy = withOlderNames(task.policy);
   const options = withOlderNames(submitted);
-  checkNames("", policy, definitionNames, addedNames(Boolean(task.undo)));
+  checkNames("", policy, definitionOptionNames, addedNames(Boolean(task.undo)));
   // A new option fails here until it is in `jobFields` or `submitNames`.
   checkNames("", options satisfies Record<UnlistedName, never>, submitNames, ["outlive"]);
   const spec = policySpec(policy, options);
@@ -127,18 +100,14 @@ export function allDependencies(
   return [...all.values()];
 }
 
-const definitionNames = fieldNames({ sources: ["policy", "unnamedPolicy"] });
-
 const submitNames = [
-  ...definitionNames,
+  ...definitionOptionNames,
   "key",
   "labels",
-  "delay",
-  "delayMax",
+  ...namesOf(durationOptions),
   "after",
   "signal",
-  // An enqueue must offer these options too.
-  ...(plainNames satisfies (keyof NamedJobOptions)[]),
+  ...plainNames,
   "detached",
   // Only `map` uses this option.
   "onJob",

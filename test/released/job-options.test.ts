@@ -36,13 +36,21 @@ function withAllDetails(this: Record<string, unknown>, key: string, json: unknow
   return { error: value.message, code, hint: parts.join(", "), fields };
 }
 
+/** The one intended difference: for a misspelled option, the hint now picks one of the names that 0.10.0 listed. */
+function withSuggestion(expected: string, actual: string): string {
+  const [suggestion = "", name = ""] = /Did you mean (\w+)\?/.exec(actual) ?? [];
+  return expected.replace(/Use one of ([\w, ]+)\./, (hint, names: string) =>
+    names.split(", ").includes(name) ? suggestion : hint,
+  );
+}
+
 test.for(Object.entries(routes))("0.10.0 agrees on %s", ([name, route]) => {
   let accepted = 0;
   for (let seed = 0; seed < seeds; seed++) {
     const outcome = (build: Build) =>
       outcomeOf(() => route(build, new Random(`${name}/${seed}`), released));
-    const expected = outcome(released);
-    expect(outcome(currentBuild), `seed ${seed}`).toBe(expected);
+    const [expected, actual] = [outcome(released), outcome(currentBuild)];
+    expect(actual, `seed ${seed}`).toBe(withSuggestion(expected, actual));
     if (!expected.includes('{"error":')) accepted++;
   }
   // Two builds that fail on everything would also agree.

@@ -7,6 +7,7 @@ import type { Client } from "../../client/index.ts";
 import { programName } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { CommandCode, CommandResult } from "../../protocol/model.ts";
+import { optionRows } from "../../protocol/model/job-options.ts";
 import { unknownField } from "../../protocol/old-messages.ts";
 import { defineCommand } from "../../sdk/define-task.ts";
 import type { Task } from "../../sdk/task.ts";
@@ -110,11 +111,9 @@ const flagsOfFields: Readonly<Record<string, string>> = {
   pieces: "a command's stdin",
   files: "--in and --dir",
   environment: "environments",
-  uniqueScope: "--unique-scope",
   overlap: "--unique",
   on: "--after-end",
   undoRetry: "undoRetry",
-  delayMaxMs: "--delay-max",
   backoffListMs: "backoff lists",
 };
 
@@ -122,7 +121,8 @@ const flagsOfFields: Readonly<Record<string, string>> = {
 export function olderMaster(error: unknown): never {
   const field = unknownField(error);
   if (field === undefined) throw error;
-  const what = flagsOfFields[field] ?? `--${field.replace(/[A-Z]/g, "-$&").toLowerCase()}`;
+  const name = optionRows.find((row) => row.field === field)?.name ?? field;
+  const what = flagsOfFields[field] ?? `--${name.replace(/[A-Z]/g, "-$&").toLowerCase()}`;
   throw new SkeinError(
     "invalid",
     `The cluster's master is older than this CLI: it does not support ${what}.`,

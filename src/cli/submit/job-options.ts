@@ -1,4 +1,4 @@
-// The scheduling, retry and timeout options that `run` and `map` share.
+// Builds the flags of a job from the table of job fields, and converts their values to the options of the SDK.
 
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { msOfWords } from "../../protocol/data/duration.ts";
@@ -6,7 +6,8 @@ import { parseRate } from "../../protocol/data/rate.ts";
 import { limits } from "../../protocol/limits.ts";
 import { overlaps, uniqueScopes } from "../../protocol/model.ts";
 import { eitherName } from "../../protocol/policy/older-names.ts";
-import type { FieldName } from "../../protocol/model/job-fields.ts";
+import { jobFields } from "../../protocol/model/job-fields.ts";
+import { enqueueOptions, namesOf, type OptionRow } from "../../protocol/model/job-options.ts";
 import type { TaskConcurrency, TaskNeeds } from "../../protocol/policy/policy.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import { amountOf, parseDuration, type Cores } from "../../protocol/policy/units.ts";
@@ -15,11 +16,19 @@ import { environmentOf, type EnvironmentFlags } from "./environment-options.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, oneOf, orOlder, pairs, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { ms, plainOptions, type PlainOptions } from "../../protocol/policy/policy-spec.ts";
+import { ms } from "../../protocol/policy/policy-spec.ts";
 
-export interface JobOptions extends PlainOptions, EnvironmentFlags {
-  readonly queue?: string;
-  readonly priority?: number;
+/** An option with one flag, whose value the SDK accepts unchanged. */
+type DirectRow = Exclude<OptionRow, { unit: "custom" } | { flags: Record<string, never> }>;
+type DirectOptions = Pick<SubmitOptions<Cores>, DirectRow["name"]>;
+
+const directNames = namesOf(
+  enqueueOptions.filter(
+    (row): row is DirectRow => row.unit !== "custom" && Object.keys(row.flags).length > 0,
+  ),
+);
+
+export interface JobOptions extends DirectOptions, EnvironmentFlags {
   readonly key?: string;
   readonly label?: Readonly<Record<string, string>>;
   readonly needs?: Readonly<Record<string, string>>;
@@ -36,106 +45,52 @@ export interface JobOptions extends PlainOptions, EnvironmentFlags {
   readonly idleTimeout?: string;
   readonly silence?: string;
   readonly queuedTimeout?: string;
-  readonly delay?: string;
-  readonly delayMax?: string;
-  readonly scratch?: boolean;
   readonly cache?: boolean;
   readonly cacheAge?: string;
-  readonly perSlot?: number;
   readonly after?: readonly string[];
   readonly afterEnd?: readonly string[];
-  readonly onFailure?: SubmitOptions<Cores>["onFailure"];
 }
 
-const group = "Job options:";
-const option = (flags: string, text: string) => new Option(flags, text).helpGroup(group);
+type Usage<Row = OptionRow> = Row extends OptionRow ? keyof Row["flags"] : never;
+type Parser = (text: string, earlier: never) => unknown;
+type ParsedUsage = Extract<Usage, `${string} <n>` | `${string}=${string}`>;
+
+/** Any other flag is a string or a switch. The compiler requires a parser for each number and each pair. */
+const parsers = {
+  "--priority <n>": wholeNumber(-1_000, 1_000),
+  "--needs <k=v...>": pairs,
+  "--require <k=v...>": pairs,
+  "--prefer <k=v...>": pairs,
+  "--attempts <n>": wholeNumber(1, 1_000),
+  "--concurrency <key=n>": keyAndLimit,
+  "--rate <key=n/time>": keyAndRate,
+  "--on-failure <what>": orOlder(oneOf("continue", "stop", "hold"), "ask"),
+  "--per-slot <n>": wholeNumber(1, limits.perSlotMax),
+  "--label <k=v...>": pairs,
+  "--after <job>": collected,
+  "--after-end <job>": collected,
+  "--unique-scope <scope>": oneOf(...uniqueScopes),
+  "--overlap <what>": oneOf(...overlaps),
+} satisfies Record<ParsedUsage, Parser> & Partial<Record<Usage, Parser>>;
 
 /** An ordered key is for a job of one task. With `manyTasks` its flag is hidden, but still parsed so that the error says why. */
 export function jobOptions(command: Command, { manyTasks = false } = {}): Command {
-  command
-    .addOption(option("--queue <name>", 'queue to submit to (default: "default")'))
-    .addOption(
-      option("--priority <n>", "-1000 to 1000, higher first").argParser(wholeNumber(-1_000, 1_000)),
-    )
-    .addOption(
-      option("--needs <k=v...>", "resources: cpu=2, memory=4GiB, gpu=1, custom").argParser(pairs),
-    )
-    .addOption(
-      option("--per-slot <n>", "run n tasks of a function in one process").argParser(
-        wholeNumber(1, limits.perSlotMax),
-      ),
-    )
-    .addOption(option("--require <k=v...>", "required worker labels").argParser(pairs))
-    .addOption(option("--prefer <k=v...>", "preferred worker labels").argParser(pairs))
-    .addOption(
-      option("--concurrency <key=n>", "run at most n tasks with this key concurrently").argParser(
-        keyAndLimit,
-      ),
-    )
-    .addOption(
-      option("--hold-key <key>", "run the jobs with this key one at a time, in order").hideHelp(
-        manyTasks,
-      ),
-    )
-    .addOption(
-      option("--rate <key=n/time>", "rate limit for tasks with this key: api=100/1m").argParser(
-        keyAndRate,
-      ),
-    )
-    .addOption(
-      option("--attempts <n>", "maximum attempts per task (default: 1)").argParser(
-        wholeNumber(1, 1_000),
-      ),
-    )
-    .addOption(
-      option(
-        "--backoff <time>",
-        "first retry delay, which then doubles (default: 1s), or a list: 10s,1m,1h",
-      ),
-    )
-    .addOption(option("--backoff-max <time>", "maximum retry delay (default: 1m, or --backoff)"))
-    .addOption(option("--memory-max <size>", "on out-of-memory, double the memory up to this size"))
-    .addOption(option("--timeout <time>", "time limit for one attempt: 90s, 10m"))
-    .addOption(option("--idle-timeout <time>", "time limit without output or progress"))
-    .addOption(option("--silence <time>", "former name of --idle-timeout").hideHelp())
-    .addOption(option("--queued-timeout <time>", "time limit for waiting in the queue"))
-    .addOption(option("--delay <time>", "delay before the job can start"))
-    .addOption(option("--delay-max <time>", "with --unique: the longest wait of a debounce"))
-    .addOption(option("--after <job>", "start only after that job succeeds").argParser(collected))
-    .addOption(
-      option("--after-end <job>", "start after that job finishes, on any outcome").argParser(
-        collected,
-      ),
-    )
-    .addOption(
-      option(
-        "--on-failure <what>",
-        "continue (default), stop the job, or hold the task for a manual retry",
-      ).argParser(orOlder(oneOf("continue", "stop", "hold"), "ask")),
-    );
-  for (const flag of Object.values(plainFlags())) command.addOption(flag);
-  return command
-    .addOption(option("--scratch", "store one copy of large results instead of two"))
-    .addOption(option("--label <k=v...>", "job labels").argParser(pairs))
-    .addOption(
-      option("--key <text>", "idempotency key: reusing it within 24 h returns the same job"),
-    );
+  const key = new Option(
+    "--key <text>",
+    "idempotency key: reusing it within 24 h returns the same job",
+  );
+  for (const option of [...enqueueOptions.flatMap(flagsOf), key]) {
+    const isHidden = option.long === "--silence" || (manyTasks && option.long === "--hold-key");
+    command.addOption(option.helpGroup("Job options:").hideHelp(isHidden));
+  }
+  return command;
 }
 
-/** The compiler requires a flag for each plain option. The flag must be the option's name in kebab-case. */
-function plainFlags(): Record<FieldName<"plain">, Option> {
-  return {
-    unique: option("--unique <name>", "run only one of your jobs with this name at a time"),
-    uniqueScope: option(
-      "--unique-scope <scope>",
-      "who owns the name: submitter (default), or the task of an app",
-    ).argParser(oneOf(...uniqueScopes)),
-    overlap: option(
-      "--overlap <what>",
-      "if one is unfinished: follow (default) or replace it, or skip this one",
-    ).argParser(oneOf(...overlaps)),
-    tenant: option("--tenant <name>", "the job's tenant; a queue serves its tenants round-robin"),
-  };
+function flagsOf({ flags }: Pick<OptionRow, "flags">): Option[] {
+  return Object.entries<string>(flags).map(([usage, help]) => {
+    const option = new Option(usage, help);
+    return usage in parsers ? option.argParser(Reflect.get(parsers, usage)) : option;
+  });
 }
 
 function keyAndLimit(text: string): KeyLimit {
@@ -145,15 +100,13 @@ function keyAndLimit(text: string): KeyLimit {
 }
 
 export function cacheOptions(): Option[] {
-  const age = "maximum age of reused results (default: 7d); 0 forces recomputation";
-  return [
-    new Option("--cache", "reuse your earlier results for the same code and input"),
-    new Option("--cache-age <time>", age).implies({ cache: true }),
-  ];
+  return flagsOf(jobFields.cache).map((option) =>
+    option.long === "--cache" ? option : option.implies({ cache: true }),
+  );
 }
 
 export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
-  const { queue, priority, key, delay, onFailure, unique, overlap } = options;
+  const { key, unique, overlap } = options;
   if (overlap !== undefined && unique === undefined) {
     const hint = `Name the jobs that must not overlap: --unique NAME --overlap ${overlap}`;
     throw usageError("--overlap requires --unique.", hint);
@@ -163,21 +116,17 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
     ...(options.afterEnd ?? []).map((text) => ({ id: jobArgument(text), on: "ended" as const })),
   ];
   const environment = environmentOf(options);
+  const direct: DirectOptions = Object.fromEntries(
+    directNames.map((name) => [name, options[name]]),
+  );
   return {
     ...(environment && { environment }),
     ...(options.cache && { cache: { age: ms(options.cacheAge, "--cache-age") } }),
-    queue,
-    priority,
+    ...direct,
     key,
-    delay,
-    delayMax: options.delayMax,
     concurrency: concurrencyOf(options),
-    scratch: options.scratch,
-    perSlot: options.perSlot,
     labels: options.label,
     after: after.length > 0 ? after : undefined,
-    onFailure,
-    ...plainOptions(options),
     needs: needsOf(options),
     timeouts: set({
       run: options.timeout,

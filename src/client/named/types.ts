@@ -1,7 +1,8 @@
 // The options and results of enqueuing jobs by name, in `skein/producer` and in the SDK alike.
 
 import type { Added } from "../../protocol/added.ts";
-import type { JobState, Overlap } from "../../protocol/model.ts";
+import type { JobState } from "../../protocol/model.ts";
+import type { PerJobOptions } from "../../protocol/policy/per-job-options.ts";
 import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 import type { Cores, Duration } from "../../protocol/policy/units.ts";
 import type { JobView } from "../../protocol/views.ts";
@@ -17,7 +18,8 @@ export interface NamedCallOptions {
 }
 
 /** The settings of a named job. They override those of its task's definition. */
-export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang" | "environment" | "cache"> {
+export interface NamedJobOptions
+  extends Omit<TaskPolicy<Cores>, "gang" | "environment" | "cache">, PerJobOptions {
   /**
    * Your id for the job, which means "once": while a job of this task has it, a repeat returns that job.
    * It is random by default.
@@ -32,32 +34,8 @@ export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang" | "envir
   readonly callKey?: string | undefined;
   /** The job starts no sooner than this. A string needs a time zone: "2027-03-01T09:00:00Z". A past time means now. */
   readonly at?: Date | string | undefined;
-  /** The job waits at least this long. */
-  readonly delay?: Duration | undefined;
-  /**
-   * With `unique`: the longest that new jobs can postpone a run by replacing each other, counted from the first of
-   * them. It overrides a longer `delay`.
-   */
-  readonly delayMax?: Duration | undefined;
   /** The W3C trace context that the job's spans continue. Defaults to that of the active span. */
   readonly traceparent?: string | undefined;
-  /** A queue serves its tenants round-robin. */
-  readonly tenant?: string | undefined;
-  /** Lists can filter by labels, and the task finds them in `ctx.labels`. */
-  readonly labels?: Readonly<Record<string, string>> | undefined;
-  /** Your jobs with this name run one at a time. */
-  readonly unique?: string | undefined;
-  /**
-   * Which jobs share the `unique` name. With "submitter" (the default), all jobs that your token's name submits,
-   * of any task. With "task", the jobs of this task that also set it, whoever enqueues them.
-   */
-  readonly uniqueScope?: "submitter" | "task" | undefined;
-  /** What happens while an earlier job with the same `unique` name has not ended, as in a submit. */
-  readonly overlap?: Overlap | undefined;
-  /** The `jobId` of each job that must succeed first. With `on: "ended"`, any end of it will do. */
-  readonly after?:
-    | readonly (string | { readonly id: string; readonly on?: "ended" | undefined })[]
-    | undefined;
 }
 
 /** The options of `enqueue`. */

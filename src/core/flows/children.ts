@@ -2,6 +2,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
+import { inheritedByChild } from "../../protocol/model/job-inheritance.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
 import { isLendable } from "../accounting.ts";
 import { rankForChild } from "../apps/pins.ts";
@@ -32,9 +33,8 @@ export function attemptOver({ task, attempt }: AttemptName): Refusal {
 export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent): JobSpec {
   const { task, inherits } = parent;
   const depth = depthOf(state, job) + 1;
-  const tenant = spec.tenant ?? job.spec.tenant;
   const parentRank = rankForChild(state, spec, job, task);
-  return Object.assign({}, spec, tenant !== undefined && { tenant }, {
+  return Object.assign({}, spec, inheritedByChild(spec, job.spec), {
     queue: inherits.queue ? job.spec.queue : spec.queue,
     priority: inherits.priority ? job.spec.priority : spec.priority,
     concurrency: childConcurrency(state, spec, job),

@@ -12,7 +12,7 @@ import { raiseLevelAdvice } from "../../protocol/text.ts";
 import type { FeatureLevel } from "../entry.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { MasterRecord, State } from "../state.ts";
-import { specLevel } from "./level-table.ts";
+import { featureAt, specLevel } from "./level-table.ts";
 
 /** The level that has tokens, the cluster's key, the audit, and moved journals. */
 export const fleetLevel = 2;
@@ -114,15 +114,8 @@ export function levelRaise(
 export function checkSpecLevel(state: State, spec: JobSpec): Refusal | undefined {
   if (state.featureLevel >= featureLevels[1]) return undefined;
   const level = specLevel(spec);
-  if (spec.resumes !== undefined) return checkLevel(state, level, "resumed maps");
-  if (spec.undoRetry) return checkLevel(state, level, "tasks with undoRetry");
-  if ((spec.code.kind === "app" ? spec.code.retry : spec.retry)?.backoffListMs)
-    return checkLevel(state, level, "backoff lists");
-  if (spec.delayMaxMs !== undefined) return checkLevel(state, level, "the option delayMax");
-  if (spec.keysFrom) return checkLevel(state, level, "tasks that take keys from their input");
-  if (spec.concurrency?.hold) return checkLevel(state, level, "held concurrency keys");
-  if (spec.undo) return checkLevel(state, level, "tasks with an undo");
-  return checkLevel(state, level, level === dataLevel ? "scratch jobs" : "the options of this job");
+  if (state.featureLevel >= level) return undefined;
+  return checkLevel(state, level, featureAt(level, spec));
 }
 
 /**

@@ -5,6 +5,8 @@
 // The compiler demands a row for each new kind and version. A new row gets the newest level, and a row never changes.
 
 import type { TokenRole } from "../../protocol/model/cluster.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import type { LaterLevel } from "../../protocol/model/job-columns.ts";
 import { fieldNames, jobFields } from "../../protocol/model/job-fields.ts";
 import type { Entry, EntryKind } from "../entry.ts";
 import { present } from "../invariants.ts";
@@ -197,6 +199,22 @@ export function specLevel(spec: JobSettings): number {
     needed = Math.max(needed, typeof level === "number" ? level : level(spec));
   }
   return needed;
+}
+
+/** If a spec has several features of one level, released messages name these first. */
+const namedFirst = ["resumes", "undoRetry", "code", "retry", "delayMaxMs"] as const;
+
+/** Names a feature for which the spec needs this level. */
+export function featureAt(needed: number, spec: JobSpec): string {
+  for (const field of [...namedFirst, ...fieldNames()]) {
+    const row = jobFields[field];
+    if (!("notYet" in row) || (spec[field] ?? false) === false) continue;
+    const { level, notYet }: LaterLevel = row;
+    if ((typeof level === "number" ? level : level(spec)) !== needed) continue;
+    const feature = typeof notYet === "string" ? notYet : notYet?.[needed];
+    if (feature !== undefined) return feature;
+  }
+  return "the options of this job";
 }
 
 /** The first version of the entry that can hold this spec. */

@@ -5,6 +5,7 @@
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { appOfOwner, ownTokenName } from "../../protocol/model/cluster.ts";
+import { inheritedBy, inheritedByUniqueRun } from "../../protocol/model/job-inheritance.ts";
 import { shortId } from "../../protocol/text.ts";
 import { findKey } from "../jobs/keys.ts";
 import { vouchesFor, vouchingCommand } from "../tokens/token-table.ts";
@@ -135,18 +136,14 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
   const { overlap, input, given } = settings;
   const named = given && namedSpec(turn.state, settings.spec.task, given, settings.spec.by);
   if (named?.ok === false) return named;
-  const { unique = name, uniqueScope, delayMaxMs, ...own } = (named ?? settings).spec;
+  const source = (named ?? settings).spec;
+  const own = inheritedBy("scheduled", source);
   const spec: JobSpec = {
     ...withCause(turn.state, own, run.cause),
     labels: { ...own.labels, schedule: name, scheduled: run.calendar.text(wall) },
     scheduled: { name, wall },
     ...(overlap !== "allow" &&
-      !run.isAside && {
-        unique,
-        overlap,
-        ...(uniqueScope && { uniqueScope }),
-        ...(delayMaxMs !== undefined && { delayMaxMs }),
-      }),
+      !run.isAside && { unique: name, overlap, ...inheritedByUniqueRun(source) }),
   };
   const rest = { open: false, archived: new Map<string, string>(), strictQueues: false };
   const request = { kind: "submit", id, spec, key, parts: [input], due: true, ...rest } as const;

@@ -3,6 +3,7 @@
 
 import { undoName } from "../../protocol/apps/undos.ts";
 import type { JobSpec } from "../../protocol/model.ts";
+import { inheritedBy, type FieldWithRule } from "../../protocol/model/job-inheritance.ts";
 import { listLabel, stepLabel } from "../../protocol/model/steps.ts";
 import { jobIdOf } from "../hooks/fire.ts";
 import { present } from "../invariants.ts";
@@ -51,27 +52,10 @@ export function startUndos(turn: Turn): void {
  * hides its failure.
  */
 export function specOfUndo(job: Job, task: number): JobSpec {
-  const {
-    undo: _undo,
-    undoRetry: _undoRetry,
-    cache: _cache,
-    origin: _origin,
-    childOf: _childOf,
-    parentRank: _parentRank,
-    firstRun: _firstRun,
-    releases: _releases,
-    scheduled: _scheduled,
-    unique: _unique,
-    uniqueScope: _uniqueScope,
-    overlap: _overlap,
-    delayMaxMs: _delayMaxMs,
-    debouncedMs: _debouncedMs,
-    labels: { [stepLabel]: _step, [listLabel]: _list, ...labels },
-    ...spec
-  } = wholeSpec(job);
+  const { labels: original, ...spec } = inheritedBy("undo", wholeSpec(job));
+  const { [stepLabel]: _step, [listLabel]: _list, ...labels } = original;
   const origin = originOfUndo(job, task);
-  return {
-    ...spec,
+  const own: Partial<JobSpec> & Required<Pick<JobSpec, FieldWithRule<"undo", "custom">>> = {
     task: undoName(spec.task),
     undoOf: { job: job.id, task },
     ...(origin && { origin }),
@@ -83,4 +67,5 @@ export function specOfUndo(job: Job, task: number): JobSpec {
     after: [],
     retryOf: null,
   };
+  return { ...spec, ...own };
 }

@@ -2,9 +2,16 @@
 
 import { z } from "zod";
 import { labels, milliseconds, name } from "../fields.ts";
-import { amountsSchema, jobSpecSchema, plainShape, retryFields } from "../job-spec.ts";
+import {
+  amountsSchema,
+  jobSpecSchema,
+  optionalShape,
+  plainShape,
+  retryFields,
+} from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import type { FieldName } from "../model/job-fields.ts";
+import { durationOptions } from "../model/job-options.ts";
 
 const { shape } = jobSpecSchema;
 const { tenant, ...otherPlain } = plainShape;
@@ -27,8 +34,7 @@ export const givenSchema = z
     onFailure: shape.onFailure.unwrap(),
     concurrency: shape.concurrency.unwrap(),
     fenced: z.boolean(),
-    delayMs: milliseconds,
-    delayMaxMs: milliseconds,
+    ...optionalShape(durationOptions.map(({ field }) => field)),
     labels,
     after: shape.after.unwrap(),
     encoding: shape.encoding.unwrap(),
@@ -43,11 +49,7 @@ export const givenSchema = z
   } satisfies Record<GivenName, z.ZodType>)
   .partial();
 
-type GivenName =
-  | FieldName<"plain" | "converted" | "policy">
-  | "encoding"
-  | "ifClientGone"
-  | "namespace";
+type GivenName = FieldName<"submit" | "policy"> | "encoding" | "ifClientGone" | "namespace";
 
 /** The `spec` of a submit by name, such as that of a child. The master finds the app by the task's name. */
 export const namedSpecSchema = givenSchema.extend({

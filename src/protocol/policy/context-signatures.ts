@@ -1,9 +1,10 @@
 // The signatures of the calls of a task's context. Slots cannot import its type, so src/testing/fakes.ts ties them to it.
 
+import { namesOf, refusedOptions } from "../model/job-options.ts";
 import { jobNames, retryNames } from "./job-names.ts";
 import { ifUnknown, names, without } from "../calls/signature.ts";
 
-const invokeNames = without(jobNames, "unique", "uniqueScope", "overlap", "delayMax");
+const invokeNames = without(jobNames, ...namesOf(refusedOptions("child")));
 
 const invoke = [
   "scalar",

@@ -1,6 +1,6 @@
 // The names of the options that definitions, submits and enqueues have in common.
 
-import { fieldNames, plainNames } from "../model/job-fields.ts";
+import { definitionOptionNames, namesOf, optionRows } from "../model/job-options.ts";
 import type { TaskPolicy, UndoRetry } from "./policy.ts";
 import { ifUnknown, isLiteral, names, type Names } from "../calls/signature.ts";
 
@@ -12,7 +12,7 @@ export const retryNames = names(
 ) satisfies Names<UndoRetry>;
 
 export const taskPolicyNames = {
-  ...names(...fieldNames({ sources: ["policy", "unnamedPolicy"] })),
+  ...names(...definitionOptionNames),
   needs: { ...names("cpu", "memory", "gpu", "custom"), labels: names("required", "preferred") },
   timeouts: names("queued", "run", "idle", "silence"),
   retry: { ...retryNames, memoryMax: true },
@@ -40,6 +40,6 @@ function dependencyShape(job: object) {
 
 export const jobNames = {
   ...taskPolicyNames,
-  ...names(...plainNames, "labels", "delay", "delayMax"),
+  ...names(...namesOf(optionRows.filter((row) => row.source === "submit"))),
   after: [dependencyShape],
 } as const;

@@ -6,10 +6,11 @@ import { parseRate } from "../data/rate.ts";
 import { SkeinError } from "../errors.ts";
 import type { JobSpecInput } from "../job-spec.ts";
 import { limits } from "../limits.ts";
-import type { Concurrency, JobSpec, KeysFrom, Labels } from "../model.ts";
+import type { Concurrency, KeysFrom } from "../model.ts";
 import { anyNumber, overrideConcurrency, unlessGiven } from "../model/concurrency.ts";
-import { plainNames, type FieldName } from "../model/job-fields.ts";
+import { durationOptions, plainNames } from "../model/job-options.ts";
 import { parseBackoff } from "./backoff.ts";
+import type { PerJobOptions } from "./per-job-options.ts";
 import type { TaskConcurrency, TaskNeeds, TaskPolicy, UndoRetry } from "./policy.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 import { memoryMaxFault } from "../compute/memory-max.ts";
@@ -17,14 +18,8 @@ import { checkCache } from "../compute/cache.ts";
 import { undoFault } from "../apps/undos.ts";
 
 type Policy = TaskPolicy<Cores> & Pick<TaskPolicy, "onFailure">;
-type Options = Policy & {
-  readonly labels?: Labels | undefined;
-  readonly delay?: Duration | undefined;
-  readonly delayMax?: Duration | undefined;
-  readonly tenant?: string | undefined;
-};
-
-export type PlainOptions = Pick<JobSpec, FieldName<"plain">>;
+type Options = Policy & PerJobOptions;
+type PlainOptions = Pick<PerJobOptions, (typeof plainNames)[number]>;
 
 export type PolicySpec = {
   -readonly [Key in Exclude<keyof JobSpecInput, "task" | "code">]?: JobSpecInput[Key];
@@ -58,8 +53,10 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   if (queue !== undefined) spec.queue = queue;
   if (priority !== undefined) spec.priority = priority;
   if (options.labels !== undefined) spec.labels = options.labels;
-  if (options.delay !== undefined) spec.delayMs = parseDelay(options.delay, "delay");
-  if (options.delayMax !== undefined) spec.delayMaxMs = parseDuration(options.delayMax, "delayMax");
+  for (const { name, field, unit } of durationOptions) {
+    const given = options[name];
+    if (given !== undefined) spec[field] = durationParsers[unit](given, name);
+  }
   if (isSet(needs)) spec.needs = toNeeds(needs);
   if (isSet(timeouts)) {
     spec.timeouts = defined({
@@ -95,6 +92,7 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   return spec;
 }
 
+const durationParsers = { duration: parseDuration, delay: parseDelay };
 const retryNames = ["attempts", "backoff", "backoffMax", "finalErrors"];
 
 function retrySpec(retry: UndoRetry, name: string) {
@@ -128,7 +126,7 @@ function ageOf(cache: Policy["cache"]): number | undefined {
  * The options of a named job, for `givenSchema`. Unlike in `policySpec`, a value that equals the default stays, because it
  * overrides the task's definition. They must have the older names. @throws SkeinError `invalid`
  */
-export function givenSpec(options: Options & PlainOptions): PolicySpec {
+export function givenSpec(options: Options): PolicySpec {
   const spec = policySpec({}, options);
   const { needs, scratch, gang, perSlot } = options;
   if (spec.needs && needs) spec.needs = { ...spec.needs, amounts: amountsOf(needs) };

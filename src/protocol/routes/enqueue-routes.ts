@@ -6,7 +6,7 @@ import { callerPath, jobRef, labels, name } from "../fields.ts";
 import { jobSpecSchema, plainShape } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import { jobStates } from "../model.ts";
-import type { FieldName } from "../model/job-fields.ts";
+import { durationOptions, recordOf, type OptionRow } from "../model/job-options.ts";
 import type { Route } from "../route.ts";
 import { waitQuery } from "./time-queries.ts";
 import { waiterQuery } from "./waiter-query.ts";
@@ -22,14 +22,12 @@ const option = (description: string) => z.looseObject({}).meta({ description });
 const dependency = jobSpecSchema.shape.after.unwrap().element;
 
 type OptionName =
-  | Exclude<FieldName<"plain" | "converted" | "policy">, "delayMs" | "delayMaxMs">
+  | OptionRow<{ source: "submit" | "policy" }>["name"]
   | "input"
   | "id"
   | "reuseId"
   | "callKey"
   | "at"
-  | "delay"
-  | "delayMax"
   | "traceparent";
 
 /** It only describes a member. The handler reads each by itself, so that a bad one fails alone. */
@@ -48,13 +46,7 @@ export const enqueuedJobSchema = z
         "Only for reuseId: a key that is unique to this call. A repeat with the same key returns its job even if that has finished.",
     }),
     at,
-    delay: duration.meta({
-      description: 'A duration such as "5m", or milliseconds. Cannot be combined with at.',
-    }),
-    delayMax: duration.meta({
-      description:
-        "With unique: the longest that new jobs can postpone a run, counted from the first of them.",
-    }),
+    ...recordOf(durationOptions, "name", ({ description }) => duration.meta({ description })),
     labels,
     ...plainShape,
     after: z.array(z.union([jobRef, dependency])),

@@ -9,6 +9,7 @@ import { endStates, overlaps } from "../model.ts";
 import type { Route } from "../route.ts";
 import { jobSchema } from "../views.ts";
 import { givenSchema } from "../apps/given-options.ts";
+import { recordOf, refusedOptions } from "../model/job-options.ts";
 import { enqueuedJobSchema } from "../routes/enqueue-routes.ts";
 
 const missed = z.enum(["last", "none"]);
@@ -22,7 +23,9 @@ const zonedTime = z
     "must be a time with a zone, such as 2027-03-01T01:30:00Z",
   );
 
-const specSchema = jobSpecSchema.omit({ after: true, overlap: true });
+const refusedFields = recordOf(refusedOptions("scheduled"), "field", () => true);
+const refusedNames = recordOf(refusedOptions("scheduled"), "name", () => true);
+const specSchema = jobSpecSchema.omit({ ...refusedFields, overlap: true });
 
 export const scheduleSettingsSchema = z.strictObject({
   /** Specify either `cron` or `everyMs`. */
@@ -46,11 +49,11 @@ export const scheduleSettingsSchema = z.strictObject({
   /** The name of an app's task. Each run reads its current definition. */
   task: name.optional(),
   /** Only for `task`: settings that override the task's defaults. */
-  options: givenSchema.omit({ after: true, overlap: true }).optional(),
+  options: givenSchema.omit({ ...refusedFields, overlap: true }).optional(),
   /** Instead of `options`: the same settings, written as in an enqueue. */
   enqueueOptions: enqueuedJobSchema
     .omit({ task: true, input: true, id: true, reuseId: true, callKey: true })
-    .omit({ at: true, delay: true, after: true, overlap: true, traceparent: true })
+    .omit({ ...refusedNames, at: true, delay: true, overlap: true, traceparent: true })
     .optional(),
   /** Each run has one task for each input. The default is one task with the input null. */
   inputs: z.array(z.unknown()).min(1).optional(),

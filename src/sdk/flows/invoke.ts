@@ -2,10 +2,12 @@
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
+import { namesOf, refusedOptions } from "../../protocol/model/job-options.ts";
 import { listLabel, settledList, stepLabel } from "../../protocol/model/steps.ts";
 import { outcomesOf, recordedOutcome } from "./child-value.ts";
 import type { Skein } from "../skein.ts";
 import type { SubmitOptions } from "../spec.ts";
+import type { InvokeOptions } from "../step-context.ts";
 import { isTask, type Task } from "../task.ts";
 import { checkInputList } from "../submit/feed.ts";
 import { isOutputs } from "../refs.ts";
@@ -22,14 +24,11 @@ interface Invocation {
 /** With these, the job would not be a child that only its step decides about. */
 const refused = [
   "key",
-  "unique",
-  "uniqueScope",
-  "overlap",
-  "delayMax",
+  ...namesOf(refusedOptions("child")),
   "detached",
   "outlive",
   "signal",
-] as const;
+] satisfies Exclude<keyof SubmitOptions, keyof InvokeOptions>[];
 
 /** Returns the child's id. */
 export async function submitInvoked(skein: Skein, invocation: Invocation): Promise<string> {

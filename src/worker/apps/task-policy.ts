@@ -5,7 +5,7 @@ import { undoName } from "../../protocol/apps/undos.ts";
 import { checkNames } from "../../protocol/calls/check-call.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
-import { policyNames } from "../../protocol/model/job-fields.ts";
+import { policyNames } from "../../protocol/model/job-options.ts";
 import { withOlderNames } from "../../protocol/policy/older-names.ts";
 import { addedNames, checkFitsNamed } from "../../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../../protocol/policy/policy.ts";

@@ -22,7 +22,7 @@ const by = ownTokenName;
 const code = { kind: "function", bundle: "a".repeat(64) } as const;
 const input = Buffer.from('{"shop":"north"}\n');
 const memory = { budget: { parsedBytesMax: Infinity }, parsedBytes: 0 } as never;
-const task = defineTask({ name: "send" }, () => null);
+const task = defineTask({ name: "send", run: () => null });
 
 type Route = (build: Build, random: Random, released: Build) => unknown;
 

@@ -11,6 +11,7 @@ import type { RetryMode } from "../../../core/steps/retry-plan.ts";
 import { incompleteJob, SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
+import { inheritedBy } from "../../../protocol/model/job-inheritance.ts";
 import { count, listed, shortId } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
@@ -353,7 +354,8 @@ async function tasksToRetry(
 
 /** A retry is no scheduled run. It repeats old work, so it must not replace a newer job. */
 export function specOfRetry(source: JobSpec): JobSpec {
-  const { scheduled, resumes: _resumes, delayMaxMs: _max, debouncedMs: _ms, ...spec } = source;
+  const spec = inheritedBy("retry", source);
+  const { scheduled } = source;
   // The work is still that of the time that was meant, and a command may depend on it.
   const code = scheduled ? withScheduled(spec.code, scheduled.wall) : spec.code;
   return { ...spec, code, ...(spec.unique !== undefined && { overlap: "skip" }) };

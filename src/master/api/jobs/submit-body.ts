@@ -24,7 +24,7 @@ import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { sharedNeeds } from "../../../protocol/sharing.ts";
 import { splitSpec } from "../../../protocol/own-fields.ts";
-import { ownOptionNames } from "../../../protocol/model/job-fields.ts";
+import { ownOptionNames } from "../../../protocol/model/job-options.ts";
 import type { MemoryClaim } from "../http/request-memory.ts";
 import { isObject, parseBody, parseJson } from "../http/validation.ts";
 import { namedSpecSchema } from "../../../protocol/apps/given-options.ts";

@@ -16,7 +16,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { namePattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
-import { fieldNames, ownOptionNames } from "../../../protocol/model/job-fields.ts";
+import { durationOptions, enqueueOptions } from "../../../protocol/model/job-options.ts";
 import { withOlderNames } from "../../../protocol/policy/older-names.ts";
 import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
 import { checkFitsNamed, givenSpec } from "../../../protocol/policy/policy-spec.ts";
@@ -62,8 +62,10 @@ const bodySchema = z.compile(
 );
 const memberNames = Object.keys(enqueuedJobSchema.shape);
 const knownNames = new Set(memberNames);
-const kindNames = new Set<string>(fieldNames({ sources: ["policy", "plain"], scope: "kind" }));
-const ownNames = new Set<string>(ownOptionNames);
+/** `timeOf` reads the delay, because a named job has a start time instead. */
+const scopes = new Map<string, "kind" | "job">(
+  enqueueOptions.filter(({ name }) => name !== "delay").map(({ name, scope }) => [name, scope]),
+);
 const optionsSchema = z.compile(givenSchema);
 const noOptions: GivenOptions = {};
 
@@ -183,8 +185,9 @@ function readMember(member: unknown, exact: unknown, { wall, policies }: Reading
     }
     // Many languages write an option that is not set as null.
     if (member[name] === null) continue;
-    if (kindNames.has(name)) (policy ??= {})[name] = member[name];
-    else if (ownNames.has(name) || name === "delayMax") (own ??= {})[name] = member[name];
+    const scope = scopes.get(name);
+    if (scope === "kind") (policy ??= {})[name] = member[name];
+    else if (scope === "job") (own ??= {})[name] = member[name];
   }
   const { task, traceparent } = member;
   if (typeof task !== "string" || !namePattern.test(task)) {
@@ -272,11 +275,13 @@ function policyOf(fields: Fields, known: Reading["policies"]): GivenOptions {
 }
 
 function ownOf(own: Record<string, unknown>): GivenOptions {
-  const { after, concurrency, delayMax } = own;
-  if (delayMax !== undefined) {
-    own["delayMaxMs"] = specOf({ delayMax }).delayMaxMs;
-    delete own["delayMax"];
+  for (const { name, field } of durationOptions) {
+    const given = own[name];
+    if (given === undefined) continue;
+    delete own[name];
+    own[field] = specOf({ [name]: given })[field];
   }
+  const { after, concurrency } = own;
   if (concurrency !== undefined) own["concurrency"] = specOf({ concurrency }).concurrency;
   if (after !== undefined) {
     own["after"] = [after].flat().map((job) => (typeof job === "string" ? { job } : job));

@@ -3,14 +3,17 @@
 
 import { durationUnits } from "../../../protocol/data/duration.ts";
 import { JsonNumber, parseExact } from "../../../protocol/data/exact-json.ts";
+import { durationOptions, enqueueOptions } from "../../../protocol/model/job-options.ts";
 import { isObject } from "../http/validation.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
+const textOptions = enqueueOptions.filter(({ unit }) => unit === "text");
+
 /** `exact` has the same options with all digits of their numbers. `wall` is the time of the call. */
 export function withSqlValues(options: Fields, exact: Fields, wall: number): Fields {
   const converted = { ...options };
-  for (const name of ["tenant", "unique", "queue"]) {
+  for (const { name } of textOptions) {
     if (name in exact) converted[name] = textOf(exact[name]);
   }
   const { labels, concurrency } = exact;
@@ -22,7 +25,7 @@ export function withSqlValues(options: Fields, exact: Fields, wall: number): Fie
   if (isObject(concurrency) && "key" in concurrency) {
     converted["concurrency"] = { ...concurrency, key: textOf(concurrency["key"]) };
   }
-  for (const name of ["delay", "delayMax"]) {
+  for (const { name } of durationOptions) {
     const time = options[name];
     if (typeof time === "string") converted[name] = intervalMs(time, wall) ?? time;
   }

@@ -1,0 +1,43 @@
+// The options of a job that a submit and an enqueue have in common, as users write them.
+
+import type { Overlap } from "../model.ts";
+import type { Duration } from "./units.ts";
+
+/** The options that both a submit and an enqueue accept, in addition to those of the task's definition. */
+export interface PerJobOptions {
+  /** The job's labels. Lists can be filtered by them, and tasks can read them from `ctx.labels`. */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  /** The tasks wait at least this long. */
+  readonly delay?: Duration | undefined;
+  /**
+   * With `unique`: the longest that new jobs can postpone a run by replacing each other, counted from the first of
+   * them. It overrides a longer `delay`.
+   */
+  readonly delayMax?: Duration | undefined;
+  /**
+   * Jobs that must succeed first, by the ids that Skein assigned (an enqueue's `jobId`). With `on: "ended"`, that job
+   * only has to finish, in any state. A submit adds the jobs whose outputs appear in its inputs.
+   */
+  readonly after?:
+    | readonly (string | { readonly id: string; readonly on?: "ended" | undefined })[]
+    | undefined;
+  /** Your jobs with this name run one at a time. */
+  readonly unique?: string | undefined;
+  /**
+   * Which jobs share the `unique` name. With "submitter" (the default), all jobs that your token's name submits,
+   * of any task. With "task", the named jobs of this task that also set it, whoever enqueues them.
+   */
+  readonly uniqueScope?: "submitter" | "task" | undefined;
+  /**
+   * What happens while an earlier job with the same `unique` name is unfinished. With "follow" (the default), the
+   * new job waits, and replaces one that has not started. "replace" cancels the earlier job. "skip" creates
+   * no job, and returns the earlier one: a submit with `isNew: false`, and an enqueue with `skipped: true`.
+   */
+  readonly overlap?: Overlap | undefined;
+  /**
+   * The tenant that the job runs for, such as a customer id. Tenants in the same queue and priority are served
+   * round-robin, so one with many jobs cannot starve the others. It overrides the task's own `tenant`. A child
+   * without either inherits its parent's tenant.
+   */
+  readonly tenant?: string | undefined;
+}
