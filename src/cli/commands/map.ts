@@ -72,7 +72,7 @@ export function defineMap(map: Command, cli: Cli): void {
     .option("--text", "read lines as plain text, not JSON")
     .option("-0, --null", "inputs are NUL-terminated, as with find -print0")
     .option(...encodingFlag)
-    .option("--separator <mark>", "cell separator for --rows (default: detected)")
+    .option("--separator <mark>", "for --rows, such as whitespace (default: detected)")
     .option("--no-header", "--rows has no header row: columns are {1}, {2}, {3}")
     .option("--stop", "when a task fails, cancel the unfinished ones")
     .option("-d, --detach", "print the job id without waiting")

@@ -7,6 +7,7 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { readOnce } from "../../lib/files/read-once.ts";
 import { withSlashes } from "../../lib/platform/paths.ts";
+import { plural } from "../../protocol/text.ts";
 import type { Io } from "../process/io.ts";
 import { usageError } from "../text/errors.ts";
 import { decoded, type TextSource } from "./decoded.ts";
@@ -14,6 +15,7 @@ import { asArgument, InputFile, nameAmong } from "./input-file.ts";
 import { jsonValues } from "./json-values.ts";
 import { parseDecimalRange, parseRange } from "./range.ts";
 import { rowsOf } from "./rows.ts";
+import type { ColumnUse } from "./whitespace-table.ts";
 
 export interface MapInputs {
   readonly items: Iterable<unknown> | AsyncIterable<unknown>;
@@ -51,6 +53,7 @@ export interface InputOptions extends ReadOptions {
 export interface RowOptions extends ReadOptions {
   readonly separator?: string | undefined;
   readonly header: boolean;
+  readonly use?: ColumnUse | undefined;
 }
 
 /** Concatenates the inputs of all --input values, in order. */
@@ -68,14 +71,14 @@ export async function readRowFiles(
   files: readonly string[],
   options: RowOptions,
 ): Promise<MapInputs> {
-  const { separator, header, isCommand } = options;
+  const { separator, header, isCommand, use } = options;
   const parts: MapInputs[] = [];
   for (const name of files) {
     const found = await find(name, "--rows", options);
     if (!found || found.kind === "folder") {
       throw usageError(`--rows: there is no file "${name}".`, "Check the path.");
     }
-    const rows = rowsOf(found.source, { separator, header, isCommand });
+    const rows = rowsOf(found.source, { separator, header, isCommand, use });
     parts.push({ items: noticedIfEmpty(rows, found.source, "rows"), size: undefined });
   }
   return allOf(parts);
@@ -196,7 +199,16 @@ async function* noticedIfEmpty(items: AsyncIterable<unknown>, source: TextSource
 }
 
 async function* textLines(source: TextSource, end: "\n" | "\0"): AsyncGenerator<string> {
+  let hasLineFeed = false;
   for await (const block of decoded(source, end)) {
+    // Only the last block can lack a line end.
+    hasLineFeed ||= block.includes("\n");
+    if (end === "\n" && !hasLineFeed && block.trim().includes("\r")) {
+      const found = `${source.name} has ${plural(block.split("\r").length - 1, "CR")} and no LF`;
+      source.say(
+        `${found}, so it is read as one input. To split it, convert it with tr '\\r' '\\n'.`,
+      );
+    }
     for (const line of block.split(end)) {
       // A file name can contain anything except NUL, so nothing is trimmed.
       if (end === "\0" && line !== "") yield line;

@@ -22,9 +22,8 @@ export function checkColumns(typed: readonly string[], braces: Braces): string[]
   checkQuoted(typed, columns);
   const names = unknown.filter((mark) => /^[\p{L}\p{N}_][\p{L}\p{N}_ .-]*[./]*$/u.test(mark));
   if (names.length === 0) return [];
-  const mayBeOther = typed.some((word) => otherBraces.test(word));
-  for (const mark of mayBeOther ? [] : names) {
-    if (!typed.some((word) => mayBePlaceholder(mark, word)) || code.test(mark)) continue;
+  for (const mark of names) {
+    if (!typed.some((word) => mayBePlaceholder(mark, word)) || mayBeCode(mark, typed)) continue;
     const [, name = "", part = ""] = /^(.*?)([./]*)$/.exec(mark) ?? [];
     const meant = columns.find((column) => isNear(name, column));
     if (meant !== undefined) {
@@ -39,6 +38,10 @@ export function checkColumns(typed: readonly string[], braces: Braces): string[]
   }
   const left = names.map((mark) => `{${mark}}`).join(", ");
   return [`${left} is left unchanged: the rows have no column of that name.`];
+}
+
+export function mayBeCode(mark: string, typed: readonly string[]): boolean {
+  return code.test(mark) || typed.some((word) => otherBraces.test(word));
 }
 
 /** The shell splits an unquoted {Sample ID} into two arguments. */

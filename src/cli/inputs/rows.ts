@@ -12,7 +12,7 @@ const headChars = 64 * 1_024;
 
 export async function* rowsOf(
   source: TextSource,
-  options: Pick<TableOptions, "header" | "separator"> & Pick<JsonOptions, "isCommand">,
+  options: Pick<TableOptions, "header" | "separator" | "use"> & Pick<JsonOptions, "isCommand">,
 ): AsyncGenerator<unknown> {
   const { name, say } = source;
   const blocks = decoded(source, "any");

@@ -1,4 +1,4 @@
-// Reads tables delimited by commas, semicolons, tabs or pipes. csv-parse handles quotes and line endings.
+// Reads tables delimited by commas, semicolons, tabs, pipes or whitespace. csv-parse handles quotes and line endings.
 // This file detects the separator and checks each row against the header.
 
 import { pipeline, Readable } from "node:stream";
@@ -8,12 +8,20 @@ import { limits } from "../../protocol/limits.ts";
 import { plural } from "../../protocol/text.ts";
 import { usageError } from "../text/errors.ts";
 import { tooLarge } from "./decoded.ts";
+import {
+  checkWhitespace,
+  type ColumnUse,
+  whitespaceAsCsv,
+  whitespaceHint,
+  widthWatch,
+} from "./whitespace-table.ts";
 
 export interface TableOptions {
   readonly name: string;
   readonly separator?: string | undefined;
   /** Without a header, each row is an array of cells. */
   readonly header: boolean;
+  readonly use?: ColumnUse | undefined;
   readonly say: (notice: string) => void;
 }
 
@@ -58,11 +66,16 @@ export async function* tableRows(
   // Excel declares the separator in a "sep=" line.
   const said = /^"?sep=(.)"?\r?\n/i.exec(head);
   const text = said ? head.slice(said[0].length) : head;
-  const delimiter = typedSeparator(text, options) ?? said?.[1] ?? (await separatorOf(text, name));
+  const isWhitespace = options.separator?.toLowerCase() === "whitespace";
+  const typed = isWhitespace ? "," : typedSeparator(text, options);
+  const delimiter = typed ?? said?.[1] ?? (await separatorOf(text, name));
+  if (!isWhitespace) checkWhitespace(await firstRows(text, delimiter), delimiter, options);
   const hasQuoting = delimiter !== "\t" || !hasOpenQuotes(text);
+  const requoted = (lines: string) => (hasQuoting ? withTextQuotes(lines, delimiter) : lines);
+  const prepared = isWhitespace ? whitespaceAsCsv : requoted;
   async function* blocks() {
-    yield hasQuoting ? withTextQuotes(text, delimiter) : text;
-    for await (const block of rest) yield hasQuoting ? withTextQuotes(block, delimiter) : block;
+    yield prepared(text);
+    for await (const block of rest) yield prepared(block);
   }
   const quote = hasQuoting ? '"' : false;
   const keepingEmpty = { ...lenient, skip_records_with_empty_values: false };
@@ -73,10 +86,12 @@ export async function* tableRows(
   // R's write.table quotes the names of the rows, and leaves their column out of the header.
   let mayLackName = /^"[^\r\n]*"\r?\n"/.test(text);
   const padded = paddingOf(delimiter, options);
+  const noticeWidth = isWhitespace && !options.header ? widthWatch(options) : undefined;
   try {
-    for await (const { record, info } of withoutEmpty(parser, options)) {
+    for await (const { record, info } of noticingComments(withoutEmpty(parser, options), options)) {
+      noticeWidth?.(record, info.lines);
       if (!options.header) yield record;
-      else if (!names) names = checkNames(record, name);
+      else if (!names) names = checkNames(record, name, delimiter);
       else {
         const hasOneMore = record.length === names.length + 1 && record.at(-1) !== "";
         if (mayLackName && hasOneMore && names.length > 1) names = checkNames(["", ...names], name);
@@ -110,6 +125,20 @@ async function* withoutEmpty(lines: AsyncIterable<Line>, { name, say }: TableOpt
     [hasBegun, isTold] = [true, firstEmpty !== undefined];
     yield line;
   }
+}
+
+/** "#" may begin a comment or a value, such as a color. Skipping such rows could lose data. */
+async function* noticingComments(lines: AsyncIterable<Line>, { name, header, say }: TableOptions) {
+  let [rows, marked, first] = [header ? -1 : 0, 0, 0];
+  for await (const line of lines) {
+    if (++rows > 0 && line.record[0]?.startsWith("#") && ++marked === 1) first = line.info.lines;
+    yield line;
+  }
+  if (marked === 0 || marked === rows) return;
+  const found = `${name} has ${plural(marked, "row that begins", "rows that begin")} with "#"`;
+  say(
+    `${found}, starting at line ${first}. Such rows are inputs, not comments. To skip them, remove them from the table.`,
+  );
 }
 
 /** Reads --separator, which may be a name or an escape, because a tab is hard to type. */
@@ -198,6 +227,19 @@ async function separatorOf(head: string, name: string): Promise<string> {
   return best.delimiter;
 }
 
+async function firstRows(head: string, delimiter: string) {
+  const { parse } = await import("csv-parse/sync");
+  const lines = head.slice(0, triedChars).split(/[\r\n]+/, headRows);
+  return lines.flatMap((raw) => {
+    try {
+      return parse(raw, { ...lenient, delimiter }).map((record) => ({ raw, record }));
+    } catch {
+      // A quoted cell may span lines. Invalid quotes are reported when the rows are read.
+      return [{ raw, record: raw.split(delimiter) }];
+    }
+  });
+}
+
 /** On a tie, returns the largest width. */
 function mostCommon(widths: readonly number[]): number {
   const times = new Map<number, number>();
@@ -207,12 +249,16 @@ function mostCommon(widths: readonly number[]): number {
 }
 
 /** pandas and R leave the first column without a name, and some programs end each line with a separator. */
-function checkNames(record: readonly string[], name: string): readonly string[] {
+function checkNames(record: readonly string[], name: string, delimiter = ""): readonly string[] {
   const names = record.slice(0, record.findLastIndex((cell) => cell !== "") + 1);
   const nameless = names.indexOf("", 1);
   const hint =
     "The first row must contain the column names: remove anything above it, or add --no-header.";
-  if (nameless >= 0) throw usageError(`${name}: column ${nameless + 1} has no name.`, hint);
+  if (nameless >= 0)
+    throw usageError(
+      `${name}: column ${nameless + 1} has no name.`,
+      delimiter === " " ? whitespaceHint : hint,
+    );
   const twice = names.find((one, i) => names.indexOf(one) < i);
   if (twice !== undefined) throw usageError(`${name}: two columns are named "${twice}".`, hint);
   return names;
@@ -243,7 +289,7 @@ function row(
     const hint =
       delimiter === "\t" && !over
         ? "Separate the cells with tabs, also before empty ones, and remove comments."
-        : "Quote cells that contain the separator, and remove titles above the header.";
+        : "Quote cells that contain the separator, and remove comments and titles above the header.";
     throw usageError(`${where} has ${count}.`, hint);
   }
   return objectInOrder(names.map((name, i) => [name, cells[i] ?? ""]));

@@ -5,7 +5,13 @@ import { plural } from "../../protocol/text.ts";
 import type { Task } from "../../sdk/task.ts";
 import { warnOnce } from "../../sdk/warn-once.ts";
 import { checkGrid, crossed, parseGrid } from "../inputs/grid.ts";
-import { allOf, type MapInputs, readInputs, readRowFiles } from "../inputs/inputs.ts";
+import {
+  allOf,
+  type MapInputs,
+  readInputs,
+  readRowFiles,
+  type RowOptions,
+} from "../inputs/inputs.ts";
 import { shellNotices } from "../inputs/line-notices.ts";
 import type { OwnPath } from "../inputs/own-files.ts";
 import { again, fillCommand, marksIn } from "../inputs/placeholders.ts";
@@ -108,7 +114,8 @@ async function mappedCommand(
     );
   }
   const sends = movesFiles(options) || templates.length > 0;
-  const read = await inputsOf(options, { isCommand: true, sends }, cli);
+  const use = { command: typed, paths: templates, grid: gridNames(options) };
+  const read = await inputsOf(options, { isCommand: true, use, sends }, cli);
   const ownPaths = [...linesToSend(options, read, templates), ...templates.map(asOwnPath)];
   const inputs = { ...read, hasOwnFiles: ownPaths.length > 0 };
   checkSend(options, inputs);
@@ -166,9 +173,13 @@ function checkSend({ send, cwd }: MapFlags, { files = [], hasOwnFiles }: MapInpu
   throw usageError(`--send has nothing to send, because ${why}.`, hint);
 }
 
-function appendedMarks({ input, rows, grid = [] }: MapFlags): string[] {
-  const names = grid.map((word) => word.slice(0, word.indexOf("=")));
-  return (input ?? rows) ? ["", ...names] : names;
+function gridNames({ grid = [] }: MapFlags): string[] {
+  return grid.map((word) => word.slice(0, word.indexOf("=")));
+}
+
+function appendedMarks(options: MapFlags): string[] {
+  const names = gridNames(options);
+  return (options.input ?? options.rows) ? ["", ...names] : names;
 }
 
 /** A mistake in the last row of a sample sheet should not cancel a job that has begun. */
@@ -199,7 +210,7 @@ function tooMany(input: string | undefined, file = "", words: readonly string[] 
 
 async function inputsOf(
   options: MapFlags,
-  { isCommand, sends }: { readonly isCommand: boolean; readonly sends: boolean },
+  { isCommand, sends, use }: Pick<RowOptions, "isCommand" | "use"> & { readonly sends: boolean },
   cli: Cli,
 ): Promise<MapInputs> {
   const { input = [], rows = [], grid = [], encoding, separator, header } = options;
@@ -223,7 +234,7 @@ async function inputsOf(
   };
   const parts = [
     ...(input.length > 0 ? [await readInputs(input, lines)] : []),
-    ...(rows.length > 0 ? [await readRowFiles(rows, { ...reading, separator, header })] : []),
+    ...(rows.length > 0 ? [await readRowFiles(rows, { ...reading, separator, header, use })] : []),
   ];
   if (axes.length === 0) return allOf(parts);
   return crossed(parts.length > 0 ? allOf(parts) : undefined, axes, isCommand);
