@@ -164,8 +164,9 @@ export class JobFiles {
       if (files.isEmpty) continue;
       this.#isEmpty = false;
       if (claims) {
+        const displaced = claims.displaced(files.contents);
         files.share((wanted, content) => {
-          const got = claims.claim(task, wanted, content);
+          const got = claims.claim(task, wanted, content, displaced.has(wanted));
           if (got.name !== wanted && ++this.#moved <= namedMax)
             this.#cli.say(`${quoted(wanted)} from task ${name} was saved as ${quoted(got.name)}.`);
           if (!got.isNew && content !== folderContent) this.#merged++;

@@ -1,6 +1,7 @@
 // Finds the files of a value, checks the folder to which a command saves them, and says what it has saved.
 
 import { stat } from "node:fs/promises";
+import { resultNumbers } from "../../files/result-numbers.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import { toPlain } from "../../protocol/data/decode.ts";
 import { layoutsIn } from "../../protocol/data/layout.ts";
@@ -46,13 +47,17 @@ export function withOutputsAsFiles(json: string): string {
 /** Adds the files and layouts of a value. Returns the value as plain JSON, with their paths. */
 export function addValue(json: string, files: FilesToSave): string {
   try {
-    const names: string[] = [];
+    const numberOf = resultNumbers(json, (name, n) => files.isFree(name, n));
+    const names = new Map<string, number>();
     const plain = toPlain(json, (file) => {
-      const { name, path } = files.add(file);
-      names.push(name);
+      const { name, path } = files.add(file, numberOf(names.size, file.name));
+      names.set(name, names.size);
       return path;
     });
-    for (const result of layoutsIn(json, names)) files.addLayout(result);
+    for (const result of layoutsIn(json, [...names.keys()])) {
+      const sibling = names.get(Object.values(result.outputs)[0]?.name ?? "") ?? -1;
+      files.addLayout(result, (name) => numberOf(sibling, name));
+    }
     return plain;
   } catch (cause) {
     if (!(cause instanceof BadValue)) throw cause;

@@ -85,7 +85,7 @@ export class FilesToSave {
   readonly #files = new Map<string, FileRef>();
   /** The final names of the files that another value saves, by the name that `add` gave them. */
   readonly #merged = new Map<string, string>();
-  #results: LaidOut[] = [];
+  #results: (LaidOut & { readonly numberOfLink: (name: string) => number })[] = [];
   readonly #notes: string[] = [];
 
   constructor(folder: string, isOneName = (a: string, b: string) => isOneNameIn(folder, a, b)) {
@@ -104,9 +104,14 @@ export class FilesToSave {
     return [...this.#files.values(), ...made].map(({ name }) => join(this.#folder, name));
   }
 
+  /** What `share` will claim for each file. */
+  get contents(): Map<string, string> {
+    return new Map([...this.#files.values()].map((file) => [file.name, contentOf(file)]));
+  }
+
   /** If the name clip.mov is taken, even by an equal file, this one becomes clip-2.mov. */
-  add({ hash, size, encoding, mode, name: wanted }: FileRef): SavedFile {
-    const name = this.#take(wanted);
+  add({ hash, size, encoding, mode, name: wanted }: FileRef, firstNumber = 1): SavedFile {
+    const name = this.#take(wanted, firstNumber);
     const file = { hash, size, encoding, name, ...(mode !== undefined && { mode }) };
     this.#files.set(name, file);
     return { ...file, path: join(this.#folder, name) };
@@ -121,15 +126,15 @@ export class FilesToSave {
   }
 
   /** The files in `outputs` have the names that `add` gave them. */
-  addLayout({ outputs, layout = [] }: LaidOut): void {
-    this.#results.push({ outputs, layout: layout.filter(isLayoutEntry) });
+  addLayout({ outputs, layout = [] }: LaidOut, numberOfLink = (_name: string) => 1): void {
+    this.#results.push({ outputs, layout: layout.filter(isLayoutEntry), numberOfLink });
   }
 
   /** Lets `claim` choose all names, in a folder to which other values are saved too. Call it after adding. */
   share(claim: (name: string, content: string) => Claimed): void {
     const names = new Map<string, string>();
     for (const [key, file] of this.#files) {
-      const { name, isNew } = claim(file.name, `${file.encoding} ${file.hash}`);
+      const { name, isNew } = claim(file.name, contentOf(file));
       names.set(file.name, name);
       if (isNew) this.#files.set(key, { ...file, name });
       else {
@@ -194,7 +199,7 @@ export class FilesToSave {
         root,
         times,
         nameOfFile: (file) => this.#files.get(file.name)?.name ?? this.#merged.get(file.name),
-        nameForLink: (wanted) => this.#take(wanted, options.onNote),
+        nameForLink: (wanted) => this.#take(wanted, result.numberOfLink(wanted), options.onNote),
         note: options.onNote,
       });
     }
@@ -202,20 +207,39 @@ export class FilesToSave {
     return saved;
   }
 
-  #take(wanted: string, note = (text: string): void => void this.#notes.push(text)): string {
-    const extension = extname(wanted);
-    const stem = wanted.slice(0, wanted.length - extension.length);
-    for (let n = (this.#numbers.get(wanted) ?? 0) + 1; ; n++) {
-      const name = n === 1 ? wanted : numberedName(stem, n, extension);
-      const key = name.normalize().toLowerCase();
-      const alike = this.#taken.get(key) ?? [];
-      if (alike.some((other) => other === name || this.#isOneName(other, name))) continue;
-      this.#taken.set(key, [...alike, name]);
-      this.#numbers.set(wanted, n);
-      if (n > 1) note(renamedText(wanted, name));
-      return name;
-    }
+  isFree(wanted: string, number: number): boolean {
+    const name = numbered(wanted, number);
+    const alike = this.#taken.get(folded(name)) ?? [];
+    return !alike.some((other) => other === name || this.#isOneName(other, name));
   }
+
+  #take(
+    wanted: string,
+    firstNumber = 1,
+    note = (text: string): void => void this.#notes.push(text),
+  ): string {
+    let n = Math.max(firstNumber, (this.#numbers.get(wanted) ?? 0) + 1);
+    while (!this.isFree(wanted, n)) n++;
+    const name = numbered(wanted, n);
+    this.#taken.set(folded(name), [...(this.#taken.get(folded(name)) ?? []), name]);
+    this.#numbers.set(wanted, n);
+    if (n > 1) note(renamedText(wanted, name));
+    return name;
+  }
+}
+
+function contentOf({ encoding, hash }: FileRef): string {
+  return `${encoding} ${hash}`;
+}
+
+function numbered(name: string, number: number): string {
+  const extension = extname(name);
+  const stem = name.slice(0, name.length - extension.length);
+  return number === 1 ? name : numberedName(stem, number, extension);
+}
+
+function folded(name: string): string {
+  return name.normalize().toLowerCase();
 }
 
 async function isKept(root: string, file: FileRef, { resuming, signal }: SaveOptions) {

@@ -204,3 +204,24 @@ test("a process in another session finishes what it prints", async () => {
   const script = `setsid sh -c ': > up; ${late}' $$ & until [ -e up ]; do sleep 0.01; done`;
   expect(await printed(script, null)).toBe("late\n");
 });
+
+test.each([
+  ["d.txt|d.txt d.meta|d.txt d.meta", "d.txt|d-2.txt d-2.meta|d-3.txt d-3.meta"],
+  ["a.bam|a.bam.bai a.bam", "a.bam|a-2.bam.bai a-2.bam"],
+  ["model|score|model score", "model|score-2|model-3 score-3"],
+  ["p.log p.1.csv|p.log p.2.csv", "p.log p.1.csv|p-2.log p.2.csv"],
+  ["a.bam|a.bam|a.bai|a.bai", "a.bam|a-2.bam|a.bai|a-2.bai"],
+  ["d.txt d-2.meta|d.txt d.meta", "d.txt d-2.meta|d-3.txt d-3.meta"],
+])("the results %s are placed as %s", async (given, placed) => {
+  const results = (text: string) => text.split("|").map((one) => one.split(" "));
+  const input = results(given).map((names) => names.map((name) => store.file(name, "x")));
+  const paths = (await printed("cat", input)).replaceAll("WORK/", "");
+  expect(JSON.parse(paths)).toEqual(results(placed));
+});
+
+test("a link gets the number of its result, which avoids the job's own files", async () => {
+  const first = { exitCode: 0, outputs: { "clip.mov": clip } };
+  const second = { ...first, layout: [{ kind: "link", name: "clip.ln", target: "clip.mov" }] };
+  const target = await printed("readlink clip-3.ln", [first, second], { files: [clip] });
+  expect(target).toBe("clip-3.mov\n");
+});

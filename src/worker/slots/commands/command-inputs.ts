@@ -6,13 +6,14 @@
 // - Every occurrence of a file gets its own name, whatever its content. Tasks often have equal results, and a command
 //   that lists its folder must find them all.
 
-import { chmodSync, constants, lstatSync, mkdirSync, writeFileSync } from "node:fs";
+import { chmodSync, constants, existsSync, lstatSync, mkdirSync, writeFileSync } from "node:fs";
 import { copyFile, symlink } from "node:fs/promises";
-import { join, relative } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { text } from "node:stream/consumers";
 import { applyLayout, renamedText } from "../../../files/apply-layout.ts";
 import { DownloadTimes } from "../../../files/download-times.ts";
 import { numberedName } from "../../../files/file-name.ts";
+import { resultNumbers } from "../../../files/result-numbers.ts";
 import { isNoSpace } from "../../../lib/files/no-space.ts";
 import { isLocalName, windowsNameRule, withSlashes } from "../../../lib/platform/paths.ts";
 import { ageAmong, backFromNow, type MtimeOfAge, setAges } from "../../../lib/tar/ages.ts";
@@ -79,20 +80,26 @@ export async function placeFiles(
     const own = sent.filter((file) => !isWorkFolder(file));
     const ofInput = filesOfInput(input);
     for (const dir of sent.filter(isWorkFolder)) await place({ ...dir, shared: false }, () => ".");
-    await eachLimited([...own, ...ofInput], (file) => place(file, (name) => names.take(name)));
+    await eachLimited(own, (file) => place(file, (name) => names.take(name)));
+    const numberOf =
+      ofInput.length > 1 ? resultNumbers(input, (name, n) => names.isFree(name, n)) : () => 1;
+    await eachLimited(ofInput, (file, i) =>
+      place(file, (name) => names.take(name, numberOf(i, name))),
+    );
     const placed = ofInput.flatMap((file) => paths.get(file) ?? []);
-    const taken = new Set(placed.map(({ name }) => name));
+    const taken = new Map(placed.map(({ name }, i) => [name, i]));
     const times = new DownloadTimes();
     for (const file of ofInput) {
       const copied = !isShared(file) && paths.get(file);
       if (copied) times.add(copied.forCommand);
     }
-    for (const result of layoutsIn(input, [...taken])) {
+    for (const result of layoutsIn(input, [...taken.keys()])) {
+      const sibling = taken.get(Object.values(result.outputs)[0]?.name ?? "") ?? -1;
       await applyLayout(result, {
         root: work,
         times,
         nameOfFile: ({ name }) => (taken.has(name) ? name : undefined),
-        nameForLink: (name) => names.take(name),
+        nameForLink: (name) => names.take(name, numberOf(sibling, name)),
         note: (note) => void names.notes.push(note),
       });
     }
@@ -204,8 +211,13 @@ class FreeNames {
     this.#work = work;
   }
 
+  isFree(name: string, number: number): boolean {
+    const path = join(this.#work, dirname(name), numbered(basename(name), number));
+    return path === this.#work || !(this.#taken.has(path) || existsSync(path));
+  }
+
   /** Creates the folders on the way. It never enters a link or a stored folder. */
-  take(name: string): string {
+  take(name: string, firstNumber = 1): string {
     if (!isLocalName(name)) throw new TarError(windowsNameRule, "Rename the file.");
     const parts = partsOf(name);
     const last = parts.pop() ?? "file";
@@ -214,24 +226,28 @@ class FreeNames {
       folder = this.#free(folder, part, true);
       mkdirSync(folder, { recursive: true });
     }
-    const path = this.#free(folder, last, false);
+    const path = this.#free(folder, last, false, firstNumber);
     this.#taken.add(path);
     const taken = withSlashes(relative(this.#work, path));
     if (taken !== [...parts, last].join("/")) this.notes.push(renamedText(name, taken));
     return taken;
   }
 
-  #free(folder: string, name: string, isOnTheWay: boolean): string {
+  #free(folder: string, name: string, isOnTheWay: boolean, firstNumber = 1): string {
     const key = join(folder, name, isOnTheWay ? "/" : "");
-    const [, stem = name, extension = ""] = /^(.[^.]*)(.*)/s.exec(name) ?? [];
-    for (let n = this.#numbers.get(key) ?? 1; ; n++) {
-      const path = join(folder, n === 1 ? name : numberedName(stem, n, extension));
+    for (let n = Math.max(firstNumber, this.#numbers.get(key) ?? 1); ; n++) {
+      const path = join(folder, numbered(name, n));
       const found = lstatSync(path, { throwIfNoEntry: false });
       if (this.#taken.has(path) || (found && !(isOnTheWay && found.isDirectory()))) continue;
       this.#numbers.set(key, n);
       return path;
     }
   }
+}
+
+function numbered(name: string, number: number): string {
+  const [, stem = name, extension = ""] = /^(.[^.]*)(.*)/s.exec(name) ?? [];
+  return number === 1 ? name : numberedName(stem, number, extension);
 }
 
 function failure(thrown: NodeJS.ErrnoException, file: FileRef | undefined): PlacedInput {
