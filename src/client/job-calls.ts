@@ -100,11 +100,15 @@ export interface JobClient extends Added<LaterJobCalls> {
   jobUse(job: string, options?: CallOptions): Promise<JobUseView>;
   /**
    * Gets one job. With `waitMs`, it first waits up to that long for the job to end. With `deletion`, it also reports
-   * what `deleteJob` would remove.
+   * what `deleteJob` would remove. With `scripts`, it counts a map's successes by the versions of its local scripts.
    */
   job(
     job: string,
-    options?: CallOptions & { readonly waitMs?: number | undefined; readonly deletion?: boolean },
+    options?: CallOptions & {
+      readonly waitMs?: number | undefined;
+      readonly deletion?: boolean;
+      readonly scripts?: boolean;
+    },
   ): Promise<JobView>;
   cancelJob(job: string, body?: RouteBody<"cancelJob">, options?: CallOptions): Promise<JobView>;
   /** Only a named job takes `again`. */
@@ -268,7 +272,12 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
     job: (job, options = {}) => {
       const { waitMs } = options;
       const deletion = options.deletion ? "true" : undefined;
-      return ask("job", { params: { job }, query: { wait: waitMs, deletion }, waitMs }, options);
+      const scripts = options.scripts ? "true" : undefined;
+      return ask(
+        "job",
+        { params: { job }, query: { wait: waitMs, deletion, scripts }, waitMs },
+        options,
+      );
     },
     retryJob: (job, { fromStart, again, from, later, unlessSuperseded, dryRun, ...rest } = {}) => {
       const json = { fromStart, again, from, later, unlessSuperseded, dryRun };

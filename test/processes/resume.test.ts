@@ -217,3 +217,41 @@ test.each([
   };
   expect(String(execFileSync("sh", { input: await output("--dry-run") }))).toBe(await output());
 });
+
+test.each(["-- sh job.sh {} ran", "--shell 'sh job.sh {} ran'", "--bash 'sh job.sh {} ran'"])(
+  "a chain of resumes of %s counts the results of other versions of the script",
+  async (command) => {
+    const resume = async (version: number, inputs: number) => {
+      await writeFile("job.sh", `${script} # ${version}`);
+      const { code, stderr } = await skein(`map --here --resume --input 1..${inputs} ${command}`);
+      expect(code, stderr).toBe(0);
+      return stderr
+        .match(/\d+ reused .*? version of \S+/g)
+        ?.join()
+        .replace(/ reused.* of/, "");
+    };
+    expect(await resume(1, 2)).toBeUndefined();
+    expect(await resume(1, 3)).toBeUndefined();
+    const firstJobs = await newestJobs(2);
+    expect(await resume(2, 4)).toBe("3 job.sh.");
+    expect(await resume(2, 4)).toBe("3 job.sh.");
+    expect(await resume(1, 4)).toBe("1 job.sh.");
+    expect(await resume(1, 5)).toBe("1 job.sh.");
+    for (const { id } of firstJobs) await cluster.skein.client.deleteJob(id);
+    await writeFile("job.sh", script);
+    const last = await skein(`map -d --here --resume --input 2..5 ${command}`);
+    expect(last.stderr).toContain("4 reused results are");
+    expect(await ran()).toBe("1,2,3,4,5");
+    expect((await skein(`job get ${last.stdout.trim()} --json`)).stdout).not.toContain("scripts");
+  },
+);
+
+test("the results of a manual retry may be from the fixed script, so their count is an upper bound", async () => {
+  await writeFile("fail-2", "");
+  await map("--input 1..2");
+  await writeFile("job.sh", "echo fixed");
+  const [job] = await newestJobs(1);
+  const retry = await cluster.skein.client.retryJob(job?.id ?? "");
+  await cluster.skein.job(retry.id).wait();
+  expect((await map("--resume --input 1..2")).stderr).toContain("Up to 2 reused results");
+});

@@ -2,13 +2,14 @@
 
 import { hash, randomUUID } from "node:crypto";
 import { InvalidArgumentError, Option, type Command } from "commander";
-import { resumeLabel } from "../../protocol/compute/resume.ts";
+import { resumeLabel, scriptsLabel } from "../../protocol/compute/resume.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { wholeNumber } from "../invocation/options.ts";
 import { jobsHint } from "../invocation/parallel-flags.ts";
 import { usageError } from "../text/errors.ts";
 import type { JobOptions } from "./job-options.ts";
+import { localScripts } from "./local-scripts.ts";
 import type { MapSubmit, MapWork, SubmitSettings } from "./map-work.ts";
 
 export interface SubmitFlags extends JobOptions {
@@ -42,8 +43,12 @@ function parseJobs(text: string): number {
 
 export async function mapSubmit(cli: Cli, work: MapWork, flags: SubmitFlags): Promise<MapSubmit> {
   const label = labelOf(work, flags);
+  const scripts = label !== undefined && work.task.command ? localScripts(work.task.command) : [];
+  const versions = scripts.map(({ id, version }) => `${id}:${version}`).join(" ");
+  const hasRoom = Object.keys(flags.label ?? {}).length + 2 <= limits.labelsMax;
+  const versioned = hasRoom && versions !== "" && { [scriptsLabel]: versions };
   const submit: MapSubmit = flags.resume
-    ? await (await import("./resume-map.ts")).resumingSubmit(cli, work)
+    ? await (await import("./resume-map.ts")).resumingSubmit(cli, work, scripts)
     : (settings) => work.skein.map(work.task, work.sending.items, settings);
   return async (given) => {
     const settings = { ...given, ...limitOf(work, given, flags) };
@@ -53,7 +58,7 @@ export async function mapSubmit(cli: Cli, work: MapWork, flags: SubmitFlags): Pr
     try {
       return await submit({
         ...settings,
-        labels: { ...settings.labels, [resumeLabel]: label },
+        labels: { ...settings.labels, ...versioned, [resumeLabel]: label },
         onJob: (job) => {
           // The requests that send the inputs report any lasting error.
           const beat = () => void job.view({ signal: sent.signal }).catch(() => {});

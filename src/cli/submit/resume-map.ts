@@ -4,6 +4,7 @@
 import { createHash } from "node:crypto";
 import type { Client, JobView, SubmittedView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
+import { shellWord } from "../../protocol/command-line.ts";
 import { resumeLabel } from "../../protocol/compute/resume.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
@@ -15,12 +16,17 @@ import { Skein } from "../../sdk/skein.ts";
 import { PartBuilder } from "../../sdk/submit/inputs.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
+import type { LocalScript } from "./local-scripts.ts";
 import type { MapSubmit, MapWork, SubmitSettings } from "./map-work.ts";
 
 const lookMs = 500;
 
 /** Reads all inputs first, because the submit may have to be repeated. */
-export async function resumingSubmit(cli: Cli, given: MapWork): Promise<MapSubmit> {
+export async function resumingSubmit(
+  cli: Cli,
+  given: MapWork,
+  scripts: readonly LocalScript[],
+): Promise<MapSubmit> {
   const startedAt = performance.now();
   const items: unknown[] = [];
   for await (const item of given.inputs.items) {
@@ -37,15 +43,21 @@ export async function resumingSubmit(cli: Cli, given: MapWork): Promise<MapSubmi
       elapsedMs: Math.floor(performance.now() - startedAt),
       inputsHash: hash,
     });
+    const saySkipped = async (job: JobView) => {
+      cli.say(skippedText(job));
+      if (scripts.length === 0 || job.counts.succeeded === 0) return;
+      const counted = await skein.client.job(job.id, { scripts: true, signal });
+      for (const script of scripts) warnIfChanged(cli, script, counted);
+    };
     for (;;) {
       const job = await submitOnce(cli, work, settings, resume);
       if (!job.skipped) {
-        cli.say(skippedText(job));
+        await saySkipped(job);
         return skein.job(job.id);
       }
       if (job.hasSameInputs) {
         if (job.state !== "succeeded") cli.say(attachedText(job));
-        cli.say(skippedText(job));
+        await saySkipped(job);
         const same = skein.job(job.id);
         onJob?.(same);
         return same;
@@ -152,6 +164,17 @@ function sayWaiting(cli: Cli, { id }: JobView, why: string): void {
   );
 }
 
+function warnIfChanged(cli: Cli, { name, id, version }: LocalScript, { scripts = [] }: JobView) {
+  const earlier = scripts.filter(
+    ({ versions }) => versions.includes(`${id}:`) && !versions.includes(`${id}:${version}`),
+  );
+  const total = earlier.reduce((sum, { results }) => sum + results, 0);
+  if (total === 0) return;
+  const bound = earlier.some(({ mayBeNewer }) => mayBeNewer) ? "Up to " : "";
+  const found = `${bound}${plural(total, "reused result is", "reused results are")} from an earlier version of ${shellWord(name)}`;
+  cli.say(`${cli.err.symbols.warn} ${found}. To run all inputs again, omit --resume.`);
+}
+
 function attachedText({ id, ended }: JobView): string {
   const state = ended === null ? "is still running. It keeps its own options" : "has just failed";
   return `Attached to job ${shortId(id)}, which has the same inputs and ${state}.`;
@@ -161,6 +184,6 @@ function skippedText({ counts: { succeeded }, tasks }: JobView): string {
   const why =
     succeeded > 0
       ? "that had already succeeded"
-      : "because none has succeeded with the same directory, command, files and environment, which includes your conda or Python environment with --here";
+      : "because none has succeeded with the same directory, command, input text, owner, files and environment, which includes your conda or Python environment with --here";
   return `Skipped ${count(succeeded)} of ${plural(tasks, "input")} ${why}.`;
 }

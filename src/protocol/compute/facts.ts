@@ -5,6 +5,7 @@ import { z } from "zod";
 import { devicesSchema, hash } from "../fields.ts";
 import { jobIdPattern } from "../ids.ts";
 import { unstoredReasons } from "./cache.ts";
+import type { ScriptOrigin } from "./resume.ts";
 import { attemptUseSchema } from "./use-view.ts";
 
 const whole = z.int().min(0);
@@ -45,4 +46,6 @@ export const factsSchema = z.strictObject({
 export type AttemptFacts = z.infer<typeof factsSchema> & {
   /** For an input that a resumed map has skipped: the task that ran it. No worker may report this. */
   readonly reusedFrom?: { readonly job: string; readonly task: number };
+  /** With `reusedFrom`, from feature level 11. It is a copy, because that job may expire first. */
+  readonly scripts?: ScriptOrigin;
 };

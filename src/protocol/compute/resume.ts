@@ -8,8 +8,18 @@ import type { Labels } from "../model.ts";
  */
 export const resumeLabel = "skein.resume";
 
-export function withoutResumeLabel<View extends { readonly labels: Labels }>(view: View): View {
+/** A hidden label with an ID:VERSION for each local script of the command. It has no effect on what is reused. */
+export const scriptsLabel = "skein.scripts";
+
+export interface ScriptOrigin {
+  /** The `scriptsLabel` of the job that produced a result. */
+  readonly versions: string;
+  /** Set if the task may have started after the scripts were edited. */
+  readonly mayBeNewer?: true;
+}
+
+export function withoutResumeLabels<View extends { readonly labels: Labels }>(view: View): View {
   if (!(resumeLabel in view.labels)) return view;
-  const { [resumeLabel]: _, ...labels } = view.labels;
+  const { [resumeLabel]: _resume, [scriptsLabel]: _scripts, ...labels } = view.labels;
   return { ...view, labels };
 }

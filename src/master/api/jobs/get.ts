@@ -8,6 +8,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { withProgress } from "./progress.ts";
+import { scriptCounts } from "./resuming/script-counts.ts";
 import { retryWarningOf } from "./retrying/warning.ts";
 import { wholeJobView, wholeViewOfRow } from "./view.ts";
 import { noteWaiting } from "./waiter.ts";
@@ -21,6 +22,7 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
     const found = await seeJob(context, number, liveView, wholeViewOfRow);
     const view = await withProgress(context.master, found);
     Object.assign(view, await retryWarningOf(context, view), await discardedBy(context, view));
+    if (call.query.scripts === "true") view.scripts = await scriptCounts(context, view);
     return Object.assign(view, await undosOfJob(context.master, view));
   };
   if (ms === 0) return see();

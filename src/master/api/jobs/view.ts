@@ -6,7 +6,7 @@ import { heldTasksOf } from "../../../core/flows/held.ts";
 import { blockerOf, phaseOf } from "../../../core/jobs/phases.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { listedCommand } from "../../../protocol/shown-command.ts";
-import { withoutResumeLabel } from "../../../protocol/compute/resume.ts";
+import { withoutResumeLabels } from "../../../protocol/compute/resume.ts";
 import type { Code, JobSpec } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobRow } from "../../storage/archive/archive.ts";
@@ -17,7 +17,7 @@ import { suspensionOf } from "../records/wait-views.ts";
 export function jobView(job: Job): JobView {
   const phase = phaseOf(job);
   return Object.assign(
-    withoutResumeLabel(jobRecord(job)),
+    withoutResumeLabels(jobRecord(job)),
     phase && { phase },
     commandOf(job.spec.code),
     optionsOf(job.spec),
@@ -64,7 +64,7 @@ export function wholeJobView(state: State, job: Job): JobView {
 export function viewOfRow(row: JobRow): JobView {
   const { spec, supersededBy: _superseded, replacedBy: _replaced, ...record } = decodeJob(row.json);
   return {
-    ...withoutResumeLabel(record),
+    ...withoutResumeLabels(record),
     ...commandOf(spec.code),
     ...optionsOf(spec),
     ...delayOf(spec, row.created),

@@ -9,6 +9,7 @@
 import { hash } from "node:crypto";
 import { awaitsInputs } from "../../../../core/flows/children.ts";
 import { wholeSpec } from "../../../../core/jobs/kinds.ts";
+import { eleventhLevel } from "../../../../core/masters/feature-level.ts";
 import { timeoutSignal } from "../../../../lib/deadline.ts";
 import { commandArguments } from "../../../../protocol/data/command-input.ts";
 import { toPlain } from "../../../../protocol/data/decode.ts";
@@ -31,6 +32,7 @@ import { jobIsGone } from "../lookup.ts";
 import { isReadable } from "../named-payloads.ts";
 import { outcomeReason, storedOf } from "../outcome-json.ts";
 import { sameJobs } from "./same-jobs.ts";
+import { scriptOrigin } from "./script-counts.ts";
 
 type MapJob = Pick<JobJson, "number" | "tasks" | "spec">;
 type Reused = OutcomeItem & { readonly payloads: readonly string[] };
@@ -98,6 +100,7 @@ async function* inSlices(all: AsyncIterable<Reused>) {
   for await (const one of all) {
     results.push(one);
     bytes += one.value.length + (1 + one.payloads.length) * referenceBytes;
+    if (one.facts?.scripts) bytes += JSON.stringify(one.facts.scripts).length;
     if (bytes < limits.partBytesMax) continue;
     yield { results, bytes };
     [results, bytes] = [[], 0];
@@ -113,7 +116,7 @@ async function* reusedResults(context: ApiContext, own: MapJob): AsyncGenerator<
     // It was stopped before it could get its results or run anything.
     if (job.incomplete && job.spec.resumes !== undefined) continue;
     const decided: string[] = [];
-    for await (const { key, success } of tasksOf(master.archive, job)) {
+    for await (const { key, success } of tasksOf(master, job)) {
       const task = first.get(key);
       if (task === undefined) continue;
       const payloads = success && (await readablePayloads(master, success));
@@ -155,7 +158,9 @@ async function tasksByInput(archive: Archive, { number, tasks, spec }: MapJob) {
 }
 
 /** Yields the key of each task's input, and its outcome if that is a success. */
-async function* tasksOf(archive: Archive, job: JobJson) {
+async function* tasksOf({ archive, loop }: Master, job: JobJson) {
+  const hasLevel = loop.peek(({ featureLevel }) => featureLevel >= eleventhLevel);
+  const ownScripts = hasLevel ? scriptOrigin(job) : undefined;
   for (let from = 0; from < job.tasks;) {
     const query = { from, count: Math.min(tasksAtOnce, job.tasks - from) };
     const page = await archive.results(job.number, query);
@@ -163,14 +168,17 @@ async function* tasksOf(archive: Archive, job: JobJson) {
     // The job has been deleted meanwhile.
     if (keys.length === 0) return;
     const facts = job.spec.resumes ? await archive.facts(job.number, from, keys.length) : [];
-    const origins = new Map(facts.map(({ task, reusedFrom }) => [task, reusedFrom]));
+    const origins = new Map(facts.map((one) => [one.task, one]));
     const outcomes = new Map(page.items.map((item) => [item.task, item]));
     for (const key of keys) {
       const task = from++;
       const outcome = outcomes.get(task);
-      const reusedFrom = origins.get(task) ?? { job: job.id, task };
+      const copied = origins.get(task);
+      const reusedFrom = copied?.reusedFrom ?? { job: job.id, task };
+      const scripts = copied?.reusedFrom ? copied.scripts : ownScripts;
+      const origin = { reusedFrom, ...(scripts && { scripts }) };
       const hasSucceeded = outcome && outcomeReason(outcome.code).state === "succeeded";
-      yield { key, success: hasSucceeded ? { ...outcome, facts: { reusedFrom } } : undefined };
+      yield { key, success: hasSucceeded ? { ...outcome, facts: origin } : undefined };
     }
   }
 }
