@@ -84,7 +84,7 @@ const signatures: AnySignatures = {
   hookWork: [call],
   hooks: [call],
   incidents: [names("since", "until"), call],
-  job: ["scalar", { ...read, ...names("waitMs", "deletion") }],
+  job: ["scalar", { ...read, ...names("waitMs", "deletion", "scripts") }],
   jobAttempts: ["scalar", page, call],
   jobCounts: [names("filter", "phases"), call],
   jobErrors: [names("filter"), call],
