@@ -31,6 +31,8 @@ export function resultNumbers(
   json: string,
   isFree: (name: string, number: number) => boolean,
 ): ResultNumbers {
+  // Most values have at most one file, and should not be parsed again.
+  if (json.indexOf('"File"') === json.lastIndexOf('"File"')) return () => 1;
   const files: Member[] = [];
   const plain = toPlain(json, ({ name }) => ({
     [fileKey]: files.push({ name, file: files.length }) - 1,

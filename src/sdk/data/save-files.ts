@@ -208,9 +208,14 @@ export class FilesToSave {
   }
 
   isFree(wanted: string, number: number): boolean {
-    const name = numbered(wanted, number);
-    const alike = this.#taken.get(folded(name)) ?? [];
-    return !alike.some((other) => other === name || this.#isOneName(other, name));
+    return this.#freeKey(numbered(wanted, number)) !== undefined;
+  }
+
+  /** The name's key in `#taken`, unless the name is taken. */
+  #freeKey(name: string): string | undefined {
+    const key = name.normalize().toLowerCase();
+    const alike = this.#taken.get(key) ?? [];
+    return alike.some((other) => other === name || this.#isOneName(other, name)) ? undefined : key;
   }
 
   #take(
@@ -218,13 +223,15 @@ export class FilesToSave {
     firstNumber = 1,
     note = (text: string): void => void this.#notes.push(text),
   ): string {
-    let n = Math.max(firstNumber, (this.#numbers.get(wanted) ?? 0) + 1);
-    while (!this.isFree(wanted, n)) n++;
-    const name = numbered(wanted, n);
-    this.#taken.set(folded(name), [...(this.#taken.get(folded(name)) ?? []), name]);
-    this.#numbers.set(wanted, n);
-    if (n > 1) note(renamedText(wanted, name));
-    return name;
+    for (let n = Math.max(firstNumber, (this.#numbers.get(wanted) ?? 0) + 1); ; n++) {
+      const name = numbered(wanted, n);
+      const key = this.#freeKey(name);
+      if (key === undefined) continue;
+      this.#taken.set(key, [...(this.#taken.get(key) ?? []), name]);
+      this.#numbers.set(wanted, n);
+      if (n > 1) note(renamedText(wanted, name));
+      return name;
+    }
   }
 }
 
@@ -236,10 +243,6 @@ function numbered(name: string, number: number): string {
   const extension = extname(name);
   const stem = name.slice(0, name.length - extension.length);
   return number === 1 ? name : numberedName(stem, number, extension);
-}
-
-function folded(name: string): string {
-  return name.normalize().toLowerCase();
 }
 
 async function isKept(root: string, file: FileRef, { resuming, signal }: SaveOptions) {

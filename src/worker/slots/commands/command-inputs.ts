@@ -81,8 +81,7 @@ export async function placeFiles(
     const ofInput = filesOfInput(input);
     for (const dir of sent.filter(isWorkFolder)) await place({ ...dir, shared: false }, () => ".");
     await eachLimited(own, (file) => place(file, (name) => names.take(name)));
-    const numberOf =
-      ofInput.length > 1 ? resultNumbers(input, (name, n) => names.isFree(name, n)) : () => 1;
+    const numberOf = resultNumbers(input, (name, n) => names.isFree(name, n));
     await eachLimited(ofInput, (file, i) =>
       place(file, (name) => names.take(name, numberOf(i, name))),
     );
