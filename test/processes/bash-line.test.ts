@@ -123,7 +123,10 @@ test.each([
 
 test("the line can be recovered from both wrappers", () => {
   const line = `echo {} 'a{}' "b{}c" &> log`;
-  expect([command(line), shellCommand(line, [""])].map(lineOf)).toEqual([line, line]);
+  expect([command(line), shellCommand(line, [""])].map((argv) => lineOf(argv))).toEqual([
+    line,
+    line,
+  ]);
 });
 
 test("the released forms report only what differs", () => {

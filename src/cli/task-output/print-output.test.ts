@@ -9,8 +9,10 @@ async function print(value: object, records: readonly (readonly [string, string]
     io: { stdout: {}, stderr: {} },
     err: { symbols: { fail: "x" } },
     say: (text: string) => (said.stderr += text),
-    writeTo: (stream: "stdout", bytes: Uint8Array) =>
-      (said[stream] += Buffer.from(bytes).toString()) !== undefined,
+    writeTo: (stream: "stdout", bytes: Uint8Array) => {
+      said[stream] += Buffer.from(bytes).toString();
+      return true;
+    },
   };
   const client = {
     logs: () => records.map(([stream, text]) => ({ stream, bytes: Buffer.from(text) })),
