@@ -167,7 +167,9 @@ function useSlots(worker: Worker, job: Job, change: number): number {
 /** Derives what the attempts take and wait for. The worker must have counted no slots yet, unless it is hosted. */
 export function countAttempts(state: State, worker: Worker): void {
   const limits = worker.info.hosted;
-  worker.hosted = limits ? { limits, taken: new Map(), suspected: new Set() } : null;
+  worker.hosted = limits
+    ? { limits, placesByTask: new Map(), taken: new Map(), suspected: new Set() }
+    : null;
   for (const number of worker.active.keys()) {
     const job = state.jobs.get(number);
     if (!job) continue;

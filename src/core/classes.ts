@@ -42,7 +42,8 @@ export function classKeyOf(spec: JobSettings): string {
   return JSON.stringify([spec.queue, spec.priority, ...needsOf(spec), ...place]);
 }
 
-function needsOf(spec: JobSettings) {
+/** What decides which workers suit a job. */
+export function needsOf(spec: JobSettings): readonly unknown[] {
   const { needs, gang, perSlot } = spec;
   const pairs = (labels: Readonly<Record<string, string>>) =>
     Object.keys(labels)
@@ -89,21 +90,10 @@ function makeClass(job: Job): TaskClass {
 function shapeOf(job: Job): string {
   if (job.spec.queue === drillQueue) return job.classKey;
   if (waitsAsSuspect(job)) return keyOfClass(job);
-  const needs = needsKeyOf(job);
-  if (!isRestricted(job)) return needs;
-  return needs + (isSplit(job, versionMark) ? versionMark + job.versionRank : "") + onceKey(job);
-}
-
-/** A class lasts only while it has ready tasks, so a lone job creates one. */
-const needsKeys = new WeakMap<JobSettings, string>();
-
-function needsKeyOf(job: Job): string {
   const spec = raisedSpec(job);
-  const known = needsKeys.get(spec);
-  if (known !== undefined) return known;
-  const key = JSON.stringify(needsOf(spec));
-  if (spec === job.kind.spec) needsKeys.set(spec, key);
-  return key;
+  const needs = spec === job.kind.spec ? job.kind.needs : needsOf(spec);
+  const version = isSplit(job, versionMark) ? [{ versionRank: job.versionRank }] : [];
+  return JSON.stringify([...needs, ...version]) + onceKey(job);
 }
 
 /** Whether anything in the job's past may limit its workers. */
@@ -219,7 +209,7 @@ function changeClass(state: State, job: Job, change: number, now: number): void 
   own.ready += change;
   if (own.ready === 0) {
     own.headSince = -1;
-    if (own.reserved !== 0) reserve(state, own, 0);
+    reserve(state, own, 0);
     dropClass(state, own);
   } else if (change < 0 || own.headSince < 0) {
     own.headSince = state.time;

@@ -1,6 +1,7 @@
 // The state of the cluster, which is the result of folding the journal. It is plain data that only `apply`
 // changes. Tasks are not objects: a job holds them in columns of typed arrays (see columns.ts).
 
+import type { Places } from "../protocol/apps/places.ts";
 import type { LateCancel } from "./ids/entries.ts";
 import type { SharedSlots } from "../protocol/compute/mixing.ts";
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
@@ -244,6 +245,8 @@ export interface Kind {
   /** Derived: the keys of its jobs that are children, by their place in a flow. */
   readonly childKeys: JobKeys[];
   readonly amounts: readonly Amount[];
+  /** Derived: `needsOf` its spec. A class lasts only while it has ready tasks, so each lone job needs this. */
+  readonly needs: readonly unknown[];
   /** The payloads of a job that uses only its bundle. */
   readonly payloads: ReadonlyMap<PayloadHash, number>;
   /** Derived: its jobs in the state. */
@@ -667,6 +670,8 @@ export interface Worker {
 /** The places of a hosted worker (see hosted/places.ts). */
 export interface HostedUse {
   readonly limits: Hosted;
+  /** By task name: the places of its latest job, and that job's queue. Each job asks for them about ten times. */
+  readonly placesByTask: Map<string, { readonly queue: string; readonly places: Places }>;
   /** The attempts that are awake, by the key of their places. */
   readonly taken: Map<string, number>;
   /** Among these active jobs are all that have a suspect here. */

@@ -34,14 +34,11 @@ export function hostingApp({ definitions }: State, job: Job): string | undefined
   return version.isHosted || isDeclared(version) ? app.name : undefined;
 }
 
-/** A job asks for its places about ten times, and they depend only on its kind and the worker's limits. */
-const knownPlaces = new WeakMap<HostedUse["limits"], WeakMap<Job["kind"], Places>>();
-
-export function placesOf({ limits }: HostedUse, { kind }: Job): Places {
-  let byKind = knownPlaces.get(limits);
-  if (!byKind) knownPlaces.set(limits, (byKind = new WeakMap()));
-  let places = byKind.get(kind);
-  if (!places) byKind.set(kind, (places = placesFor(limits, kind.spec)));
+export function placesOf({ limits, placesByTask }: HostedUse, { spec }: Job): Places {
+  const known = placesByTask.get(spec.task);
+  if (known?.queue === spec.queue) return known.places;
+  const places = placesFor(limits, spec);
+  placesByTask.set(spec.task, { queue: spec.queue, places });
   return places;
 }
 
