@@ -1,6 +1,7 @@
 // Sets the parallelism and timeouts of the tests. test/suites/projects.ts assigns the files to projects.
 import { availableParallelism } from "node:os";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
+import { passes } from "./test/suites/passes.ts";
 import { globsOf, type Project } from "./test/suites/projects.ts";
 import { CostSequencer } from "./test/suites/sequencer.ts";
 
@@ -30,6 +31,7 @@ export default defineConfig({
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     setupFiles: ["test/each-file.ts"],
     sequence: { sequencer: CostSequencer },
+    ...(passes && { reporters: ["default", passes], passWithNoTests: true }),
     // These timeouts only catch hangs. A busy machine makes a healthy test many times slower.
     testTimeout: 300_000,
     hookTimeout: 300_000,

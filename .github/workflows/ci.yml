@@ -1,10 +1,13 @@
-# Runs the gate, the sweep and a smoke test of the package. It publishes nothing, and needs no secret.
+# Runs the gate, the sweep and a smoke test of the package for each change, and the release check and the search for new faults every night.
+# It publishes nothing, and needs no secret.
 name: CI
 
 on:
   pull_request:
   push:
     branches: [main]
+  schedule:
+    - cron: "17 2 * * *"
   workflow_dispatch:
 
 permissions:
@@ -22,11 +25,13 @@ jobs:
   test:
     name: ${{ matrix.part }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ github.event_name == 'schedule' && 350 || 90 }}
     strategy:
       fail-fast: false
       matrix:
-        part: [gate, sweep 1/8, sweep 2/8, sweep 3/8, sweep 4/8, sweep 5/8, sweep 6/8, sweep 7/8, sweep 8/8]
+        part: >-
+          ${{ fromJSON(github.event_name == 'schedule' && '["release","search"]'
+          || '["gate","sweep 1/8","sweep 2/8","sweep 3/8","sweep 4/8","sweep 5/8","sweep 6/8","sweep 7/8","sweep 8/8"]') }}
     steps:
       # The tests need git's list of files, but no history: earlier releases are stored in test/released.
       - uses: actions/checkout@v6
@@ -45,10 +50,9 @@ jobs:
           sudo modprobe -a loop tun veth bridge nf_tables
       # Ubuntu lacks some of the packages that .ci/run installs. For example, its Chromium is a snap.
       - name: Run .ci/run as root on Debian
-        timeout-minutes: 80
+        timeout-minutes: ${{ github.event_name == 'schedule' && 340 || 80 }}
         env:
           PART: ${{ matrix.part }}
-          INDEX: ${{ strategy.job-index }}
         run: |
           options=(
             # Tests create namespaces and mounts. A new loop device appears only in the host's /dev.
@@ -62,8 +66,8 @@ jobs:
             --volume "$RUNNER_TEMP/logs:/skein/out/ci"
             --volume "$RUNNER_TEMP/micromamba-bin/micromamba:/usr/local/bin/micromamba:ro"
             --env DEBIAN_FRONTEND=noninteractive --env LANG=C.UTF-8
-            # A job that is run again keeps its seeds, so that it cannot pass by dropping one that failed.
-            --env "SKEIN_SEED=$(((GITHUB_RUN_ID * 16 + INDEX) % 2 ** 30))"
+            # A search that is run again keeps its seeds, so that it cannot pass by dropping one that failed.
+            --env "SKEIN_SEED=$((GITHUB_RUN_ID * 16 % 2 ** 30))"
           )
           # The copy belongs to root, because git refuses another user's repository.
           docker run --rm "${options[@]}" node:20-bookworm \

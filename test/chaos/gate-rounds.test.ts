@@ -1,4 +1,4 @@
-// The gate's chaos rounds. The sweep runs every nemesis, with fresh seeds.
+// The gate's chaos rounds. The sweep runs every nemesis.
 import { test } from "vitest";
 import { hasPostgres } from "../tools/postgres.ts";
 import { expectPromisesHold } from "./short-round.ts";

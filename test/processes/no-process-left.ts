@@ -3,6 +3,7 @@
  * it.
  */
 import { randomUUID } from "node:crypto";
+import { leakExitCode } from "../suites/projects.ts";
 import { describeProcess, processesIn, until } from "./process-cluster.ts";
 
 const mark = `test-run-${randomUUID()}`;
@@ -14,7 +15,7 @@ export function setup(): void {
 export async function teardown(): Promise<void> {
   await until(() => left().length === 0, 10_000).catch(() => {
     // Vitest prints an error from a teardown, but still treats the run as a success.
-    process.exitCode = 1;
+    process.exitCode = leakExitCode;
     throw new Error(`processes outlived their tests:\n${left().join("\n")}`);
   });
 }

@@ -1,4 +1,4 @@
-// Searches for new faults. Every shard of the sweep runs this file with a different SKEIN_SEED.
+// Searches for new faults. `.ci/run search` runs this file with fresh values of SKEIN_SEED.
 
 import { it } from "vitest";
 import { testSeed } from "../tools/seed.ts";

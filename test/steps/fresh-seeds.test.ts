@@ -1,4 +1,4 @@
-// Searches for new faults of steps. Every shard of the sweep runs this file with a different SKEIN_SEED.
+// Searches for new faults of steps. `.ci/run search` runs this file with fresh values of SKEIN_SEED.
 
 import { test } from "vitest";
 import { testSeed } from "../tools/seed.ts";

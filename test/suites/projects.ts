@@ -5,6 +5,9 @@ import { globSync } from "tinyglobby";
 
 export const root: string = fileURLToPath(new URL("../..", import.meta.url));
 
+/** The exit code of a run whose processes have outlived it. Any of its files may have left them. */
+export const leakExitCode = 3;
+
 /** A file belongs to the first project that matches it. Keep the gate's lists free of wildcards. */
 const patterns = {
   /** `npm test`: real processes that need only Node, and tolerate a busy machine. */

@@ -1,9 +1,8 @@
 // Orders and shards test files by their recorded costs.
 
-import { relative } from "node:path";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { coreSeconds, readCosts, type Costs } from "./costs.ts";
-import { root } from "./projects.ts";
+import { fileOf, passes } from "./passes.ts";
 
 export class CostSequencer extends BaseSequencer {
   readonly #costs = readCosts();
@@ -11,7 +10,11 @@ export class CostSequencer extends BaseSequencer {
   /** Starts with the most expensive files, so that none of them runs alone at the end. */
   override sort(specs: TestSpecification[]): Promise<TestSpecification[]> {
     const compare = mostExpensiveFirst(this.#costs);
-    return Promise.resolve(specs.toSorted((a, b) => compare(fileOf(a), fileOf(b))));
+    // This follows the sharding, which must not depend on what has passed.
+    const pending = specs.filter((spec) => !passes?.has(spec));
+    if (passes)
+      console.log(`${specs.length - pending.length} of ${specs.length} files have already passed.`);
+    return Promise.resolve(pending.toSorted((a, b) => compare(fileOf(a), fileOf(b))));
   }
 
   override shard(specs: TestSpecification[]): Promise<TestSpecification[]> {
@@ -21,12 +24,10 @@ export class CostSequencer extends BaseSequencer {
   }
 }
 
-/** Divides files into shards of about equal cost. Every shard also runs the fresh seeds. */
+/** Divides files into shards of about equal cost. */
 export function shardsOf(files: readonly string[], count: number, costs: Costs): string[][] {
-  const everywhere = files.filter((file) => file.endsWith("/fresh-seeds.test.ts"));
-  const shards = Array.from({ length: count }, () => [...everywhere]);
+  const shards = Array.from({ length: count }, (): string[] => []);
   for (const file of files.toSorted(mostExpensiveFirst(costs))) {
-    if (everywhere.includes(file)) continue;
     const totals = shards.map((shard) => coreSeconds(costs, shard));
     shards[totals.indexOf(Math.min(...totals))]?.push(file);
   }
@@ -36,8 +37,4 @@ export function shardsOf(files: readonly string[], count: number, costs: Costs):
 /** Breaks ties by name, so that all machines agree on the shards. */
 function mostExpensiveFirst(costs: Costs): (a: string, b: string) => number {
   return (a, b) => coreSeconds(costs, [b]) - coreSeconds(costs, [a]) || (a < b ? -1 : 1);
-}
-
-function fileOf({ moduleId }: TestSpecification): string {
-  return relative(root, moduleId).replaceAll("\\", "/");
 }

@@ -43,10 +43,12 @@ test("`.ci/run` and `npm test` together run every project once", () => {
   expect(projects?.toSorted()).toEqual([...gate, ...sweep].toSorted());
 });
 
-test("the GitHub workflow runs the gate and every shard of `.ci/run`", () => {
+test("the GitHub workflow runs the gate and every shard per change, and the release and the search every night", () => {
   const length = Number(/^shards=(\d+)$/m.exec(read(".ci/run"))?.[1]);
   const shards = Array.from({ length }, (_, at) => `sweep ${at + 1}/${length}`);
-  expect(read(".github/workflows/ci.yml")).toContain(`part: [gate, ${shards.join(", ")}]`);
+  const workflow = read(".github/workflows/ci.yml");
+  expect(workflow).toContain(JSON.stringify(["gate", ...shards]));
+  expect(workflow).toContain(`github.event_name == 'schedule' && '["release","search"]'`);
 });
 
 describe("docs/reliability.md names a test in the gate for", () => {
@@ -65,19 +67,8 @@ describe("docs/reliability.md names a test in the gate for", () => {
 });
 
 describe("the sweep's shards", () => {
-  const fresh = [
-    "test/combinations/fresh-seeds.test.ts",
-    "test/combinations/liveness/fresh-seeds.test.ts",
-    "test/combinations/parity/fresh-seeds.test.ts",
-    "test/simulator/fresh-seeds.test.ts",
-    "test/steps/fresh-seeds.test.ts",
-  ];
-  const withoutFresh = (files: string[]) => files.filter((file) => !fresh.includes(file));
-
-  test.each([1, 8, 30])("all have fresh seeds, and %i have every other file once", (count) => {
-    const shards = shardsOf(sweepFiles, count, costs);
-    for (const shard of shards) expect(shard).toEqual(expect.arrayContaining(fresh));
-    expect(withoutFresh(shards.flat()).toSorted()).toEqual(withoutFresh(sweepFiles).toSorted());
+  test.each([1, 8, 30])("have every file once if there are %i", (count) => {
+    expect(shardsOf(sweepFiles, count, costs).flat().toSorted()).toEqual(sweepFiles.toSorted());
   });
 
   test("have at most one long file of seeds each, although those have no rows", () => {

@@ -1,4 +1,4 @@
-// Searches for new ways to stop in silence. Every shard of the sweep runs this file with a different SKEIN_SEED.
+// Searches for new ways to stop in silence. `.ci/run search` runs this file with fresh values of SKEIN_SEED.
 
 import { expect, test } from "vitest";
 import { testSeed } from "../../tools/seed.ts";

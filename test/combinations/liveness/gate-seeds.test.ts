@@ -1,4 +1,4 @@
-// A short run of the faults that never heal. The sweep has fresh seeds, and shows that they find the faults of past releases.
+// A short run of the faults that never heal. The sweep has more seeds, and shows that they find the faults of past releases.
 
 import { beforeAll, expect, test } from "vitest";
 import type { SeedResult } from "../report.ts";

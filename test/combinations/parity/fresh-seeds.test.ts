@@ -1,4 +1,4 @@
-// `runTask` treats the options of steps as a cluster does. Every shard of the sweep runs this file with fresh seeds.
+// `runTask` treats the options of steps as a cluster does. `.ci/run search` runs this file with fresh values of SKEIN_SEED.
 
 import { expect, test } from "vitest";
 import { testSeed } from "../../tools/seed.ts";

@@ -1,0 +1,9 @@
+// The seeds that once failed, other than those of the gate. The generator has changed since, so they now play other histories.
+
+import { expect, test } from "vitest";
+import { failuresIn, runSeeds } from "./run.ts";
+
+test("payments and seats are right in the seeds that once failed", async () => {
+  const seeds = [326, 900_759, 900_801, 900_805, 17_593_218, 17_594_555, 17_594_609];
+  expect(failuresIn(await runSeeds(seeds))).toEqual([]);
+});
