@@ -1,17 +1,18 @@
 // A command's stdout is a value: the CLI prints its exact bytes, while its log stays masked.
 
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { startTestCluster, type TestCluster } from "skein/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { run } from "../../src/cli/fakes.fixture.ts";
+import { fakeIo, run } from "../../src/cli/fakes.fixture.ts";
+import { runCli } from "../../src/cli/program.ts";
 import { folderWith } from "../../src/files/folder.fixture.ts";
 
 let cluster: TestCluster;
 beforeAll(async () => void (cluster = await startTestCluster()));
 afterAll(() => cluster[Symbol.asyncDispose]());
 
-const skein = (line: string) =>
-  run(line, { env: { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token } });
+const env = () => ({ SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token });
+const skein = (line: string) => run(line, { env: env() });
 const newestJob = async () => (await cluster.skein.client.jobs({ limit: 1 })).items[0]?.id ?? "";
 const secret = "--env JOIN_KEY=sample_id";
 
@@ -73,3 +74,18 @@ test.for([2, 3])(
     });
   },
 );
+
+test("a long command says why its stdout is held back", async () => {
+  const at = await folderWith({ "job.sh": "echo first; until [ -e go ]; do sleep 0.1; done" });
+  const io = fakeIo({ env: env() });
+  const ending = runCli(["run", "--attempts", "2", "--cwd", at(), "--", "sh", "job.sh"], io);
+  await expect.poll(() => io.text.stderr, { timeout: 30_000 }).toContain("held back");
+  expect(io.text.stdout).toBe("");
+  writeFileSync(at("go"), "");
+  expect([await ending, io.text.stdout]).toEqual([0, "first\n"]);
+});
+
+test("the task's own pass is masked even in its exact stdout", async () => {
+  const { stdout } = await skein(`run ${secret} -- sh -c 'echo $JOIN_KEY $SKEIN_TOKEN'`);
+  expect(stdout).toMatch(/^sample_id skn_\*+[.\d]+\n$/);
+});

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { encodeLogRecord } from "../../protocol/log-record.ts";
-import { fakeCluster, fakeJob, fakeTask, problem, run } from "../fakes.fixture.ts";
+import { fakeCluster, fakeJob, fakeTask, noon, problem, run } from "../fakes.fixture.ts";
 
 test.each([
   ["failed", "exit", "printed nothing"],
@@ -44,4 +44,23 @@ test("--follow prints the output of an attempt that was suspended", async () => 
   });
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
   expect((await run(`logs ${id}/0 -f`, { env })).stdout).toBe("reserved\n");
+});
+
+test("--follow repeats nothing if the log disappears while it is being read", async () => {
+  const { id } = fakeJob({});
+  const ran = { worker: "w1", charged: false, started: noon, ended: noon, runMs: null };
+  const attempts = [{ ...ran, attempt: 1, state: "lost", log: { length: 8 }, error: null }];
+  const task = { ...fakeTask({ job: id, task: 0, state: "cancelled" }), attempts };
+  const records = ["one\n", "two\n"].map((line) => encodeLogRecord("stdout", Buffer.from(line)));
+  await using cluster = await fakeCluster({
+    [`GET /v1/jobs/${id}/tasks/0`]: () => task,
+    [`GET /v1/jobs/${id}/tasks/0/logs`]: ({ query }) =>
+      query.get("from") === "0"
+        ? Buffer.concat(records).subarray(0, -1)
+        : problem("not_found", "There is no log."),
+  });
+  expect(await cluster.run(`logs ${id}/0 -f`)).toMatchObject({
+    stdout: "one\n",
+    stderr: "There is no log.\n",
+  });
 });

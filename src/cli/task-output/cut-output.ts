@@ -20,12 +20,16 @@ export function checkDelivered(
   const why = delivered && whyIncomplete(outcome, delivered);
   if (why === undefined) return;
   cli.exitCode = exitCodes.failed;
-  const task = input === undefined ? outcome.task : `${outcome.task} (${input})`;
+  const task = input === undefined ? outcome.task : `${outcome.task} (input: ${input})`;
   cli.say(
-    `${cli.err.symbols.fail} Task ${task} exited with 0, but its output is incomplete, because ${why}. Write it to a file in $SKEIN_OUT, and save that with --out.`,
+    `${cli.err.symbols.fail} Task ${task} exited with 0, but its output is incomplete, because ${why}`,
   );
 }
 
+const useFile = "Write it to a file in $SKEIN_OUT, and save that with --out.";
+const runAgain = "To compute it again, run that input without --resume.";
+
+/** The cause and its remedy, or undefined if all of stdout was delivered. */
 export function whyIncomplete(outcome: Outcome<unknown>, delivered: Delivered): string | undefined {
   // A function, or a task that an operator has marked as succeeded, may have any value.
   const result = outcome.state === "succeeded" ? (outcome.value as CommandResult | null) : null;
@@ -36,9 +40,8 @@ export function whyIncomplete(outcome: Outcome<unknown>, delivered: Delivered): 
   const bytes = delivered.stdout + delivered.stderr;
   // Only the worker's note about a cut takes a log past its limit.
   if (bytes > limits.logBytesMax)
-    return `an attempt's log is limited to ${sizeText(limits.logBytesMax)}`;
-  if (bytes < (outcome.logBytes ?? 0)) return "part of its log is lost or has expired";
-  return size === undefined
-    ? undefined
-    : "part of its log is lost, or a worker of 0.10.0 has masked a secret in it";
+    return `an attempt's log is limited to ${sizeText(limits.logBytesMax)}. ${useFile}`;
+  if (bytes < (outcome.logBytes ?? 0)) return `part of its log is lost or has expired. ${runAgain}`;
+  if (size === undefined) return undefined;
+  return `part of its log is lost, or a worker of 0.10.0 has masked a secret in it. ${useFile}`;
 }

@@ -13,6 +13,11 @@ import { followAttemptBriefly, startedAttempts, writeRecord } from "./follow-tas
 import type { TaskAddress } from "./follow-task.ts";
 import { OneStdout } from "./one-stdout.ts";
 
+/** A short command needs no explanation, but whoever watches a long one through `tee` would think that it hangs. */
+const heldNoticeMs = 5_000;
+const heldBack =
+  "Stdout is held back until the command ends, because a failure would be retried. To stream every attempt, add 2>&1.";
+
 export class CommandFollower {
   readonly #client: Client;
   readonly #address: TaskAddress;
@@ -46,11 +51,15 @@ export class CommandFollower {
 
   /** Completes stdout, and fails the command if that is not possible. */
   async conclude(outcome: Outcome<CommandResult>, signal: AbortSignal): Promise<void> {
-    if (outcome.state !== "succeeded") return void (await this.#stdout.end());
+    if (outcome.state !== "succeeded") {
+      await this.#stdout.end();
+      return;
+    }
     const cli = this.#cli;
     // An earlier attempt may have succeeded late (K5).
     if (this.#last && this.#last.attempt !== outcome.attempt && outcome.attempt > 0)
       await this.#read(outcome.attempt, false, signal, async () => {});
+    // If the log had less than the result, the result continues it as another attempt would.
     const whole = wholeStdoutOf(outcome.value);
     if (whole && whole.length > (this.#last?.stdout ?? 0)) {
       this.#stdout.beginAttempt({ mayBeRetried: false });
@@ -59,7 +68,7 @@ export class CommandFollower {
     if (await this.#stdout.end()) return;
     cli.exitCode = exitCodes.failed;
     cli.sayNext(
-      `${cli.err.symbols.fail} The command exited with 0, but stdout is not its output: the beginning had already been printed from an interrupted attempt or an inexact log.`,
+      `${cli.err.symbols.fail} The command exited with 0, but its stdout differs from what was already printed, which came from an interrupted attempt, or from a log that was masked or had a gap.`,
       ["print it again", `skein output ${shortId(this.#address.job)}`],
     );
   }
@@ -73,9 +82,14 @@ export class CommandFollower {
     const [client, address, cli] = [this.#client, this.#address, this.#cli];
     if (this.#isTranscript) this.#stdout = this.#newStdout();
     this.#stdout.beginAttempt({ mayBeRetried });
-    const write = (record: LogRecord) =>
-      record.stream === "stdout" ? this.#stdout.push(record.bytes) : onStderr(record);
-    const delivered = await followAttemptBriefly(client, address, attempt, cli, signal, write);
+    let notice: NodeJS.Timeout | undefined;
+    const write = (record: LogRecord) => {
+      if (record.stream === "stderr") return onStderr(record);
+      if (mayBeRetried) notice ??= setTimeout(() => cli.say(heldBack), heldNoticeMs).unref();
+      return this.#stdout.push(record.bytes);
+    };
+    const delivered = await followAttemptBriefly(client, address, cli, { attempt, signal, write });
+    clearTimeout(notice);
     this.#last = { ...delivered, attempt };
   }
 

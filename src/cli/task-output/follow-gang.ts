@@ -64,15 +64,12 @@ async function followMember(
     stdout: new RankLines(member.task, size),
     stderr: new RankLines(member.task, size),
   };
-  const delivered = await followAttemptBriefly(
-    client,
-    member,
-    round,
-    cli,
+  const delivered = await followAttemptBriefly(client, member, cli, {
+    attempt: round,
     signal,
-    ({ stream, bytes }) =>
+    write: ({ stream, bytes }) =>
       writeRecord({ stream, bytes: lines[stream].push(bytes) }, cli, { byLine: true }),
-  );
+  });
   for (const stream of ["stdout", "stderr"] as const) {
     await writeRecord({ stream, bytes: lines[stream].end() }, cli, { byLine: true });
   }

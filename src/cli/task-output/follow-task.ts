@@ -24,6 +24,14 @@ interface OutputRecord {
   readonly missing?: boolean;
 }
 
+interface AttemptReading {
+  readonly attempt: number;
+  readonly signal: AbortSignal;
+  readonly write: (record: OutputRecord) => Promise<void>;
+  /** Receives the master's explanation if there is no log. By default, it is printed. */
+  readonly onLost?: (why: string) => void;
+}
+
 const lookMsFirst = 10;
 const lookMsMax = 250;
 /** A held task may wait for days. */
@@ -43,11 +51,15 @@ export async function followTask(
   cli: Cli,
   signal: AbortSignal,
 ): Promise<void> {
+  const write = (record: OutputRecord) => writeRecord(record, cli);
   for await (const { attempt } of startedAttempts(client, address, cli, signal))
-    await followAttempt(client, address, { attempt }, cli, signal);
+    await followAttempt(client, address, cli, { attempt, signal, write });
 }
 
-/** Yields each attempt as it begins, with the number of failures before it, until the task ends. Meanwhile it shows why the task waits. */
+/**
+ * Yields each attempt as it begins, with the number of failures before it, until the task ends. Meanwhile it shows
+ * why the task waits.
+ */
 export async function* startedAttempts(
   client: Client,
   { job, task }: TaskAddress,
@@ -88,17 +100,16 @@ export async function* startedAttempts(
 export async function followAttemptBriefly(
   client: Client,
   address: TaskAddress,
-  attempt: number,
   cli: Cli,
-  signal: AbortSignal,
-  write = (record: OutputRecord) => writeRecord(record, cli),
+  reading: AttemptReading,
 ): Promise<Delivered> {
-  const builds = new BuildOutput(cli, write);
+  const builds = new BuildOutput(cli, reading.write);
   const delivered = { stdout: 0, stderr: 0 };
-  await followAttempt(client, address, { attempt, unmasked: true }, cli, signal, (record) => {
+  const write = (record: OutputRecord) => {
     if (!record.missing) delivered[record.stream] += record.bytes.length;
     return builds.push(record);
-  });
+  };
+  await followAttempt(client, address, cli, { ...reading, write, unmasked: true });
   await builds.end();
   return delivered;
 }
@@ -112,19 +123,16 @@ export function mayHavePrinted(attempt: AttemptView): boolean {
 async function followAttempt(
   client: Client,
   { job, task }: TaskAddress,
-  { attempt, unmasked }: { readonly attempt: number; readonly unmasked?: boolean },
   cli: Cli,
-  signal: AbortSignal,
-  write = (record: OutputRecord) => writeRecord(record, cli),
+  { attempt, signal, write, onLost, unmasked }: AttemptReading & { readonly unmasked?: boolean },
 ): Promise<void> {
+  // A log can disappear while it is being read, and what was written must not be repeated.
+  let from = 0;
   for (let tries = 1; ;) {
     try {
-      for await (const record of client.logs(job, task, {
-        attempt,
-        unmasked,
-        follow: true,
-        signal,
-      })) {
+      const options = { attempt, from, unmasked, follow: true, signal };
+      for await (const record of client.logs(job, task, options)) {
+        from = record.end;
         // The master may report missing output before it knows that the attempt never started.
         const nothing =
           record.missing && (await printedNothing(client, { job, task }, attempt, signal));
@@ -133,13 +141,14 @@ async function followAttempt(
       return;
     } catch (error) {
       if (signal.aborted || !isMissing(error)) throw error;
-      const one = await attemptOf(client, { job, task }, attempt, signal);
+      const { attempts, reusedFrom } = await client.task(job, task, { signal });
+      const one = attempts.find((other) => other.attempt === attempt);
       if (one && hasNoLog(one)) return;
+      // A result that a resumed map has copied is older than its `ended`.
+      const isOld = reusedFrom ?? (one?.ended && cli.io.now() - Date.parse(one.ended) > settledMs);
       // Lost output is not an error: the task can still succeed on another worker.
-      const isOld = one?.ended && cli.io.now() - Date.parse(one.ended) > settledMs;
-      if (tries === missingTries || isOld) {
-        return cli.say(cli.err.dim(`The log of attempt ${attempt} is lost: ${error.message}`));
-      }
+      if (tries === missingTries || isOld)
+        return onLost ? onLost(error.message) : cli.say(cli.err.dim(error.message));
       // The output of a very short attempt may not have reached the disk yet.
       await delay(missingMs * tries, signal);
       // Tries do not count while the attempt runs, because a busy worker may not have created the log yet.

@@ -1,13 +1,18 @@
 import { expect, test } from "vitest";
+import { SkeinError } from "../../protocol/errors.ts";
 import { printOutput } from "./print-output.ts";
 
-/** Prints a successful outcome whose log has only these records. */
-async function print(value: object, records: readonly (readonly [string, string])[]) {
+/** Prints a reused success whose log has only these records. Without them, it has no log. */
+async function print(
+  value: object,
+  records?: readonly (readonly [string, string])[],
+  warnings = new Set<string>(),
+) {
   const said = { stdout: "", stderr: "" };
   const cli = {
     exitCode: 0,
     io: { stdout: {}, stderr: {} },
-    err: { symbols: { fail: "x" } },
+    err: { symbols: { fail: "x" }, dim: String },
     say: (text: string) => (said.stderr += text),
     writeTo: (stream: "stdout", bytes: Uint8Array) => {
       said[stream] += Buffer.from(bytes).toString();
@@ -15,11 +20,15 @@ async function print(value: object, records: readonly (readonly [string, string]
     },
   };
   const client = {
-    logs: () => records.map(([stream, text]) => ({ stream, bytes: Buffer.from(text) })),
+    logs: () => {
+      if (!records) throw new SkeinError("not_found", "There is no log.");
+      return records.map(([stream, text]) => ({ stream, bytes: Buffer.from(text) }));
+    },
+    task: async () => ({ attempts: [], reusedFrom: { job: "i", task: 0 } }),
     tasks: async () => ({ items: [{ task: 0, inputLabel: "b.fq" }] }),
   };
   const outcome = { state: "succeeded", task: 0, attempt: 1, logBytes: 9_999, value };
-  const options = { signal: new AbortController().signal, warnings: new Set<string>() };
+  const options = { signal: new AbortController().signal, warnings };
   await printOutput(
     client as never,
     { job: "j", task: 0 },
@@ -31,7 +40,7 @@ async function print(value: object, records: readonly (readonly [string, string]
 }
 
 test.for([
-  ["is gone", []],
+  ["is empty", []],
   ["lacks its beginning", [["stdout", "house\n"]]],
   ["was masked by a worker of 0.10.0", [["stdout", "1,***\n"]]],
 ] as const)("stdout that the result holds is printed if the log %s", async ([, records]) => {
@@ -40,6 +49,18 @@ test.for([
 });
 
 test("stdout that only the lost log had fails the command, which names the input", async () => {
-  const said = await print({ stdout: "x".repeat(4_096), stdoutBytes: 9_000 }, []);
-  expect(said).toMatchObject({ stdout: "", stderr: expect.stringContaining("b.fq"), code: 1 });
+  const said = await print({ stdout: "x".repeat(4_096), stdoutBytes: 9_000 });
+  const stderr = expect.stringMatching(/input: b\.fq.*without --resume/);
+  expect(said).toEqual({ stdout: "", stderr, code: 1 });
+});
+
+test("a job whose logs are gone prints the stdout of its results, and reports the loss once", async () => {
+  const warnings = new Set<string>();
+  expect([
+    await print({ stdout: "a\n" }, undefined, warnings),
+    await print({ stdout: "b\n" }, undefined, warnings),
+  ]).toEqual([
+    { stdout: "a\n", stderr: expect.stringContaining("There is no log."), code: 0 },
+    { stdout: "b\n", stderr: "", code: 0 },
+  ]);
 });

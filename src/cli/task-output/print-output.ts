@@ -15,9 +15,11 @@ interface PrintOptions {
   readonly signal: AbortSignal;
   /** Begins each line, followed by a tab. */
   readonly tag?: string | undefined;
-  /** The warnings about the cache and secrets that the job's other tasks have printed. This adds to them. */
+  /** The warnings that are printed only once per job. This adds to them. */
   readonly warnings: Set<string>;
 }
+
+const lostLogs = "Other lost logs are reported only if a success lacks its stdout.";
 
 /**
  * Prints the last attempt's stdout and stderr. If part of stdout is missing, it says so and sets the exit code.
@@ -41,18 +43,23 @@ export async function printOutput(
   const whole = outcome.state === "succeeded" ? wholeStdoutOf(outcome.value) : undefined;
   // That is often all of the output, which saves fetching the log.
   if (whole && whole.length === logBytes) return write({ stream: "stdout", bytes: whole });
+  const onLost = (why: string) => {
+    if (!warnings.has(lostLogs)) cli.say(cli.err.dim(`${why} ${lostLogs}`));
+    warnings.add(lostLogs);
+  };
+  const reading = { attempt, signal, write, onLost };
   if (whole) {
     // The log may be gone, so it only provides stderr and the order of the two streams.
     let at = 0;
-    await followAttemptBriefly(client, address, attempt, cli, signal, ({ stream, bytes }) =>
-      write({
-        stream,
-        bytes: stream === "stdout" ? whole.subarray(at, (at += bytes.length)) : bytes,
-      }),
-    );
+    const fromResult = ({ length }: Uint8Array) => whole.subarray(at, (at += length));
+    await followAttemptBriefly(client, address, cli, {
+      ...reading,
+      write: ({ stream, bytes }) =>
+        write({ stream, bytes: stream === "stdout" ? fromResult(bytes) : bytes }),
+    });
     return write({ stream: "stdout", bytes: whole.subarray(at) });
   }
-  const delivered = await followAttemptBriefly(client, address, attempt, cli, signal, write);
+  const delivered = await followAttemptBriefly(client, address, cli, reading);
   if (whyIncomplete(outcome, delivered) !== undefined)
     checkDelivered(outcome, delivered, cli, await fetchLabel(client, address, signal));
 }
