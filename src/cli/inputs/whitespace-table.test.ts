@@ -25,6 +25,7 @@ test.each([
   ["rate batch\n# old\n0.1 32\n", "-- fit {rate}"],
   ["0.1 8,8 adam\n0.2 4,4 sgd\n", "--no-header -- fit {3}"],
   ["1\t2 3\n4\t5 6\n", "--no-header -- fit {3}"],
+  ["a\tb\nc d\ne\tf\n", "--no-header -- fit {1} {2}"],
   ["1   ann\n10  bo\n", "--no-header --separator space -- fit {2}"],
   ["id  name\n10  bo\n", "--separator space -- fit {name}"],
 ])("%j with %s is refused", async (table, flags) => {
@@ -70,3 +71,11 @@ test("a list that has CRs and no LF gets a notice", async () => {
   expect((await map("a\r\nb\rc", "--input - -- fit")).stderr).toBe("");
   expect((await map("a\rb\0", "-0 --input - -- fit")).stderr).toBe("");
 });
+
+test.each(["--separator whitespace", "--no-header"])(
+  "%s without --rows gets a notice",
+  async (flag) => {
+    const { stdout, stderr } = await map("a b\n", `--input - ${flag} -- fit`);
+    expect([stdout, stderr]).toEqual(["fit 'a b'\n", expect.stringContaining("only to --rows")]);
+  },
+);

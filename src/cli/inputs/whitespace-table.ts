@@ -25,6 +25,14 @@ interface Reading {
 
 type Rows = readonly (readonly string[])[];
 
+/** The first rows of a table, as `delimiter` splits them and as runs of blanks do. */
+interface TwoReadings {
+  readonly header: boolean;
+  readonly delimiter: string;
+  readonly read: Rows;
+  readonly split: Rows;
+}
+
 export const whitespaceHint = "To split at any run of spaces and tabs, use --separator whitespace.";
 
 const cells = /"((?:[^"]|"")*)"(?![^ \t])|[^ \t]+/g;
@@ -39,7 +47,7 @@ function cellsOf(line: string): string[] {
   return [...line.matchAll(cells)].map(([bare, inner]) => inner?.replaceAll('""', '"') ?? bare);
 }
 
-/** An empty cell, or one with a space, shifts the rest of its row. Without a header, nothing else would notice. */
+/** For a table without a header, in which an empty cell or one with a space would shift the rest of its row unnoticed. */
 export function widthWatch({ name, say }: Reading) {
   let width: number | undefined;
   let isTold = false;
@@ -63,37 +71,61 @@ export function checkWhitespace(
   { name, header, use, say }: Reading,
 ): void {
   const lines = head.filter(({ raw }, i) => (header && i === 0) || !/^\s*#/.test(raw));
-  const read = lines.map(({ record }) => record);
-  const split = lines.map(({ raw }) => cellsOf(raw.trim()));
-  const isList = read.every((row) => row.length === 1);
-  const isSplit = split.filter((row) => row.length > 1).length * 2 > split.length;
-  const hasGaps = read.some((row) => row.some((cell, i) => cell === "" && row[i + 1]));
-  const isPadded = hasGaps && (delimiter === " " || (delimiter === "\t" && !isEven(read)));
-  if (!isSplit || !(isList || isEven(split) || (isPadded && !isEven(read) && delimiter === " ")))
-    return;
-  const asked = use ? askedColumns(use) : [];
-  const has = (rows: Rows, column: string, more = 0) =>
-    (header && rows[0]?.includes(column)) ||
-    rows.some((row) => row.length + more >= Number(column));
-  // A command that counts the empty cells expects them.
-  const isShifted = isPadded && delimiter === " " && asked.every((one) => has(split, one.column));
-  const isEmpty = (at: number) => read.some((row, i) => row[at] === "" && split[i]?.[at]);
-  const lacking = asked.filter(
-    ({ column }) =>
-      has(split, column) &&
-      (!has(read, column, use?.grid.length) ||
-        (isShifted && isEven(split) && isEmpty(Number(column) - 1))),
-  );
+  const table = {
+    header,
+    delimiter,
+    read: lines.map(({ record }) => record),
+    split: lines.map(({ raw }) => cellsOf(raw.trim())),
+  };
+  if (!mayNeedWhitespace(table)) return;
+  const lacking = use ? lackingColumns(table, use) : [];
   const doubt = `The columns of ${name} seem to be separated by whitespace`;
   const whole = lacking.find(({ isWhole }) => isWhole);
   if (whole) throw usageError(`${doubt}, so {${whole.column}} would be missing.`, whitespaceHint);
-  if (lacking.length > 0 || isPadded) say(`${doubt}. ${whitespaceHint}`);
+  if (lacking.length > 0 || isPadded(table)) say(`${doubt}. ${whitespaceHint}`);
+}
+
+/** Most rows have blanks, and the chosen separator does not explain the table better. */
+function mayNeedWhitespace(table: TwoReadings): boolean {
+  const { read, split, delimiter } = table;
+  if (split.filter((row) => row.length > 1).length * 2 <= split.length) return false;
+  const isList = read.every((row) => row.length === 1);
+  return isList || isEven(split) || (delimiter === " " && isPadded(table) && !isEven(read));
+}
+
+/** Whether repeated separators seem to align the columns. Between tabs, empty cells are normal if all rows are as long. */
+function isPadded({ read, delimiter }: TwoReadings): boolean {
+  const hasGaps = read.some((row) => row.some((cell, i) => cell === "" && row[i + 1]));
+  return hasGaps && (delimiter === " " || (delimiter === "\t" && !isEven(read)));
+}
+
+/** The columns that the command asks for, and that only splitting at blanks would provide. */
+function lackingColumns(table: TwoReadings, use: ColumnUse) {
+  const { header, delimiter, read, split } = table;
+  const asked = askedColumns(use);
+  const has = (rows: Rows, column: string, more = 0) =>
+    (header && rows[0]?.includes(column)) ||
+    rows.some((row) => row.length + more >= Number(column));
+  // A command that asks for a column beyond those of `split` counts the empty cells, so it expects them.
+  const isShifted =
+    delimiter === " " && isEven(split) && asked.every(({ column }) => has(split, column));
+  const lacksCell = (at: number) =>
+    read.some((row, i) => {
+      if (!split[i]?.[at]) return false;
+      // Below a header, a short row is padded or rejected in its turn.
+      return row[at] === "" ? isShifted : !header && row.length + use.grid.length <= at;
+    });
+  return asked.filter(
+    ({ column }) =>
+      has(split, column) && (!has(read, column, use.grid.length) || lacksCell(Number(column) - 1)),
+  );
 }
 
 function isEven(rows: Rows): boolean {
   return rows.every((row) => row.length === rows[0]?.length);
 }
 
+/** The names in braces that begin a word or a part of one. `isWhole` says that the placeholder is an entire argument. */
 function askedColumns({ command, paths, grid }: ColumnUse) {
   const commands = typeof command === "string" ? commandsOf(command) : [command];
   const marks = /(?<=^|[\s"'=/_:,-])\{([^{}]*[^{}./])[./]*\}/g;

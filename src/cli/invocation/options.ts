@@ -162,7 +162,12 @@ export function variable(
   before: Readonly<Record<string, string>> = {},
 ): Readonly<Record<string, string>> {
   const at = text.indexOf("=");
-  if (at <= 0) throw new InvalidArgumentError("Use the form NAME=value.");
+  // In GNU parallel, a bare name sends the variable or function of that name.
+  if (at <= 0) {
+    throw new InvalidArgumentError(
+      'Use the form NAME=value, or NAME="$NAME" for your own variable. Functions are not sent, so put them in a script.',
+    );
+  }
   return { ...before, [text.slice(0, at)]: text.slice(at + 1) };
 }
 

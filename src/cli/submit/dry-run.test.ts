@@ -59,6 +59,7 @@ test.each([
   ["map --input 1..2 -j-1 -- wc", "$(nproc)-1"],
   ["map --input 1..2 -N0 -- wc", "discard the input"],
   ["map --input 1..2 -N2 -- wc", "Batches of arguments"],
+  ["map --input 1..2 --env fit -- fit", "Functions are not sent"],
   ["map --input 1..2 --pipe -- wc", "not supported"],
   ["map --grid a=LICENSE --send -- wc", "--in {NAME}"],
   ["map --grid a=1 --dry-run --in none -- wc", "no file or directory"],
@@ -91,4 +92,12 @@ test("under --bash, {//} ignores the final slash of a directory", async () => {
   const line = (flag: string) => run(`map --dry-run --grid a=d/e/,d/,/ ${flag} 'ls {a//}'`);
   expect((await line("--bash")).stdout).toBe("ls d\nls .\nls /\n");
   expect((await line("--shell")).stdout).toBe("ls d/e\nls d\nls /\n");
+});
+
+test("a program that has the name of an exported function gets a notice", async () => {
+  const env = { "BASH_FUNC_fit%%": "() { :; }" };
+  const said = async (command: string) =>
+    (await run(`map --dry-run --input 1..2 -- ${command}`, { env })).stderr;
+  expect(await said("fit {}")).toContain("fit is an exported function");
+  expect(await said("./fit fit")).toBe("");
 });

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { plural } from "../../protocol/text.ts";
 import type { Task } from "../../sdk/task.ts";
 import { warnOnce } from "../../sdk/warn-once.ts";
+import { exportedFunctions, functionRemedy } from "../inputs/exported-names.ts";
 import { checkGrid, crossed, parseGrid } from "../inputs/grid.ts";
 import {
   allOf,
@@ -95,6 +96,11 @@ export async function mapped(
   }
   const doubt = checkNotShellLine([program, ...args], (line) => `--bash ${line}`);
   if (doubt) cli.say(`${cli.err.symbols.warn} ${doubt}`);
+  // This is no error, because a function may wrap a program of the same name, as `which` does.
+  if (exportedFunctions(program, cli.io.env).includes(program))
+    cli.say(
+      `${program} is an exported function, but the tasks look for a program. ${functionRemedy}`,
+    );
   return mappedCommand([program, ...args], options, cli);
 }
 
@@ -222,6 +228,12 @@ async function inputsOf(
   }
   const axes = parseGrid(grid, isCommand);
   const say = (notice: string) => cli.say(notice);
+  if (rows.length === 0 && (separator !== undefined || !header)) {
+    const flag = separator === undefined ? "--no-header" : "--separator";
+    say(
+      `${flag} is ignored, because it applies only to --rows. The lines of --input are not split.`,
+    );
+  }
   const reading = { stdin: cli.io.stdin, cwd: process.cwd(), encoding, isCommand, say };
   const isBash = options.bash !== undefined;
   await checkGrid(axes, { ...reading, isBash });
