@@ -41,10 +41,17 @@ export function expandRun(run: MasterRun, texts: RunTexts, arrivedWall?: number)
     ranges.push(extras ? withExtras(range, extras, texts) : range);
     if (jobs.at(-1)?.number === job) continue;
     const [createdWall, callerId] = [record[10], record[11]];
+    const described = {
+      ...kind,
+      number: job,
+      id,
+      labels: texts.labels(labels),
+      createdWall,
+      callerId,
+    };
     const fresh = wall !== undefined && { fresh: { fence, wall } };
-    const own = { number: job, id, labels: texts.labels(labels), createdWall, callerId };
     const traceparent = extras?.traceparent;
-    jobs.push(Object.assign(own, kind, fresh, traceparent !== undefined && { traceparent }));
+    jobs.push(Object.assign(described, fresh, traceparent !== undefined && { traceparent }));
   }
   return { kind: "start", term, jobs, ranges };
 }

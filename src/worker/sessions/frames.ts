@@ -3,8 +3,7 @@
 // A message of an unknown kind is skipped, because it may come from a newer master. A malformed message of a
 // known kind closes the connection.
 
-import { Encoder } from "@msgpack/msgpack";
-import { ExactDecoder } from "../../lib/msgpack.ts";
+import { ExactDecoder, QuickEncoder } from "../../lib/msgpack.ts";
 import { isHashBlock } from "../../protocol/data/hash-block.ts";
 import { hashPattern, jobIdPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -28,7 +27,7 @@ export class FrameError extends Error {
   override readonly name = "FrameError";
 }
 
-const encoder = new Encoder({ ignoreUndefined: true });
+const encoder = new QuickEncoder({ ignoreUndefined: true });
 const decoder = new ExactDecoder({
   maxBinLength: limits.frameBytesMax,
   maxStrLength: limits.frameBytesMax,
@@ -69,11 +68,21 @@ const parsedKinds = new Map<string, JobKind>();
 const kindCharsMax = 4 * 1024 * 1024;
 let kindChars = 0;
 
+/**
+ * The fields that `expandRun` and `asHosted` set in their copies of a kind. V8 copies an object twenty times faster if
+ * it gains no field, and would otherwise turn one of this size into a hash table.
+ */
+// oxfmt-ignore
+const laterFields: object = {
+  number: 0, id: "", labels: undefined, createdWall: undefined, callerId: undefined,
+  fresh: undefined, traceparent: undefined, perSlot: undefined, depth: undefined,
+};
+
 const runTexts: RunTexts = {
   kind(text) {
     const known = parsedKinds.get(text);
     if (known) return known;
-    const kind = parse(text, jobKind) as JobKind;
+    const kind = { ...laterFields, ...(parse(text, jobKind) as JobKind) };
     if (kindChars > kindCharsMax) {
       parsedKinds.clear();
       kindChars = 0;
