@@ -221,7 +221,7 @@ function deactivate(state: State, worker: Worker, job: Job, count: number): void
   if (active > count) return void worker.active.set(job.number, active - count);
   worker.active.delete(job.number);
   worker.alone.delete(job.number);
-  if (worker.loans) forgetLoan(worker, job.number);
+  forgetLoan(worker, job.number);
   worker.hosted?.suspected.delete(job);
 }
 

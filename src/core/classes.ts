@@ -42,8 +42,7 @@ export function classKeyOf(spec: JobSettings): string {
   return JSON.stringify([spec.queue, spec.priority, ...needsOf(spec), ...place]);
 }
 
-/** What decides which workers suit a job. */
-export function needsOf(spec: JobSettings): readonly unknown[] {
+function needsOf(spec: JobSettings) {
   const { needs, gang, perSlot } = spec;
   const pairs = (labels: Readonly<Record<string, string>>) =>
     Object.keys(labels)
@@ -78,7 +77,8 @@ function makeClass(job: Job): TaskClass {
     belowKeeper: job.spec.childOf?.keeps ?? false,
     shape: shapeOf(job),
     splitFrom: isSplit(job) ? job.parentKey : null,
-    ...makeLine(),
+    blocks: [],
+    size: 0,
     open: makeLine(),
     ready: 0,
     headSince: -1,
@@ -91,9 +91,14 @@ function shapeOf(job: Job): string {
   if (job.spec.queue === drillQueue) return job.classKey;
   if (waitsAsSuspect(job)) return keyOfClass(job);
   const spec = raisedSpec(job);
-  const needs = spec === job.kind.spec ? job.kind.needs : needsOf(spec);
   const version = isSplit(job, versionMark) ? [{ versionRank: job.versionRank }] : [];
-  return JSON.stringify([...needs, ...version]) + onceKey(job);
+  const isLikeKind = spec === job.kind.spec && version.length === 0;
+  return (isLikeKind ? job.kind.shape : shapeFor(spec, version)) + onceKey(job);
+}
+
+/** The JSON of what decides which workers suit a job. The API shows it as a class's needs. */
+export function shapeFor(spec: JobSettings, restrictions: readonly object[] = []): string {
+  return JSON.stringify([...needsOf(spec), ...restrictions]);
 }
 
 /** Whether anything in the job's past may limit its workers. */

@@ -169,9 +169,11 @@ export function openTurn(
   blobs = noBlobs,
   believedWall = wall,
 ): Turn {
-  const index = state.index + 1;
-  const given = { time, wall, believedWall, latestWall: wall, wallGainMax: 0, memory: [] };
-  return { state, index, term, ...given, blobs, entries: [], effects: [], swept: 0, fold: apply };
+  // oxfmt-ignore
+  return {
+    state, index: state.index + 1, term, time, wall, believedWall, latestWall: wall, wallGainMax: 0,
+    memory: [], blobs, entries: [], effects: [], swept: 0, fold: apply,
+  };
 }
 
 /** The answer type for each kind of request. */

@@ -245,8 +245,8 @@ export interface Kind {
   /** Derived: the keys of its jobs that are children, by their place in a flow. */
   readonly childKeys: JobKeys[];
   readonly amounts: readonly Amount[];
-  /** Derived: `needsOf` its spec. A class lasts only while it has ready tasks, so each lone job needs this. */
-  readonly needs: readonly unknown[];
+  /** Derived: the shape of its plain class. A class lasts only while it has ready tasks, so each lone job creates one. */
+  readonly shape: string;
   /** The payloads of a job that uses only its bundle. */
   readonly payloads: ReadonlyMap<PayloadHash, number>;
   /** Derived: its jobs in the state. */

@@ -28,7 +28,7 @@ import { flowOf } from "./flows/families.ts";
 import { dropInput, partOf } from "./parts.ts";
 import { setSaves } from "./saves/replace.ts";
 import { stopWaiting } from "./flows/sleep.ts";
-import { countStarts } from "./rates/rates.ts";
+import { countStarts, isThrottled } from "./rates/rates.ts";
 import { addTasksOn } from "./on-worker.ts";
 import { keyChanged } from "./open-jobs.ts";
 import { sumKey } from "./sums.ts";
@@ -172,7 +172,7 @@ export function assign(
   queue.assigned += range.count;
   queue.waiting -= range.count;
   useKey(state, job, range.count);
-  if (queue.pace ?? job.spec.concurrency) countStarts(state, queue, job, range.count);
+  if (isThrottled(queue, job)) countStarts(state, queue, job, range.count);
   if (worker.loans && loanOf(worker, job)?.task === range.first) bookBorrower(state, worker, job);
   else book(state, worker, job, range.count);
   addTasksOn(state, worker, { job: job.number, first: range.first, count: range.count });

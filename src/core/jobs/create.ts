@@ -41,7 +41,7 @@ import { addRecords } from "../steps/record.ts";
 import { awaitsInputs } from "../flows/children.ts";
 import { checkRetry } from "../undos/retries.ts";
 import { onlyWaitsForTime } from "../wall-waits.ts";
-import { keyBlockerOf, mayNeedTurn, takeKey } from "../settling/ordered-keys.ts";
+import { keyBlockerOf, takeKey } from "../settling/ordered-keys.ts";
 import { checkOrderedKeySize } from "../settling/key-checks.ts";
 import { blockSuccessors } from "../settling/retried-undos.ts";
 import { idAbove } from "../settling/settled.ts";
@@ -110,9 +110,7 @@ export function checkJob(turn: Turn, request: SubmitRequest): Refusal | undefine
     checkUnique(spec) ??
     checkSpecLevel(state, spec) ??
     // A child's retry was checked with that of its parent, which could now mistake a refusal for the child's failure.
-    (spec.childOf || spec.retryOf === null
-      ? undefined
-      : checkRetry(state, spec, request.unlessSuperseded));
+    (spec.childOf ? undefined : checkRetry(state, spec, request.unlessSuperseded));
   return (
     invalid ?? checkSize(request) ?? checkRoom(turn, request) ?? checkDependencies(state, request)
   );
@@ -392,12 +390,11 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   state.bytes += bytesOfPart(made) + entry.count * perTask;
   countInputs(state, made, 1);
   // A job behind an ordered key is checked when its turn comes.
-  const isOrdered = mayNeedTurn(job);
-  const awaitsKey = isOrdered && keyBlockerOf(state, job) !== undefined;
+  const awaitsKey = keyBlockerOf(state, job) !== undefined;
   const areReady = !awaitsKey && isFree(state, job);
   addTasks(state, job, entry.count, areReady);
-  if (areReady && isOrdered) takeKey(state, job);
-  if (!areReady && !awaitsKey && !onlyWaitsForTime(state, job))
+  if (areReady) takeKey(state, job);
+  else if (!awaitsKey && !onlyWaitsForTime(state, job))
     state.wakeChecks.set(job.number, Math.min(first, state.wakeChecks.get(job.number) ?? first));
   if (job.spec.timeouts.queuedMs > 0) {
     const at = state.time + job.spec.timeouts.queuedMs;

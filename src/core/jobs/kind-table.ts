@@ -3,7 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
-import { classKeyOf, needsOf, sortedAmounts } from "../classes.ts";
+import { classKeyOf, shapeFor, sortedAmounts } from "../classes.ts";
 import { bytesOfKind } from "../columns.ts";
 import type { KindAdded } from "../entry.ts";
 import { parentKeyOf } from "../flows/crowds.ts";
@@ -72,7 +72,7 @@ function createKind(kinds: Kinds, number: number, key: string): Kind {
     keys: createKeys(spec),
     childKeys: [],
     amounts: sortedAmounts(spec.needs),
-    needs: needsOf(spec),
+    shape: shapeFor(spec),
     payloads: new Map(spec.code.kind === "function" ? [[spec.code.bundle, 1]] : []),
     jobs: 0,
     phases,

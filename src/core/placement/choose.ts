@@ -95,11 +95,13 @@ export function openRoom(
   looks: number,
   resting: ReadonlySet<number>,
 ): PlacementCapacity {
-  const workers = [...state.workers.values()].filter(
-    (worker) => isOpen(state, worker) && !resting.has(worker.number),
-  );
+  const workers: Worker[] = [];
   const mostFree = new Map<string, number>();
-  for (const worker of workers) {
+  let hasHosted = false;
+  for (const worker of state.workers.values()) {
+    if (!isOpen(state, worker) || resting.has(worker.number)) continue;
+    workers.push(worker);
+    if (worker.hosted) hasHosted = true;
     if (worker.aheadCount > 0) continue;
     for (const [name, total] of worker.total) {
       const free = total - (worker.used.get(name) ?? 0);
@@ -110,14 +112,13 @@ export function openRoom(
   for (const queue of state.classesOf.keys()) {
     if (queueRoom(queue) > 0 && queue.name !== servicesQueue) weights += queue.settings.weight;
   }
-  const isSelective = anyIsSelective(workers);
   return {
     state,
     time,
     weights,
     workers,
-    isSelective,
-    hasHosted: isSelective && workers.some(({ hosted }) => hosted),
+    isSelective: anyIsSelective(workers),
+    hasHosted,
     mostFree,
     shapes: new Map(),
     nearness: null,
@@ -205,34 +206,39 @@ function shapeKey({ state, isSelective }: PlacementCapacity, own: TaskClass): st
 }
 
 export function shapeOf(room: PlacementCapacity, job: Job, own: TaskClass): Shape {
-  const known = room.shapes.get(shapeKey(room, own));
+  const key = shapeKey(room, own);
+  const known = room.shapes.get(key);
   if (known) return known;
   const { state } = room;
   room.looks -= room.workers.length;
   const floor = versionFloor(state, job, room.time, couldEverRun);
   room.lookAt = Math.min(room.lookAt, floor.until);
-  const suitable = room.workers.filter(
-    (worker) =>
-      isAbleAbove(state, job, worker, floor.rank) &&
-      !hasEnoughAsleep(state, job, worker) &&
-      probationLeft(job, worker, room.time) === 0,
-  );
+  const suitable: Worker[] = [];
+  const kept: Worker[] = [];
+  const keptFree: Worker[] = [];
   const seats: Seat[] = [];
-  for (const worker of suitable) {
-    if (state.reserved.has(worker.number) || !hasRoom(worker, job)) continue;
-    const bonus = preferredCount(job, worker) * 10_000;
-    seats.push({ worker, bonus, score: bonus + appeal(job, worker) });
+  for (const worker of room.workers) {
+    if (!isAbleAbove(state, job, worker, floor.rank) || hasEnoughAsleep(state, job, worker))
+      continue;
+    if (probationLeft(job, worker, room.time) !== 0) continue;
+    suitable.push(worker);
+    if (state.reserved.has(worker.number)) {
+      kept.push(worker);
+      if (hasRoom(worker, job)) keptFree.push(worker);
+    } else if (hasRoom(worker, job)) {
+      const bonus = preferredCount(job, worker) * 10_000;
+      seats.push({ worker, bonus, score: bonus + appeal(job, worker) });
+    }
   }
-  const kept = suitable.filter((worker) => state.reserved.has(worker.number));
   const shape: Shape = {
     suitable,
     kept,
-    keptFree: kept.filter((worker) => hasRoom(worker, job)),
+    keptFree,
     free: new Heap(seats, isBetter),
     ahead: new Map(),
     allKept: false,
   };
-  room.shapes.set(shapeKey(room, own), shape);
+  room.shapes.set(key, shape);
   return shape;
 }
 

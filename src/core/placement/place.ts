@@ -18,7 +18,7 @@ import type { Assigned, Reserved } from "../entry.ts";
 import { present, jobNumbered } from "../invariants.ts";
 import { firstOf, frontOf, jobsIn } from "../job-line.ts";
 import { holdsStarts, isFirstStart } from "../memory-limits.ts";
-import { rateRoom } from "../rates/rates.ts";
+import { isThrottled, rateRoom } from "../rates/rates.ts";
 import type { Queue, State, TaskClass } from "../state.ts";
 import { assign, readyForMs } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -203,8 +203,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     room.looks--;
     if (job.stopping !== null) continue;
     if (step.isHolding && isFirstStart(job)) return 0;
-    const isLimited = Boolean(queue.pace ?? job.spec.concurrency);
-    const byKeyAndRate = isLimited
+    const byKeyAndRate = isThrottled(queue, job)
       ? Math.min(keyRoom(state, job), rateRoom(state, queue, job, turn.time))
       : Infinity;
     const spare = roomBesideGang(state, job);

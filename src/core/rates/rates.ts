@@ -25,6 +25,11 @@ export function rateRoom(state: State, queue: Queue, job: Job, time: number): nu
   );
 }
 
+/** Whether a rate or a concurrency key applies to the job's starts. */
+export function isThrottled({ pace }: Queue, { spec }: Job): boolean {
+  return pace !== null || spec.concurrency !== null;
+}
+
 export function keyPaceOf(state: State, { spec }: Job): KeyPace | undefined {
   return spec.concurrency === null ? undefined : state.keyPaces.get(spec.concurrency.key);
 }

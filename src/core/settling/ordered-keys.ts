@@ -57,7 +57,7 @@ export function keyBlockerOf(state: State, job: Job): Job | undefined {
 }
 
 /** A child without the key needs no check, because its parent had the turn when it submitted the child. */
-export function mayNeedTurn({ spec }: Job): boolean {
+function mayNeedTurn({ spec }: Job): boolean {
   return spec.concurrency?.hold === true || spec.undoOf !== undefined;
 }
 

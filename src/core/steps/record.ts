@@ -126,15 +126,23 @@ function isCompanion(type: StepRecord["type"]): boolean {
 
 /** The first version of the entry that can hold these records. */
 function versionOf(records: readonly Pick<StepRecord, "type" | "call">[]): StepsAdded["v"] {
-  if (records.some(({ type }) => level11StepTypes.some((one) => one === type))) return 4;
-  if (records.some(({ call }) => call?.inputs !== undefined)) return 4;
-  if (records.some(isStart)) return 3;
-  return records.some(isOfVersion2) ? 2 : 1;
+  let version: StepsAdded["v"] = 1;
+  for (const record of records) {
+    const own = versionFor(record);
+    if (own > version) version = own;
+  }
+  return version;
 }
 
-function isOfVersion2({ type, call }: Pick<StepRecord, "type" | "call">): boolean {
-  return call !== undefined || !firstStepTypes.some((one) => one === type);
+function versionFor(record: Pick<StepRecord, "type" | "call">): StepsAdded["v"] {
+  const { type, call } = record;
+  if (typesOfVersion4.has(type) || call?.inputs !== undefined) return 4;
+  if (isStart(record)) return 3;
+  return call === undefined && typesOfVersion1.has(type) ? 1 : 2;
 }
+
+const typesOfVersion1: ReadonlySet<string> = new Set(firstStepTypes);
+const typesOfVersion4: ReadonlySet<string> = new Set(level11StepTypes);
 
 /** The job of an attempt that may use steps now. */
 export function steppingJob(state: State, attempt: AttemptName): Job | Refusal {

@@ -7,7 +7,7 @@ import type { Request } from "../../core/machine.ts";
 import type { State } from "../../core/state.ts";
 import { dropOldest } from "../../lib/drop-oldest.ts";
 import type { AppScope } from "../../protocol/access/app-scope.ts";
-import { namedByBlock } from "../deciding/loop/admission.ts";
+import { namedByBlocks } from "../deciding/loop/admission.ts";
 
 /** A note matters only until a job uses its payload. Afterwards it saves a search. */
 const notesMax = 50_000;
@@ -52,11 +52,9 @@ export class AppPayloads {
     const blocks = request.kind === "report" ? request.blocks : (request.ends ?? []);
     const scope = state.tokens.get(info.appToken)?.scope;
     const isHandover = state.term > 1 && state.time - (state.leader?.electedAt ?? 0) < handoverMs;
-    const foreign = blocks
-      .flatMap(namedByBlock)
-      .filter(
-        (hash) => (!isHandover || state.payloads.has(hash)) && !this.knows(state, scope, hash),
-      );
+    const foreign = namedByBlocks(blocks).filter(
+      (hash) => (!isHandover || state.payloads.has(hash)) && !this.knows(state, scope, hash),
+    );
     if (foreign.length === 0) return request;
     return { ...request, gone: [...(request.gone ?? []), ...foreign] };
   }

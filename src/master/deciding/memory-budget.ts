@@ -50,8 +50,8 @@ export class MemoryBudget {
 
   /** A standby counts until the cluster forgets it, because one that is restarting must be able to catch up. */
   masters(): MasterMemory[] {
-    const known = this.#options.loop.peek(({ masters }) => masters);
-    for (const id of this.#standbys.keys()) if (!known.has(id)) this.#standbys.delete(id);
+    for (const id of this.#standbys.keys())
+      if (!this.#options.loop.peek(({ masters }) => masters.has(id))) this.#standbys.delete(id);
     return [this.own, ...this.#standbys.values()];
   }
 

@@ -90,7 +90,8 @@ export function newOrderMessages(
 ): readonly (MasterRun | MasterStart)[] {
   const messages = orderMessages(state, worker, starts, secrets);
   if (!mayRecord(state, worker) || !starts.every((one) => isFresh(state, one))) return messages;
-  return messages.map((one) => (one.kind === "run" ? Object.assign(one, { isFresh: true }) : one));
+  for (const one of messages) if (one.kind === "run") Object.assign(one, { isFresh: true });
+  return messages;
 }
 
 /** A fresh order replaces the attempt's first read (Q2), so it requires that the leader would admit that read. */

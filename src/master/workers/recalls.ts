@@ -12,6 +12,7 @@ import { limits } from "../../protocol/limits.ts";
 const recallMs = 500;
 /** Work returned this soon after a recall counts as recalled, because slots release it gradually. */
 const askedMs = 5_000;
+const nobody: ReadonlySet<number> = new Set();
 
 export class Recalls {
   readonly #clock: Clock;
@@ -25,6 +26,7 @@ export class Recalls {
 
   /** The workers with an unanswered recall. */
   recalling(): ReadonlySet<number> {
+    if (this.#open.size === 0) return nobody;
     const now = this.#clock.now();
     for (const [worker, since] of this.#open) {
       if (now - since > recallMs) this.#open.delete(worker);
@@ -34,7 +36,8 @@ export class Recalls {
 
   /** The workers that get no tasks for now. */
   resting(): ReadonlySet<number> {
-    if (this.#restsSince.size > 0) this.restIsOver();
+    if (this.#restsSince.size === 0) return nobody;
+    this.restIsOver();
     return new Set(this.#restsSince.keys());
   }
 

@@ -14,12 +14,13 @@ import { suspensionIn } from "../../protocol/apps/suspension.ts";
 /** `bytes` is about what the report adds to a batch. */
 export function reportRequest(
   { worker, incarnation }: Pick<ReportRequest, "worker" | "incarnation">,
-  { n, returned, followUps, ...report }: WorkerReport,
+  { n, returned, followUps, blocks: sent }: WorkerReport,
   building?: ReportRequest["building"],
 ): { readonly request: ReportRequest; readonly bytes: number } {
-  const blocks = report.blocks.map(withSuspensions);
-  const own = (followUps ?? []).reduce((sum, { name }) => sum + 128 + name.length, 64);
-  const bytes = blocks.reduce((sum, block) => sum + journalBytes(block), own);
+  const blocks = sent.map(withSuspensions);
+  let bytes = 64;
+  for (const { name } of followUps ?? []) bytes += 128 + name.length;
+  for (const block of blocks) bytes += journalBytes(block);
   return {
     request: { kind: "report", worker, incarnation, n, blocks, returned, followUps, building },
     bytes,

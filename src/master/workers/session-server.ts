@@ -16,7 +16,7 @@ import { fromPublicWorker, toPublicWorker } from "./public-sessions.ts";
 import type { WorkerConnection } from "./session-ports.ts";
 import type { WorkerSessions } from "./sessions.ts";
 import { bearerOf } from "../access/bearer.ts";
-import { namedByBlock } from "../deciding/loop/admission.ts";
+import { namedByBlocks } from "../deciding/loop/admission.ts";
 import { MessageError } from "../access/sockets/message-fields.ts";
 import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import { PayloadGate } from "../masters/payloads/payload-gate.ts";
@@ -199,9 +199,9 @@ function refuse(wire: SessionWire, error: unknown, log: Log): void {
 /** The payloads that the results in a message name, and that masters keep. */
 function storedBy(message: WorkerMessage, { isBlob }: SessionServerOptions): readonly string[] {
   if (message.kind !== "report" && message.kind !== "register") return [];
-  const reports = message.kind === "report" ? [message] : message.reports;
-  const blocks = reports.flatMap((report) => report.blocks);
-  const named = blocks.flatMap(namedByBlock);
+  const named = namedByBlocks(
+    message.kind === "report" ? message.blocks : message.reports.flatMap(({ blocks }) => blocks),
+  );
   return isBlob && named.length > 0 ? named.filter((hash) => !isBlob(hash)) : named;
 }
 

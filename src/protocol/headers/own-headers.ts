@@ -30,9 +30,15 @@ export function positionText({ term, incarnation, index }: JournalPosition): str
 
 /** Returns undefined if the header is missing or malformed. */
 export function parsePositionText(text: unknown): JournalPosition | undefined {
-  const [, term, incarnation = "", index] = positionPattern.exec(String(text)) ?? [];
+  const witness = typeof text === "string" ? parseWitnessText(text) : undefined;
+  return witness?.journalId === undefined ? witness?.position : undefined;
+}
+
+/** Reads a position, and what `witnessText` has appended to it. */
+export function parseWitnessText(text: string) {
+  const [, term, incarnation = "", index, journalId, wall = ""] = witnessPattern.exec(text) ?? [];
   if (term === undefined) return undefined;
-  return { term: Number(term), incarnation, index: Number(index) };
+  return { position: { term: Number(term), incarnation, index: Number(index) }, journalId, wall };
 }
 
 /** Returns the value of `witnessHeader` for a response, or undefined if it has no position. */
@@ -41,7 +47,7 @@ export function witnessText(header: (name: string) => string | null | undefined)
   return position ? `${position}.${header(electionHeader) ?? ""}` : undefined;
 }
 
-const positionPattern = /^(\d{1,15})\.([0-9a-zA-Z]{1,64})\.(\d{1,15})$/;
+const witnessPattern = /^(\d{1,15})\.([0-9a-zA-Z]{1,64})\.(\d{1,15})(?:$|\.([^.]*)\.?([^.]*))/;
 
 // The idempotency keys of Skein's own clients: "skein:<client id>:<n>" (K8). They are stored differently from
 // user keys such as "order:3", so their prefix is reserved.

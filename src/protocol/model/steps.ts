@@ -6,8 +6,10 @@ import type { Backoff, Some, TaskError } from "../model.ts";
 const waitTypes = ["sleep", "wait", "child"] as const;
 export type WaitType = (typeof waitTypes)[number];
 
+const waitTypeSet: ReadonlySet<string> = new Set(waitTypes);
+
 export function isWaitType(type: string): type is WaitType {
-  return waitTypes.some((one) => one === type);
+  return waitTypeSet.has(type);
 }
 
 /** The types of records that version 0.7.0 reads. */

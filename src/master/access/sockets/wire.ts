@@ -120,14 +120,15 @@ export class Wire<Sent, Received> {
     this.#queue = [];
     let from = 0;
     let bytes = 0;
-    for (const [i, message] of queue.entries()) {
+    // The last message ends a frame whatever it weighs.
+    for (const [i, message] of queue.slice(0, -1).entries()) {
       bytes += this.#options.weight?.(message) ?? weightDefault;
       if (bytes < limits.frameBytesMax / 4) continue;
       this.#write(queue.slice(from, i + 1));
       from = i + 1;
       bytes = 0;
     }
-    if (from < queue.length) this.#write(from === 0 ? queue : queue.slice(from));
+    this.#write(from === 0 ? queue : queue.slice(from));
   }
 
   #write(messages: readonly Sent[]): void {

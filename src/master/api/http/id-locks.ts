@@ -3,8 +3,11 @@
 
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 
+/** The requests that wait for one holder. */
+type Waiters = (() => void)[];
+
 export class IdLocks {
-  readonly #held = new Map<string, Promise<void>>();
+  readonly #held = new Map<string, Waiters>();
 
   /** No task's name has a space. */
   static nameOf({ task, id }: CallerRef): string {
@@ -12,20 +15,23 @@ export class IdLocks {
   }
 
   /** Takes all names at once, so that two requests never wait for each other. Holds them until `work` is over. */
-  async holding<T>(names: readonly string[], work: () => Promise<T>): Promise<T> {
-    for (let other = this.#holder(names); other; other = this.#holder(names)) await other;
-    let release = () => {};
-    const over = new Promise<void>((resolve) => (release = resolve));
-    for (const name of names) this.#held.set(name, over);
+  async holding<T>(names: readonly string[], work: (hasWaited: boolean) => Promise<T>): Promise<T> {
+    let hasWaited = false;
+    for (let other = this.#holder(names); other; other = this.#holder(names)) {
+      await new Promise<void>((resolve) => other.push(resolve));
+      hasWaited = true;
+    }
+    const waiters: Waiters = [];
+    for (const name of names) this.#held.set(name, waiters);
     try {
-      return await work();
+      return await work(hasWaited);
     } finally {
       for (const name of names) this.#held.delete(name);
-      release();
+      for (const wake of waiters) wake();
     }
   }
 
-  #holder(names: readonly string[]): Promise<void> | undefined {
+  #holder(names: readonly string[]): Waiters | undefined {
     if (this.#held.size === 0) return undefined;
     const taken = names.find((name) => this.#held.has(name));
     return taken === undefined ? undefined : this.#held.get(taken);

@@ -22,6 +22,7 @@ import { limits } from "../../../protocol/limits.ts";
 import {
   electionHeader,
   parsePositionText,
+  parseWitnessText,
   positionHeader,
   positionText,
   seenHeader,
@@ -63,13 +64,15 @@ export class Reads {
     const age = leadership.newsAgeMs();
     const index = loop.durableIndex;
     const headers: Record<string, string> = {};
-    const position = loop.peek(positionOf);
-    if (position) {
-      const { term, incarnation, electedWall = "" } = position;
-      headers[positionHeader] = positionText({ term, incarnation, index });
-      headers[electionHeader] = `${journal.journalId}.${electedWall}`;
-    }
-    headers["skein-term"] = String(loop.peek((state) => state.term));
+    loop.peek((state) => {
+      const position = positionOf(state);
+      if (position) {
+        const { term, incarnation, electedWall = "" } = position;
+        headers[positionHeader] = positionText({ term, incarnation, index });
+        headers[electionHeader] = `${journal.journalId}.${electedWall}`;
+      }
+      headers["skein-term"] = String(state.term);
+    });
     headers["skein-index"] = String(index);
     headers["skein-age-ms"] = String(age);
     return headers;
@@ -165,12 +168,11 @@ export class Reads {
 
 /** Returns the client's position if the state lacks it, unless the client got it from another cluster. */
 function clientEvidence(state: State, { headers, raw }: BareRequest) {
-  const parts = String(headers[witnessHeader] ?? headers[seenHeader]).split(".");
-  const seen = parsePositionText(parts.slice(0, 3).join("."));
-  if (!seen || containsPosition(state, seen)) return undefined;
+  const witness = parseWitnessText(String(headers[witnessHeader] ?? headers[seenHeader]));
+  if (!witness || containsPosition(state, witness.position)) return undefined;
+  const { position: seen, journalId, wall } = witness;
   // A position cannot be verified, so a caller that may change nothing cannot raise an alarm with one.
   if (["viewer", "invitation"].includes(bearerOf(raw).party)) return undefined;
-  const [journalId, wall = ""] = parts.slice(3);
   // Releases up to 0.9.0 do not name the journal, so only an election can show that it is this one.
   const isOwn = journalId
     ? journalId === state.journalId

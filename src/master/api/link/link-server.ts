@@ -353,7 +353,9 @@ function isId(value: unknown): value is number {
 }
 
 function areHeaders(value: unknown): value is Record<string, string> {
-  return isObject(value) && Object.values(value).every((one) => typeof one === "string");
+  if (!isObject(value)) return false;
+  for (const name in value) if (typeof value[name] !== "string") return false;
+  return true;
 }
 
 function stopping(): SkeinError {

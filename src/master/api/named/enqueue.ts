@@ -96,8 +96,7 @@ export async function handleEnqueue(
   const sender = { actor, bytes, traceparent, thisTry, onQueued, onDecided };
   const answers = await enqueueMembers(context, sender, members, await requireLead(context));
   const [first] = answers;
-  const isRefused = answers.every((one) => one instanceof SkeinError && isOfCluster(one));
-  if (isRefused && first instanceof SkeinError) throw first;
+  if (first instanceof SkeinError && answers.every(isRefusedByCluster)) throw first;
   const problemOf = (error: SkeinError) => toProblem(blockedIfFull(master, call.request, error));
   return bodyOf(
     answers.map((one) => (one instanceof SkeinError ? { problem: problemOf(one) } : one)),
@@ -106,6 +105,10 @@ export async function handleEnqueue(
 
 function isChecked(member: Member | SkeinError | Promise<unknown>): member is Member | SkeinError {
   return !(member instanceof Promise);
+}
+
+function isRefusedByCluster(answer: Answer): boolean {
+  return answer instanceof SkeinError && isOfCluster(answer);
 }
 
 function isCreated(answer: Answer | undefined): answer is EnqueuedView {
@@ -200,7 +203,11 @@ async function answerAll(
   const live = inState(context, all);
   const rest = live.size === 0 ? all : all.filter((one) => !live.has(one));
   const names = rest.map(({ name }) => name);
-  const deciding = context.idLocks.holding(names, () => decideAll(context, sender, rest, term));
+  const deciding = context.idLocks.holding(names, (hasWaited) => {
+    // The request that had the lock before may have made some.
+    const repeats = hasWaited ? inState(context, rest) : noRepeats;
+    return decideAll(context, sender, { all: rest, repeats, term });
+  });
   await (live.size === 0 ? deciding : Promise.all([deciding, answerRepeats(context, [...live])]));
   // Their jobs have ended meanwhile.
   const open = all.filter(({ answer }) => !answer);
@@ -237,16 +244,22 @@ function conclude(wanted: PendingEnqueue, answer: Answer): void {
     !thisTry || answer instanceof SkeinError ? answer : thisTry.conclude(wanted, answer);
 }
 
+interface Locked {
+  readonly all: readonly PendingEnqueue[];
+  /** Those of them whose jobs were created while they waited for the lock. */
+  readonly repeats: ReadonlySet<PendingEnqueue>;
+  readonly term: number;
+}
+
+const noRepeats: Locked["repeats"] = new Set();
+
 /** Decides all but the repeats whose jobs end meanwhile. No other request makes a job for these ids meanwhile. */
 async function decideAll(
   context: ApiContext,
   sender: Sender,
-  all: readonly PendingEnqueue[],
-  term: number,
+  { all, repeats: live, term }: Locked,
 ) {
   const { master } = context;
-  // The request that had the lock before may have made some.
-  const live = inState(context, all);
   const isOpen = (one: PendingEnqueue) => !one.answer && !live.has(one);
   const doubtful = all.filter(
     (one) =>

@@ -154,10 +154,15 @@ function withoutMembers(body: unknown): unknown {
   return { ...body, jobs: body["jobs"].slice(0, limits.enqueueJobsMax + 1).map(() => null) };
 }
 
+/** A number that may have too many digits, with the character before it. */
+const longNumbers = /[:,[]\s*-?\d(?:[\d.]{15,}(?:[eE][-+]?\d+)?|[\d.]{0,14}[eE][-+]?\d{3,})/g;
+
 /** `mayRound` would also take many a UUID for a number, and the exact parser is slow. */
 function losesDigits(json: string): boolean {
-  const long = /[:,[]\s*(-?\d(?:[\d.]{15,}(?:[eE][-+]?\d+)?|[\d.]{0,14}[eE][-+]?\d{3,}))/g;
-  for (const [, number = ""] of json.matchAll(long)) if (isRounded(number)) return true;
+  longNumbers.lastIndex = 0;
+  // `matchAll` would compile the pattern again.
+  for (let found; (found = longNumbers.exec(json));)
+    if (isRounded(found[0].slice(1).trim())) return true;
   return false;
 }
 

@@ -85,16 +85,20 @@ async function record(
   const { request, add } = body;
   // Like an outcome, a record belongs to work that was accepted, so it may use the reserve (J7).
   checkInbox(master);
-  const lines = add.flatMap((ask) => ("value" in ask && hasStepValue(ask) ? [ask.value] : []));
+  const lines: string[] = [];
+  const references: string[] = [];
+  for (const ask of add) {
+    if (!("value" in ask)) continue;
+    if (hasStepValue(ask)) lines.push(ask.value);
+    // A retry takes over the reference in a record of any type.
+    if (ask.value[0] === "@") references.push(ask.value);
+  }
   const payloads = [...new Set(lines.flatMap((line) => payloadsOf(readLine(line))))];
-  // A retry takes over the reference in a record of any type.
-  const references = add.flatMap((ask) =>
-    "value" in ask && ask.value[0] === "@" ? ask.value : [],
-  );
   requireKnown(master, bearer, payloads, Buffer.from(references.join("\n")));
   if (payloads.length > 0)
     await securePayloads(master, payloads, { lines: Buffer.from(lines.join("\n")) });
-  if (add.some(({ type }) => type === "started")) await master.losses.catchUp();
+  const hasStart = add.some(isStart);
+  if (hasStart) await master.losses.catchUp();
   const { job, task, attempt } = name;
   const send = ({ asks, term, isRefused }: DecidedAsks) =>
     new Promise<Response>((resolve, reject) => {
@@ -115,7 +119,7 @@ async function record(
         resolve(response);
       });
     });
-  return add.some(isStart) ? withClaims(context, name, add, send) : send({ asks: add });
+  return hasStart ? withClaims(context, name, add, send) : send({ asks: add });
 }
 
 /** The number of the task's records, once there are more than `after`, or `ms` have passed. */

@@ -65,12 +65,12 @@ function codeOf(request: Request): Code | undefined {
 const nothing: readonly string[] = [];
 
 function namedBy(request: Request): readonly string[] {
-  if (request.kind === "report") return request.blocks.flatMap(namedByBlock);
+  if (request.kind === "report") return namedByBlocks(request.blocks);
   if (request.kind === "submit") return namedByParts(request.parts);
   if (request.kind === "recordSteps") return request.payloads;
   if (request.kind === "progress") return namedByPart(request);
   if (request.kind === "part") return namedByPart(request.input);
-  if (request.kind === "register") return request.ends?.flatMap(namedByBlock) ?? nothing;
+  if (request.kind === "register") return namedByBlocks(request.ends ?? []);
   if (request.kind === "setService") return filesOf(request.change);
   if (request.kind === "setSchedule") return request.settings.input.payloads;
   return request.kind === "keep" || request.kind === "save" ? request.payloads : nothing;
@@ -87,9 +87,14 @@ function namedByPart({
   return steps ? [...payloads, ...steps.flatMap((copy) => copy.payloads)] : payloads;
 }
 
-/** The stored values of a block, and the files inside its values. */
-export function namedByBlock({ bytes, payloads }: ReportedBlock): readonly string[] {
-  return payloads ? [...storedHashes(bytes), ...payloads] : storedHashes(bytes);
+/** The stored values of the blocks, and the files inside their values. */
+export function namedByBlocks(blocks: readonly ReportedBlock[]): readonly string[] {
+  const named: string[] = [];
+  for (const { bytes, payloads = nothing } of blocks) {
+    for (const hash of storedHashes(bytes)) named.push(hash);
+    for (const hash of payloads) named.push(hash);
+  }
+  return named;
 }
 
 function missing(hash: string): Refusal {

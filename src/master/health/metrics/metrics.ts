@@ -29,6 +29,8 @@ const longBounds = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 6
 /** Bucket bounds in seconds, for disk, event loop and request latencies. */
 const shortBounds = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30];
 
+const enqueueOutcomes = ["created", "repeated", "refused"] as const;
+
 const byQueue = `At most ${limits.queuesShownMax} queues are named; the rest are counted as "${other}".`;
 const byLeader = "Counted by the leader: sum over all masters.";
 
@@ -151,7 +153,7 @@ export class Metrics {
       if (state !== "succeeded" && name !== "suspended" && name !== "superseded")
         this.#retries.add(0, name);
     for (const result of ["conflict", "refused", "unknown"]) this.#failedAppends.add(0, result);
-    this.enqueued({ created: 0, repeated: 0, refused: 0 });
+    for (const outcome of enqueueOutcomes) this.#enqueued.add(0, outcome);
   }
 
   /** Wraps the loop's `append` to measure it. */
@@ -206,8 +208,9 @@ export class Metrics {
     this.#requests.at(route, method, String(code)).observe(seconds);
   }
 
-  enqueued(counts: Readonly<Record<"created" | "repeated" | "refused", number>>): void {
-    for (const [outcome, count] of Object.entries(counts)) this.#enqueued.add(count, outcome);
+  enqueued(counts: Readonly<Record<(typeof enqueueOutcomes)[number], number>>): void {
+    for (const outcome of enqueueOutcomes)
+      if (counts[outcome] > 0) this.#enqueued.add(counts[outcome], outcome);
   }
 
   lookedUpIds(count: number): void {
@@ -237,9 +240,8 @@ export class Metrics {
       // A result from the cache has no run time.
       if (micros > 0 || !spec?.cache) run.observe(micros / 1e6, times);
     });
-    for (const [outcome, count] of Object.entries(counts)) {
-      if (count > 0) this.#ended.add(count, queue, outcome);
-    }
+    for (const outcome of outcomes)
+      if (counts[outcome] > 0) this.#ended.add(counts[outcome], queue, outcome);
   }
 }
 
