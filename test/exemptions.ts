@@ -15,7 +15,7 @@ export const exemptions = {
   ],
   "cancelled attempt": [
     "child-jobs.md",
-    "Without an undo or a held key, a cancelled task may keep running beside it for a few seconds.",
+    "Without an undo or an ordered key, a cancelled task may keep running beside it for a few seconds.",
   ],
   "no step after a cancel": [
     "steps.md",

@@ -222,7 +222,7 @@ function behindOlder(
     if (older === undefined) {
       if (isSkipped(job)) oldestLeft.set(heldKey, id);
     } else if (ok) {
-      const message = `It must follow job ${older}, which has the same held key and is skipped. Recover or cancel that job first.`;
+      const message = `It must follow job ${older}, which has the same ordered key and is skipped. Recover or cancel that job first.`;
       refusals.set(id, { ...job, ok: false, code: "conflict", message });
     }
   }
@@ -231,7 +231,7 @@ function behindOlder(
 
 function orderNote(jobs: readonly BulkItem[]): string | undefined {
   if (!jobs.some(({ ok, heldKey }) => ok && heldKey !== undefined)) return undefined;
-  return "A job with a held key is retried at the end of its key's line, after any later job that has run or is waiting.";
+  return "A job with an ordered key is retried at the end of its key's line, after any later job that has run or is waiting.";
 }
 
 function asking(send: AskBulk, common: object): AskBulk {

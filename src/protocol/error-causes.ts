@@ -82,7 +82,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   attempt_over:
     "A task submitted a job, or waited for one, after it was cancelled or its worker was declared lost.",
   cannot_wait:
-    "By job id, a function may wait only for its own children. No task may wait for a job that its held key or its undo blocks. No child may need a device, a license or a concurrency key that one of its ancestors is using. The members of a gang may not wait.",
+    "By job id, a function may wait only for its own children. No task may wait for a job that its ordered key or its undo blocks. No child may need a device, a license or a concurrency key that one of its ancestors is using. The members of a gang may not wait.",
   replay_diverged:
     "A `catch` block checked for a class or field that the step's recorded error lacks, and then skipped calls that it had made in the original run.",
   too_deep:

@@ -183,7 +183,7 @@ export const jobSpecSchema = z.strictObject({
       rate: rateSchema.optional(),
       hold: z.boolean().optional(),
     })
-    .refine(({ hold, limit }) => !hold || limit === 1, "a held key must have a limit of 1")
+    .refine(({ hold, limit }) => !hold || limit === 1, "an ordered key must have a limit of 1")
     .nullable()
     .default(null),
   /** Only the latest attempt's outcome counts. */

@@ -47,7 +47,7 @@ export interface Concurrency {
   readonly key: string;
   readonly limit: number;
   readonly rate?: Rate | undefined;
-  /** One job at a time holds the key until it is settled. The limit is then 1. */
+  /** An ordered key: one job at a time holds it until it is settled. The limit is then 1. */
   readonly hold?: boolean | undefined;
 }
 

@@ -93,7 +93,7 @@ const recoveryFields = {
   }),
   overtakenUndos: z.boolean().optional().meta({
     description:
-      "Also retries an undo after a later job with the same id, unique name or held key has started.",
+      "Also retries an undo after a later job with the same id, unique name or ordered key has started.",
   }),
 };
 const ownJobs = "A submitter may change only its own jobs.";

@@ -32,7 +32,7 @@ const limitTexts: Readonly<Record<NonNullable<JobView["limitedBy"]>, string>> = 
   queuePause: "for its paused queue",
   queueLimit: "for its queue's limit",
   keyPause: "for its paused key",
-  heldKey: "for its held key",
+  heldKey: "for its ordered key",
   keyLimit: "for its key's limit",
   rate: "for a rate limit",
 };

@@ -48,7 +48,7 @@ export interface TaskOptions<
   /**
    * The retry policy of `undo`. By default the undo has the task's policy, so an outage that exhausts the task's
    * attempts can exhaust the undo's too. With `attempts: Infinity`, it is retried until it succeeds, throws a final
-   * error or is cancelled, and the job keeps its held key meanwhile. A `catch` around a step then never sees a
+   * error or is cancelled, and the job keeps its ordered key meanwhile. A `catch` around a step then never sees a
    * retryable error, so give a best-effort step its own `retry.attempts`.
    */
   readonly undoRetry?: UndoRetry | undefined;

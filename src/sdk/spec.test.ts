@@ -133,5 +133,5 @@ it("an override keeps `hold` and the rate of a definition with an ordered key, u
   expect(withOwn({ key: "a", rate: "9/1s" })).toMatchObject({ hold: true, rate: { count: 9 } });
   expect(withOwn({ key: "b", limit: 1 })).toMatchObject({ hold: true, rate: { count: 1 } });
   expect(withOwn({ key: "a", limit: 5, hold: false })).toEqual({ key: "a", limit: 5 });
-  expect(() => withOwn({ key: "a", limit: 5 })).toThrow("defined with a held key");
+  expect(() => withOwn({ key: "a", limit: 5 })).toThrow("defined with an ordered key");
 });

@@ -36,7 +36,14 @@ function withAllDetails(this: Record<string, unknown>, key: string, json: unknow
   return { error: value.message, code, hint: parts.join(", "), fields };
 }
 
-/** The one intended difference: for a misspelled option, the hint now picks one of the names that 0.10.0 listed. */
+/** 0.10.0 called an ordered key a "held key". */
+function withCurrentTerms(expected: string): string {
+  return expected
+    .replaceAll("a held key", "an ordered key")
+    .replaceAll(/held (concurrency )?key/g, "ordered key");
+}
+
+/** The other intended difference: for a misspelled option, the hint now picks one of the names that 0.10.0 listed. */
 function withSuggestion(expected: string, actual: string): string {
   const [suggestion = "", name = ""] = /Did you mean (\w+)\?/.exec(actual) ?? [];
   return expected.replace(/Use one of ([\w, ]+)\./, (hint, names: string) =>
@@ -50,7 +57,7 @@ test.for(Object.entries(routes))("0.10.0 agrees on %s", ([name, route]) => {
     const outcome = (build: Build) =>
       outcomeOf(() => route(build, new Random(`${name}/${seed}`), released));
     const [expected, actual] = [outcome(released), outcome(currentBuild)];
-    expect(actual, `seed ${seed}`).toBe(withSuggestion(expected, actual));
+    expect(actual, `seed ${seed}`).toBe(withSuggestion(withCurrentTerms(expected), actual));
     if (!expected.includes('{"error":')) accepted++;
   }
   // Two builds that fail on everything would also agree.

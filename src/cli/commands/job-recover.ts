@@ -32,7 +32,7 @@ export function defineRecover(recover: Command, cli: Cli): void {
     .option("--restart-undone", "start the undone jobs over, with new keys")
     .option(
       "--overtaken-undos",
-      "also retry undos whose id, unique name or held key a later job has taken",
+      "also retry undos whose id, unique name or ordered key a later job has taken",
     )
     .option("--timeout <time>", "how long to wait for the undos (default: 5m)");
   clusterOptions(jsonOption(dryRunOption(recover))).action(

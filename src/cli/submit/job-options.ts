@@ -176,7 +176,7 @@ function keyAndRate(text: string): KeyRate {
 function concurrencyOf(options: JobOptions): TaskConcurrency | undefined {
   const { holdKey, rate } = options;
   if (holdKey !== undefined && options.concurrency) {
-    const hint = "A job has one key, and a held key needs no limit.";
+    const hint = "A job has one key, and an ordered key needs no limit.";
     throw usageError("--hold-key and --concurrency cannot be combined.", hint);
   }
   const flag = holdKey === undefined ? "--concurrency" : "--hold-key";

@@ -107,7 +107,7 @@ interface RetryChoices extends DryRun {
 interface RecoverChoices extends DryRun {
   /** Starts the jobs that were undone over, with new keys. Otherwise they are refused. Other jobs always resume. */
   readonly restartUndone?: boolean | undefined;
-  /** Also retries an undo after a later job with the same id, unique name or held key has started, whose work it could reverse. */
+  /** Also retries an undo after a later job with the same id, unique name or ordered key has started, whose work it could reverse. */
   readonly overtakenUndos?: boolean | undefined;
   /** How long to wait for the undos. A job whose undo has not finished by then is refused. The default is 5 minutes. */
   readonly timeout?: Duration | undefined;

@@ -58,7 +58,7 @@ function checkManifestLevel(state: State, { tasks }: Manifest): Refusal | undefi
   if (tasks.some(({ keysFrom }) => keysFrom))
     return checkLevel(state, tenthLevel, "tasks that take keys from their input");
   if (tasks.some(({ concurrency }) => concurrency?.hold))
-    return checkLevel(state, ninthLevel, "held concurrency keys");
+    return checkLevel(state, ninthLevel, "ordered keys");
   for (const { concurrency } of tasks) {
     const refusal = concurrency && checkNameLevel(state, "concurrency key", concurrency.key);
     if (refusal) return refusal;

@@ -24,9 +24,9 @@ test("one master's cap limits the level, and a refusal names the cap instead of 
   const levels = levelsWith(8);
   state.masters.set("m2", { id: "m2", incarnation: "1", addresses: [], levels, process: null });
   expect(levelRaise(state, { id: "m1", levels: featureLevels })).toMatchObject([{ level: 8 }]);
-  expect(checkLevel(state, 9, "held keys")).toMatchObject({
+  expect(checkLevel(state, 9, "ordered keys")).toMatchObject({
     code: "not_yet",
-    message: "The feature level is held at 8 by m2, but level 9 is required for held keys.",
+    message: "The feature level is held at 8 by m2, but level 9 is required for ordered keys.",
     hint: expect.stringContaining("without SKEIN_FEATURE_LEVEL"),
   });
 });

@@ -132,7 +132,7 @@ function* unendedIn(state: State, job: Job): Generator<Job> {
 }
 
 export function refuseDeadlock(waiter: Job, awaited: Job): Refusal {
-  const message = `Deadlock: job ${waiter.id} is waiting for job ${awaited.id}, which is waiting for it in turn through other jobs or their held keys.`;
+  const message = `Deadlock: job ${waiter.id} is waiting for job ${awaited.id}, which is waiting for it in turn through other jobs or their ordered keys.`;
   return refuse("cannot_wait", message, {
     hint: `Do not wait for an enqueued job while holding a key, or use one key for both. Job ${awaited.id} remains enqueued.`,
   });

@@ -34,7 +34,7 @@ export function checkChildKey(state: State, child: JobSettings, parent: Job): Re
   const [owner] = keyOwnersOf(state, parent);
   const ownerKey = owner && orderedKeyOf(owner.spec);
   if (owner && ownerKey !== key) {
-    const message = `Job ${owner.id} holds the key ${JSON.stringify(ownerKey)} until its children have finished, and this child needs the held key ${JSON.stringify(key)}. Two such jobs could wait for each other forever.`;
+    const message = `Job ${owner.id} holds the key ${JSON.stringify(ownerKey)} until its children have finished, and this child needs the ordered key ${JSON.stringify(key)}. Two such jobs could wait for each other forever.`;
     return refuse("cannot_wait", message, {
       hint: "Use one key for both, or enqueue the job and do not wait for it.",
     });
@@ -42,12 +42,12 @@ export function checkChildKey(state: State, child: JobSettings, parent: Job): Re
   const line = child.concurrency?.hold ? state.orderedKeys.get(owner?.number ?? key) : undefined;
   const waiter = line && waiterIn(state, line, parent);
   if (!waiter) return undefined;
-  const message = `This child would wait for the held key ${JSON.stringify(key)} behind job ${waiter.id}, which is waiting for job ${parent.id}.`;
+  const message = `This child would wait for the ordered key ${JSON.stringify(key)} behind job ${waiter.id}, which is waiting for job ${parent.id}.`;
   const isInUndo = jobsAbove(state, child).some(({ spec }) => spec.undoOf);
   return refuse("cannot_wait", message, {
     hint: isInUndo
-      ? "An undo runs under the key of the job that it reverses, so enqueue such jobs with this held key. To finish this undo, retry it by its id once the waiting job has ended."
-      : "Give the parent the same held key, or enqueue the job and do not wait for it.",
+      ? "An undo runs under the key of the job that it reverses, so enqueue such jobs with this ordered key. To finish this undo, retry it by its id once the waiting job has ended."
+      : "Give the parent the same ordered key, or enqueue the job and do not wait for it.",
   });
 }
 

@@ -233,7 +233,7 @@ describe("refusals", () => {
 
   test("below level 9, a job or an app with an ordered key gets not_yet", () => {
     cluster.state.featureLevel = 8;
-    const refusal = { code: "not_yet", message: expect.stringContaining("held concurrency keys") };
+    const refusal = { code: "not_yet", message: expect.stringContaining("ordered keys") };
     expect(cluster.trySubmit({ spec: ordered() })).toMatchObject(refusal);
     const manifest = manifestOf([{ name: "deposit", ...ordered() }]);
     expect(cluster.register({ id: "app" }, { manifest })).toMatchObject(refusal);

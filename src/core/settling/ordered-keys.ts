@@ -1,5 +1,5 @@
 // Lines up the unsettled jobs of each ordered key, and says whose turn it is (F13). Users request such a key with
-// `concurrency.hold`, and messages call it a held key.
+// `concurrency.hold`.
 //
 // The tasks of all other jobs in a line stay in the state `waiting`. They are in no class and are not checked again
 // until their turn comes, so a backlog costs placement nothing.

@@ -37,7 +37,7 @@ export function waitReason(state: State, job: Job, task: number, time: number): 
     dependency: `for ${upstreamOf(job)} to finish`,
     unique: "for an earlier job with the same unique name to finish",
     predecessor: "for the undo of an earlier job to finish",
-    heldKey: "for an earlier job to release its held key",
+    heldKey: "for an earlier job to release its ordered key",
     delay: "for its delay to elapse",
     waking: "for the leader to start it",
     backoff: "for its next retry",

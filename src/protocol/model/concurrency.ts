@@ -17,7 +17,7 @@ export function overrideConcurrency(
   const { key, limit, rate = definition.rate } = given;
   if (limit === 1 || limit === anyNumber)
     return { key, limit: 1, ...(rate && { rate }), hold: true };
-  const message = `The task is defined with a held key, so its jobs run one at a time, but this job has a limit of ${limit}.`;
+  const message = `The task is defined with an ordered key, so its jobs run one at a time, but this job has a limit of ${limit}.`;
   return {
     message,
     hint: "Replace the limit with hold: true, or add hold: false if these jobs may run concurrently.",
@@ -40,7 +40,7 @@ export function unlessGiven(
 /** The refusal of a job that has an ordered key and several inputs. */
 export function tooManyInputs(key: string): { readonly message: string; readonly hint: string } {
   return {
-    message: `A job with the held key ${JSON.stringify(key)} can have only one input, because the tasks of one job run concurrently.`,
+    message: `A job with the ordered key ${JSON.stringify(key)} can have only one input, because the tasks of one job run concurrently.`,
     hint: "Create one job per input, as with ctx.invoke or enqueueMany. To hold the key for an entire map, give it only to the map's parent.",
   };
 }

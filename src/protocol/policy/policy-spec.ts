@@ -234,7 +234,7 @@ function toOrderedKey({ key, limit, rate, hold }: TaskConcurrency): Concurrency 
     });
   }
   if ((limit ?? 1) !== 1) {
-    const message = `The held key ${JSON.stringify(key)} has a limit of ${limit}, but its jobs run one at a time.`;
+    const message = `The ordered key ${JSON.stringify(key)} has a limit of ${limit}, but its jobs run one at a time.`;
     throw new SkeinError("invalid", message, { hint: "Remove either limit or hold." });
   }
   const paced = rate !== undefined && { rate: parseRate(rate, "concurrency.rate") };

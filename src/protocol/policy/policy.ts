@@ -109,7 +109,7 @@ export interface TaskConcurrency {
   /** The maximum number of attempts started per period, evenly spaced: "500/1m". Retries count. */
   readonly rate?: string | undefined;
   /**
-   * Runs the jobs with this key one at a time, in the order in which they were enqueued. Each holds the key across its
+   * Makes this an ordered key, whose jobs run one at a time, in the order of their enqueues. Each holds the key across its
    * retries and waits, until its children and its undo have ended too. `limit` must be 1 or omitted.
    */
   readonly hold?: boolean | undefined;

@@ -45,7 +45,7 @@ export const bulkSchema = z.object({
       overtaken: z.literal(true).optional(),
       /** With `recover`: the job's number, which is its place in the order of the retries. */
       number: z.int().optional(),
-      /** With `recover`: the held key in whose line the retry takes a place. Absent if the job was superseded. */
+      /** With `recover`: the ordered key in whose line the retry takes a place. Absent if the job was superseded. */
       heldKey: z.string().optional(),
       /** For a dry run with `recover` and `ids`: all runs of the job's ancestors, which another request may name. */
       ancestors: z.array(z.string()).optional(),

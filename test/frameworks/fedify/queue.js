@@ -1,4 +1,4 @@
-// Fedify's MessageQueue on a hosted worker. An ordering key is a held key, exactly as Fedify writes it.
+// Fedify's MessageQueue on a hosted worker. An ordering key is an ordered key, exactly as Fedify writes it.
 import { defineTask } from "skein/worker";
 
 export class SkeinMessageQueue {

@@ -94,7 +94,7 @@ function settingsOf(task: Task, { current }: AppView): string[] {
     timeouts.runMs === 0 ? [] : `timeout ${duration(timeouts.runMs)}`,
     task.perSlot > 1 && !hosted ? `${count(task.perSlot)} per slot` : [],
     key
-      ? `${key.hold ? "held key" : "key"} ${key.key}${key.rate ? `, ${rateText(key.rate)}` : ""}`
+      ? `${key.hold ? "ordered key" : "key"} ${key.key}${key.rate ? `, ${rateText(key.rate)}` : ""}`
       : [],
     hosted ? [] : Object.entries(needs.amounts).map(([name, n]) => `${name} ${amount(name, n)}`),
     task.version === current ? [] : `from version ${task.version}`,

@@ -54,7 +54,7 @@ export function inKeyOrder(
     const ahead = oldest.get(key);
     if (ahead && ahead.firstPlace < row.place) behind.set(row.row, ahead.lastRow);
     else if (!refusedNow.has(key)) return one;
-    const message = `An earlier row with the held key ${JSON.stringify(key)} has not become a job yet.`;
+    const message = `An earlier row with the ordered key ${JSON.stringify(key)} has not become a job yet.`;
     const hint = "This row follows once that one is accepted or deleted.";
     return { row, member: new SkeinError("conflict", message, { hint }) };
   });

@@ -72,7 +72,7 @@ export function linesOf(state: State, node: WorkNode): Line[] {
     return [isKeyFull(state, job) ? keyLine(job) : classLine(keyOfClass(job))];
   const held = waitingIn(job) > 0 ? lineNameOf(state, job) : undefined;
   const own = [parentLine(job.number, 0), dependentLine(job.number)];
-  return held === undefined ? own : [heldLine(held), ...own];
+  return held === undefined ? own : [orderedKeyLine(held), ...own];
 }
 
 function* linesBehind(state: State, job: Job): Generator<Line> {
@@ -81,7 +81,7 @@ function* linesBehind(state: State, job: Job): Generator<Line> {
   for (const one of [job, ...jobsAbove(state, job.spec)]) {
     if (one.spec.concurrency) yield* keyLines(state, one.spec.concurrency.key);
     const held = lineNameOf(state, one);
-    if (held !== undefined) yield heldLine(held);
+    if (held !== undefined) yield orderedKeyLine(held);
     yield* firstFew(one.dependents).map(dependentLine);
   }
 }
@@ -131,7 +131,7 @@ function keyLine({ spec: { concurrency, queue, priority } }: Job): Line {
   return { kind: "key", name: `key ${queue} ${priority} ${key}`, front };
 }
 
-function heldLine(name: string | number): Line {
+function orderedKeyLine(name: string | number): Line {
   const front: Line["front"] = (graph) => {
     const line = graph.state.orderedKeys.get(name);
     if (!line) return undefined;

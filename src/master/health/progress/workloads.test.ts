@@ -190,7 +190,7 @@ const stalls: Row[] = [
   ["commands at a prompt", paged, twoInputs(hangs)],
   ["a new task that hangs", "bad 901 WorkStalled", fresh, flow(hangs)],
   [
-    "an undo that hangs under a held key",
+    "an undo that hangs under an ordered key",
     "bad 901 WorkStalled",
     (w) => w.join("w1", { cpu: 2_000 }),
     allDo(({ job }) => (job.spec.undoOf ? {} : { end: "error" })),
@@ -292,7 +292,7 @@ const stalls: Row[] = [
     jobs(51),
   ],
   [
-    "endless retries under a held key",
+    "endless retries under an ordered key",
     paged,
     hosted,
     followed(fails, { ...held, ...tries(1_000) }),
@@ -300,7 +300,7 @@ const stalls: Row[] = [
   ],
   // These three look like a queue that moves and like legitimate waits, so they are not reported.
   ["a provider that is 800 times slower", "", hosted, flow(takes(40)), each(2, jobs(1, takes(40)))],
-  ["an event that nobody sends, under a held key", "", hosted, flow(awaitsEvent, held)],
+  ["an event that nobody sends, under an ordered key", "", hosted, flow(awaitsEvent, held)],
   [
     "a deadlock through an event",
     "",
@@ -532,7 +532,7 @@ const rules: Row[] = [
         last = w.add(takes(40), { after: [{ job: last.id, mode: "all" }] });
     },
   ],
-  ["a held key advances with each of its jobs", "", hosted, jobs(30, takes(40), held)],
+  ["an ordered key advances with each of its jobs", "", hosted, jobs(30, takes(40), held)],
   [
     "a task that has become slow is learned",
     "",
@@ -609,7 +609,7 @@ const variants: Row[] = [
     others,
   ],
   [
-    "every job of a held key times out",
+    "every job of an ordered key times out",
     paged,
     hosted,
     flow(hangs, { ...held, ...oneTry(0.5) }),

@@ -80,7 +80,7 @@ function remedies(state: State, undo: Job): string {
 function ofFailing({ oldest, forMs, failing }: OverdueUndo): Problem {
   const { task, subject, hint, link } = namesOf(oldest);
   const { concurrency } = oldest.spec;
-  const key = concurrency?.hold ? ` Later jobs with its held key wait for it.` : "";
+  const key = concurrency?.hold ? ` Later jobs with its ordered key wait for it.` : "";
   const all = failing > 1 ? ` In all, ${count(failing)} undos of ${task} are failing.` : "";
   const text = `${subject} has been failing for ${duration(forMs)}, and is still being retried.${key}${all}`;
   return asTrouble(bad(text, hint, link), { name: "UndoFailing", about: task });
