@@ -201,12 +201,9 @@ export const routes = {
         .enum(["true", "false"])
         .optional()
         .meta({ description: "Also reports what deleting the job would remove." }),
-      scripts: z
-        .enum(["true", "false"])
-        .optional()
-        .meta({
-          description: "Also counts a map's successes by the versions of its local scripts.",
-        }),
+      scripts: z.enum(["true", "false"]).optional().meta({
+        description: "Also counts a map's successes by the versions of its local scripts.",
+      }),
       ...waiterQuery.shape,
     }),
     answer: jobSchema,

@@ -1,5 +1,5 @@
 // Invalid input produces an error with the cause, the fix and the right exit code. A job that was already
-// created for it is cancelled, and nothing hangs (P6).
+// created for it is cancelled, and every call returns (P6).
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

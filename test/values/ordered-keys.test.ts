@@ -43,7 +43,9 @@ test("overrides, large inputs and children keep the order, and a cancelled holde
   }
   await expect(run("all", null)).rejects.toThrow("only one input");
   const wide = { key: "other", limit: 5 };
-  await expect(run("put", "d", { concurrency: wide })).rejects.toThrow("defined with an ordered key");
+  await expect(run("put", "d", { concurrency: wide })).rejects.toThrow(
+    "defined with an ordered key",
+  );
 
   const events: string[] = [];
   cluster.worker.on("succeeded", ({ id }) => id === "deaf" && events.push("succeeded"));

@@ -54,7 +54,7 @@ export function queueLines(
 }
 
 /** Puts the line back into the heap. With `isDone`, its most urgent class is removed first. */
-export function standAgain(
+export function requeue(
   lines: Heap<QueueLine>,
   totals: TotalAmounts,
   line: QueueLine,

@@ -28,7 +28,7 @@ import type { Choice, PlacementCapacity } from "./choose.ts";
 import { isNewEnough, keeps, keyRoom, queueRoom, waitsForOthers } from "./filters.ts";
 import { reserveForGang, roomBesideGang } from "./gang-reservation.ts";
 import { placeGang, type HostOf } from "./gangs.ts";
-import { fairCount, queueLines, standAgain, totalAmounts } from "./lines.ts";
+import { fairCount, queueLines, requeue, totalAmounts } from "./lines.ts";
 import { chooseNear, goesNear, type Head } from "./near.ts";
 import { DataLocality } from "./data-locality.ts";
 import { recallsFor, type Recalled, type ExemptWorkers } from "./recall.ts";
@@ -148,7 +148,7 @@ function fill(
       stuck.push(own);
       if (!first.gang && !(isHolding && isFirstStart(first))) reserveIfStarved(turn, room, own);
     }
-    standAgain(lines, totals, line, placed === 0 || own.ready === 0);
+    requeue(lines, totals, line, placed === 0 || own.ready === 0);
   }
   if (room.looks > 0) state.passedOver.clear();
   else if (runs * looksPerRun * 2 >= looksForRuns) state.passedOver.clear();

@@ -13,7 +13,7 @@ export const databaseSchema = z.object({
   journalBytes: z.number(),
   /** Values, checkpoints and history, including `leavingBytes`. */
   objectBytes: z.number(),
-  /** What nothing needs, and goes when its grace has passed. */
+  /** Unreferenced bytes, which are deleted after the grace period. */
   leavingBytes: z.number(),
   logBytes: z.number(),
   /** The room for logs, which shrinks when the database fills up. */

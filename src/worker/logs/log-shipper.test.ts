@@ -104,7 +104,7 @@ describe("what tasks print", () => {
     expect(holders(1, "one\ntwo\n")).toHaveLength(2);
   });
 
-  test("goes on where it was when more comes", async () => {
+  test("resumes at its offset when there is more output", async () => {
     print(1, "one\n");
     await until(() => has("m1", 1).text === "one\n");
     print(1, "two\n");

@@ -30,7 +30,7 @@ export const noChange: Change = {
 
 interface Baseline {
   readonly recorder: Recorder;
-  readonly really: Measured;
+  readonly actual: Measured;
 }
 
 /** `state` is the one at the end of the span, which has all queues. */
@@ -54,9 +54,9 @@ export function changeOf(wish: WhatIfQuestion, seen: Baseline, state: State): Ch
   return { ...workers, queues, text: texts.length === 0 ? "" : `with ${texts.join(", and ")}` };
 }
 
-function workerChange(count: number, { recorder, really }: Baseline): Omit<Change, "queues"> {
+function workerChange(count: number, { recorder, actual }: Baseline): Omit<Change, "queues"> {
   const workOf = ({ id }: WorkerInfo) => recorder.runTimes.work.get(id) ?? 0;
-  const workers = [...recorder.workers.values()].filter((one) => presentMs(one, really) > 0);
+  const workers = [...recorder.workers.values()].filter((one) => presentMs(one, actual) > 0);
   const busiestFirst = workers.map(({ info }) => info).toSorted((a, b) => workOf(b) - workOf(a));
   const [model] = busiestFirst;
   if (count === 0 || !model) return noChange;
@@ -73,9 +73,9 @@ function workerChange(count: number, { recorder, really }: Baseline): Omit<Chang
   }
   const ids = busiestFirst.slice(count).map(({ id }) => id);
   const text = `${ids.length} fewer ${ids.length === 1 ? "worker" : "workers"} (${listed(ids.toSorted())})`;
-  const wholeMs = (1 - pastLimits.replayErrorShare) * (really.endedTime - really.beganTime);
+  const wholeMs = (1 - pastLimits.replayErrorShare) * (actual.endedTime - actual.beganTime);
   const visitors = workers.filter(
-    (one) => ids.includes(one.info.id) && presentMs(one, really) < wholeMs,
+    (one) => ids.includes(one.info.id) && presentMs(one, actual) < wholeMs,
   );
   const names = listed(visitors.map(({ info }) => info.id).toSorted());
   const note =

@@ -16,12 +16,12 @@ import type { Recorder } from "./recorder.ts";
 const noise = { ms: 100, cpuShare: 0.01 };
 
 /** Why the replay without a change is too far from reality, if it is. */
-export function unlikeReality(really: Measured, replayed: Measured): string | undefined {
-  const lengthOf = ({ endedTime }: Measured) => endedTime - really.beganTime;
+export function unlikeReality(actual: Measured, replayed: Measured): string | undefined {
+  const lengthOf = ({ endedTime }: Measured) => endedTime - actual.beganTime;
   const checks = [
-    ["total duration", lengthOf(really), lengthOf(replayed), noise.ms],
-    ["CPU utilization", really.cpuShare, replayed.cpuShare, noise.cpuShare],
-    ["the number of tasks that ran", really.tasks, replayed.tasks, 0],
+    ["total duration", lengthOf(actual), lengthOf(replayed), noise.ms],
+    ["CPU utilization", actual.cpuShare, replayed.cpuShare, noise.cpuShare],
+    ["the number of tasks that ran", actual.tasks, replayed.tasks, 0],
   ] as const;
   for (const [what, real, own, floor] of checks) {
     const off = Math.abs(own - real);
@@ -91,15 +91,15 @@ function needsOf({ amounts, spec }: Job): string {
 }
 
 /** What the load itself leaves open. `state` is the one at the end of the span. */
-export function assumptions(recorder: Recorder, really: Measured, state: State): string[] {
+export function assumptions(recorder: Recorder, actual: Measured, state: State): string[] {
   const { runTimes, programs, seen } = recorder;
   const { following, doubtful } = programs.counts;
   const overhead = overheadShare(runTimes);
-  const others = recorder.tasks - really.tasks;
-  const { beganTime, endedTime } = really;
+  const others = recorder.tasks - actual.tasks;
+  const { beganTime, endedTime } = actual;
   const stillMs = recorder.wallOf(endedTime) - recorder.wallOf(beganTime) - (endedTime - beganTime);
   const limited = [...state.queues.values()].find(
-    ({ name, settings }) => settings.queuedMax > 0 && really.queues.has(name),
+    ({ name, settings }) => settings.queuedMax > 0 && actual.queues.has(name),
   );
   return [
     "This assumes that each task takes as long as it actually did, regardless of the worker.",

@@ -28,7 +28,7 @@ interface Span {
   readonly snapshot: Uint8Array;
   readonly since: Times;
   readonly until: Moment;
-  readonly really: Measured;
+  readonly actual: Measured;
 }
 
 interface Replayed {
@@ -47,7 +47,7 @@ export async function whatIf(
     ? { since: question.since, isCut: false }
     : await defaultSince(history, until);
   const span = await readSpan(history, since, until, budget);
-  const { recorder, really } = span;
+  const { recorder, actual } = span;
   const change = changeOf(question, span, span.until.state);
   const replayed = replay(span, noChange, budget);
   const { changed, refused, warnings = [] } = tryChange(span, change, replayed, budget);
@@ -55,14 +55,14 @@ export async function whatIf(
   return {
     since: isoTime(span.since.wall),
     until: isoTime(span.until.wall),
-    really: viewOf(span, really),
+    really: viewOf(span, actual),
     replayed: viewOf(span, replayed.measured),
     changed: changed ? { ...viewOf(span, changed), text: change.text } : null,
     refused: refused ?? null,
     assumed: [
       ...(contradiction === undefined ? [] : [contradiction]),
       ...warnings,
-      ...assumptions(recorder, really, span.until.state),
+      ...assumptions(recorder, actual, span.until.state),
       ...(isCut
         ? ["The time range is shorter than a day, because the history does not go back further."]
         : []),
@@ -97,26 +97,26 @@ async function readSpan(history: History, from: When, to: When, budget: Budget):
     },
   });
   const span = present(begun, "the start of the time range");
-  const really = span.recorder.meter.result();
-  if (really.tasks === 0) {
+  const actual = span.recorder.meter.result();
+  if (actual.tasks === 0) {
     const message = `No task ran to completion between ${isoTime(span.since.wall)} and ${isoTime(until.wall)}, so there is nothing to replay.`;
     throw new SkeinError("not_found", message, {
       hint: "Choose another time range with --since and --until.",
     });
   }
   span.recorder.runTimes.finish(until.time);
-  return { ...span, until, really };
+  return { ...span, until, actual };
 }
 
 function replay(span: Span, change: Change, budget: Budget): Replayed {
-  const { recorder, since, really } = span;
+  const { recorder, since, actual } = span;
   const { load, meter } = recorder;
   const onProgress = (share: number) => {
-    const workMs = really.endedTime - really.beganTime;
-    budget.checkTime(since.wall, recorder.wallOf(really.beganTime + Math.max(share, 0.1) * workMs));
+    const workMs = actual.endedTime - actual.beganTime;
+    budget.checkTime(since.wall, recorder.wallOf(actual.beganTime + Math.max(share, 0.1) * workMs));
   };
   const spanMs = span.until.time - since.time;
-  const plan = { load, since, spanMs, counted: meter.counted, tasks: really.tasks, onProgress };
+  const plan = { load, since, spanMs, counted: meter.counted, tasks: actual.tasks, onProgress };
   const state = decodeWhole(span.snapshot);
   const measured = new Replay(state, plan, change).run();
   return {
@@ -132,7 +132,7 @@ function tryChange(
   replayed: Replayed,
   budget: Budget,
 ): { changed?: Measured; refused?: string; warnings?: string[] } {
-  const unlike = unlikeReality(span.really, replayed.measured);
+  const unlike = unlikeReality(span.actual, replayed.measured);
   if (change.text === "") return { warnings: unlike === undefined ? [] : [unlike] };
   const { measured: changed, ...after } = replay(span, change, budget);
   const opening = `W${change.text.slice(1)}`;
@@ -153,9 +153,9 @@ function tryChange(
   return { changed, warnings };
 }
 
-function viewOf({ recorder, really }: Span, measured: Measured): WhatIfView["really"] {
+function viewOf({ recorder, actual }: Span, measured: Measured): WhatIfView["really"] {
   const { tasks, endedTime, waitMedianMs, cpuShare } = measured;
-  const largest = [...really.queues].toSorted(([, a], [, b]) => b.tasks - a.tasks);
+  const largest = [...actual.queues].toSorted(([, a], [, b]) => b.tasks - a.tasks);
   const queues = largest.slice(0, pastLimits.replayQueuesMax).flatMap(([name]) => {
     const own = measured.queues.get(name);
     if (!own) return [];
@@ -163,7 +163,7 @@ function viewOf({ recorder, really }: Span, measured: Measured): WhatIfView["rea
     return [{ name, tasks: own.tasks, ended, waitMedianMs: own.waitMedianMs }];
   });
   const wall = recorder.wallOf(endedTime);
-  const lengthMs = Math.max(0, wall - recorder.wallOf(really.beganTime));
+  const lengthMs = Math.max(0, wall - recorder.wallOf(actual.beganTime));
   const share = Math.round(cpuShare * 10_000) / 10_000;
   return { tasks, ended: isoTime(wall), lengthMs, waitMedianMs, cpuShare: share, queues };
 }

@@ -28,8 +28,8 @@ const begin: LinePlace = [0, 0, 0, 0, -1];
 
 export function jobLines(segments: LogSegments, query: LinesQuery): LinesPage {
   const { job, after, since, limit, stream } = query;
-  const came = query.came.upTo ?? segments.newest;
-  const wanted = { job, since, came: { ...query.came, upTo: came } };
+  const came = query.pieceIds.upTo ?? segments.newest;
+  const wanted = { job, since, pieceIds: { ...query.pieceIds, upTo: came } };
   const text = Buffer.from(query.grep);
   const lines: LogLine[] = [];
   let looked = 0;
@@ -64,7 +64,7 @@ export function jobLines(segments: LogSegments, query: LinesQuery): LinesPage {
 /** Returns which of the given lines had already arrived at a follower's last read. */
 export function givenLines(
   segments: LogSegments,
-  { job, lines, came }: GivenQuery,
+  { job, lines, pieceIdMax }: GivenQuery,
 ): readonly string[] {
   /** Caches each segment's last piece, because consecutive lines often end in the same one. */
   const lasts = new Map<LogSegment, { readonly of: string; readonly ends: ReadonlySet<number> }>();
@@ -72,12 +72,12 @@ export function givenLines(
   return lines.filter((id) => {
     const [task = 0, attempt = 0, behind = 0] = id.split(".").map(Number);
     return withJob.some((segment) => {
-      const start = segment.endingStart({ job, task, attempt }, behind, came);
+      const start = segment.endingStart({ job, task, attempt }, behind, pieceIdMax);
       if (start === undefined) return false;
       const of = `${task} ${attempt} ${start}`;
       let last = lasts.get(segment);
       if (last?.of !== of) {
-        const piece = segment.ending({ job, task, attempt }, behind, came);
+        const piece = segment.ending({ job, task, attempt }, behind, pieceIdMax);
         const found = piece?.sound ? linesOfPiece(segments, job, piece) : [];
         last = { of, ends: new Set(found.map((line) => line.behind)) };
         lasts.set(segment, last);
@@ -98,7 +98,7 @@ function* inOrder(
 ): Generator<CheckedPiece> {
   const heads = segments
     .of(query.job)
-    .filter((segment) => segment.newest > query.came.after)
+    .filter((segment) => segment.newest > query.pieceIds.after)
     .map((segment) => new SegmentCursor(segment, query, from));
   let last: LinePlace | undefined;
   for (;;) {

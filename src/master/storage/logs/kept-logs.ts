@@ -8,7 +8,7 @@ import type { LogAddress, LogBytes, LogExtent, DamagedRange, LogRead } from "./l
 import { lineId } from "./log-calls.ts";
 import type { LogStore } from "./log-store.ts";
 import type { GatheredLines, GatherQuery, GivenAsk, MasterLines } from "./merged-lines.ts";
-import { aloneIn, merge, describeDamage } from "./merged-lines.ts";
+import { idsOnOneMaster, merge, describeDamage } from "./merged-lines.ts";
 
 export interface KeptLogsOptions extends PeerAccess {
   /** This master's id. */
@@ -68,7 +68,7 @@ export class KeptLogs {
     const after = from[id] ?? 0;
     // A master that missed the first page contributes nothing until the next query.
     const upTo = to === null ? null : (to[id] ?? after);
-    return { ...(await store.lines({ ...query, came: { after, upTo } })), master: id };
+    return { ...(await store.lines({ ...query, pieceIds: { after, upTo } })), master: id };
   }
 
   /** Returns a merged page of all masters' lines. */
@@ -89,14 +89,14 @@ export class KeptLogs {
     }
     const to = Object.fromEntries(pages.map(({ master, came }) => [master, came]));
     const { lines, upTo } = merge(pages, query.limit);
-    const given = await this.#given(query, aloneIn(lines, pages), silent);
+    const given = await this.#given(query, idsOnOneMaster(lines, pages), silent);
     const fresh = lines.filter(({ place }) => !given.has(lineId(place)));
     return { lines: fresh, upTo, to, silent, missing };
   }
 
   /** Returns which of the given lines a follower has already received from this master. */
   async ownGiven({ from, ...query }: GivenAsk): Promise<readonly string[]> {
-    return this.store.given({ ...query, came: from[this.#o.id] ?? 0 });
+    return this.store.given({ ...query, pieceIdMax: from[this.#o.id] ?? 0 });
   }
 
   /**

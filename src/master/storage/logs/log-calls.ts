@@ -59,7 +59,7 @@ export interface LinesQuery {
   readonly grep: string;
   readonly stream: "stdout" | "stderr" | "both";
   readonly limit: number;
-  readonly came: PieceIdRange;
+  readonly pieceIds: PieceIdRange;
 }
 
 /** A byte range of an attempt's log that failed the CRC check. */
@@ -76,7 +76,7 @@ export interface LinesPage {
   readonly upTo: LinePlace | null;
   /** Ranges that were skipped because they failed the CRC check. */
   readonly damaged: readonly DamagedRange[];
-  /** The id of the newest piece that this page and the following pages cover. */
+  /** The id of the newest piece that this page and the following pages cover. Older masters read it by this name. */
   readonly came: number;
 }
 
@@ -90,7 +90,7 @@ export interface GivenQuery {
   /** Line ids. */
   readonly lines: readonly string[];
   /** Only pieces up to this id count. */
-  readonly came: number;
+  readonly pieceIdMax: number;
 }
 
 export interface PruneAsk {

@@ -27,7 +27,7 @@ export interface StoredPiece {
   readonly bytes: Uint8Array;
 }
 
-export type PiecesQuery = Pick<LinesQuery, "job" | "since" | "came">;
+export type PiecesQuery = Pick<LinesQuery, "job" | "since" | "pieceIds">;
 
 /** A stored piece with the result of its CRC check. */
 export interface CheckedPiece extends StoredPiece {
@@ -268,14 +268,14 @@ export class LogSegment {
 
   /** Returns a job's pieces in time order, starting at `from`. Fewer than `count` means there are no more. */
   pieces(
-    { job, since, came }: PiecesQuery,
+    { job, since, pieceIds }: PiecesQuery,
     from: LinePlace,
     count: number,
   ): readonly CheckedPiece[] {
     const number = this.#jobNumber(job);
     if (number === undefined) return [];
     const [at, task, attempt, start] = from;
-    const { after, upTo } = came;
+    const { after, upTo } = pieceIds;
     const place = [at, task, attempt, start] as const;
     const { few } = this.#sql.few.get(after) as { few: number };
     const sql = few === fewPieces ? this.#sql.pieces : this.#sql.fewPieces;
@@ -283,15 +283,15 @@ export class LogSegment {
     return (rows as unknown as Row[]).map((row) => ({ ...row, sound: isSound(row) }));
   }
 
-  /** Returns the piece in which the line before position `behind` ends, among the pieces up to id `came`. */
+  /** Returns the piece in which the line before position `behind` ends, among the pieces up to `pieceIdMax`. */
   ending(
     { job, task, attempt }: LogAddress,
     behind: number,
-    came: number,
+    pieceIdMax: number,
   ): CheckedPiece | undefined {
     const number = this.#jobNumber(job);
     if (number === undefined) return undefined;
-    const row = this.#sql.ending.get(number, task, attempt, behind, came) as Row | undefined;
+    const row = this.#sql.ending.get(number, task, attempt, behind, pieceIdMax) as Row | undefined;
     return row && { ...row, sound: isSound(row) };
   }
 
@@ -299,11 +299,11 @@ export class LogSegment {
   endingStart(
     { job, task, attempt }: LogAddress,
     behind: number,
-    came: number,
+    pieceIdMax: number,
   ): number | undefined {
     const number = this.#jobNumber(job);
     if (number === undefined) return undefined;
-    const row = this.#sql.endingStart.get(number, task, attempt, behind, came);
+    const row = this.#sql.endingStart.get(number, task, attempt, behind, pieceIdMax);
     return (row as Pick<Row, "start"> | undefined)?.start;
   }
 

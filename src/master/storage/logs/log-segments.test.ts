@@ -53,7 +53,7 @@ const everything: LinesQuery = {
   grep: "",
   stream: "both",
   limit: 1_000,
-  came: { after: 0, upTo: null },
+  pieceIds: { after: 0, upTo: null },
 };
 
 /** Damages the piece that starts at this position. */
@@ -209,7 +209,7 @@ describe("segments", () => {
 describe("the logs of many small jobs", () => {
   const idOf = (n: number) => n.toString(16).padStart(16, "0");
   const linesOf = (n: number, after = 0) =>
-    jobLines(segments, { ...everything, job: idOf(n), came: { after, upTo: null } }).lines.map(
+    jobLines(segments, { ...everything, job: idOf(n), pieceIds: { after, upTo: null } }).lines.map(
       ({ text }) => text,
     );
 

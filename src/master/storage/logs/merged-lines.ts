@@ -13,7 +13,7 @@ import { comparePlaces, lineId } from "./log-calls.ts";
 /** The id of the most recent piece on each master, by master id. */
 export type Arrivals = Readonly<Record<string, number>>;
 
-export interface GatherQuery extends Omit<LinesQuery, "came"> {
+export interface GatherQuery extends Omit<LinesQuery, "pieceIds"> {
   /** Pieces up to these ids have already been read. */
   readonly from: Arrivals;
   /** All pages of a query read up to these ids. Null on the first page, which reads up to the newest. */
@@ -25,7 +25,7 @@ export interface MasterLines extends LinesPage {
   readonly master: string;
 }
 
-export interface GivenAsk extends Omit<GivenQuery, "came"> {
+export interface GivenAsk extends Omit<GivenQuery, "pieceIdMax"> {
   readonly from: Arrivals;
 }
 
@@ -60,7 +60,10 @@ export function merge(pages: readonly Lines[], limit: number): Lines {
 }
 
 /** Returns the ids of the lines that appear in only one master's page. */
-export function aloneIn(lines: readonly LogLine[], pages: readonly Lines[]): readonly string[] {
+export function idsOnOneMaster(
+  lines: readonly LogLine[],
+  pages: readonly Lines[],
+): readonly string[] {
   const counts = new Map<string, number>();
   for (const { place } of pages.flatMap((page) => page.lines)) {
     const id = lineId(place);
