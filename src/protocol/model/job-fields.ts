@@ -145,7 +145,7 @@ export const jobFields = {
     unit: "custom",
     flags: {
       "--concurrency <key=n>": "run at most n tasks with this key concurrently",
-      "--hold-key <key>": "ordered key: run its jobs one at a time, in order",
+      "--hold-key <key>": "run the jobs with this key one at a time, in order",
       "--rate <key=n/time>": "rate limit for tasks with this key: api=100/1m",
     },
     scope: "job",
