@@ -17,6 +17,7 @@ import {
 import { checkFolderCircles } from "./tidy/folders.ts";
 import { checkLayers } from "./tidy/layers.ts";
 import { checkDeadFiles, checkPackages } from "./tidy/modules.ts";
+import { checkRuleTests } from "./tidy/named-tests.ts";
 import { checkPlatform } from "./tidy/platform.ts";
 import { checkParsedSentences } from "./tidy/sentences.ts";
 import { checkSignals } from "./tidy/signals.ts";
@@ -36,6 +37,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["layers import only what stands below them", checkLayers],
   ["imports between folders run in one direction", checkFolderCircles],
   ["every cited rule number is defined, and only once", checkRuleNumbers],
+  ["every rule names a test that exists", checkRuleTests],
   ["every cited document is in the repository", checkCitedDocuments],
   ["the core has no clock, chance, locale or waiting", checkCoreWords],
   ["no code parses a message of Skein", checkParsedSentences],

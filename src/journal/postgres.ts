@@ -4,6 +4,7 @@
 //
 // - An append without a clean response is `unknown` (J3). Its row may then be visible although no synchronous
 //   standby has it. So the writer is shown that batch only after a later write, the barrier, has committed.
+//   Another master may follow it earlier, but must commit its own election before it acknowledges anything.
 // - There is no `follow`, because LISTEN hears nothing through a pooler.
 
 import { systemClock, type Clock } from "../lib/clock.ts";

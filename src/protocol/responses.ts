@@ -7,6 +7,8 @@
 // An application's mock sends neither, and was written when a status was enough. It differs from a router in that its
 // responses have not passed through an HTTP server. Only the headers can show that, because a custom transport that
 // wraps `fetch` passes on nothing else.
+//
+// The tunnel's probe and the ports of workers have no Skein-Index, so their callers check a success by its text or hash.
 
 import { fromProblem, isErrorCode, SkeinError, type ErrorCode, type Problem } from "./errors.ts";
 import { wasPathDecoded } from "./old-messages.ts";

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { namedTestsIn, problemWith } from "../tidy/named-tests.ts";
 import { sourceOf } from "../tidy/source.ts";
 import { coreSeconds, gateCap, inProcessSeconds, readCosts } from "./costs.ts";
 import { filesOf, gate, globsOf, root, startsProcesses, sweep } from "./projects.ts";
@@ -56,12 +57,11 @@ describe("docs/reliability.md names a test in the gate for", () => {
   const rows = read("docs/reliability.md").match(/^\| (?!---).*$(?!\n\| ---)/gm) ?? [];
 
   test.each(rows.map((row) => [row.split("|")[1]?.trim(), row]))("%s", (_, row = "") => {
-    const named = [...row.matchAll(/`(\S+\.test\.ts)` "([^"]+)"/g)];
+    const named = namedTestsIn(row);
     expect(named, 'Name a test as `FILE` "part of its title"').not.toEqual([]);
-    for (const [, file = "", title = ""] of named) {
-      expect(gateFiles).toContain(file);
-      const matches = sourceOf(file, read(file)).code.filter(({ text }) => text.includes(title));
-      expect(matches, `"${title}" in ${file}`).toHaveLength(1);
+    for (const one of named) {
+      expect(gateFiles).toContain(one.file);
+      expect(problemWith(one, sourceOf(one.file, read(one.file)))).toBeUndefined();
     }
   });
 });

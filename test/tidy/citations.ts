@@ -2,7 +2,7 @@
 
 import { isCode, isTest, lineAt, textAt, type Finding, type Rule, type Source } from "./source.ts";
 
-const rulesPage = "docs/internals/rules.md";
+export const rulesPage = "docs/internals/rules.md";
 const definition = /^- \*\*([A-Z]+\d+)\b/gm;
 /** PM2 is a process manager. */
 const ruleNumber = /(?<![\w%\\#=+-])(?!PM2\b)[A-Z]{1,2}[1-9]\d?(?![\w=+]|[.:]\d)/g;

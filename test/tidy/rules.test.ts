@@ -19,6 +19,7 @@ import { checkFolderCircles } from "./folders.ts";
 import { importsOf } from "./imports.ts";
 import { checkLayers } from "./layers.ts";
 import { checkDeadFiles, checkPackages } from "./modules.ts";
+import { checkRuleTests } from "./named-tests.ts";
 import { checkParsedSentences } from "./sentences.ts";
 import { checkSignals } from "./signals.ts";
 import { describeFinding, readRepository, sourceOf, type Rule } from "./source.ts";
@@ -291,6 +292,26 @@ describe("citations", () => {
       "src/a.test.ts:1 docs/internals/rules.md does not define R1.",
       "src/a.test.ts:1 docs/internals/rules.md does not define R2.",
       "docs/b.md:1 docs/internals/rules.md does not define K77.",
+    ]);
+  });
+  it("a rule must name a test, by an existing file and a part of exactly one title", () => {
+    const files = {
+      "docs/internals/rules.md": [
+        '- **K1** Good.\n  - `src/a.test.ts` "adds tasks"\n  - `test/scenarios/b.txt` "is closed"',
+        '- **K2** Only code. `src/a.ts` "adds tasks"',
+        '- **K3** `src/gone.test.ts` "adds tasks"',
+        '- **K4** `src/a.test.ts` "adds tasks", "only a comment"',
+        '- **K5** `src/a.test.ts` "a part"',
+      ].join("\n"),
+      "src/a.ts": 'const text = "adds tasks";',
+      "src/a.test.ts": 'it("a part adds tasks", f); it("a part is late", f); // only a comment',
+      "test/scenarios/b.txt": "# An open job is closed.\nsubmit a open",
+    };
+    expect(found(checkRuleTests, files)).toEqual([
+      "docs/internals/rules.md:4 K2 names no test.",
+      "docs/internals/rules.md:5 K3 names src/gone.test.ts, which does not exist.",
+      'docs/internals/rules.md:6 K4 names "only a comment", which occurs 0 times in src/a.test.ts.',
+      'docs/internals/rules.md:7 K5 names "a part", which occurs 2 times in src/a.test.ts.',
     ]);
   });
   it("a cited document must be in the repository", () => {

@@ -63,6 +63,7 @@ export function armProbation({ timers }: State, worker: Worker): void {
 
 /**
  * Counts the loss of a hosted worker against the tasks that it ran, and returns whether that has made new suspects.
+ * Tasks that were sent ahead count too, because any of them may have started.
  * Only `apply` may call this, and only while the tasks are assigned.
  */
 export function noteHostLoss(state: State, lost: readonly (readonly [Job, number])[]): boolean {

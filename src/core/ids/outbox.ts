@@ -1,5 +1,6 @@
 // The receipts of rows of the outbox (I8). A caller's id alone would not do, because a deleted job gives its id up
 // while its row may still be there. A receipt is a numbered key (K8), so it is journaled together with its job.
+// A row that only repeats an id creates no job, so it has no receipt, and counts as enqueued when it was last read.
 
 import type { RequestKey } from "../jobs/request-key.ts";
 import type { State } from "../state.ts";

@@ -3,6 +3,9 @@
 // One at a time, each would cost a batch of the journal. So a group is planned concurrently, and only the submits are
 // ordered. The group takes all its locks at once. Otherwise a retry could wait for its turn while it holds a lock that
 // an earlier one needs.
+//
+// A job that is still stopping, or whose queue is full, holds back the newer ones if the request will be resent.
+// Otherwise it is reported as not retried.
 
 import type { Sequence } from "../../../deciding/loop/sequence.ts";
 import type { ApiContext } from "../../http/handler.ts";
