@@ -45,7 +45,8 @@ function master(leads: boolean, dir = mkdtempSync(join(tmpdir(), "skein-rows-"))
     isCovered: () => !now.leads,
     bytesMax: () => now.bytesMax,
   });
-  const all = { job, after: null, since: 0, grep: "", limit: 99, came: { after: 0, upTo: null } };
+  const pieceIds = { after: 0, upTo: null };
+  const all = { job, after: null, since: 0, grep: "", limit: 99, pieceIds };
   const tasks = () =>
     jobLines(segments, { ...all, stream: "both" }).lines.map((one) => one.place[1]);
   const push = (task: number, text?: string) => {
