@@ -23,7 +23,7 @@ const unusedCharsMax = 4_096;
 export function ensureKind(turn: Turn, whole: JobSpec): number {
   const { byKey, lately, next } = turn.state.kinds;
   const last = lately.get(whole.task);
-  if (last && isCopyOf(whole, last.spec)) return last.number;
+  if (last && (whole === last.spec || isCopyOf(whole, last.spec))) return last.number;
   const spec = commonOf(whole);
   const known = byKey.get(JSON.stringify(spec));
   if (known) {

@@ -89,11 +89,11 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
   }
 
   /** Calls a function that changes nothing, and keeps its look-ups from unpacking jobs. */
-  read<T>(look: () => T): T {
+  read<T, Args extends unknown[]>(look: (...args: Args) => T, ...args: Args): T {
     const wasReading = this.#isReading;
     this.#isReading = true;
     try {
-      return look();
+      return look(...args);
     } finally {
       this.#isReading = wasReading;
     }

@@ -31,8 +31,8 @@ export function handleWaitJobs(findNamed: FindNamed): LinkedHandler<"waitJobs"> 
   return async (context, call) => {
     const { body, query, reply } = call;
     const streamLines = call.streamLines ?? linesOverHttp(context, present(reply, "a reply"));
-    const jobs = await admitted(context, call);
-    const named = body.jobs.filter((job) => isNamed(job));
+    const named = body.jobs.filter(isNamed);
+    const jobs = named.length < body.jobs.length ? await admitted(context, call) : [];
     const followNamed = named.length > 0 ? await findNamed(context, call.bearer, named) : undefined;
     // A process that only awaits results gets a link too. Other waits also go to standbys, which serve none.
     if (followNamed) reply?.raw.setHeader(linkHeader, "1");
@@ -70,8 +70,7 @@ async function admitted(
   { bearer, body }: LinkedCall<"waitJobs">,
 ): Promise<readonly (string | DroppedLine)[]> {
   const jobs = body.jobs.filter((job): job is Exclude<Entry, NamedEntry> => !isNamed(job));
-  if (jobs.length > 0)
-    requireAccess(bearer, { may: may.viewOwn, act: "wait for a job by its job id" });
+  requireAccess(bearer, { may: may.viewOwn, act: "wait for a job by its job id" });
   if (!bearer.pass && !bearer.scope && jobs.every((job) => typeof job === "string")) return jobs;
   const { master } = context;
   const bearerFor = memberBearers(context, bearer);

@@ -2,7 +2,6 @@
 // one (I10). All that must be awaited comes first, so the members reach the loop together and in their order. Usually
 // nothing must: the filter of ids says that the archive has never seen these (I2).
 
-import { namedSpec } from "../../../core/apps/named-spec.ts";
 import type { Actor } from "../../../core/audit.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
@@ -17,7 +16,6 @@ import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { withCause } from "../../../core/steps/causes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { isEndState, type JobSpec } from "../../../protocol/model.ts";
-import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import { overrideConcurrency, unlessGiven } from "../../../protocol/model/concurrency.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
@@ -30,6 +28,7 @@ import { isOfCluster } from "../jobs/submit-group.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { EnqueueTry, resendWarning } from "../resends/enqueue-try.ts";
+import { commonSpecOf } from "./common-specs.ts";
 import { earlierOutcome } from "./earlier-job.ts";
 import { findAll, findArchived, foundOf, type FoundJob } from "./find.ts";
 import { retryableIfFreed, type LargeInput } from "./large-inputs.ts";
@@ -270,7 +269,6 @@ async function decideAll(
   const dependent = fresh.filter(({ member }) => member.own?.after?.length);
   if (dependent.length > 0) await Promise.all(dependent.map((one) => findUpstream(context, one)));
   if (fresh.some(({ member }) => member.input.large)) await storeInputs(context, sender, fresh);
-  const specs: Specs = new Map();
   const unanswered = fresh.filter(isOpen);
   let open = unanswered.length;
   const decided = new Promise<void>((resolve) => {
@@ -280,7 +278,7 @@ async function decideAll(
       sender.onDecided?.(unanswered.map(({ answer }) => answer));
       resolve();
     };
-    for (const wanted of unanswered) send(context, sender, wanted, { term, specs, done });
+    for (const wanted of unanswered) send(context, sender, wanted, { term, done });
   });
   sender.onQueued?.(unanswered.length);
   await (live.size === 0 ? decided : Promise.all([decided, answerRepeats(context, [...live])]));
@@ -339,7 +337,7 @@ async function storeInputs(
   for (const wanted of some) {
     const { large } = wanted.member.input;
     if (!large || wanted.answer) continue;
-    const spec = specOf(context, wanted.member, actor.name, new Map());
+    const spec = commonSpecOf(context.master, wanted.member, actor.name);
     if (spec instanceof SkeinError) wanted.answer = spec;
     else inputs.push(large);
   }
@@ -351,12 +349,8 @@ function asAnswer(error: unknown): SkeinError {
   throw error;
 }
 
-/** Members with the same policy and task share a spec, so the core finds their kind at once. */
-type Specs = Map<GivenOptions, Map<string, JobSpec | SkeinError>>;
-
 interface Sending {
   readonly term: number;
-  readonly specs: Specs;
   readonly done: () => void;
 }
 
@@ -365,7 +359,7 @@ const noneArchived: ReadonlyMap<string, string> = new Map();
 function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sending: Sending): void {
   const { master } = context;
   const { member, jobId, upstream } = wanted;
-  const common = specOf(context, member, sender.actor.name, sending.specs);
+  const common = commonSpecOf(master, member, sender.actor.name);
   const own = common instanceof SkeinError ? common : withOwnOptions(common, member);
   if (own instanceof SkeinError) {
     wanted.answer = own;
@@ -407,16 +401,6 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
       void earlierOutcome(context, member.id, submitted).then(finish);
     else finish(answerOf(context, wanted, submitted));
   });
-}
-
-function specOf({ master }: ApiContext, { task, policy }: Member, by: string, specs: Specs) {
-  const ofPolicy = specs.get(policy) ?? new Map<string, JobSpec | SkeinError>();
-  const known = ofPolicy.get(task);
-  if (known) return known;
-  const named = master.loop.peek((state) => namedSpec(state, task, policy, by));
-  const spec = named.ok ? named.spec : toError(named);
-  specs.set(policy, ofPolicy.set(task, spec));
-  return spec;
 }
 
 function withOwnOptions(common: JobSpec, { own }: Member): JobSpec | SkeinError {

@@ -173,11 +173,15 @@ function ifNoneHasEnded(
   callers: readonly CallerRef[],
 ): number[] {
   if (loop.rebuilding) return [];
-  const jobs = loop.peek((state) => callers.map(({ task, id }) => jobOfCaller(state, task, id)));
-  const live = jobs.flatMap((job) =>
-    job?.ended === "" && !checkTaskScope(scope, job.spec) ? [job.number] : [],
-  );
-  return live.length === jobs.length ? live : [];
+  return loop.peek((state) => {
+    const numbers: number[] = [];
+    for (const { task, id } of callers) {
+      const job = jobOfCaller(state, task, id);
+      if (job?.ended !== "" || checkTaskScope(scope, job.spec)) return [];
+      numbers.push(job.number);
+    }
+    return numbers;
+  });
 }
 
 /** Without `read`, a stored result gives "null". */

@@ -211,8 +211,8 @@ export class Loop {
 
   /** Reads the state at once. Except while a batch is being performed, it may not be durable yet. */
   peek<T>(look: (state: State) => T): T {
-    const state = this.#state;
-    return state.jobs.read(() => look(state));
+    const { state } = this.#machine;
+    return state.jobs.read(look, state);
   }
 
   /** Schedules a turn, because something outside the state changed (a timer, a worker). */

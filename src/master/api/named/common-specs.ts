@@ -1,0 +1,37 @@
+// Gives the jobs of one task and policy the same spec object, so that it is built once and the core finds their kind
+// immediately. Jobs without a policy share theirs across requests, until a deploy replaces the task's definition.
+
+import type { Definition } from "../../../core/apps/app.ts";
+import { namedSpec } from "../../../core/apps/named-spec.ts";
+import type { SkeinError } from "../../../protocol/errors.ts";
+import type { JobSpec } from "../../../protocol/model.ts";
+import type { GivenOptions } from "../../../protocol/model/apps.ts";
+import { toError } from "../../deciding/loop/propose.ts";
+import type { Master } from "../../wiring/parts.ts";
+import type { Member } from "./members.ts";
+
+interface CommonSpec {
+  readonly spec: JobSpec;
+  readonly featureLevel: number;
+}
+
+const known = new WeakMap<GivenOptions, WeakMap<Definition, CommonSpec>>();
+
+/** The member's spec without its own options. */
+export function commonSpecOf(
+  { loop }: Pick<Master, "loop">,
+  { task, policy }: Pick<Member, "task" | "policy">,
+  by: string,
+): JobSpec | SkeinError {
+  return loop.peek((state) => {
+    const { definitions, featureLevel } = state;
+    const definition = definitions.get(task);
+    const ofPolicy = known.get(policy) ?? new WeakMap<Definition, CommonSpec>();
+    const last = definition && ofPolicy.get(definition);
+    if (last?.spec.by === by && last.featureLevel === featureLevel) return last.spec;
+    const named = namedSpec(state, task, policy, by);
+    if (!named.ok) return toError(named);
+    if (definition) known.set(policy, ofPolicy.set(definition, { spec: named.spec, featureLevel }));
+    return named.spec;
+  });
+}
