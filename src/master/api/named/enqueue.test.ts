@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
-import { dropCallerId } from "../../../core/ids/caller-ids.ts";
+import { dropCallerId, jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import type { Problem } from "../../../protocol/errors.ts";
@@ -67,6 +67,19 @@ test("jobs of several names are made in their order, with their definitions' opt
   expect(made[1]?.spec).toMatchObject({ queue: "mail", priority: 3 });
   expect(made.every((job) => job.spec === job.kind.spec)).toBe(true);
   expect((await world.post("/v1/enqueue", { jobs: [...jobs, {}] })).json["code"]).toBe("invalid");
+});
+
+test("a job without options has its own sender and the latest definition, not those of the job before", async () => {
+  const web = await holder(world, "producer", "web");
+  const specOf = async (id: string, asked: Asked = {}) => {
+    await world.post("/v1/enqueue", { jobs: [{ task: "order", id }] }, asked);
+    return world.master.loop.peek((state) => jobOfCaller(state, "order", id)?.spec);
+  };
+  const first = await specOf("a");
+  expect(first?.by).not.toBe("web");
+  expect(await specOf("b", web)).toMatchObject({ by: "web", priority: 0 });
+  await world.register("w2", { cpu: 1_000 }, manifestOf([{ name: "order", priority: 5 }], "v2"));
+  expect(await specOf("c", web)).toMatchObject({ by: "web", priority: 5 });
 });
 
 test("options are spelled as in the SDK, and null means not set", async () => {
