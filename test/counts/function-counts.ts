@@ -16,6 +16,13 @@ type Counts = Map<string, number>;
 
 const margins = { functions: 1.02, calls: 1.05 };
 
+/**
+ * The machine's speed decides what these modules run, so they are left out. A slow commit travels as a message instead
+ * of through the mailbox, and a busy loop samples its lag ten times as often.
+ */
+const dependsOnSpeed =
+  /^(journal\/sqlite\/(mailbox|writer)|lib\/(thread-calls|deadline)|.*\/loop-lag)$/;
+
 /** Each sample has the calls during one unit. With UPDATE_COUNTS=1, this rewrites the list instead. */
 export function expectRecorded(list: string, samples: readonly (readonly Called[])[]): void {
   const file = new URL(list, import.meta.url);
@@ -43,7 +50,7 @@ function typicalCounts(samples: readonly (readonly Called[])[]): Counts {
   const counts: Counts = new Map();
   for (const descending of byPlace.values()) {
     const typical = descending[Math.floor(0.75 * samples.length)];
-    if (!typical) continue;
+    if (!typical || dependsOnSpeed.test(moduleOf(typical))) continue;
     // The bundler numbers equal names.
     let name = `${moduleOf(typical)} ${typical.name.replace(/(?<=[a-z])\d+$/, "") || "(anonymous)"}`;
     while (counts.has(name)) name += "'";
