@@ -47,7 +47,7 @@ test("a command reads what is piped into it, a file or a here-document, byte by 
 
 test("each attempt has stdin from its beginning, and so has a retry of the job", async () => {
   const { stdout } = await shell(`
-    echo again | skein run --attempts 2 --backoff 1ms -- sh -c 'cat; exit 1' || true
+    echo again | skein run --attempts 2 --backoff 1ms -- sh -c 'cat >&2; exit 1' 2>&1 | grep -x again
     J=$(echo later | skein run -d -- sh -c 'cat; exit 1' 2>/dev/null)
     skein job get $J --wait > /dev/null
     N=$(skein job retry $J --json | grep '"id"' | cut -d'"' -f4)

@@ -58,17 +58,19 @@ test.each([
   "a command that runs again repeats only the failed tasks of its map over %s",
   async (name, map) => {
     const ledger = join(folder, `ledger of ${name}`);
+    const printed = join(folder, `printed over ${name}`);
     // The second task fails twice. Output on stderr makes the map read the logs of the earlier runs.
     const task = `echo $0 >> "${ledger}"; [ $0 = 2 ] && [ $(grep -c 2 "${ledger}") -lt 3 ] && exit 1
     echo out $0; echo note $0 >&2; echo file $0 > $SKEIN_OUT/$0`;
     const parent = start(
       "run --attempts 4 --backoff 1ms",
       `${map} --out saved -- sh -c '${task}' > out 2> notes || exit 1
-     cat out saved/*; grep note notes; [ $SKEIN_ATTEMPT = 4 ]`,
+     { cat out saved/*; grep note notes; } | tee -a "${printed}"; [ $SKEIN_ATTEMPT = 4 ]`,
     );
     expect(await parent.code, parent.said.stderr).toBe(0);
     const lines = ["out", "file", "note"].flatMap((what) => [1, 2, 3].map((n) => `${what} ${n}\n`));
-    expect(parent.said.stdout).toBe(lines.join("").repeat(2));
+    expect(readFileSync(printed, "utf8")).toBe(lines.join("").repeat(2));
+    expect(parent.said.stdout).toBe(lines.join(""));
     expect(readFileSync(ledger, "utf8")).toBe("1\n2\n3\n2\n2\n");
   },
 );
