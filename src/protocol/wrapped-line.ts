@@ -3,8 +3,7 @@
 import { shellWord } from "./command-line.ts";
 
 const checksEnd = "; : skein-line\n";
-const lineEnd = "\n\n# skein-status\n";
-const epilogues = new RegExp(`${lineEnd}.*\n?`, "g");
+const insertions = /(?:; | && )\{ _skein=\("\$\?".*?"\$_skein"\) && :; \} (?:3>&2 )?2>\/dev\/null/g;
 const assignments = /^(?:_1=\$1(?: _\d+=[^\s;]+)*; )?set --; /;
 const variables = /'"\$_\d+"\$?'|(?<![^\\]\\)"\$_\d+"|\$_\d+(?:""(?=\w))?|\$\{_\d+-\}/g;
 
@@ -29,9 +28,28 @@ export function wrapLine(
   return [shell, "-c", whole, shell, ...known.map((mark) => `{${mark}}`)];
 }
 
-/** Appends a line of commands that `lineOf` omits. */
-export function withEpilogue(script: string, epilogue: string): string {
-  return `${script}${lineEnd}${epilogue}\n`;
+/**
+ * Returns text to insert after a pipeline, which `lineOf` omits. The commands find $? and PIPESTATUS in the array _skein.
+ * They preserve $?, do not trigger `set -e`, and do not appear in the trace of `set -x`.
+ *
+ * @param isChained whether && or || follows, in which case the commands run only after a success
+ * @param usesStderr makes the line's stderr available as descriptor 3
+ */
+export function insertion(commands: string, { isChained = false, usesStderr = false }): string {
+  const saved = '_skein=("$?" "${PIPESTATUS[@]}")';
+  const restored = '((!_skein)) || (exit "$_skein") && :';
+  const group = `{ ${saved}; ${commands}; ${restored}; } ${usesStderr ? "3>&2 " : ""}2>/dev/null`;
+  return `${isChained ? " && " : "; "}${group}`;
+}
+
+/** The checks of a line of --bash depend on what the submitter has exported, which may differ in the next terminal. */
+export function withoutChecks(argv: readonly string[]): readonly string[] {
+  if (argv[0] !== "bash" || lineOf(argv) === undefined) return argv;
+  return argv.map((word, i) => (i === 2 ? scriptIn(word) : word));
+}
+
+function scriptIn(whole: string): string {
+  return whole.replace(assignments, "").split(checksEnd).at(-1) ?? "";
 }
 
 /** Returns the user's line for display, with its placeholders or their quoted values. Undefined for any other command. */
@@ -39,8 +57,7 @@ export function lineOf(argv: readonly string[], { isFilled = false } = {}): stri
   const [shell, flag, whole = "", name, ...values] = argv;
   const isShell = (shell === "sh" || shell === "bash") && flag === "-c" && name === shell;
   if (!isShell || !assignments.test(whole)) return undefined;
-  const checked = whole.replace(assignments, "").split(checksEnd).at(-1) ?? "";
-  const script = checked.replace(epilogues, "");
+  const script = scriptIn(whole).replace(insertions, "");
   return script.replace(variables, (variable, at: number) => {
     const value = values[Number(variable.replace(/\D/g, "")) - 1];
     if (value === undefined) return variable;
@@ -72,5 +89,5 @@ function quotedValue(value: string, variable: string, before: string, after: str
 /** Whether the wrapper does more than pass values. */
 export function hasChecks(argv: readonly string[]): boolean {
   const [, , whole = ""] = argv;
-  return (whole.includes(checksEnd) || whole.includes(lineEnd)) && lineOf(argv) !== undefined;
+  return whole.includes(checksEnd) && lineOf(argv) !== undefined;
 }

@@ -4,7 +4,7 @@ import fc from "fast-check";
 
 export interface GeneratedLine {
   readonly line: string;
-  /** The exit code of a failed member of the last pipeline, which bash ignores. It is 0 if there is none. */
+  /** The task's exit code after a failed member of the last pipeline, which bash ignores. It is 0 if there is none. */
   readonly hiddenCode: number;
 }
 
@@ -26,6 +26,9 @@ export const hostileNames = [
   "ü😀.tar",
 ];
 
+/** The files that the lines need. */
+export const scripts = { "setting.sh": 'echo "$SETTING" "$1"' };
+
 const value = fc.constantFrom("{}", "{.}", "{/}", "{//}", "{/.}", "{1}", "x{/.}y", "{a,b}{#}");
 const withValue = (...templates: string[]) =>
   fc
@@ -42,6 +45,8 @@ const source = withValue(
   'echo "$(printf %s VALUE)" "$SETTING"',
   "echo $(({#} * 7 % 4))",
   "yes VALUE | head -2",
+  `sh -c 'printf "%s\\n" "$1"' sh VALUE`,
+  "bash setting.sh VALUE",
 );
 const filter = fc.constantFrom("cat", "sort -r", "tr a-z A-Z", "wc -c", "awk '{print NF}'");
 const pipeline = fc
@@ -75,15 +80,24 @@ const statements = fc.tuple(
 );
 
 /** The positions of the last pipeline. */
-export const checkedEndings = [
+const ofShell = [
   "LAST",
   "LAST > {#}.last # it's the end",
-  "(cd . && LAST) 2>&1",
   "f() { LAST; }; f {}",
   "while read -r _; do LAST; done <<< once",
   "if [ -e {} ]; then LAST; fi",
   "exec 2>&1; LAST; exit $?",
+  "LAST > {#}.tmp && mv {#}.tmp {#}.last && echo done || exit 9",
+  "LAST && exit 0",
+  "for round in 1 2; do [ $round = 2 ] || LAST; done",
 ];
+/** These fail with exit code 1. */
+const ofSubshell = [
+  "(cd . && LAST) 2>&1",
+  "(LAST) &> {#}.last && touch {#}.done || echo failed",
+  "echo once | while read -r _; do LAST; done",
+];
+export const checkedEndings = [...ofShell, ...ofSubshell];
 export const uncheckedEndings = ["LAST || true", "LAST; echo $?", "LAST | (cat; exit {#})"];
 
 /** A member of the pipeline LAST fails for the inputs with odd numbers. */
@@ -99,7 +113,27 @@ export function linesEndingWith(ending: string): fc.Arbitrary<GeneratedLine> {
     const failing = `${first} | (cat; exit $(({#} % 2 * ${code}))) | ${last}`;
     return {
       line: [...before, ending.replace("LAST", () => failing)].join(separator),
-      hiddenCode: checkedEndings.includes(ending) ? code : 0,
+      hiddenCode: ofShell.includes(ending) ? code : Number(ofSubshell.includes(ending)),
     };
   });
 }
+
+/** Each line makes bash read VALUE, or a variable that holds it, as code. */
+export const evaluatingLines = fc
+  .tuple(
+    fc.constantFrom(
+      "eval echo WORD",
+      'trap "echo; echo WORD" EXIT',
+      'bash -euo pipefail -c "echo WORD"',
+      'echo "echo WORD" | sh',
+      'bash <<< "echo WORD"',
+      "bash <<END\necho WORD\nEND",
+      'source <(echo "echo WORD")',
+    ),
+    fc.constantFrom("$v", "${v%.txt}", "$(echo $v)"),
+    fc.constantFrom(`$(touch ${canary})`, `\`touch ${canary}\``, `a;touch ${canary}`),
+  )
+  .map(([use, word, code]): [line: string, value: string] => [
+    `v={}; ${use.replace("WORD", () => word)}`,
+    code,
+  ]);

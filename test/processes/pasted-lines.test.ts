@@ -9,8 +9,10 @@ import { findTool } from "../tools/find-tool.ts";
 import {
   canary,
   checkedEndings,
+  evaluatingLines,
   hostileNames,
   linesEndingWith,
+  scripts,
   uncheckedEndings,
 } from "./generated-lines.ts";
 import { cli, ProcessCluster } from "./process-cluster.ts";
@@ -54,7 +56,10 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, () => {
     async ({ generated, names, pattern }) => {
       const { line, hiddenCode } = generated;
       const paths = names.flatMap((name, i) => [`${i}${name}.txt`, `in/${i}${name}.txt`]);
-      const files = Object.fromEntries(paths.map((path, i) => [path, `row ${i}\n`.repeat(i % 3)]));
+      const files = {
+        ...scripts,
+        ...Object.fromEntries(paths.map((path, i) => [path, `row ${i}\n`.repeat(i % 3)])),
+      };
       const logs = await folderWith();
       const env = {
         LINE: line,
@@ -95,6 +100,7 @@ test.each([
   ["[[ {} -gt 1 ]]", `a[\`touch ${canary}\`]`],
   ["let a[{}]", `$(touch ${canary})`],
   ["echo >& {}.log", `$(touch ${canary})`],
+  ...fc.sample(evaluatingLines, { seed, numRuns: 6 }),
 ])("%j refuses %j, which plain bash runs", async (LINE, VALUE) => {
   const at = await folderWith();
   await runScript(
@@ -121,10 +127,59 @@ test.each([
   ["PASSED=mine skein run --bash 'echo $PASSED'", 0, "of the worker\n", /^$/],
   ["OTHER=mine skein run --bash 'echo ran $OTHER'", 2, "", /--pass-env OTHER/],
   ["OTHER=mine skein run -- sh -c 'echo ran $OTHER'", 0, "ran\n", /--pass-env OTHER/],
+  ["skein map --grid a=1 --bash 'echo {}'", 2, "", /must name the columns/],
+  ["echo a,b | skein map --rows - --no-header --bash echo", 2, "", /must name the columns/],
+  ["skein map --input 1..1 --grid a=x --bash 'echo {}'", 2, "", /must name the columns/],
+  ["skein map --input 1..1 --grid a=x --bash echo", 0, "1 x\n", /^$/],
   ["skein run --bash echo a", 2, "", /Quote the entire line/],
   ["skein map --input 1..1 --env PATH=/nowhere --bash 'echo {}'", 127, "", /bash.*not found/],
 ])("%s exits with %i", async (script, code, stdout, stderr) => {
   expect(await run(script)).toMatchObject({ code, stdout, stderr: expect.stringMatching(stderr) });
+});
+
+describe("an exported variable that the line does not name", () => {
+  const files = {
+    "fit.py": 'import os\nprint(os.environ.get("LIMIT", 0))',
+    "work.sh": 'work() { echo "${LIMIT:-0}"; }',
+    "limit.sh": "export LIMIT=7",
+    ".profile": "echo ${LIMIT:+}",
+  };
+
+  test.for([
+    ["LIMIT", "python3 fit.py"],
+    ["LIMIT", "source work.sh; work"],
+    ["TZ", "date -d @0 +%H"],
+    ["LC_COLLATE", "ls"],
+  ])("$0 stops $1 until it is passed", async ([name, LINE]) => {
+    const env = { LINE, [name ?? ""]: name === "TZ" ? "UTC-9" : "C" };
+    const plain = await run('bash -c "$LINE"', env, files);
+    expect(await run('skein run --here --bash "$LINE"', env, files)).toMatchObject({
+      code: 2,
+      stdout: "",
+      stderr: expect.stringContaining(`--env ${name}="$${name}"`),
+    });
+    const passed = await run(
+      `skein run --here --env ${name}="$${name}" --bash "$LINE"`,
+      env,
+      files,
+    );
+    expect(passed).toMatchObject({ code: 0, stdout: plain.stdout });
+  });
+
+  test.for([
+    "LIMIT=7 python3 fit.py",
+    "source limit.sh; python3 fit.py; : $LIMIT",
+    "source .profile >/dev/null; echo 7",
+  ])("is not needed by %s", async (LINE) => {
+    const result = await run('skein run --here --bash "$LINE"', { LINE, LIMIT: "9" }, files);
+    expect(result).toMatchObject({ code: 0, stdout: "7\n" });
+  });
+});
+
+test("--resume continues a job from a shell that exports other names", async () => {
+  const map = `skein map --here --resume --input 1..2 --bash 'echo {} $PASSED >> ran'`;
+  const { files } = await run(`PASSED=mine ${map} && ${map}`);
+  expect(files["ran"]?.match(/worker/g)).toHaveLength(2);
 });
 
 test("the advice after a failure names the unsent files of the line, and no word of its wrapper", async () => {

@@ -16,6 +16,7 @@ import type { Cores } from "../../protocol/policy/units.ts";
 import { bashCommand } from "../inputs/bash-line.ts";
 import { shellNotices } from "../inputs/line-notices.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { submitterOf } from "../submit/submitter.ts";
 import {
   commandFiles,
   commandFlags,
@@ -114,7 +115,8 @@ export function defineRun(run: Command, cli: Cli): void {
 
 function commandOf(words: readonly string[], options: RunOptions, cli: Cli): readonly string[] {
   if (options.bash !== undefined) {
-    if (words.length === 0) return bashCommand(options.bash, [], cli.io.env);
+    if (words.length === 0)
+      return bashCommand(options.bash, [], submitterOf(options.bash, options, cli.io.env));
     throw usageError(
       `--bash cannot be combined with a command, but "${words[0]}" follows.`,
       "Quote the entire line: --bash 'sort a.txt | uniq'",

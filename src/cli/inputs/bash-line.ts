@@ -3,79 +3,86 @@
 
 import { wrapLine } from "../../protocol/wrapped-line.ts";
 import { usageError } from "../text/errors.ts";
-import { scanLine, type Syntax } from "./bash-syntax.ts";
+import { expanding, scanLine, type Syntax } from "./bash-syntax.ts";
+import { valueChecks } from "./bash-values.ts";
 import {
   exportedFunctions,
-  exportedVariables,
   functionRemedy,
+  neededVariables,
   sourcesFile,
+  type Submitter,
+  usedVariables,
   variableRemedy,
 } from "./exported-names.ts";
 import { withPipelineCheck } from "./last-pipeline.ts";
-import { required, unknownPlaceholders } from "./line-checks.ts";
+import { complaint, required, unknownPlaceholders } from "./line-checks.ts";
 
-const valueRemedy = "Pass such values to a program after --, which uses no shell.";
+const noSlots =
+  "There are no slot numbers. Use {#} for a unique number, or --needs gpu=1 for a GPU.";
+
+/** The variables in which other tools pass a task's identity, each with its replacement. */
+const ofOtherTools = new Map([
+  ["PARALLEL_SEQ", "Use {#}."],
+  ["PARALLEL_JOBSLOT", noSlots],
+  ["SLURM_ARRAY_TASK_ID", "Use {}, or begin the line with SLURM_ARRAY_TASK_ID={};"],
+]);
 
 /** `known` lists the placeholders. It is empty for `skein run`, which leaves all braces to bash. */
 export function bashCommand(
   line: string,
   known: readonly string[],
-  exported: NodeJS.ProcessEnv,
+  submitter: Submitter,
 ): [string, ...string[]] {
-  if (known.length > 0) checkPlaceholders(line, known);
-  const script = withVariables(line, known);
-  const functions = sourcesFile(line) ? [] : exportedFunctions(line, exported);
+  if (known.length > 0) checkInputReferences(line, known, submitter);
+  const plain = withVariables(line, known);
+  const { script, setup } = withPipelineCheck(plain);
   const checks = [
-    ...(known.length > 0 ? valueChecks(script, known) : []),
+    ...(known.length > 0 ? valueChecks(plain, known) : []),
+    ...nameChecks(line, known, submitter),
     // An exported function may contain a placeholder.
     ...(/\bexport\s+-f\b/.test(line) ? known.map((_, i) => `export _${i + 1}`) : []),
-    ...exportedVariables(line, known, exported).map((name) =>
-      required(
-        `[ "\${${name}+y}" ]`,
-        `The line uses $${name}, which the submitter has exported but the command lacks. ${variableRemedy(name)}`,
-      ),
-    ),
-    ...functions.map((name) =>
-      required(
-        `declare -F ${name} >/dev/null`,
-        `The line calls the exported function ${name}. ${functionRemedy}`,
-      ),
-    ),
+    ...setup,
   ];
-  return wrapLine("bash", withPipelineCheck(script), { known, checks });
+  return wrapLine("bash", script, { known, checks });
 }
 
-function checkPlaceholders(line: string, known: readonly string[]): void {
+/** Refuses the ways in which a line for another tool refers to its input, because here they would be empty or literal. */
+function checkInputReferences(
+  line: string,
+  known: readonly string[],
+  { passed = [] }: Submitter,
+): void {
   const [unknown] = unknownPlaceholders(line, known);
   if (unknown !== undefined)
     throw usageError(`--bash: ${unknown} names no input or column.`, unknownHint(unknown));
-  const [, variable] = /\$\{?(PARALLEL_(?:SEQ|JOBSLOT))\b/.exec(line) ?? [];
-  if (variable !== undefined)
+  const isForeign = (name: string) => ofOtherTools.has(name) && !passed.includes(name);
+  const [foreign] = usedVariables(line, known, isForeign);
+  if (foreign !== undefined)
+    throw usageError(`--bash: Skein does not set $${foreign}.`, ofOtherTools.get(foreign));
+  const { only } = scanLine(line, known);
+  const setsArguments = /\(\s*\)|\bfunction\s|\bset\s+(?![-+]\w+(?:\s+pipefail)?\s*[;&\n])/;
+  const [, number] = /\$(?:\{(?=\d[^}]))?([1-9])/.exec(only(...expanding)) ?? [];
+  if (number !== undefined && !setsArguments.test(only("command")))
     throw usageError(
-      `--bash: only GNU parallel sets $${variable}.`,
-      variable === "PARALLEL_SEQ" ? "Use {#}." : unknownHint("{%}"),
+      `--bash: $${number} is empty, because the line has no arguments.`,
+      `Use {} for the input. If a program such as awk should read it, write \\$${number}.`,
     );
 }
 
 function unknownHint(placeholder: string): string {
-  if (placeholder === "{%}")
-    return "There are no slot numbers. Use {#} for a unique number, or --needs gpu=1 for a GPU.";
+  if (placeholder === "{%}") return noSlots;
   if (placeholder === "{out}") return "It requires --out, --cache or --send.";
   if (placeholder.endsWith("=}"))
     return "Perl expressions are not supported. Use bash: v={}; echo ${v%.gz}";
-  return "Columns come from --rows, split by --separator, or from --grid. If the braces are meant literally, quote them.";
+  return "Columns come from --rows, split by --separator, or from --grid. If the braces are meant literally, put them in single quotes.";
 }
 
 function withVariables(line: string, known: readonly string[]): string {
-  const { syntax, isOpen, only } = scanLine(line, known);
-  const code = only("command").replace(/./gs, (char, at: number) =>
-    syntax[at] === "comment" ? " " : char,
-  );
-  // The epilogue would become part of the line.
-  if (isOpen || /(?:\|&?|&&)\s*$/.test(code))
+  const { syntax, isOpen } = scanLine(line, known);
+  if (isOpen)
     throw usageError(
       "--bash: the line is incomplete.",
-      "Close its quotes, parentheses and here-documents, and do not end it with |, && or a backslash.",
+      "Close its quotes, parentheses and here-documents, and do not end it with a backslash.",
     );
   return line.replace(/\{([^{}]*)\}/g, (all, mark: string, at: number) => {
     const number = known.indexOf(mark) + 1;
@@ -117,35 +124,21 @@ function refusalAt(
     : undefined;
 }
 
-/** Bash expands the file name after >& twice, and so it does the value in `declare -a name=VALUE`. */
-const expandsTwice =
-  />&\s*(?![\d-]+(?:[\s"'`]|$))(?:"[^"]*|[^\s;&|)]*)[$`]|\b(?:declare|typeset|local|readonly|export)\s+-\w*[aA][^;&|\n(]*\$/;
-
-/** Bash expands a subscript wherever it evaluates arithmetic. The [ may also come from another value, or from the line. */
-function valueChecks(script: string, known: readonly string[]): string[] {
-  const values = known.map((_, i) => `$_${i + 1}`);
-  const all = values.join("");
-  const substitutes = `(${all} == *'$('* || ${all} == *'\`'*)`;
-  const hasSubscript = /(?:\w|=\([^)]*)\[[^\]]*\$/.test(script);
-  const combined = hasSubscript ? substitutes : `${all} == *'['* && ${substitutes}`;
-  const unsafe = [...values.map((value) => `${value} == *'['*['$\`']*`), combined];
-  const ofSubscripts = required(
-    `[[ ! (${unsafe.join(" || ")}) ]]`,
-    `A value has $ or a backtick that could follow [, which bash could run as code. ${valueRemedy}`,
-  );
-  const ofExpansions = required(
-    `[[ ${all} != *['$\`<>']* ]]`,
-    `A value has $, <, > or a backtick, which bash could run as code after >& or declare -a. Write &> instead of >&. ${valueRemedy}`,
-  );
-  return expandsTwice.test(script) ? [ofSubscripts, ofExpansions] : [ofSubscripts];
-}
-
-/** Refuses a value before it is submitted. */
-export function checkBashValue(mark: string, value: string, input: number): void {
-  const bracket = value.indexOf("[");
-  if (bracket < 0 || !/[$`]/.test(value.slice(bracket))) return;
-  throw usageError(
-    `--bash: for input ${input}, {${mark}} has $ or a backtick after [, which bash could run as code.`,
-    valueRemedy,
-  );
+/** Only the worker knows which names the command has. It reports all missing variables together. */
+function nameChecks(line: string, known: readonly string[], submitter: Submitter): string[] {
+  const functions = sourcesFile(line) ? [] : exportedFunctions(line, submitter.exported);
+  const variables = [...neededVariables(line, known, submitter)].map(([name, subject]) => {
+    const message = `${subject} $${name}, which the submitter has exported but the command lacks. ${variableRemedy(name)}`;
+    return `[ "\${${name}+y}" ] || { ${complaint(message)}; _skein_lacks=y; }`;
+  });
+  return [
+    ...variables,
+    ...functions.map((name) =>
+      required(
+        `declare -F ${name} >/dev/null`,
+        `The line calls the exported function ${name}. ${functionRemedy}`,
+      ),
+    ),
+    ...(variables.length > 0 ? ['[ -z "${_skein_lacks-}" ] || exit 2'] : []),
+  ];
 }

@@ -13,10 +13,19 @@ export type Syntax =
   | "comment"
   | "escaped";
 
+/** Where bash expands variables. */
+export const expanding: readonly Syntax[] = [
+  "command",
+  "double",
+  "parameter",
+  "document",
+  "arithmetic",
+];
+
 export interface ScannedLine {
   readonly syntax: readonly Syntax[];
-  /** Whether each character is quoted or belongs to an expansion, such as a command substitution. */
-  readonly isInWord: readonly boolean[];
+  /** The line's structure, at the same positions. Quoted text and expansions become x, and comments and here-documents blanks. */
+  readonly outline: string;
   /** Whether a quote, a substitution or a here-document is still open at the end. */
   readonly isOpen: boolean;
   /** The line, with a NUL for each character of another syntax. */
@@ -26,7 +35,7 @@ export interface ScannedLine {
 interface Frame {
   readonly syntax: Syntax;
   readonly end?: RegExp;
-  /** Set for a subshell, a case, a comment and a here-document, which are not parts of a word. */
+  /** Set for a subshell and a case, whose text is not part of a word. */
   readonly isBlock?: boolean;
 }
 
@@ -49,7 +58,7 @@ const frames: Readonly<Record<string, Frame>> = {
   "((": { syntax: "arithmetic", end: /^\)\)/ },
   "$[": { syntax: "arithmetic", end: /^\]/ },
   "${": { syntax: "parameter", end: /^\}/ },
-  "#": { syntax: "comment", end: /^(?=\n)/, isBlock: true },
+  "#": { syntax: "comment", end: /^(?=\n)/ },
   // Its patterns end with an unmatched parenthesis.
   case: { syntax: "command", end: /^esac\b/, isBlock: true },
 };
@@ -58,16 +67,15 @@ const hereDocument = /^<<(-?)[ \t]*((?:'[^']*'|"[^"]*"|[^\s;&|<>()])+)/;
 
 export function scanLine(line: string, known: readonly string[]): ScannedLine {
   const syntax: Syntax[] = [];
-  const isInWord: boolean[] = [];
+  let outline = "";
   const open: Frame[] = [];
   const documents: Frame[] = [];
   while (syntax.length < line.length) {
     const rest = line.slice(syntax.length);
     const inner: Frame = open.at(-1) ?? { syntax: "command" };
     const take = (length: number, kind = inner.syntax) => {
-      const isWord = kind === "escaped" || open.some((frame) => !frame.isBlock);
       syntax.push(...Array.from({ length }, () => kind));
-      isInWord.push(...Array.from({ length }, () => isWord));
+      outline += outlineOf(rest.slice(0, length), kind, open);
     };
     const isCommand = inner.syntax === "command";
     const mark = known.find((one) => rest.startsWith(`{${one}}`));
@@ -96,13 +104,20 @@ export function scanLine(line: string, known: readonly string[]): ScannedLine {
   }
   return {
     syntax,
-    isInWord,
+    outline,
     isOpen:
       syntax.length > line.length ||
       [...open, ...documents].some((one) => one.syntax !== "comment"),
     only: (...kept) =>
       syntax.map((kind, at) => (kept.includes(kind) ? line.charAt(at) : "\0")).join(""),
   };
+}
+
+function outlineOf(text: string, kind: Syntax, open: readonly Frame[]): string {
+  const outer = open.find((frame) => !frame.isBlock)?.syntax;
+  if (!outer && kind === "command") return text;
+  const isBlank = outer ? ["comment", "document", "literal"].includes(outer) : text === "\\\n";
+  return (isBlank ? " " : "x").repeat(text.length);
 }
 
 /** Returns "" for an ordinary character. */
@@ -123,7 +138,7 @@ function beginsArithmetic(rest: string): boolean {
 function documentFrame([, dash, word = ""]: RegExpExecArray): Frame {
   const name = word.replace(/['"\\]/g, "");
   const end = new RegExp(`^\\n${dash ? "\\t*" : ""}${literalPattern(name)}(?=\\n|$)`);
-  return { syntax: name === word ? "document" : "literal", end, isBlock: true };
+  return { syntax: name === word ? "document" : "literal", end };
 }
 
 export function literalPattern(text: string): string {

@@ -1,25 +1,74 @@
 // Finds the submitter's exported variables and functions that a line uses. Their values are never sent.
 
-import { commandStart, literalPattern, scanLine } from "./bash-syntax.ts";
+import { commandStart, expanding, literalPattern, scanLine } from "./bash-syntax.ts";
+
+/** What a line of --bash is checked against. */
+export interface Submitter {
+  readonly exported: NodeJS.ProcessEnv;
+  /** The names of --env. */
+  readonly passed?: readonly string[];
+  readonly isHere?: boolean;
+  /** The local scripts that the line runs, or reads with `source`. */
+  readonly scripts?: readonly Script[];
+}
+
+export interface Script {
+  readonly name: string;
+  readonly text: string;
+  readonly isShell: boolean;
+}
 
 /** A shell sets these itself. */
 const ofShell = /^(?:_|PWD|OLDPWD|SHLVL|IFS)$/;
 const innerShell = "\\b(?:(?:ba)?sh\\s+(?:-\\w+\\s+)*-\\w*c|eval|trap)\\s+";
-/** How awk, Perl, jq, Python, R and JavaScript read a variable. */
+/** How awk, Perl, Ruby, Julia, jq, Python, R and JavaScript read a variable. */
 const lookups =
-  /(?:ENVIRON\[|\$ENV[{.]|environ(?:\[|\.get\()|getenv\(|\benv\.|\bprintenv\s+)[\\"']*(\w+)/g;
+  /(?:\bENV(?:IRON)?\[|\$ENV[{.]|environ(?:\[|\.get\()|getenv\(|\benv[.[]|\bprintenv\s+)[\\"']*(\w+)/g;
 
-export function exportedVariables(
+/** Bash reads these without naming them, as do `sort` and `date`. */
+const implicit = ["LC_ALL", "LC_COLLATE", "TZ"];
+/** They describe a login, not the work. A script that mentions one can usually do without it. */
+const ofSession = /^(?:PS\d|DISPLAY|COLORTERM|COLUMNS|LINES|TMPDIR|(?:SSH|XDG|LS)_\w+)$/;
+/** A file such as .bashrc sets up an environment, and does not depend on one. */
+const isProfile = /(?:^|\/)\.[^/]+$/;
+
+/** Maps each exported variable that the command needs, and that --env does not pass, to the subject of a message. */
+export function neededVariables(
   line: string,
   known: readonly string[],
-  env: NodeJS.ProcessEnv,
+  { exported, passed = [], isHere = false, scripts = [] }: Submitter,
+): Map<string, string> {
+  const isExported = (name: string) => Object.hasOwn(exported, name) && !passed.includes(name);
+  // A program also sees an assignment that prefixes its command.
+  const isInherited = (name: string) => isExported(name) && !hasAssignment(line, name);
+  const sourced = sourcesFile(line) ? scripts.filter(({ isShell }) => isShell) : [];
+  const isSourced = (name: string, user?: Script) =>
+    sourced.some((script) => script !== user && assigns(`${script.text}\n`, name));
+  const needed = new Map<string, string>();
+  for (const name of isHere ? implicit.filter(isInherited) : [])
+    needed.set(name, "Programs may use");
+  for (const script of scripts.filter(({ name }) => !isProfile.test(name))) {
+    const isWanted = (name: string) =>
+      isInherited(name) && !ofSession.test(name) && !isSourced(name, script);
+    const { text, isShell } = script;
+    const names = isShell ? usedVariables(text, [], isWanted) : readVariables(text, isWanted);
+    for (const name of names) needed.set(name, `${script.name} uses`);
+  }
+  for (const name of usedVariables(line, known, (one) => isExported(one) && !isSourced(one)))
+    needed.set(name, "The line uses");
+  return needed;
+}
+
+/** Lists the wanted variables that a line uses before it has set them. */
+export function usedVariables(
+  line: string,
+  known: readonly string[],
+  isWanted: (name: string) => boolean,
 ): string[] {
   const text = known.reduce((rest, mark) => rest.replaceAll(`{${mark}}`, "0"), line);
   const { only } = scanLine(text, []);
   // An inner shell also expands what is in single quotes.
-  const expanded = new RegExp(innerShell).test(text)
-    ? text
-    : only("command", "double", "parameter", "document", "arithmetic");
+  const expanded = new RegExp(innerShell).test(text) ? text : only(...expanding);
   // In `let`, numeric comparisons and subscripts, a variable needs no $.
   const numeric = [
     ...expanded.matchAll(
@@ -33,14 +82,24 @@ export function exportedVariables(
       ...only("arithmetic").matchAll(/(\w+)\b(?!\s*=[^=])/g),
     ].map(({ 1: name = "", index }) => ({ name, index })),
     ...numeric.flatMap(({ 0: all, index }) => all.split(/\W+/).map((name) => ({ name, index }))),
-  ].filter(({ name, index }) => !assigns(text.slice(0, index), name));
-  // A program also sees an assignment that prefixes its command.
-  const read = [...text.matchAll(lookups)]
-    .map(([, name = ""]) => name)
-    .filter((name) => !new RegExp(`\\b${name}=`).test(text));
-  return [...new Set([...uses.map(({ name }) => name), ...read])].filter(
-    (name) => /^[A-Za-z_]/.test(name) && Object.hasOwn(env, name) && !ofShell.test(name),
+  ].filter(
+    ({ name, index }) => isVariable(name) && isWanted(name) && !assigns(text.slice(0, index), name),
   );
+  const read = readVariables(text, (name) => isWanted(name) && !hasAssignment(text, name));
+  return [...new Set([...uses.map(({ name }) => name), ...read])];
+}
+
+function readVariables(code: string, isWanted: (name: string) => boolean): string[] {
+  const names = [...code.matchAll(lookups)].map(([, name = ""]) => name);
+  return names.filter((name) => isVariable(name) && isWanted(name));
+}
+
+function isVariable(name: string): boolean {
+  return /^[A-Za-z_]/.test(name) && !ofShell.test(name);
+}
+
+function hasAssignment(line: string, name: string): boolean {
+  return new RegExp(`(?<![\\w-])${name}=`).test(line);
 }
 
 /** Whether the line has set the variable before it uses it. */

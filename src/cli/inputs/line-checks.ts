@@ -5,7 +5,11 @@ import { commandStart, scanLine } from "./bash-syntax.ts";
 
 /** A command that fails the task unless the condition holds on the worker. */
 export function required(condition: string, message: string): string {
-  return `if ! ${condition}; then echo ${shellWord(`skein: ${message}`)} >&2; exit 2; fi`;
+  return `if ! ${condition}; then ${complaint(message)}; exit 2; fi`;
+}
+
+export function complaint(message: string): string {
+  return `echo ${shellWord(`skein: ${message}`)} >&2`;
 }
 
 /** The probe prints nothing but "y" in a shell that has the operator. */
@@ -49,7 +53,14 @@ const named = /^[\p{L}_](?:\.?[\p{L}\p{N}_-])*(?:\[\d+\]|[./]*)$/u;
 /** The spellings of GNU parallel, including those of --plus. */
 const ofParallel = /^(?:-?\d+[./]*|%|##|0[#%]|\d*=.*=|\d*\+?[./]+|\d*(?:[#%/]|:-?)[^,]+)$/s;
 
-/** Finds the unquoted placeholders that name nothing. Brace expansions, groups and ${x} are not placeholders. */
+/** A quoted {2} may be a repetition in a regular expression, so only one that begins a word counts. */
+export const quotedPlaceholders =
+  /(?<=^|[\s"'=/_:,-])\{(-?[1-9]\d*[./]*|%|##|\+?[./]+|\d*=.*?=)\}/g;
+
+/**
+ * Finds the placeholders that name nothing. Brace expansions, groups and ${x} are not placeholders. In double quotes
+ * and here-documents, only the spellings of GNU parallel count, and in single quotes none.
+ */
 export function unknownPlaceholders(line: string, known: readonly string[]): string[] {
   const { syntax } = scanLine(line, known);
   const found = [...line.matchAll(/(?<![$^%])\{(\d*=.*?=|[^{}\s]+)\}/gs)].filter(
@@ -62,5 +73,9 @@ export function unknownPlaceholders(line: string, known: readonly string[]): str
       return ofParallel.test(mark) || (named.test(mark) && !isDescriptor);
     },
   );
-  return [...new Set(found.map(([all]) => all))];
+  const quoted = [...line.matchAll(quotedPlaceholders)].filter(
+    ({ 1: mark = "", index }) =>
+      !known.includes(mark) && ["double", "parameter", "document"].includes(syntax[index] ?? ""),
+  );
+  return [...new Set([...found, ...quoted].map(([all]) => all))];
 }

@@ -4,11 +4,11 @@ import { listed } from "../../protocol/text.ts";
 import { commandStart, scanLine } from "./bash-syntax.ts";
 import {
   exportedFunctions,
-  exportedVariables,
   functionRemedy,
+  usedVariables,
   variableRemedy,
 } from "./exported-names.ts";
-import { bashOperators, unknownPlaceholders } from "./line-checks.ts";
+import { bashOperators, quotedPlaceholders, unknownPlaceholders } from "./line-checks.ts";
 
 /** A line of --shell, or a program and its arguments. */
 type Typed = readonly string[] | string;
@@ -54,11 +54,12 @@ export function shellNotices(
     notices.push(
       "A pipeline succeeds if its last command does, so incomplete output may be reused. Use --bash LINE, which checks every member of the last pipeline.",
     );
-  for (const name of exportedVariables(line, [], exported))
-    if (flags.env?.[name] === undefined && !usualVariables.test(name))
-      notices.push(
-        `The line uses $${name}, which is exported here but is not sent. ${variableRemedy(name)}`,
-      );
+  const isMissing = (name: string) =>
+    Object.hasOwn(exported, name) && flags.env?.[name] === undefined && !usualVariables.test(name);
+  for (const name of usedVariables(line, [], isMissing))
+    notices.push(
+      `The line uses $${name}, which is exported here but is not sent. ${variableRemedy(name)}`,
+    );
   for (const name of exportedFunctions(line, exported))
     notices.push(`The line calls the exported function ${name}. ${functionRemedy}`);
   return notices;
@@ -80,9 +81,6 @@ function hasPipeline(code: string): boolean {
   return /(?<![|>])\|(?!\|)/.test(code.replace(casePatterns, ""));
 }
 
-/** A quoted {2} may be a repetition in a regular expression, so only one that begins a word counts. */
-const quotedPlaceholders = /(?<=^|[\s"'=/_:,-])\{(-?[1-9]\d*[./]*|%|##|\+?[./]+|\d*=.*?=)\}/g;
-
 /** Omits the placeholders that the `earlier` notices name. */
 export function unknownNotices(
   typed: Typed,
@@ -96,7 +94,6 @@ export function unknownNotices(
   const left = [...new Set([...unquoted, ...quoted])].filter(
     (one) => !earlier.some((notice) => notice.includes(one)),
   );
-  return left.length > 0
-    ? [`${left.join(", ")} is left unchanged: it names no input or column.`]
-    : [];
+  const verbs = left.length > 1 ? "are left unchanged: they name" : "is left unchanged: it names";
+  return left.length > 0 ? [`${left.join(", ")} ${verbs} no input or column.`] : [];
 }

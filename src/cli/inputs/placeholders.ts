@@ -13,7 +13,9 @@ import { columnsKey, crossedInputKey, sentFileKey } from "../../protocol/data/co
 import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
 import { ambiguousPlaceholders } from "../../sdk/submit/ambiguous-placeholders.ts";
 import { usageError } from "../text/errors.ts";
-import { bashCommand, checkBashValue } from "./bash-line.ts";
+import { bashCommand } from "./bash-line.ts";
+import { checkBashValue } from "./bash-values.ts";
+import type { Submitter } from "./exported-names.ts";
 import { unknownPlaceholders } from "./line-checks.ts";
 import { unknownNotices } from "./line-notices.ts";
 import { asArgument, InputFile } from "./input-file.ts";
@@ -40,7 +42,9 @@ export interface FilledCommand {
 
 export interface FillOptions {
   /** Set if the line is for bash. */
-  readonly bash?: { readonly exported: NodeJS.ProcessEnv } | undefined;
+  readonly bash?: Submitter | undefined;
+  /** Whether the inputs come from --rows or --grid. */
+  readonly hasColumns?: boolean;
   readonly hasOut?: boolean;
   readonly hasFiles?: boolean;
   /** The placeholders to append to a command that has none. They include the names of a grid. */
@@ -99,6 +103,7 @@ export async function fillCommand(
   const notices = hasRows ? checkColumns(words, { known: used, unknown: left, columns }) : [];
   notices.push(...doubtsAbout(words, used, columns));
   const known = used.length > 0 ? used : appended;
+  if (options.bash && options.hasColumns) checkColumnsNamed(known, ahead[0]);
   const [program = "", ...args] = [
     ...(usesOut ? words.map((word) => word.replace(outMarks, outFolder)) : words),
     ...(used.length > 0 ? [] : appended.map((mark) => `{${mark}}`)),
@@ -131,6 +136,17 @@ export function marksIn(words: readonly string[]): string[] {
   return [...new Set(found.map(([, mark = ""]) => mark))];
 }
 
+/** In GNU parallel, {} stands for all values. Here it would be the row as JSON, or would omit the values of a grid. */
+function checkColumnsNamed(known: readonly string[], first: unknown): void {
+  const isWhole = (mark: string) => parts.some(([end]) => end === mark);
+  if (!hasCells(first) || !known.some(isWhole)) return;
+  if (wholeOf(first) !== first && known.some((mark) => !isWhole(mark) && mark !== "#")) return;
+  throw usageError(
+    "--bash: the line must name the columns of --rows or --grid, because {} does not stand for all of them.",
+    "Write each one, as in {1} {2}. For each row as JSON, use --input FILE.ndjson.",
+  );
+}
+
 function joinedLine(line: string, appended: readonly string[]): string {
   if (appended.length === 0) return line;
   // The value would be the name of a program.
@@ -150,7 +166,7 @@ function lineCommand(
   if (!bash) return shellCommand(line, known);
   // Without inputs, any name could be a column, and nothing runs.
   const assumed = hasInputs ? [] : marksIn(unknownPlaceholders(line, known));
-  return bashCommand(line, [...known, ...assumed], bash.exported);
+  return bashCommand(line, [...known, ...assumed], bash);
 }
 
 async function readAhead(items: AsyncIterator<unknown>, asked: readonly string[]) {

@@ -29,7 +29,7 @@ test.each([
 ])("the scripts of %s are %j", async (line, names) => {
   const at = await folderWith(files);
   await chmod(at("bin/fit"), 0o755);
-  for (const argv of [shellCommand(line, [""]), bashCommand(line, [""], {})]) {
+  for (const argv of [shellCommand(line, [""]), bashCommand(line, [""], { exported: {} })]) {
     const found = localScripts({ argv, cwd: at(), env: { PATH: "bin" } });
     expect(found.map(({ name }) => name)).toEqual(names);
   }

@@ -13,6 +13,7 @@ import { commandsOf } from "../inputs/line-words.ts";
 export interface LocalScript {
   /** As the command spells it. */
   readonly name: string;
+  readonly path: string;
   /** Short hashes of its path and its content, because an argument may be secret. */
   readonly id: string;
   readonly version: string;
@@ -118,7 +119,7 @@ function read(name: string | undefined, place: Place, mustBeProgram = false): Lo
     // Some file systems mark every file as executable.
     if (mustBeProgram && !/^(?:#!|.ELF)/.test(content.toString("latin1", 0, 4))) return [];
     const short = (data: string | Buffer) => hash("sha256", data, "base64url").slice(0, 7);
-    return [{ name, id: short(path), version: short(content) }];
+    return [{ name, path, id: short(path), version: short(content) }];
   } catch {
     // Most words are not files, and a script may exist only on the workers.
     return [];

@@ -23,6 +23,7 @@ import { type CommandFlags, commandTask } from "./command-options.ts";
 import { loadTask } from "./load-task.ts";
 import { checkNotShellLine } from "./one-argument.ts";
 import { inOwnDirectory } from "./out-advice.ts";
+import { submitterOf } from "./submitter.ts";
 
 export interface MapFlags extends CommandFlags {
   readonly input?: readonly string[];
@@ -126,7 +127,8 @@ async function mappedCommand(
   const inputs = { ...read, hasOwnFiles: ownPaths.length > 0 };
   checkSend(options, inputs);
   const { argv, fill, items, notices, usesOut } = await fillCommand(typed, inputs.items, {
-    bash: options.bash === undefined ? undefined : { exported: cli.io.env },
+    bash: options.bash === undefined ? undefined : submitterOf(options.bash, options, cli.io.env),
+    hasColumns: (options.rows ?? options.grid) !== undefined,
     hasOut: sends,
     hasFiles: Boolean(inputs.files?.length),
     appended: appendedMarks(options),

@@ -5,6 +5,7 @@ import { isSentLayout } from "../../../../protocol/data/layout.ts";
 import { fieldIs } from "../../../../protocol/filter.ts";
 import { labelPrefix } from "../../../../protocol/filter-fields.ts";
 import { environmentHash, type JobSpec, type JobState } from "../../../../protocol/model.ts";
+import { withoutChecks } from "../../../../protocol/wrapped-line.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { matchingJobs } from "../list.ts";
@@ -40,7 +41,8 @@ function commandOf(spec: JobSpec): string | undefined {
     .sort(([a], [b]) => (a < b ? -1 : 1));
   const contents = files.filter((file) => !isSentLayout(file)).map((one) => [one.name, one.hash]);
   const environment = environmentHash(spec);
-  return JSON.stringify([argv, fill, cwd, stdin, pieces, variables, contents, environment]);
+  const command = withoutChecks(argv);
+  return JSON.stringify([command, fill, cwd, stdin, pieces, variables, contents, environment]);
 }
 
 async function unlessDeleted(context: ApiContext, number: number): Promise<JobJson | undefined> {

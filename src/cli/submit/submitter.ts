@@ -1,0 +1,32 @@
+// Collects what a line of --bash could use in the submitter's shell, so that the line fails where the command lacks it.
+
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import type { Script, Submitter } from "../inputs/exported-names.ts";
+import type { CommandFlags } from "./command-options.ts";
+import { type LocalScript, localScripts } from "./local-scripts.ts";
+
+/** A larger file is a bundle, whose libraries mention many variables that the work does not need. */
+const scriptBytesMax = 256 * 2 ** 10;
+
+export function submitterOf(
+  line: string,
+  { env = {}, here = false, cwd, dir }: CommandFlags,
+  exported: NodeJS.ProcessEnv,
+): Submitter {
+  // The wrappers of installed programs mention many too, so PATH is not searched.
+  const variables = Object.fromEntries(Object.entries(env).filter(([name]) => name !== "PATH"));
+  const place = { cwd: resolve(cwd ?? dir ?? "."), env: variables };
+  const scripts = localScripts({ argv: ["bash", "-c", line], ...place }).flatMap(scriptOf);
+  return { exported, passed: Object.keys(env), isHere: here, scripts };
+}
+
+function scriptOf({ name, path }: LocalScript): Script[] {
+  const content = readFileSync(path);
+  if (content.length > scriptBytesMax || content.includes(0)) return [];
+  const text = content.toString();
+  const isShell = text.startsWith("#!")
+    ? /^.*\b(?:ba|da|k|z)?sh\b/.test(text)
+    : !/\.(?:py|r|jl|pl|rb|php|lua|[cm]?[jt]s|awk|sed|jq|sql)$/i.test(path);
+  return [{ name, text, isShell }];
+}
