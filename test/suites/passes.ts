@@ -1,60 +1,82 @@
 // Remembers which test files have passed on which inputs, so that `.ci/run release` repeats only what a change can affect.
 
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import type { Reporter, TestModule, TestSpecification } from "vitest/node";
+import type { Reporter, TestModule, TestRunEndReason, TestSpecification } from "vitest/node";
 import { TestInputs } from "./inputs.ts";
 import { leakExitCode, root } from "./projects.ts";
 
-function readInputs(): TestInputs {
-  const args = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
-  const paths = execFileSync("git", args, { cwd: root, encoding: "utf8" })
-    .split("\0")
-    .filter((path) => path !== "" && existsSync(join(root, path)));
-  return new TestInputs(new Map(paths.map((path) => [path, readFileSync(join(root, path))])));
-}
-
-export function fileOf({ moduleId }: TestSpecification | TestModule): string {
-  return relative(root, moduleId).replaceAll("\\", "/");
-}
+type TestFile = TestSpecification | TestModule;
 
 export class Passes implements Reporter {
-  readonly #directory: string;
-  /** `has` reads these before the run, so an edit during it is not credited with its result. */
+  readonly #directory = join(root, ".cache", "release", `node-${process.versions.node}`);
+  readonly #commit: string;
   #inputs: TestInputs | undefined;
 
-  constructor(directory: string) {
-    this.#directory = join(directory, `node-${process.versions.node}`);
+  /** `commit` is the one from which `dist` was built. */
+  constructor(commit: string) {
+    this.#commit = commit;
   }
 
   has(spec: TestSpecification): boolean {
     return isRecorded(spec) && existsSync(this.#markerOf(spec));
   }
 
-  onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[]): void {
-    if (unhandledErrors.length > 0) return;
+  onTestRunEnd(
+    modules: readonly TestModule[],
+    unhandledErrors: readonly unknown[],
+    reason: TestRunEndReason,
+  ): void {
+    // An interrupted file counts as passed if the tests that it has reached did.
+    if (reason === "interrupted" || unhandledErrors.length > 0) return;
     const passed = modules.filter((module) => isRecorded(module) && module.state() === "passed");
     // The search for leftover processes follows this hook.
     process.once("exit", (code) => {
-      if (code === leakExitCode) return;
+      if (code === leakExitCode || !this.#isCheckedOut()) return;
       mkdirSync(this.#directory, { recursive: true });
       for (const module of passed) writeFileSync(this.#markerOf(module), fileOf(module));
     });
   }
 
-  #markerOf(test: TestSpecification | TestModule): string {
+  /** After an edit or a commit, the sources would be credited with the results of an earlier build. */
+  #isCheckedOut(): boolean {
+    return git("rev-parse", "HEAD").trim() === this.#commit && git("status", "--porcelain") === "";
+  }
+
+  #markerOf(test: TestFile): string {
     this.#inputs ??= readInputs();
     return join(this.#directory, this.#inputs.fingerprintOf(fileOf(test)));
   }
 }
 
-/** Unit tests always run, because some of them check every file of the repository. */
-function isRecorded({ project }: TestSpecification | TestModule): boolean {
-  return project.name !== "unit";
+export function fileOf({ moduleId }: TestFile): string {
+  return relative(root, moduleId).replaceAll("\\", "/");
+}
+
+/**
+ * Unit tests always run, because some of them check every file of the repository. So does the file that repeats them on
+ * other versions of Node.
+ */
+function isRecorded(test: TestFile): boolean {
+  return test.project.name !== "unit" && fileOf(test) !== "test/versions/other-nodes.test.ts";
+}
+
+function readInputs(): TestInputs {
+  const paths = git("ls-files", "-z").split("\0").filter(Boolean);
+  return new TestInputs(new Map(paths.map((path) => [path, contentOf(join(root, path))])));
+}
+
+/** Begins with the file's mode, because a script that is no longer executable fails. */
+function contentOf(path: string): Buffer {
+  return Buffer.concat([Buffer.from(`${statSync(path).mode}\n`), readFileSync(path)]);
+}
+
+function git(...args: readonly string[]): string {
+  return execFileSync("git", args, { cwd: root, encoding: "utf8" });
 }
 
 /** Only `.ci/run release` sets this variable. */
-const directory = process.env["TEST_PASSES"];
+const commit = process.env["TEST_RELEASE_COMMIT"];
 
-export const passes: Passes | undefined = directory ? new Passes(directory) : undefined;
+export const passes: Passes | undefined = commit ? new Passes(commit) : undefined;

@@ -35,7 +35,8 @@ export const checkRuleTests: Rule = (sources) => {
 };
 
 export function namedTestsIn(text: string): readonly NamedTest[] {
-  return [...text.matchAll(/`(\S+)` "([^"]+(?:", "[^"]+)*)"/g)].flatMap(
+  const unwrapped = text.replaceAll(/\n */g, " ");
+  return [...unwrapped.matchAll(/`(\S+)` "([^"]+(?:", "[^"]+)*)"/g)].flatMap(
     ([, file = "", titles = ""]) =>
       testFile.test(file) ? titles.split('", "').map((title) => ({ file, title })) : [],
   );
@@ -49,7 +50,9 @@ export function problemWith(
   if (!source) return `names ${file}, which does not exist`;
   const candidates = file.endsWith(".txt")
     ? source.text.split("\n").filter((line) => line.startsWith("# "))
-    : source.code.map(({ text }) => text);
+    : source.code.flatMap(({ kind, text }) =>
+        kind === "string" || kind === "template" ? text : [],
+      );
   const { length } = candidates.filter((text) => text.includes(title));
   return length === 1 ? undefined : `names "${title}", which occurs ${length} times in ${file}`;
 }

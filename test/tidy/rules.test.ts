@@ -302,9 +302,11 @@ describe("citations", () => {
         '- **K3** `src/gone.test.ts` "adds tasks"',
         '- **K4** `src/a.test.ts` "adds tasks", "only a comment"',
         '- **K5** `src/a.test.ts` "a part"',
+        '- **K6** `src/a.test.ts` "adds tasks",\n  "afterAll"',
       ].join("\n"),
       "src/a.ts": 'const text = "adds tasks";',
-      "src/a.test.ts": 'it("a part adds tasks", f); it("a part is late", f); // only a comment',
+      "src/a.test.ts":
+        'it("a part adds tasks", f); it("a part is late", f); afterAll(f); // only a comment',
       "test/scenarios/b.txt": "# An open job is closed.\nsubmit a open",
     };
     expect(found(checkRuleTests, files)).toEqual([
@@ -312,6 +314,7 @@ describe("citations", () => {
       "docs/internals/rules.md:5 K3 names src/gone.test.ts, which does not exist.",
       'docs/internals/rules.md:6 K4 names "only a comment", which occurs 0 times in src/a.test.ts.',
       'docs/internals/rules.md:7 K5 names "a part", which occurs 2 times in src/a.test.ts.',
+      'docs/internals/rules.md:8 K6 names "afterAll", which occurs 0 times in src/a.test.ts.',
     ]);
   });
   it("a cited document must be in the repository", () => {
