@@ -24,7 +24,7 @@ function cell({ test }: Commit, node: string) {
 const publish = defineTask({
   name: "publish",
   retry: { attempts: 3 },
-  onFailure: "ask",
+  onFailure: "hold",
   run: (release: { id: string; reports: StoredFile[] }, ctx) => ctx.skein.keep("release", release),
 });
 

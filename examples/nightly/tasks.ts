@@ -37,7 +37,7 @@ export const report = defineTask({
       { day, job },
       {
         after: [{ id: job, on: "ended" }],
-        outlive: true,
+        detached: true,
         key: `tell-${job}`,
         labels: { about: job },
       },

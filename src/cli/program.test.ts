@@ -379,7 +379,7 @@ describe("why", () => {
       ],
       line: { tasks: 0, jobs: 0, text: "Nothing is ahead of it." },
       forecast: null,
-      change: [{ text: "Let worker w4 take work again.", command: "skein worker drain w4 --undo" }],
+      change: [{ text: "Let worker w4 take work again.", command: "skein worker uncordon w4" }],
       attempts: [{ attempt: 1, worker: "w2", text: "Its worker was lost: it fell silent." }],
     };
     await using cluster = await fakeCluster({
@@ -403,7 +403,7 @@ describe("why", () => {
             1  w2      Its worker was lost: it fell silent.
 
       Nothing is ahead of it.
-      Let worker w4 take work again.   skein worker drain w4 --undo
+      Let worker w4 take work again.   skein worker uncordon w4
       ",
       }
     `);
@@ -434,7 +434,7 @@ describe("workers and queues", () => {
       "
     `);
     expect((await cluster.run("worker drain laptop")).stderr).toMatchInlineSnapshot(`
-      "✔ Draining laptop: 2 tasks running, at most 1h. It will then exit.   undo: skein worker drain laptop --undo
+      "✔ Draining laptop: 2 tasks running, at most 1h. It will then exit.   undo: skein worker uncordon laptop
       "
     `);
     expect((await cluster.run("worker drain laptop -n")).stderr).toMatchInlineSnapshot(`

@@ -3,6 +3,7 @@
 
 import { Command, CommanderError, Help, type Argument } from "commander";
 import { Cli, type CliFlags } from "./invocation/cli.ts";
+import { currentArguments } from "./invocation/deprecated.ts";
 import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";
@@ -344,7 +345,9 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
       },
       // Omit "[options]", which every command would show.
       subcommandTerm: (command) =>
-        [command.name(), ...command.registeredArguments.map(argumentTerm)].join(" "),
+        [command.name(), ...currentArguments(command).map(argumentTerm)].join(" "),
+      commandUsage: (command) =>
+        Help.prototype.commandUsage(command).replace(`|${command.alias()} `, " "),
     })
     .addHelpText("after", "\nFor more, see `skein help COMMAND` and `skein help exit-codes`.")
     .hook("preAction", (_, command) => checkPaths(command))

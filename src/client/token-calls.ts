@@ -27,7 +27,7 @@ export interface TokenClient extends Added<AddedTokenCalls> {
   ): Promise<{ readonly items: readonly TokenView[] }>;
   /** Registers a token or an invitation by the hash of its secret. */
   makeToken(body: RouteBody<"makeToken">, options?: CallOptions): Promise<TokenView>;
-  /** The older name of `revokeTokens`. */
+  /** @deprecated Use `revokeTokens`. */
   endTokens(name: string, options?: CallOptions): Promise<EndedTokensView>;
 }
 

@@ -311,27 +311,27 @@ export class Skein implements AsyncDisposable {
     return (await this.#calls()).fetch(service, path, init);
   }
 
-  /** Enqueues a job by task name, as a producer does. `createProducer({ skein })` adds types. */
+  /** @deprecated Use `createProducer({ skein }).enqueue`. */
   async enqueue(task: string, input?: unknown, options?: EnqueueOptions): Promise<Enqueued> {
     return this.#namedJobs().enqueue(task, input, options);
   }
 
-  /** Enqueues any number of jobs by name, as a producer does. */
+  /** @deprecated Use `createProducer({ skein }).enqueueMany`. */
   async enqueueMany(jobs: Iterable<JobToEnqueue>, options?: NamedCallOptions): Promise<Enqueued[]> {
     return this.#namedJobs().enqueueMany(jobs, capture(options));
   }
 
-  /** Returns a statement that enqueues a job in your own transaction, as a producer does. It sends nothing. */
+  /** @deprecated Use `createProducer({ skein }).sql`. */
   sql(task: string, input?: unknown, options?: SqlOptions): SqlStatement {
     return enqueueSql(task, input, options);
   }
 
-  /** Returns a handle that counts, lists and changes the jobs of a queue, as a producer does. */
+  /** @deprecated Use `createProducer({ skein }).queue`. */
   queue(name: string): NamedQueue {
     return namedQueue(this[sendNamed], name);
   }
 
-  /** Returns a handle that lists, counts, cancels and retries the matching jobs of all queues, as a producer does. */
+  /** @deprecated Use `createProducer({ skein }).where`. */
   where(selection: JobSelection): SelectedJobs {
     return selectedJobs(this[sendNamed], selection);
   }
@@ -339,7 +339,7 @@ export class Skein implements AsyncDisposable {
   /** Only for `createProducer({ skein })`, whose calls about queues and schedules go through it. */
   readonly [sendNamed]: SendNamed = (...all) => this.#namedJobs()[sendNamed](...all);
 
-  /** Returns a handle for the named job with this caller-assigned id. */
+  /** @deprecated For a task and a caller-assigned id, use `createProducer({ skein }).job`. */
   job<Output = unknown>(task: string, id: string): NamedJob<Output>;
   /** Returns a handle for a job that any process submitted earlier. */
   job<Output = unknown>(id: string): JobHandle<Output>;
@@ -403,7 +403,7 @@ export class Skein implements AsyncDisposable {
     return (await kept(this.#client, name, signal)) as Value | undefined;
   }
 
-  /** Downloads a stored payload, such as a command's named output. */
+  /** @deprecated Use `bytes()` of a `StoredFile`, or `client.payload` for a hash. */
   payload(stored: Pick<StoredPayload, "hash">, options: CallOptions = {}): Promise<Uint8Array> {
     return this.#client.payload(stored.hash, options);
   }

@@ -35,7 +35,7 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu>, PerJobOpti
   readonly key?: string | undefined;
   /** Inside a task: the job is not its child, so it keeps running if the task fails. The task cannot wait for it. */
   readonly detached?: boolean | undefined;
-  /** The former name of `detached`. */
+  /** @deprecated Use `detached`. */
   readonly outlive?: boolean | undefined;
   /** Aborting it cancels the job. */
   readonly signal?: AbortSignal | undefined;

@@ -130,9 +130,9 @@ interface TaskCalls extends StepContext {
    * if (response.status === 429) throw ctx.retryAfter(response.headers.get("retry-after"), { pauseKey: true });
    */
   readonly retryAfter: (when: RetryTime, options?: RetryAfterOptions) => Error;
-  /** The former name of `checkpoint`. */
+  /** @deprecated Use `checkpoint`. */
   readonly save: TaskCalls["checkpoint"];
-  /** The former name of `lastCheckpoint`. */
+  /** @deprecated Use `lastCheckpoint`. */
   readonly saved: TaskCalls["lastCheckpoint"];
 }
 

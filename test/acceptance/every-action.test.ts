@@ -314,7 +314,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   "skein master step-down",
   "skein journal acknowledge 1",
   "skein events",
-  "skein incident",
+  "skein incident list",
   "skein incident --since 1h",
   "skein what-if",
   "skein ui --no-open",

@@ -3,6 +3,7 @@
 import { Help, type Command, type Option } from "commander";
 import { fakeIo, run } from "../../src/cli/fakes.fixture.ts";
 import { Cli } from "../../src/cli/invocation/cli.ts";
+import { isDeprecated } from "../../src/cli/invocation/deprecated.ts";
 import { wholeProgram } from "../../src/cli/program.ts";
 import { blocks, code, fenced, link, page, prose, table } from "./markdown.ts";
 
@@ -55,7 +56,7 @@ function pathOf(command: Command): string {
   return command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name();
 }
 
-function withSubcommands(command: Command): Command[] {
+export function withSubcommands(command: Command): Command[] {
   return [command, ...help.visibleCommands(command).flatMap(withSubcommands)];
 }
 
@@ -73,12 +74,11 @@ function commandSection(command: Command): string {
   const shared = sharedGroups
     .filter((title) => groups.some(([other]) => other === title))
     .map((title) => link(titleOf(title).toLowerCase(), title));
-  const aliases = command.aliases().map(code).join(", ");
+  const older = deprecatedIn(command).map(code).join(", ");
   return blocks(
     `${command.parent?.parent ? "####" : "###"} ${pathOf(command)}`,
     ...`${pathOf(command)} ${command.usage()}`.split("\n").map((line) => code(line.trim())),
     ...command.description().split("\n\n").map(paragraph),
-    aliases && `Other names: ${aliases}.`,
     table(
       ["argument", "meaning"],
       help
@@ -89,7 +89,20 @@ function commandSection(command: Command): string {
       .toSorted(([a], [b]) => Number(a !== "") - Number(b !== ""))
       .flatMap(([title, some]) => [prose(title), optionTable(some)]),
     shared.length === 0 ? "" : `It takes the ${shared.join(" and the ")}.`,
+    older && `[Deprecated](../stability.md#deprecated-names): ${older}.`,
   );
+}
+
+/** The command's older names, and its deprecated arguments and flags. */
+export function deprecatedIn(command: Command): string[] {
+  const { parent, registeredArguments, options } = command;
+  return [
+    ...command.aliases().map((alias) => `${parent ? pathOf(parent) : ""} ${alias}`),
+    ...registeredArguments
+      .filter(isDeprecated)
+      .map((argument) => `${pathOf(command)} ${argument.name().toUpperCase()}`),
+    ...options.filter(isDeprecated).map((option) => `--${option.name()}`),
+  ];
 }
 
 /** Help texts indent their examples and lists. Those keep their layout. */

@@ -48,7 +48,7 @@ export const checkOwnName: Rule = (sources) => {
   return [...textFindings(shown, byName, say), ...textFindings(read, byNpx, say)];
 };
 
-function textFindings(
+export function textFindings(
   sources: readonly Source[],
   pattern: RegExp,
   say: (found: string) => Pick<Finding, "rule" | "what" | "remedy">,

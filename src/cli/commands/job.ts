@@ -6,6 +6,7 @@ import { Option, type Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
+import { deprecated } from "../invocation/deprecated.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -212,7 +213,7 @@ function defineRetry(retry: Command, cli: Cli): void {
         bulkOptions(
           retry
             .argument("[job...]", 'ids, or "-" for ids on stdin')
-            .option("--failed", "retry only unsuccessful tasks (always the case)")
+            .addOption(deprecated(new Option("--failed")))
             .option("--from <step>", "rerun from this step or wait, discarding later steps")
             .addOption(
               new Option(

@@ -1,9 +1,10 @@
 // skein map FILE[#export] --input …: runs a task for each input, and prints the results in order.
 // skein map --input … -- COMMAND…: runs a command for each input, and prints its output.
 
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { deprecated } from "../invocation/deprecated.ts";
 import { commandFiles, commandFlags, olderMaster, withFiles } from "../submit/command-options.ts";
 import { checkEnvironment } from "../submit/environment-options.ts";
 import { checkAmountNames } from "../submit/amount-names.ts";
@@ -74,7 +75,7 @@ export function defineMap(map: Command, cli: Cli): void {
     .option(...encodingFlag)
     .option("--separator <mark>", "for --rows, such as whitespace (default: detected)")
     .option("--no-header", "--rows has no header row: columns are {1}, {2}, {3}")
-    .option("--stop", "when a task fails, cancel the unfinished ones")
+    .addOption(deprecated(new Option("--stop")))
     .option("-d, --detach", "print the job id without waiting")
     .option("--send", "send each --input file to its task")
     .option(

@@ -10,6 +10,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { workerStates } from "../../protocol/model/workers.ts";
 import { forEach } from "../invocation/bulk.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
+import { deprecated } from "../invocation/deprecated.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { runWorker, workerOptions, type WorkerFlags } from "../daemon/run-worker.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -204,10 +205,11 @@ interface DrainOptions extends ClusterOptions {
 }
 
 function defineDrain(drain: Command, cli: Cli): void {
-  described(drain, "Let a worker finish its running tasks without accepting new ones.", [
-    "skein worker drain w4 --wait",
-    "skein worker drain w4 --undo",
-  ]);
+  described(
+    drain,
+    "Let a worker finish its running tasks without accepting new ones.\n`skein worker uncordon` ends a drain.",
+    ["skein worker drain w4 --wait"],
+  );
   clusterOptions(
     jsonOption(
       dryRunOption(
@@ -219,7 +221,7 @@ function defineDrain(drain: Command, cli: Cli): void {
             "1h",
           )
           .option("--no-exit", "keep the worker running once it is drained")
-          .option("--undo", "let it accept tasks again")
+          .addOption(deprecated(new Option("--undo")))
           .option("--reason <text>", "shown on the worker and in events")
           .option("--wait", "wait until the worker is drained"),
       ),
@@ -274,7 +276,7 @@ function sayDrained(worker: WorkerItem, options: DrainOptions, cli: Cli): void {
   const end = options.exit ? "It will then exit" : "It will then stay up";
   const running = `${plural(worker.running, "task")} running, at most ${limit}`;
   const text = `${ok} Draining ${worker.id}: ${running}.${copyingText(worker)} ${end}.`;
-  cli.sayNext(text, ["undo", `skein worker drain ${worker.id} --undo`]);
+  cli.sayNext(text, ["undo", `skein worker uncordon ${worker.id}`]);
 }
 
 function copyingText({ copying }: WorkerItem): string {

@@ -1,6 +1,7 @@
 // Finds completion candidates by walking Commander's command tree along the words before the cursor.
 
 import type { Argument, Command, Option } from "commander";
+import { currentArguments } from "../invocation/deprecated.ts";
 import { subcommand } from "../invocation/options.ts";
 
 export interface Candidate {
@@ -120,7 +121,7 @@ function wordsAt(
   }
   const children = args > 0 ? [] : command.commands.filter((one) => !isHidden(one));
   const items = children.map((one) => ({ value: one.name(), text: one.summary() }));
-  const { registeredArguments: known } = command;
+  const known = currentArguments(command);
   const last = known.at(-1);
   const argument = known[args] ?? (last?.variadic ? last : undefined);
   if (!argument) return { items };

@@ -40,7 +40,7 @@ const hints: readonly (readonly [flags: string, hint: string])[] = [
   ["--memfree --memsuspend", "Use --needs memory=4GiB."],
   ["--nice", "Use --priority N to order the jobs of a queue, or put nice before the command."],
   ["--retries", "Use --attempts N."],
-  ["--halt --halt-on-error", "Use --stop, which cancels the job when a task fails."],
+  ["--halt --halt-on-error", "Use --on-failure stop, which cancels the job when a task fails."],
   ["--resume-failed --retry-failed", "Use --resume, which also reruns the inputs that failed."],
   ["--dryrun", "Use --dry-run."],
   ["-t -v --verbose", "Use --dry-run to see the commands, or --tag to see each line's input."],

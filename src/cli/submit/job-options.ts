@@ -15,6 +15,7 @@ import { meantAmount, ownPrefix } from "./amount-names.ts";
 import { environmentOf, type EnvironmentFlags } from "./environment-options.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, oneOf, orOlder, pairs, wholeNumber } from "../invocation/options.ts";
+import { deprecated } from "../invocation/deprecated.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { ms } from "../../protocol/policy/policy-spec.ts";
 
@@ -80,8 +81,8 @@ export function jobOptions(command: Command, { manyTasks = false } = {}): Comman
     "idempotency key: reusing it within 24 h returns the same job",
   );
   for (const option of [...enqueueOptions.flatMap(flagsOf), key]) {
-    const isHidden = option.long === "--silence" || (manyTasks && option.long === "--hold-key");
-    command.addOption(option.helpGroup("Job options:").hideHelp(isHidden));
+    option.helpGroup("Job options:").hideHelp(manyTasks && option.long === "--hold-key");
+    command.addOption(option.long === "--silence" ? deprecated(option) : option);
   }
   return command;
 }

@@ -31,7 +31,7 @@ export interface TaskTimeouts {
   readonly run?: Duration | undefined;
   /** The maximum time that an attempt may run without output or progress. */
   readonly idle?: Duration | undefined;
-  /** The former name of `idle`. */
+  /** @deprecated Use `idle`. A task's `policy` still reports it under this name. */
   readonly silence?: Duration | undefined;
 }
 
@@ -165,8 +165,8 @@ export interface TaskPolicy<Cpu = number> {
   readonly concurrency?: (TaskConcurrency & LimitAsNumber) | undefined;
   /**
    * What happens when a task fails permanently. "continue" (the default) lets the others keep running, and "stop"
-   * cancels them. With "hold", the task waits up to 7 days for a manual retry or cancellation. "ask" is the former
-   * name of "hold".
+   * cancels them. With "hold", the task waits up to 7 days for a manual retry or cancellation. "ask" is a
+   * deprecated name of "hold".
    */
   readonly onFailure?: "continue" | "stop" | Hold<Cpu> | "ask" | undefined;
   /** All tasks of the job start together and restart together. A task's number is its rank. */

@@ -75,7 +75,14 @@ export type Json<T> = unknown extends T
                   : never;
 
 /** In 0.1.0 a Buffer was serialized as its JSON form, so it still has these fields. */
-export interface BufferJson extends Added<{ readonly type: "Buffer"; readonly data: number[] }> {}
+export interface BufferJson extends Added<BufferFields> {}
+
+interface BufferFields {
+  /** @deprecated Use `Buffer.isBuffer`. */
+  readonly type: "Buffer";
+  /** @deprecated Use the Buffer itself. */
+  readonly data: number[];
+}
 
 /** The compiler expands `X[]` lazily, which a recursive type needs. Only a mapped type keeps a tuple. */
 type JsonItems<T extends readonly unknown[]> = "0" extends keyof T

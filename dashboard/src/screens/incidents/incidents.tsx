@@ -14,7 +14,7 @@ import { SpanForm } from "./span-form.tsx";
 export function Incidents() {
   const { data, error } = useIncidents();
   useCli([
-    { does: "This list", command: "skein incident" },
+    { does: "This list", command: "skein incident list" },
     { does: "A report on the last hour", command: "skein incident --since 1h" },
     { does: "Acknowledge lost batches", command: "skein journal acknowledge BATCH" },
   ]);

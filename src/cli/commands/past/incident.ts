@@ -1,12 +1,13 @@
 // skein incident [list|get] [ID]: lists the incidents, or prints the report on one of them or on a span.
 
-import type { Command } from "commander";
+import { Argument, Option, type Command } from "commander";
 import { byTime } from "../../../protocol/past/by-time.ts";
 import type { IncidentView, ReportView } from "../../../client/index.ts";
 import { withLocalTimes } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli } from "../../invocation/cli.ts";
+import { deprecated } from "../../invocation/deprecated.ts";
 import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";
 import { parseMoment } from "../../past/moment-flag.ts";
 import { usageError } from "../../text/errors.ts";
@@ -32,22 +33,23 @@ export function defineIncident(incident: Command, cli: Cli): void {
     "skein incident --since 2h",
     'skein incident --since "yesterday 22:00" --until 06:00',
   ]);
-  clusterOptions(
-    spanOptions(jsonOption(incident).argument("[id]", "an incident from the list")).option(
-      "--list",
-      "same as `skein incident list`",
-    ),
-  ).action((id: string | undefined, options: IncidentOptions) => {
-    const hasSpan = options.since !== undefined || options.until !== undefined;
-    if (id !== undefined && (hasSpan || options.list)) {
-      throw usageError(
-        "An incident id cannot be combined with a time range.",
-        "Specify either its id, or --since, --until and --list.",
-      );
-    }
-    const isReport = id !== undefined || (hasSpan && !options.list);
-    return isReport ? showReport(id, options, cli) : showList(options, cli);
-  });
+  incident
+    .usage("[options] [command]")
+    .addArgument(deprecated(new Argument("[id]")))
+    .addOption(deprecated(new Option("--list")));
+  clusterOptions(spanOptions(jsonOption(incident))).action(
+    (id: string | undefined, options: IncidentOptions) => {
+      const hasSpan = options.since !== undefined || options.until !== undefined;
+      if (id !== undefined && (hasSpan || options.list)) {
+        throw usageError(
+          "An incident id cannot be combined with a time range.",
+          "Specify either its id, or --since, --until and --list.",
+        );
+      }
+      const isReport = id !== undefined || (hasSpan && !options.list);
+      return isReport ? showReport(id, options, cli) : showList(options, cli);
+    },
+  );
   defineList(incident.command("list"), cli);
   defineGet(incident.command("get"), cli);
 }

@@ -110,7 +110,7 @@ function findIncident(incidents: readonly Incident[], id: string): Incident {
     incidents.find((one) => one.id === id) ?? incidents.find((one) => one.findings.some(has));
   if (found) return found;
   throw new SkeinError("not_found", `There is no incident ${JSON.stringify(id)}.`, {
-    hint: "`skein incident` lists them, and `skein incident --since 2h` reports on any time range.",
+    hint: "`skein incident list` lists them, and `skein incident --since 2h` reports on any time range.",
   });
 }
 

@@ -259,7 +259,7 @@ export function toStep(change: Change): WhyView["change"][number] {
     case "undrain":
       return {
         text: `Allow worker ${change.worker} to accept work again.`,
-        command: `skein worker drain ${change.worker} --undo`,
+        command: `skein worker uncordon ${change.worker}`,
       };
     case "label":
       return {
