@@ -62,11 +62,19 @@ export interface TaskOptions<
   readonly module?: string | undefined;
 }
 
-type Definition<Input, Output, Setup, Sent = Input, Events = unknown, Emitted = unknown> = Omit<
+type Definition<
+  Input,
+  Output,
+  Setup,
+  Sent = Input,
+  Events = unknown,
+  Emitted = unknown,
+  Name = never,
+> = Omit<
   TaskOptions<Input, Output, Setup, ContextOf<Setup, Events, Emitted>, Cores>,
   "concurrency"
 > &
-  KeyOptions<NoInfer<Sent>> & {
+  KeyOptions<NoInfer<Sent>, NoInfer<Name>> & {
     /** The values of the task's events by name, as in `typeOnly<{ paid: Payment }>()`. */
     readonly events?: TypeOnly<Events> | undefined;
     /** The type of the values of `ctx.emit`, as in `typeOnly<Progress>()`. */
@@ -116,7 +124,7 @@ export function defineTask<
   Events = unknown,
   Emitted = unknown,
 >(
-  options: Definition<Input, Output, Setup, Input, Events, Emitted> & {
+  options: Definition<Input, Output, Setup, Input, Events, Emitted, Name> & {
     readonly name: Name;
     readonly input?: undefined;
   },
@@ -179,7 +187,7 @@ export interface CommandOptions<Input, Cpu = number> extends TaskPolicy<Cpu> {
  */
 export function defineCommand<Input = unknown, Name extends string = string>(
   options: Omit<CommandOptions<Input, Cores>, "concurrency"> &
-    KeyOptions<NoInfer<Input>> & { readonly name: Name },
+    KeyOptions<NoInfer<Input>, NoInfer<Name>> & { readonly name: Name },
 ): Task<Input, CommandResult, Name> {
   skeinCheck<CommandOptions<unknown>>("defineCommand", arguments);
   const { name, argv, env = {}, stdin = "none", fill, cwd, input, ...policy } = options;
