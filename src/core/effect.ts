@@ -103,6 +103,9 @@ export type Effect =
   | {
       readonly kind: "endedWithEvents";
       readonly job: JobNumber;
+      /** The job's id and the name of its task, because the same batch may retire it. */
+      readonly jobId: string;
+      readonly name: string;
       readonly task: number;
       readonly worker: WorkerNumber;
     }

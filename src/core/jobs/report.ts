@@ -402,8 +402,10 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     if (isTracked && own) noteOutcome(state, job, task, reason.code);
     const hasEvents = job.steps && stepsOf(job, task)?.events.length;
     endTask(state, job, task, { state: byte, reason: reason.code, attemptOver: own });
-    if (hasEvents && !stepsOf(job, task)?.undo)
-      effects.push({ kind: "endedWithEvents", job: job.number, task, worker: entry.worker });
+    if (hasEvents && !stepsOf(job, task)?.undo) {
+      const names = { job: job.number, jobId: job.id, name: job.spec.task };
+      effects.push({ kind: "endedWithEvents", ...names, task, worker: entry.worker });
+    }
     if (byte === taskState.succeeded) noteUndoProgress(state, job);
     if (own) over++;
     micros += columns.micros[i] ?? 0;

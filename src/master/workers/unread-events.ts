@@ -35,20 +35,18 @@ export async function reportUnreadEvents(
   master: Pick<Master, "loop" | "sessions" | "log"> & {
     readonly archive: Pick<Master["archive"], "steps">;
   },
-  { job, task, worker }: Extract<Effect, { kind: "endedWithEvents" }>,
+  { job, jobId, name, task, worker }: Extract<Effect, { kind: "endedWithEvents" }>,
 ): Promise<void> {
   const { loop, archive, sessions, log } = master;
-  const found = loop.peek((state) => state.jobs.get(job));
-  if (!found) return;
   try {
     const text = unreadEventsText(await archive.steps(job, task, 0));
     if (text === undefined) return;
-    log.warn("a task ended with unread events", { job: found.id, task, why: text });
+    log.warn("a task ended with unread events", { job: jobId, task, why: text });
     if (!loop.peek((state) => state.workers.get(worker)?.hosted)) return;
     // The worker ends the last sentence.
-    const message = `Job ${found.id} of the task ${found.spec.task}: ${text.slice(0, -1)}`;
+    const message = `Job ${jobId} of the task ${name}: ${text.slice(0, -1)}`;
     sessions.sendTo(worker, { kind: "warning", message });
   } catch (error) {
-    log.warn("failed to check a task for unread events", { job: found.id, task, error });
+    log.warn("failed to check a task for unread events", { job: jobId, task, error });
   }
 }
