@@ -126,7 +126,8 @@ export const enqueueRoutes = {
     answer: z.object({
       items: z.array(z.union([enqueuedSchema, z.object({ problem: z.unknown() })])),
       warning: z.string().optional().meta({
-        description: "Why a resend could create a second job despite its Idempotency-Key.",
+        description:
+          "Names an ignored query parameter, or says why a resend could create a second job despite its Idempotency-Key.",
       }),
     }),
   },

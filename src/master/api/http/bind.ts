@@ -9,7 +9,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type ReadQuery, type RouteName } from "../../../protocol/routes.ts";
-import { receiptsHeader } from "../../../protocol/headers/own-headers.ts";
+import { receiptsHeader, warningHeader } from "../../../protocol/headers/own-headers.ts";
 import { linkedRoutes, linkHeader } from "../../../protocol/routes/link.ts";
 import { bearerOf, type Access } from "../../access/bearer.ts";
 import { callKeyOf } from "../resends/receipts.ts";
@@ -19,6 +19,7 @@ import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-re
 import { acts, recordingRoutes, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, GuardedCall, Handler, Handlers } from "./handler.ts";
+import { ignoredPartText } from "./ignored-parts.ts";
 import { askedMoment, looksBack } from "./reads.ts";
 import { readBody } from "./request-body.ts";
 import { MemoryClaim } from "./request-memory.ts";
@@ -220,6 +221,8 @@ async function serveRoute(
   }
   context.reads.checkArchive(route.path);
   const query = parse(route.query, ownQuery(route, request, reply), "The query");
+  const ignored = ignoredPartText(route, request.query, bytes);
+  if (ignored) warnOfIgnored(context, name, reply, ignored);
   const fields = chosenFields(route, query);
   const isRaw = rawRoutes.some((raw) => raw === name);
   const call = {
@@ -247,6 +250,15 @@ async function serveRoute(
   const text =
     answer instanceof JsonText ? answer.text : JSON.stringify(withFields(answer, fields));
   return route.method === "GET" && isUnchanged(request, reply, text) ? reply.send() : text;
+}
+
+/** Few clients show a response's headers, so the first warning of each route is also logged. */
+function warnOfIgnored(context: ApiContext, route: RouteName, reply: FastifyReply, text: string) {
+  // A handler that streams writes the raw response.
+  reply.raw.setHeader(warningHeader, text);
+  if (context.warnedRoutes.has(route)) return;
+  context.warnedRoutes.add(route);
+  context.master.log.warn("ignored a part of a request", { route, why: text });
 }
 
 export function hasReceipts(name: RouteName): boolean {

@@ -12,7 +12,7 @@ import { present } from "../../../core/invariants.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { fieldsIn } from "../../../protocol/apps/input-fields.ts";
 import { keyFieldsOf } from "../../../protocol/apps/input-keys.ts";
-import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
+import { enqueueRoutes, type EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { withCause } from "../../../core/steps/causes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { isEndState, type JobSpec } from "../../../protocol/model.ts";
@@ -27,6 +27,7 @@ import { storedFieldsOf } from "../jobs/stored-fields.ts";
 import { isOfCluster } from "../jobs/submit-group.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
+import { ignoredPartText } from "../http/ignored-parts.ts";
 import { EnqueueTry, resendWarning } from "../resends/enqueue-try.ts";
 import { commonSpecOf } from "./common-specs.ts";
 import { earlierOutcome } from "./earlier-job.ts";
@@ -83,8 +84,9 @@ export async function handleEnqueue(
   const onQueued = (count: number) => void (count === members.length && call.onQueued?.());
   const thisTry = EnqueueTry.of(context.receipts, call);
   const bodyOf = <Item>(items: Item[]) => {
-    const warning = resendWarning(call, thisTry, members);
-    return warning === undefined ? { items } : { items, warning };
+    const ignored = ignoredPartText(enqueueRoutes.enqueue, request.query, bytes);
+    const warning = [ignored, resendWarning(call, thisTry, members)].filter(Boolean).join(" ");
+    return warning === "" ? { items } : { items, warning };
   };
   // If this try has created every job, no later round and no confirmation of the lead can change the response.
   const onDecided: Sender["onDecided"] = (items) => {
