@@ -3,7 +3,9 @@
 
 import { checked } from "../protocol/calls/check-call.ts";
 import {
+  ifUnknown,
   names,
+  orScalar,
   type AnySignatures,
   type Names,
   type Signatures,
@@ -37,18 +39,23 @@ const call = names("signal", "retryMs", "strong");
 const read = { ...call, at: true } as const;
 const waiting = { ...call, waitMs: true } as const;
 const ranged = { ...call, range: names("from", "to") };
-const page = names("limit", "cursor", "filter", "fields");
+/** A master rejects the unknown parameters of a list. */
+const query = <const Name extends string>(...all: Name[]) => ifUnknown("validate", names(...all));
+const page = query("limit", "cursor", "filter", "fields");
 /** A master ignores unknown fields here, because the gateway may be newer. */
 const gatewayBeat = {
   ...names("incarnation", "n", "uptimeMs", "journalId", "have", "port", "advertise", "listens"),
-  ...names("pin", "network", "state", "calls", "progressing", "services"),
-};
+  ...names("pin", "network", "state"),
+  calls: "record",
+  progressing: "json",
+  services: "record",
+} as const;
 const linesSubmit = { head: "json", lines: true } as const satisfies Names<LinesSubmit>;
 const submitted = (submit: object) => ("head" in submit ? linesSubmit : "json");
 
 const signatures: AnySignatures = {
   acknowledgeLoss: ["scalar", call],
-  appActivity: [names("app", "span", "limit"), call],
+  appActivity: [query("app", "span", "limit"), call],
   apps: [call],
   attemptSteps: ["json", call],
   beginDrill: ["scalar", "json", call],
@@ -65,14 +72,14 @@ const signatures: AnySignatures = {
   createToken: ["json", call],
   deleteJob: ["scalar", call],
   deleteJobs: ["json", call],
-  demand: [names("pool", "max", "cpus", "memory", "amounts", "labels"), call],
+  demand: [query("pool", "max", "cpus", "memory", "amounts", "labels"), call],
   drainWorker: ["scalar", "json", call],
   endDrill: ["scalar", call],
   endTokens: ["scalar", call],
   enqueue: ["json", call],
   errors: ["scalar", call],
   eventList: [{ ...page, ...names("topics", "after", "journal") }, call],
-  events: [{ ...call, ...names("topics", "after") }],
+  events: [{ ...call, after: true, topics: "list" }],
   findTasks: [page, read],
   forgetWorker: ["scalar", { ...call, force: true }],
   freeResults: ["scalar", call],
@@ -83,12 +90,12 @@ const signatures: AnySignatures = {
   hook: ["scalar", call],
   hookWork: [call],
   hooks: [call],
-  incidents: [names("since", "until"), call],
+  incidents: [query("since", "until"), call],
   job: ["scalar", { ...read, ...names("waitMs", "deletion", "scripts") }],
   jobAttempts: ["scalar", page, call],
-  jobCounts: [names("filter", "phases"), call],
-  jobErrors: [names("filter"), call],
-  jobLogs: ["scalar", { ...page, ...names("grep", "since", "stream") }, call],
+  jobCounts: [query("filter", "phases"), call],
+  jobErrors: [query("filter"), call],
+  jobLogs: ["scalar", ifUnknown("ignore", { ...page, ...names("grep", "since", "stream") }), call],
   jobUse: ["scalar", call],
   jobs: [{ ...page, ...names("sort", "preview", "values") }, read],
   join: [names("hash", "name", "on"), call],
@@ -104,7 +111,7 @@ const signatures: AnySignatures = {
       ...names("attempt", "stream", "from", "follow", "grep", "tail", "unmasked", "since", "step"),
     },
   ],
-  loss: ["scalar", names("after"), call],
+  loss: ["scalar", query("after"), call],
   makeToken: ["json", call],
   markTask: ["scalar", "scalar", "json", call],
   masters: [call],
@@ -113,11 +120,11 @@ const signatures: AnySignatures = {
   namedResult: ["scalar", "scalar", waiting],
   namedResults: ["json", waiting],
   namedStream: ["scalar", "scalar", { ...call, ...names("after", "onEnd") }],
-  names: [names("limit", "cursor", "fields", "prefix"), call],
+  names: [query("limit", "cursor", "fields", "prefix"), call],
   openapi: [call],
   outcomes: ["scalar", { ...call, ...names("after", "follow") }],
   overview: [call],
-  part: ["scalar", "scalar", "scalar", { ...call, ...names("payloads", "first") }],
+  part: ["scalar", "scalar", "scalar", { ...call, payloads: "list", first: true }],
   passed: ["data", call],
   pauseHook: ["scalar", "json", call],
   pauseSchedule: ["scalar", "json", call],
@@ -129,14 +136,14 @@ const signatures: AnySignatures = {
   putPayload: ["scalar", "data", { ...call, bundle: true }],
   putSmallPayloads: ["data", call],
   queue: ["scalar", read],
-  queueActivity: [names("queues", "span"), call],
+  queueActivity: [query("queues", "span"), call],
   queues: [page, read],
   removeApp: ["scalar", call],
   removeHook: ["scalar", call],
   removeName: ["scalar", call],
   removeSchedule: ["scalar", call],
   removeService: ["scalar", waiting],
-  report: [names("since", "until", "incident"), call],
+  report: [query("since", "until", "incident"), call],
   request: [names("method", "path", "body", "key", "waitMs", "callMs", "order"), call],
   results: ["scalar", { ...call, ...names("from", "follow") }],
   retryJob: [
@@ -151,7 +158,7 @@ const signatures: AnySignatures = {
   save: ["scalar", "scalar", call],
   saved: [call],
   schedule: ["scalar", read],
-  schedules: [names("limit", "cursor", "prefix"), read],
+  schedules: [query("limit", "cursor", "prefix"), read],
   sendEvent: ["scalar", "scalar", "json", call],
   sendNamedEvent: ["data", "scalar", "json", call],
   series: [names("span"), call],
@@ -186,7 +193,7 @@ const signatures: AnySignatures = {
   version: [call],
   waitForVersion: ["scalar", "scalar", waiting],
   waitJobs: [
-    { jobs: [names("job", "pass", "task", "id", "waits")], takeOver: true },
+    { jobs: [orScalar(names("job", "pass", "task", "id", "waits"))], takeOver: true },
     { ...call, ...names("waitMs", "callMs", "step") },
   ],
   waits: ["scalar", call],

@@ -8,9 +8,10 @@ import { createClient as createPlainClient } from "./client.ts";
 import type { Client, ClientOptions, PastClient, WholeClient } from "./client.ts";
 
 const clientNames = {
-  ...names("masters", "token", "retryMs", "transport", "clientId", "at", "onAsOf", "accepts"),
+  ...names("token", "retryMs", "transport", "clientId", "at", "onAsOf", "accepts"),
   ...names("lifetime", "patience", "waitsForRoom", "onRefused", "SubmitGroups"),
-} satisfies Names<ClientOptions>;
+  masters: "list",
+} as const satisfies Names<ClientOptions>;
 
 /**
  * A client of a cluster.

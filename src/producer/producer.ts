@@ -31,6 +31,7 @@ import type { Added } from "../protocol/added.ts";
 import { calledWhileLoading } from "../protocol/apps/while-loading.ts";
 import { checkCall, checkMethods } from "../protocol/calls/check-call.ts";
 import { ifUnknown, names, type Names, type Signatures } from "../protocol/calls/signature.ts";
+import { warnCaller } from "../protocol/calls/warn-caller.ts";
 import type { Duration } from "../protocol/data/duration.ts";
 import { sendNamed, skeinSlot } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -178,8 +179,12 @@ export function producerOver<App>(options: ProducerOptions, exchange: Exchange):
     const found = skeinSlot<Connection>()?.sink ?? options.skein ?? ofSlot(options) ?? own();
     return act(found instanceof Promise ? await found : found);
   };
-  const timed = <Given extends NamedCallOptions>(given: Given | undefined) =>
-    Object.assign({}, given, { callTimeout: given?.callTimeout ?? options.callTimeout });
+  const timed = <Given extends NamedCallOptions>(given: Given | undefined) => {
+    // Such as that of a task's context or of a request. A connection honors it, so `checkCall` accepts it.
+    if (given?.signal && !Object.hasOwn(given, "signal"))
+      warnCaller("A producer ignores an inherited signal. Write { signal: source.signal }.");
+    return Object.assign({}, given, { callTimeout: given?.callTimeout ?? options.callTimeout });
+  };
   const send: SendNamed = (request, subject, given) =>
     use((jobs) => jobs[sendNamed]?.(request, subject, timed(given)) ?? tooOld());
   const producer: Producer = {

@@ -13,11 +13,14 @@ const submit = ifUnknown("validate", {
   onJob: false,
 });
 const serve = {
-  ...names("name", "dir", "exclude", "npm", "signal", "replicas", "routes", "concurrency"),
-  ...names("timeout", "start", "drain", "health", "env", "stopFirst"),
+  ...names("name", "dir", "npm", "signal", "replicas", "concurrency"),
+  ...names("timeout", "start", "drain", "health", "stopFirst"),
+  exclude: "list",
+  routes: "list",
+  env: "record",
   needs: taskPolicyNames.needs,
   environment: taskPolicyNames.environment,
-};
+} as const;
 
 export const skeinSignatures = {
   ...namedSignatures("validate"),
@@ -36,7 +39,11 @@ export const skeinSignatures = {
   fetch: ["scalar", "scalar", names("method", "headers", "body", "signal")],
   put: [
     putSource,
-    ifUnknown("refuse", names("name", "without", "ignoreMtimes", "signal", "onProgress")),
+    ifUnknown("refuse", {
+      name: true,
+      without: "list",
+      ...names("ignoreMtimes", "signal", "onProgress"),
+    }),
   ],
   saveOutputs: ["data", "scalar", ifUnknown("refuse", names("signal", "onNote"))],
   keep: ["scalar", "data", ifUnknown("refuse", names("for", "signal"))],

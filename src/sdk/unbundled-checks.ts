@@ -3,14 +3,14 @@
 
 import { checkCall } from "../protocol/calls/check-call.ts";
 import { retryNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
-import { ifUnknown, names } from "../protocol/calls/signature.ts";
+import { copied, ifUnknown, names, orScalar } from "../protocol/calls/signature.ts";
 
-const fromInput = names("from", "prefix");
+const fromInput = orScalar(names("from", "prefix"));
 
 // A definition that copies another one's `policy` has `keysFrom`.
 const common = ifUnknown("defer", {
   ...names("name", "input", "keysFrom"),
-  ...taskPolicyNames,
+  ...copied(taskPolicyNames),
   tenant: fromInput,
   concurrency: { ...taskPolicyNames.concurrency, key: fromInput },
 });
@@ -23,7 +23,7 @@ const signatures = {
       undoRetry: retryNames,
     },
   ],
-  defineCommand: [{ ...common, ...names("argv", "fill", "cwd", "env", "stdin") }],
+  defineCommand: [{ ...common, ...names("fill", "cwd", "stdin"), argv: "list", env: "record" }],
   defineApp: [ifUnknown("defer", names("name", "perSlot", "wrap"))],
   typeOnly: [],
 } as const;

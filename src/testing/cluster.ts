@@ -11,7 +11,7 @@ import { startMaster } from "../master/master.ts";
 import type { RunningMaster } from "../master/running-master.ts";
 import type { Added } from "../protocol/added.ts";
 import { checkCall } from "../protocol/calls/check-call.ts";
-import { names, type Names } from "../protocol/calls/signature.ts";
+import { names, orScalar, type Names } from "../protocol/calls/signature.ts";
 import { defer } from "../sdk/deferred.ts";
 import { connect, type Skein } from "../sdk/index.ts";
 import { appFailed, type WorkerApp } from "../worker/apps/app-options.ts";
@@ -37,19 +37,20 @@ export interface TestWorker extends PrepareOptions {
 }
 
 const clusterNames = {
-  workers: [names("devices", "labels", "prepare", "prepareEnv", "environmentsBytesMax")],
+  workers: [
+    {
+      devices: "record",
+      labels: "record",
+      prepareEnv: "list",
+      ...names("prepare", "environmentsBytesMax"),
+    },
+  ],
   cpus: true,
-  app: names(
-    "file",
-    "dir",
-    "version",
-    "imports",
-    "envFiles",
-    "watch",
-    "graceMs",
-    "inspectPort",
-    "onOutput",
-  ),
+  app: orScalar({
+    ...names("file", "dir", "version", "watch", "graceMs", "inspectPort", "onOutput"),
+    imports: "list",
+    envFiles: "list",
+  }),
   log: true,
 } as const satisfies Names<TestClusterOptions>;
 

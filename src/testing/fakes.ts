@@ -12,7 +12,7 @@ import { stepKey } from "../lib/step-key.ts";
 import { checkStepName } from "../protocol/apps/step-name.ts";
 import { checkCall, checkMethods } from "../protocol/calls/check-call.ts";
 import { contextSignatures, logSignatures } from "../protocol/policy/context-signatures.ts";
-import { names, type Names, type Signatures } from "../protocol/calls/signature.ts";
+import { type Names, type Signatures } from "../protocol/calls/signature.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { RetryAfter } from "../protocol/data/retry-after.ts";
@@ -132,7 +132,7 @@ export function fakeCommandResult({
 }: FakeCommandResult = {}): CommandResult {
   checkCall(
     "fakeCommandResult",
-    [names("stdout", "outputs") satisfies Names<FakeCommandResult>],
+    [{ stdout: true, outputs: "record" } satisfies Names<FakeCommandResult>],
     arguments,
   );
   const files = Object.entries(outputs).map(([name, content]) => {

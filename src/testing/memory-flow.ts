@@ -9,6 +9,8 @@ import { stepCall, type SlotStepCalls } from "../worker/slots/steps/step-calls.t
 
 export class MemoryFlow {
   readonly enqueued: JobToEnqueue[];
+  /** The names of all invokes and of their tasks. */
+  readonly invoked: Set<string>;
   readonly #failedUndos: SkeinError[];
   readonly #cancelAt: string | undefined;
   readonly #cancel = new AbortController();
@@ -16,6 +18,7 @@ export class MemoryFlow {
   constructor(cancelAt: string | undefined, above?: MemoryFlow) {
     this.#cancelAt = cancelAt;
     this.enqueued = above?.enqueued ?? [];
+    this.invoked = above?.invoked ?? new Set();
     this.#failedUndos = above ? above.#failedUndos : [];
   }
 

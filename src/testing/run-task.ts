@@ -63,6 +63,7 @@ import { undoneTask, type UndoWork } from "../worker/slots/child/undone-task.ts"
 import type { EmittedValue, RanStep, RanTask, RunTaskOptions } from "./run-task-types.ts";
 import { awaitOverdue, graceMs, type RunTimeout, withinRunTimeout } from "./run-timeout.ts";
 import { runTaskNames } from "./signatures.ts";
+import { warnOfUnreadEvent, warnOfUnusedStubs } from "./unused-options.ts";
 import { atRealDate, withDateAhead } from "./virtual-date.ts";
 import { undoRetryOf } from "../protocol/policy/policy-spec.ts";
 
@@ -94,8 +95,12 @@ export async function runTask<Input, Output, Events = unknown, Emitted = unknown
   warnIfRejected("enqueue", captured, `The input of ${task.name}`);
   checkInputKeys(task, {}, [captured]);
   const ran = runWith(task, captured, keyed, { flow, stop: flow.cancelled });
+  const check = () => {
+    warnOfUnusedStubs(Object.keys(keyed.children), flow.invoked);
+    flow.check();
+  };
   // Types do not cross the wire, so trust the task's definition.
-  const done = (await ran.finally(() => flow.check())) as RanTask<Output, Emitted>;
+  const done = (await ran.finally(check)) as RanTask<Output, Emitted>;
   const why = whyUnusable(done.result);
   return why === undefined ? done : withUnusable(done, "result", why);
 }
@@ -125,7 +130,7 @@ async function runWith(
     });
   }
   const json = encodeValue(input ?? null);
-  warnOfUnsafeIntegers(task.name, json);
+  warnOfUnsafeIntegers(`The input of ${task.name}`, json);
   const failed = new AbortController();
   const runs: Promise<unknown>[] = [];
   const childValues: ChildValues = new Map();
@@ -134,12 +139,8 @@ async function runWith(
   const runChild = (invocation: Invocation) =>
     withDateAhead(0, () => childResults(invocation, base.stepKey(invocation.name), options, below));
   const backoff = backoffWith(defaultBackoff, parseBackoff(task.policy.retry ?? {}, "retry"));
-  const port = new MemorySteps({
-    events: eventsOf(options),
-    delays: delaysOf(options),
-    backoff,
-    runChild,
-  });
+  const events = eventsOf(options);
+  const port = new MemorySteps({ events, delays: delaysOf(options), backoff, runChild });
   const { attempts: attemptsMax = 1, finalErrors = [] } = task.policy.retry ?? {};
   const skein = options.context?.skein ?? memorySkein(flow.enqueued);
   const base = contextWith<unknown>({
@@ -177,6 +178,8 @@ async function runWith(
         runUndo(trial, { input, state, error: toTaskError(error) }, options),
       );
     throw error;
+  } finally {
+    warnOfUnreadEvent([...events.keys()], port.records);
   }
 }
 
@@ -464,6 +467,7 @@ async function childResults(
 ): Promise<unknown[]> {
   const { name, input, isMany, isSettled } = invocation;
   const task = invokedTask(invocation);
+  place.flow.invoked.add(name).add(task.name);
   const standIn = [name, task.name].find((one) => Object.hasOwn(children, one));
   const inherited = context?.skein && { skein: context.skein };
   const optionsOf = (index: number): RunTaskOptions => ({

@@ -9,12 +9,16 @@ import type { RunTaskOptions } from "./run-task-types.ts";
 const calls = Object.keys(contextSignatures) as (keyof typeof contextSignatures)[];
 
 export const contextNames = ifUnknown("keep", {
-  ...names(...calls, "log", "worker", "signal", "job", "labels", "task", "attempt", "fence"),
+  ...names(...calls, "log", "worker", "signal", "job", "task", "attempt", "fence"),
   ...names("traceparent", "setup", "name", "id", "queue", "enqueuedAt", "failures"),
   ...names("maxAttempts", "gang", "skein", "isLastAttempt"),
-}) satisfies Names<TaskContext>;
+  labels: "record",
+}) satisfies Names<TaskContext<unknown>>;
 
 export const runTaskNames = {
-  ...names("events", "eventDelays", "advanceDate", "children", "cancelAt"),
+  events: "record",
+  eventDelays: "record",
+  children: "record",
+  ...names("advanceDate", "cancelAt"),
   context: contextNames,
-} satisfies Names<RunTaskOptions>;
+} as const satisfies Names<RunTaskOptions>;

@@ -15,7 +15,15 @@ export interface PublicCall {
 export interface Parameter {
   readonly name: string;
   readonly isOptional: boolean;
-  readonly kind: "string" | "number" | "boolean" | "function" | "options" | "list" | "data";
+  readonly kind:
+    | "string"
+    | "number"
+    | "boolean"
+    | "function"
+    | "options"
+    | "list"
+    | "record"
+    | "data";
   /** Of options, or of each item of a list. */
   readonly fields: readonly Parameter[];
 }
@@ -137,6 +145,15 @@ function parameterOf(
     const item = parameterOf(name, checker.getTypeArguments(list).slice(0, 1), checker, depth);
     if (item.kind === "options") return as("list", item.fields);
   }
+  if (
+    types.every(
+      (one) =>
+        checker.getIndexInfosOfType(one).length > 0 &&
+        !checker.isArrayLikeType(one) &&
+        one.isObjectType(),
+    )
+  )
+    return as("record");
   if (has(TypeFlags.NumberLike)) return as("number");
   if (has(TypeFlags.BooleanLike)) return as("boolean");
   return as(has(TypeFlags.StringLike) ? "string" : "data");

@@ -1,4 +1,4 @@
-// Passes a misspelled and a misplaced option to every public call. The calls and their options come from the
+// Passes a misspelled option, a misplaced one and a Map for an object to every public call. The calls and their options come from the
 // package's types, so a new call is tested without a change here, and a new type of handle fails until it has a subject.
 
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
@@ -150,6 +150,11 @@ function variantsOf(parameter: Parameter, call: string, around: readonly Paramet
   const wrong = name === "given" ? [`${own[0]}z`] : [`${own[0]}z`, misplaced];
   const changes = [
     ...wrong.map((option) => [option, { [option]: 1 }] as const),
+    // A spread or JSON would turn it into an empty object.
+    ...fields
+      .filter((field) => field.kind === "options" || field.kind === "record")
+      .filter((field) => !values.test(`${call}.${field.name}`))
+      .map((field) => [field.name, { [field.name]: new Map([["a", "b"]]) }] as const),
     ...fields.flatMap((field) =>
       variantsOf(field, call, [parameter]).map(
         ([sign, value]) => [sign, { [field.name]: value }] as const,
@@ -166,9 +171,10 @@ function variantsOf(parameter: Parameter, call: string, around: readonly Paramet
   });
 }
 
+/** Omits the fields that only some overloads require. */
 function requiredOf(fields: readonly Parameter[]): object {
   const required = fields.filter(
-    ({ name, isOptional }) => !isOptional && !/^(head|lines)$/.test(name),
+    ({ name, isOptional }) => !isOptional && !/^(head|lines|at)$/.test(name),
   );
   return Object.fromEntries(required.map((field) => [field.name, sampleOf(field)]));
 }
@@ -178,7 +184,7 @@ function sampleOf({ name, kind, fields }: Parameter): unknown {
   if (name === "kind") return "command";
   if (name === "state") return "failed";
   if (name === "timing") return { every: "1h" };
-  if (kind === "options") return requiredOf(fields);
+  if (kind === "options" || kind === "record") return requiredOf(fields);
   return { string: "0000000000000abc", number: 1, boolean: true, function: () => {}, list: [] }[
     kind
   ];

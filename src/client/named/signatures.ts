@@ -1,7 +1,13 @@
 // The signatures of the calls about named jobs, queues and selections, for `checkCall`.
 
 import { jobNames } from "../../protocol/policy/job-names.ts";
-import { ifUnknown, names, without, type Signatures } from "../../protocol/calls/signature.ts";
+import {
+  copied,
+  ifUnknown,
+  names,
+  without,
+  type Signatures,
+} from "../../protocol/calls/signature.ts";
 import type { NamedQueue, SelectedJobs } from "./queue-types.ts";
 import type { NamedJob } from "./types.ts";
 
@@ -18,12 +24,16 @@ export const timingNames = names(
   "end",
   "runs",
 );
-export const selectionNames = names("tenant", "labels", "task", "state", "queue", "olderThan");
+export const selectionNames = {
+  tenant: true,
+  labels: "record",
+  ...names("task", "state", "queue", "olderThan"),
+} as const;
 
-const job = {
+const job = copied({
   ...without(jobNames, "environment", "cache"),
   ...names("id", "reuseId", "callKey", "at", "traceparent"),
-};
+});
 
 /** The arguments of the same names overwrite these. */
 const overwritten = { task: false, input: false } as const;

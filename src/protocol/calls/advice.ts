@@ -1,5 +1,6 @@
 // Says what to write instead of an option or an argument that a call does not know.
 
+import { typeOf } from "../data/values.ts";
 import { nearest } from "../text.ts";
 import { isLiteral, type AnyNames, type AnyShape } from "./signature.ts";
 
@@ -15,32 +16,80 @@ export function ordinal(at: number): string {
   return ["first", "second", "third", "fourth", "fifth"][at] ?? `${at + 1}th`;
 }
 
-export function adviceFor(
-  name: string,
-  known: AnyNames,
-  place: Place,
-): { readonly text: string; readonly isSpecific: boolean } {
-  const valid = Object.keys(known).filter((one) => known[one]);
-  const near = nearest(name, valid) ?? valid.find((one) => lettersOf(one) === lettersOf(name));
-  const specific = moveAdvice(name, place) ?? (near && `Did you mean ${place.path}${near}?`);
-  const text = specific ?? `Use one of ${valid.map((one) => place.path + one).join(", ")}.`;
-  return { text, isSpecific: specific !== undefined };
+/** What BullMQ, pg-boss, Graphile Worker, Inngest or another call of Skein names each option. */
+const synonyms: Readonly<Record<string, readonly string[]>> = {
+  "retry.attempts": ["attempts", "maxAttempts", "retries", "retryLimit"],
+  "retry.backoff": ["backoff", "retryDelay"],
+  "timeouts.run": ["timeout", "expireInSeconds"],
+  "concurrency.rate": ["limiter", "rateLimit", "throttle"],
+  id: ["jobId", "idempotencyKey", "key"],
+  key: ["jobId", "idempotencyKey", "id"],
+  name: ["id"],
+  at: ["runAt", "startAfter"],
+  delay: ["runAt", "startAfter", "at"],
+  unique: ["debounce", "deduplication", "jobKey", "singletonKey"],
+  input: ["data", "payload"],
+  cron: ["pattern"],
+  timezone: ["tz"],
+  url: ["connection"],
+};
+
+/** Returns undefined if nothing shows what the caller meant. */
+export function adviceFor(name: string, known: AnyNames, place: Place): string | undefined {
+  const meant = Object.keys(synonyms).filter((option) => synonyms[option]?.includes(name));
+  const ask = (option?: string) => option && `Did you mean ${place.path}${option}?`;
+  return (
+    ask(meant.find((option) => hasOption(known, option))) ??
+    moveAdvice(name, place) ??
+    ask(misspelled(name, offered(known))) ??
+    meant.flatMap((option) => moveAdvice(option.replace(/.*\./, ""), place) ?? [])[0]
+  );
 }
 
-/** Two swapped letters are too large a part of a short name for `nearest`. */
+function hasOption(known: AnyNames, path: string): boolean {
+  const [outer = "", inner] = path.split(".");
+  const shape = known[outer];
+  return inner !== undefined && typeof shape === "object" ? inner in shape : Boolean(shape);
+}
+
+/** The one of these names that the caller has probably misspelled. */
+export function misspelled(name: string, valid: readonly string[]): string | undefined {
+  // Two swapped letters are too large a part of a short name for `nearest`.
+  const isShuffled = (one: string) =>
+    one.length === name.length && lettersOf(one) === lettersOf(name);
+  return nearest(name, valid) ?? valid.find(isShuffled);
+}
+
 const lettersOf = (name: string) => name.split("").toSorted().join("");
 
-/** For an argument that is surplus, or of the wrong kind. */
+/** Former and internal names, which calls accept but no message recommends. */
+const unlisted = new Set(["outlive", "silence", "keysFrom"]);
+
+export function offered(known: AnyNames): string[] {
+  return Object.keys(known).filter((name) => known[name] && !unlisted.has(name));
+}
+
+export function listAdvice(known: AnyNames, path = ""): string {
+  const all = offered(known).map((name) => path + name);
+  return `The ${all.length > 1 ? "options are" : "only option is"} ${all.join(", ")}.`;
+}
+
+/** For a value that should be an object of these options, a record or a list. */
+export function adviceForValue(value: unknown, shape: AnyNames | "record" | "list"): string {
+  const type = typeOf(value);
+  if (type === "Promise") return "Await it.";
+  if (shape === "list") return type === "Set" ? "Pass [...set]." : "Put the value in brackets.";
+  if (type === "Map") return "Pass Object.fromEntries(map).";
+  if (shape === "record") return "Write { name: value }.";
+  return type === "AbortSignal" && "signal" in shape ? "Write { signal }." : listAdvice(shape);
+}
+
+/** For an argument that is surplus, or that has options in place of a scalar. */
 export function adviceForArgument(value: unknown, place: Place): string {
-  const shape = place.signature[place.at];
-  const isSignal = "aborted" in Object(value);
-  if (typeof shape === "object")
-    return isSignal && "signal" in shape
-      ? "Write { signal }."
-      : `Name the option, which is one of ${Object.keys(shape).join(", ")}.`;
+  const isSignal = typeOf(value) === "AbortSignal";
   const options = isLiteral(value) ? Object.keys(value) : isSignal ? ["signal"] : [];
   const moves = options.slice(0, 5).flatMap((name) => moveAdvice(name, place) ?? []);
-  return moves.join(" ") || (shape ? "Pass the value itself." : "Remove it.");
+  return moves.join(" ") || (place.signature[place.at] ? "Pass the value itself." : "Remove it.");
 }
 
 /** Finds another place in the same call that has this option, and prefers the least nested one. */

@@ -1,7 +1,8 @@
 // Finds the first part of a request's body that `JSON.stringify` would destroy. `toPlain` is too strict for
 // `skein/client`, whose callers may write tags themselves.
 
-import { hasToJson, stepTo, typeOf } from "../data/values.ts";
+import { hasToJson, stepTo, typeOf, warnOfGetters } from "../data/values.ts";
+import { isLiteral } from "./signature.ts";
 
 /** A deeper value is probably circular, which `JSON.stringify` reports. */
 const depthMax = 200;
@@ -12,11 +13,12 @@ interface Change {
   readonly path: string;
 }
 
-/** Returns the rest of a sentence that begins with the call. It quotes no value, which could be a secret. */
-export function changeByJson(body: object): string | undefined {
+/** The body is an argument, or the value of `option`. The result quotes no value, which could be a secret. */
+export function changeByJson(body: object, option: string): string | undefined {
   const change = changeIn(body, 0);
   if (!change?.what) return undefined;
-  return `sends JSON, but ${change.path.replace(/^\./, "").slice(0, 100) || "its argument"} is ${change.what}`;
+  const place = (option + change.path).replace(/^\./, "").slice(0, 100);
+  return `${place || "its argument"} is ${change.what}`;
 }
 
 function changeIn(value: unknown, depth: number): Change | undefined {
@@ -32,6 +34,7 @@ function changeIn(value: unknown, depth: number): Change | undefined {
     }
     return undefined;
   }
+  if (!isLiteral(value)) warnOfGetters(value, value);
   for (const key of Object.keys(value)) {
     const part: unknown = Reflect.get(value, key);
     const change = part === undefined ? part : changeIn(part, depth + 1);
@@ -57,8 +60,10 @@ function lossOf(value: unknown): string | undefined {
   if (ArrayBuffer.isView(value))
     return "binary, and arrives as a plain object. Send base64 or an array.";
   const type = typeOf(value);
-  if (type === "Date" && Number.isNaN(Number(value)))
-    return "an invalid Date, which arrives as null. Send a valid one.";
+  if (type === "Date")
+    return Number.isNaN(Number(value))
+      ? "an invalid Date, which arrives as null. Send a valid one."
+      : "a Date, which arrives as a string. Send date.toISOString().";
   if (hasToJson(value) || /^(String|Number|Boolean)$/.test(type)) return undefined;
   const name = value.constructor?.name ?? "Object";
   if (type === "Object" && (name === "Object" || Object.keys(value).length > 0)) return undefined;

@@ -5,10 +5,14 @@
  * - "scalar": a string, a number or a function. An object literal in its place holds misplaced options.
  * - "data": any value. The call stores it faithfully or rejects it.
  * - "json": a value that is sent with `JSON.stringify`, and whose names the master validates.
+ * - "record": an object with any keys, such as labels.
+ * - "list": an array of values.
  */
-type ValueShape = "scalar" | "data" | "json";
+type ValueShape = "scalar" | "data" | "json" | "record" | "list";
 
 export const onUnknown: unique symbol = Symbol("onUnknown");
+export const copiedNames: unique symbol = Symbol("copiedNames");
+export const allowsScalar: unique symbol = Symbol("allowsScalar");
 
 /**
  * What a call does with an unknown option, unless it ignores it. Nested objects inherit this.
@@ -24,6 +28,12 @@ export interface AnyNames {
   /** False marks a name that validation lets through, although the call ignores it. */
   readonly [name: string]: boolean | AnyShape;
   readonly [onUnknown]?: OnUnknown;
+  readonly [copiedNames]?: readonly string[];
+  readonly [allowsScalar]?: true;
+}
+
+export interface AllowsScalar {
+  readonly [allowsScalar]: true;
 }
 
 /** A tuple describes the items of a list, and a function chooses the shape of an object. */
@@ -33,15 +43,29 @@ type KeyOf<T> = T extends unknown ? keyof T & string : never;
 type FieldOf<T, Key> = T extends unknown ? T[Key & keyof T] : never;
 
 /** All options of a type. True leaves an option's value to the call. */
-export type Names<T> = { readonly [Key in KeyOf<T>]: true | Shape<FieldOf<T, Key>> };
+export type Names<T> = {
+  readonly [Key in KeyOf<T>]: Unchecked<NonNullable<FieldOf<T, Key>>> | Shape<FieldOf<T, Key>>;
+};
 
-type Shape<T> = ValueShape | ((value: object) => AnyShape) | ObjectShape<Extract<T, object>>;
+/** A list or a record needs a shape, because a call would take a Set or a Map for an empty one. */
+type Unchecked<T> = unknown extends T
+  ? true
+  : [T] extends [readonly unknown[]]
+    ? never
+    : string extends keyof T
+      ? never
+      : true;
 
-type ObjectShape<T> = [T] extends [never]
+type Shape<T> =
+  | ValueShape
+  | ((value: object) => AnyShape)
+  | ObjectShape<Extract<T, object>, Extract<T, string | number | boolean>>;
+
+type ObjectShape<T, Scalar> = [T] extends [never]
   ? never
   : [T] extends [Iterable<infer Item>]
     ? readonly [Shape<Item>]
-    : Names<T>;
+    : Names<T> & ([Scalar] extends [never] ? unknown : AllowsScalar);
 
 type Shapes<Given extends readonly unknown[]> = {
   readonly [At in keyof Given]-?: Shape<Given[At]>;
@@ -77,6 +101,16 @@ export function without<T extends object, const Name extends keyof T>(
 
 export function ifUnknown<const T extends object>(action: OnUnknown, known: T): NoInfer<T> {
   return { ...known, [onUnknown]: action };
+}
+
+/** For options that the call copies with a spread, which loses inherited properties such as a class's getters. */
+export function copied<const T extends object>(known: T): NoInfer<T> {
+  return { ...known, [copiedNames]: Object.keys(known) };
+}
+
+/** For an option that is either an object or a scalar, such as `cache: true`. */
+export function orScalar<const T extends object>(known: T): NoInfer<T> & AllowsScalar {
+  return { ...known, [allowsScalar]: true };
 }
 
 /** Whether this is an object literal, also one of another realm. */

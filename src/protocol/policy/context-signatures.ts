@@ -33,7 +33,10 @@ export const attemptSignatures = {
   progress: ["scalar", "scalar"],
   stepKey: ["scalar"],
   kept: ["scalar"],
-  put: [putSource, names("name", "without", "skipFolder", "onRead", "ignoreMtimes", "onListed")],
+  put: [
+    putSource,
+    { ...names("name", "skipFolder", "onRead", "ignoreMtimes", "onListed"), without: "list" },
+  ],
   retryAfter: ["scalar", names("pauseKey")],
   checkpoint: ["scalar", "data"],
   save: ["scalar", "data"],

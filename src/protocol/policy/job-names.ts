@@ -2,22 +2,24 @@
 
 import { definitionOptionNames, namesOf, optionRows } from "../model/job-options.ts";
 import type { TaskPolicy, UndoRetry } from "./policy.ts";
-import { ifUnknown, isLiteral, names, type Names } from "../calls/signature.ts";
+import { copied, ifUnknown, isLiteral, names, orScalar, type Names } from "../calls/signature.ts";
 
-export const retryNames = names(
-  "attempts",
-  "backoff",
-  "backoffMax",
-  "finalErrors",
-) satisfies Names<UndoRetry>;
+export const retryNames = {
+  ...names("attempts", "backoff", "backoffMax"),
+  finalErrors: "list",
+} as const satisfies Names<UndoRetry>;
 
 export const taskPolicyNames = {
   ...names(...definitionOptionNames),
-  needs: { ...names("cpu", "memory", "gpu", "custom"), labels: names("required", "preferred") },
-  timeouts: names("queued", "run", "idle", "silence"),
-  retry: { ...retryNames, memoryMax: true },
+  needs: copied({
+    ...names("cpu", "memory", "gpu"),
+    custom: "record",
+    labels: { required: "record", preferred: "record" },
+  }),
+  timeouts: copied(names("queued", "run", "idle", "silence")),
+  retry: copied({ ...retryNames, memoryMax: true }),
   concurrency: names("key", "limit", "rate", "hold"),
-  cache: names("age"),
+  cache: orScalar(names("age")),
   environment: names(
     "conda",
     "python",
@@ -41,5 +43,6 @@ function dependencyShape(job: object) {
 export const jobNames = {
   ...taskPolicyNames,
   ...names(...namesOf(optionRows.filter((row) => row.source === "submit"))),
+  labels: "record",
   after: [dependencyShape],
 } as const;

@@ -4,8 +4,9 @@ import { ifUnknown, names, type Names, type Signatures } from "../../protocol/ca
 import type { DashboardOptions, HostedWorker, HostedWorkerOptions } from "./types.ts";
 
 export const workerNames = ifUnknown("refuse", {
-  ...names("app", "data", "database", "url", "token", "version", "reloadKey", "labels", "wrap"),
-  ...names("callTimeout", "schema"),
+  ...names("app", "data", "database", "url", "token", "version", "reloadKey"),
+  labels: "record",
+  ...names("wrap", "callTimeout", "schema"),
 }) satisfies Names<HostedWorkerOptions>;
 
 export const dashboardNames = ifUnknown(

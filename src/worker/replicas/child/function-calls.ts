@@ -98,7 +98,7 @@ export class FunctionCalls {
     try {
       const codec = task[codecMark];
       input = codec ? codec.decode(text, this.#access.files.makeFile) : JSON.parse(text);
-      warnOfUnsafeIntegers(task.name, text);
+      warnOfUnsafeIntegers(`The input of ${task.name}`, text);
     } catch (error) {
       throw new SkeinError(
         "bad_input",

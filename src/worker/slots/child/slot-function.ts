@@ -177,7 +177,7 @@ export class FunctionRunner {
     let input: unknown;
     try {
       input = this.#decode(json);
-      warnOfUnsafeIntegers(ready.task.name, json);
+      warnOfUnsafeIntegers(`The input of ${ready.task.name}`, json);
     } catch (error) {
       if (isBadValue(error)) return this.#refuse(attempt, error.message);
       return this.#refuse(attempt, `the input is not valid JSON: ${(error as Error).message}`);

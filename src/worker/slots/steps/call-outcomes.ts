@@ -1,5 +1,6 @@
 // Turns the last record of a call into what the function receives.
 
+import { warnOfUnsafeIntegers } from "../../../protocol/calls/unsafe-integers.ts";
 import { deliveredOutcomes } from "../../../protocol/data/recorded-outcomes.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { isStepStop } from "../../../protocol/model/steps.ts";
@@ -37,7 +38,10 @@ export class CallOutcomes {
     if (stopped?.value === "null") host.warn(texts.stoppedWithNull(name));
     if (request.type === "wait" || (stop && !stopped)) {
       const event = log.find("event", name);
-      return { value: event ? host.decode(await jsonOf(host, event.value)) : null };
+      if (!event) return { value: null };
+      const json = await jsonOf(host, event.value);
+      warnOfUnsafeIntegers(`The event ${JSON.stringify(name)}`, json);
+      return { value: host.decode(json) };
     }
     if (request.type === "child") this.#inputs.check(request.invocation);
     if (request.type === "child" && !log.finished(name)) {
