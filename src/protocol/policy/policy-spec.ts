@@ -10,6 +10,7 @@ import type { Concurrency, KeysFrom } from "../model.ts";
 import { anyNumber, overrideConcurrency, unlessGiven } from "../model/concurrency.ts";
 import { durationOptions, plainNames } from "../model/job-options.ts";
 import { parseBackoff } from "./backoff.ts";
+import { retryNames, taskPolicyNames } from "./job-names.ts";
 import type { PerJobOptions } from "./per-job-options.ts";
 import type { TaskConcurrency, TaskNeeds, TaskPolicy, UndoRetry } from "./policy.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
@@ -43,8 +44,8 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   // The definition's maximum was chosen for its own backoff, and would cut the list unnoticed.
   const backoffMax = (Array.isArray(options.retry?.backoff) ? options.retry : retry).backoffMax;
   const needs = merged(policy.needs, options.needs);
-  checkNames("timeouts.", timeouts, ["queued", "run", "idle"], ["silence"]);
-  checkNames("retry.", retry, [...retryNames, "memoryMax"]);
+  checkNames("timeouts.", timeouts, Object.keys(taskPolicyNames.timeouts));
+  checkNames("retry.", retry, Object.keys(taskPolicyNames.retry));
   const concurrency = concurrencyOf(policy, options);
   const onFailure = options.onFailure ?? policy.onFailure;
   const fenced = options.fenced ?? policy.fenced;
@@ -84,7 +85,7 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
   if (cache) spec.cache = { ageMs: ageOf(cache) ?? ageOf(policy.cache) ?? limits.cacheAgeMs };
   const undoRetry = undoRetryOf(policy);
   if (undoRetry) {
-    checkNames("undoRetry.", undoRetry, retryNames);
+    checkNames("undoRetry.", undoRetry, Object.keys(retryNames));
     spec.undoRetry = defined(retrySpec(undoRetry, "undoRetry"));
   }
   const keysFrom = keysFromOf(policy);
@@ -93,7 +94,6 @@ export function policySpec(policy: Policy, options: Options = {}): PolicySpec {
 }
 
 const durationParsers = { duration: parseDuration, delay: parseDelay };
-const retryNames = ["attempts", "backoff", "backoffMax", "finalErrors"];
 
 function retrySpec(retry: UndoRetry, name: string) {
   const { attempts, finalErrors } = retry;
@@ -118,7 +118,7 @@ export function undoRetryOf(policy: object): UndoRetry | undefined {
 function ageOf(cache: Policy["cache"]): number | undefined {
   if (!cache || cache === true) return undefined;
   checkObject("cache", cache, '{ age: "1d" }, or true');
-  checkNames("cache.", cache, ["age"]);
+  checkNames("cache.", cache, Object.keys(taskPolicyNames.cache));
   return ms(cache.age, "cache.age");
 }
 
@@ -178,8 +178,6 @@ function checkPerSlot(perSlot: number): number {
   });
 }
 
-const needNames = ["cpu", "memory", "gpu", "custom", "labels"];
-
 /** An option that is set to undefined does not override the definition. */
 function merged<T extends object>(definition: T | undefined, options: T | undefined): Partial<T> {
   return options ? { ...definition, ...defined(options) } : (definition ?? {});
@@ -205,7 +203,7 @@ function concurrencyOf(policy: Policy, options: Options): Concurrency | null | u
 
 /** Keeps `hold: false`, which `overrideConcurrency` removes. */
 function toConcurrency(concurrency: TaskConcurrency): Concurrency {
-  checkNames("concurrency.", concurrency, ["key", "limit", "rate", "hold"]);
+  checkNames("concurrency.", concurrency, Object.keys(taskPolicyNames.concurrency));
   const { key, limit, rate, hold } = concurrency;
   if ((hold ?? false) !== false) return toOrderedKey(concurrency);
   const unordered = hold === false && { hold };
@@ -249,8 +247,8 @@ function toNeeds(needs: TaskNeeds<Cores>): NonNullable<JobSpecInput["needs"]> {
 
 /** Returns only the amounts that are given. */
 export function amountsOf(needs: TaskNeeds<Cores>): Record<string, number> {
-  checkNames("needs.", needs, needNames);
-  checkNames("needs.labels.", needs.labels ?? {}, ["required", "preferred"]);
+  checkNames("needs.", needs, Object.keys(taskPolicyNames.needs));
+  checkNames("needs.labels.", needs.labels ?? {}, Object.keys(taskPolicyNames.needs.labels));
   const amounts: Record<string, number> = {};
   if (needs.cpu !== undefined) amounts["cpu"] = thousandths(parseCores(needs.cpu), "needs.cpu");
   if (needs.memory !== undefined) amounts["memory"] = memory(needs.memory, "needs.memory");

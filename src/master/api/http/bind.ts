@@ -221,7 +221,7 @@ async function serveRoute(
   }
   context.reads.checkArchive(route.path);
   const query = parse(route.query, ownQuery(route, request, reply), "The query");
-  const ignored = ignoredPartText(route, request.query, bytes);
+  const ignored = ignoredPartText(route, request);
   if (ignored) warnOfIgnored(context, name, reply, ignored);
   const fields = chosenFields(route, query);
   const isRaw = rawRoutes.some((raw) => raw === name);

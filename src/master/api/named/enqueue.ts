@@ -84,7 +84,7 @@ export async function handleEnqueue(
   const onQueued = (count: number) => void (count === members.length && call.onQueued?.());
   const thisTry = EnqueueTry.of(context.receipts, call);
   const bodyOf = <Item>(items: Item[]) => {
-    const ignored = ignoredPartText(enqueueRoutes.enqueue, request.query, bytes);
+    const ignored = ignoredPartText(enqueueRoutes.enqueue, request);
     const warning = [ignored, resendWarning(call, thisTry, members)].filter(Boolean).join(" ");
     return warning === "" ? { items } : { items, warning };
   };
