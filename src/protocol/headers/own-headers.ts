@@ -15,7 +15,7 @@ export const witnessHeader = "skein-witness";
 export const stepHeader = "skein-step";
 /** This master gives all tries of a request the outcome of the first (K16). Those before 0.9.0 do not. */
 export const receiptsHeader = "skein-receipts";
-/** Names a part of the request that the route has ignored (Y8). */
+/** Names a query parameter that the route has ignored (Y8). */
 export const warningHeader = "skein-warning";
 
 /** This stream carries data or a heartbeat every `pulseMs`, so silence means a dead connection (I15). */

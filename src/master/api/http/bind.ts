@@ -19,7 +19,7 @@ import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-re
 import { acts, recordingRoutes, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, GuardedCall, Handler, Handlers } from "./handler.ts";
-import { ignoredPartText } from "./ignored-parts.ts";
+import { ignoredQueryText } from "./ignored-query.ts";
 import { askedMoment, looksBack } from "./reads.ts";
 import { readBody } from "./request-body.ts";
 import { MemoryClaim } from "./request-memory.ts";
@@ -221,7 +221,7 @@ async function serveRoute(
   }
   context.reads.checkArchive(route.path);
   const query = parse(route.query, ownQuery(route, request, reply), "The query");
-  const ignored = ignoredPartText(route, request);
+  const ignored = ignoredQueryText(route, request.query);
   if (ignored) warnOfIgnored(context, name, reply, ignored);
   const fields = chosenFields(route, query);
   const isRaw = rawRoutes.some((raw) => raw === name);
@@ -258,7 +258,7 @@ function warnOfIgnored(context: ApiContext, route: RouteName, reply: FastifyRepl
   reply.raw.setHeader(warningHeader, text);
   if (context.warnedRoutes.has(route)) return;
   context.warnedRoutes.add(route);
-  context.master.log.warn("ignored a part of a request", { route, why: text });
+  context.master.log.warn("ignored a query parameter", { route, why: text });
 }
 
 export function hasReceipts(name: RouteName): boolean {

@@ -27,7 +27,7 @@ import { storedFieldsOf } from "../jobs/stored-fields.ts";
 import { isOfCluster } from "../jobs/submit-group.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
-import { ignoredPartText } from "../http/ignored-parts.ts";
+import { ignoredQueryText } from "../http/ignored-query.ts";
 import { EnqueueTry, resendWarning } from "../resends/enqueue-try.ts";
 import { commonSpecOf } from "./common-specs.ts";
 import { earlierOutcome } from "./earlier-job.ts";
@@ -84,7 +84,7 @@ export async function handleEnqueue(
   const onQueued = (count: number) => void (count === members.length && call.onQueued?.());
   const thisTry = EnqueueTry.of(context.receipts, call);
   const bodyOf = <Item>(items: Item[]) => {
-    const ignored = ignoredPartText(enqueueRoutes.enqueue, request);
+    const ignored = ignoredQueryText(enqueueRoutes.enqueue, request.query);
     const warning = [ignored, resendWarning(call, thisTry, members)].filter(Boolean).join(" ");
     return warning === "" ? { items } : { items, warning };
   };

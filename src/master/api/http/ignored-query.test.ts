@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 
-test("a response names the query parameter or the body that its route has ignored", async () => {
+test("a response names the query parameter that its route has ignored", async () => {
   await using world = await ApiWorld.open();
   const job = `/v1/jobs/${await world.submit([1])}`;
   const warningOf = async (...call: Parameters<ApiWorld["call"]>) =>
@@ -15,7 +15,6 @@ test("a response names the query parameter or the body that its route has ignore
   expect(await warningOf("POST", `${job}/cancel?reason=a`, { body: "{}" })).toContain(
     "in the body",
   );
-  expect(await warningOf("DELETE", job, { body: '{"dryRun":true}' })).toContain("body is ignored");
 });
 
 test("an enqueue also has that warning in its body", async () => {
