@@ -6,6 +6,7 @@ import { mayRound, parseExact, stringifyExact } from "../../../protocol/data/exa
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { MemoryClaim } from "./request-memory.ts";
+import { checkWidths } from "./wide-objects.ts";
 
 type Issue = z.core.$ZodIssue;
 
@@ -75,7 +76,10 @@ export function schemaError(code: ErrorCode, what: string, error: z.ZodError): S
 
 /** Checks a body against its schema. @throws SkeinError `invalid` */
 export function parseBody<Body>(schema: z.ZodType<Body>, value: unknown): Body {
-  if (hasMoreValues(value, explainedValuesMax)) checkLargeBody(schema, value);
+  if (hasMoreValues(value, explainedValuesMax)) {
+    checkWidths(schema, value);
+    checkLargeBody(schema, value);
+  }
   const parsed = schema.safeParse(value);
   if (!parsed.success) throw schemaError("invalid", "The body", parsed.error);
   if (!lacksProto(value, parsed.data)) return parsed.data;
@@ -84,8 +88,8 @@ export function parseBody<Body>(schema: z.ZodType<Body>, value: unknown): Body {
   });
 }
 
-/** zod describes every wrong value, with up to 2 kB each. */
-const explainedValuesMax = 20_000;
+/** zod describes every wrong value, with up to 2 kB each. A smaller body cannot have a wide object either. */
+const explainedValuesMax = limits.objectKeysMax;
 
 function hasMoreValues(value: unknown, max: number): boolean {
   const all = [value];
