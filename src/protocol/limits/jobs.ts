@@ -57,6 +57,11 @@ export const jobLimits = {
    */
   nestingMax: 256,
   /**
+   * Maximum number of keys of an object in a request, such as a job's custom resources. Inputs, results and events are exempt.
+   * @reached `invalid`.
+   */
+  objectKeysMax: 20_000,
+  /**
    * Maximum number of delays in a `backoff` list. The last delay repeats, so a list can be shorter than `attempts`.
    * @reached `invalid`.
    * @user
@@ -361,7 +366,12 @@ export const jobLimits = {
    * Memory of all idempotency keys, up to which an enqueue stores one for a job that has no id, has `reuseId`, or may be skipped.
    * @reached The job is accepted with a `warning`, and a resend after a failover may create it again.
    */
-  enqueueKeyBytesMax: 64 * 2 ** 20,
+  enqueueKeyBytesMax: 64 * mib,
+  /**
+   * The same limit as a share of the memory for the state, so that on a small master those keys leave room for jobs.
+   * @reached As for `enqueueKeyBytesMax`.
+   */
+  enqueueKeyShare: 0.125,
   /**
    * Lifetime of a user-supplied idempotency key. Keys are held in memory.
    * @reached The key expires.

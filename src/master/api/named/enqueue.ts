@@ -376,7 +376,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   const reuses = reuse && wanted.reuses;
   const needsKey = member.id === undefined || member.reusesId || spec.overlap === "skip";
   const key = needsKey
-    ? master.loop.peek((state) => wanted.thisTry?.keyOf(state, wanted))
+    ? master.loop.peek((state) => wanted.thisTry?.keyOf(state, master.memory.masters(), wanted))
     : undefined;
   // It has no parent even with a pass, so code that enqueues works the same inside a task.
   const request: SubmitRequest & Request = {

@@ -2,9 +2,10 @@
 // hold only some jobs of the first request.
 //
 // The usual outcome is a new job, whose id shows its creator, so it needs no receipt. A resend finds that job by the
-// caller's id. If it could not, because there is none or it may be reused or remain unused, a key is journaled too.
+// caller's id. That fails for a job that has no id, loses it to `reuseId` or is skipped, so those also journal a key.
 
 import { hash } from "node:crypto";
+import { memoryUse, type MasterMemory } from "../../../core/footprint.ts";
 import type { RequestKey } from "../../../core/jobs/request-key.ts";
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -71,11 +72,15 @@ export class EnqueueTry {
   }
 
   /** The key that is journaled with the job, or with its skip. */
-  keyOf({ clients, footprint }: State, { name, index, member }: Wanted): RequestKey | undefined {
+  keyOf(
+    state: State,
+    masters: readonly MasterMemory[],
+    { name, index, member }: Wanted,
+  ): RequestKey | undefined {
     const offset = member.id === undefined ? index % jobsPerRecord : 0;
     const first = offset === 0 ? name : this.nameAt(index - offset);
     const client = `enqueue/${hash("sha256", this.#creatorOf(first), "base64url")}`;
-    if (footprint.keys < limits.enqueueKeyBytesMax || clients.has(client))
+    if (state.clients.has(client) || hasRoomForKeys(state, masters))
       return { kind: "client", client, n: offset + 1, fingerprint: "" };
     this.lacksKeys = true;
     return undefined;
@@ -115,4 +120,10 @@ export class EnqueueTry {
   #creatorOf(name: string): string {
     return `${this.#sender}\n${this.#round}\n${name}`;
   }
+}
+
+/** Keys stay for an hour, so a steady flow of enqueues would otherwise fill the state and lock out all new jobs. */
+function hasRoomForKeys(state: State, masters: readonly MasterMemory[]): boolean {
+  const share = memoryUse(state, masters).bytesMax * limits.enqueueKeyShare;
+  return state.footprint.keys < Math.min(share, limits.enqueueKeyBytesMax);
 }

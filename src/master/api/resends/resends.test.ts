@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { roomIn } from "../../../core/footprint.ts";
 import { dropCallerId } from "../../../core/ids/caller-ids.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -133,6 +134,16 @@ describe("a resent enqueue", () => {
     expect(await warningOf({}, keyed("mine"))).toContain("Give each job an id");
     footprint.keys += limits.enqueueKeyBytesMax;
     expect(await warningOf({})).toContain("too many idempotency keys");
+  });
+
+  test("stores no more keys before they would fill the state of a small master", async () => {
+    const small = { ...world.master.memory.own, bytes: 256 * 2 ** 20 };
+    vi.spyOn(world.master.memory, "masters").mockReturnValue([small]);
+    const { clients, footprint } = world.master.loop.peek((state) => state);
+    footprint.keys += roomIn(small.bytes) / 2;
+    const body = await request("POST", "/v1/enqueue", { jobs: [{ task: "mail" }] }, keyed())();
+    expect(body).toMatchObject({ items: [{ created: true }], warning: expect.any(String) });
+    expect(clients.size).toBe(0);
   });
 
   test("does not take its id back from a later job", async () => {
