@@ -138,4 +138,20 @@ describe.skipIf(!isInstalled)("a mounted dashboard (needs Chromium and the npm r
     await page.context().clearCookies();
     await page.getByText("your login has expired").waitFor();
   });
+
+  test("shows the hint of a job's error, of a step's error and of a refusal", async () => {
+    const page = await open("express", "/admin/jobs?filter=tenant:globex");
+    await rowsOf(page).getByRole("link").first().click();
+    const hints = page.getByText("Ask them to empty it.");
+    await expect.poll(() => hints.count()).toBe(1);
+    await page.getByRole("button", { name: /^Next failure/ }).click();
+    await expect.poll(() => hints.count()).toBe(2);
+
+    await page.route(/retry/, (route) => {
+      const { "skein-mounted": _, ...headers } = route.request().headers();
+      return route.continue({ headers });
+    });
+    await page.getByRole("button", { name: "Retry 1 task" }).click();
+    await page.getByText(/not from the dashboard's own page\. A proxy/).waitFor();
+  });
 });

@@ -14,7 +14,11 @@ export const waitSchema = z.object({
 });
 export type WaitView = z.infer<typeof waitSchema>;
 
-const errorSchema = z.object({ name: z.string(), message: z.string() });
+const errorSchema = z.object({
+  name: z.string(),
+  message: z.string(),
+  hint: z.string().optional(),
+});
 
 /** One run of a step's function that was recorded. */
 const trySchema = z.object({

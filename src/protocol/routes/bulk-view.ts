@@ -31,6 +31,8 @@ export const bulkSchema = z.object({
       job: z.string().optional(),
       code: z.string().optional(),
       message: z.string().optional(),
+      /** The remedy, if the refusal has a specific one. */
+      hint: z.string().optional(),
       /** For a retry and its dry run: ways in which the new job may behave unexpectedly. */
       warnings: z.array(z.string()).optional(),
       /** For a retry: a task of the job has an undo, so that task can only start over. */

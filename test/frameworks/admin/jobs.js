@@ -12,7 +12,8 @@ const invoice = defineTask({
     return ctx.step("send", () => {
       if (tried.has(customer)) return "sent";
       tried.add(customer);
-      throw new Error(`the mailbox of ${customer} at ${app} is full`);
+      const error = new Error(`the mailbox of ${customer} at ${app} is full`);
+      throw Object.assign(error, { hint: "Ask them to empty it." });
     });
   },
 });

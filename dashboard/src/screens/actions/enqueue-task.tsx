@@ -264,7 +264,7 @@ function Progress({ job }: { readonly job: string }) {
   const reason = task.reason ?? latest?.reason;
   // A slot has written the error. A suspension ends an attempt, but nothing has gone wrong.
   const error = (task.error ?? (reason === "suspended" ? null : latest?.error)) as
-    | { readonly name?: string; readonly message?: string }
+    | { readonly name?: string; readonly message?: string; readonly hint?: string }
     | null
     | undefined;
   return (
@@ -274,7 +274,7 @@ function Progress({ job }: { readonly job: string }) {
       </p>
       {error ? (
         <p className="tone-bad">
-          {error.name}: {error.message}
+          {error.name}: {error.message} {error.hint}
         </p>
       ) : null}
     </>

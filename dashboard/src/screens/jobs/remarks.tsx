@@ -9,17 +9,18 @@ export interface Remark extends JobNames {
   readonly id: string;
   readonly kind?: string;
   readonly message?: string | undefined;
+  readonly hint?: string | undefined;
   readonly warnings?: readonly string[] | undefined;
 }
 
 const shownMax = 100;
 
 export function Remarks({ remarks }: { readonly remarks: readonly Remark[] }) {
-  const lines = remarks.flatMap(({ id, kind, message, warnings = [], ...job }) =>
-    [...(message === undefined ? [] : [message]), ...warnings.map((one) => `Warning: ${one}`)].map(
-      (text) => ({ id, kind, names: namesText(job), text }),
-    ),
-  );
+  const lines = remarks.flatMap(({ id, kind, message, hint, warnings = [], ...job }) => {
+    const refusal = message === undefined ? [] : [hint ? `${message} ${hint}` : message];
+    const texts = [...refusal, ...warnings.map((one) => `Warning: ${one}`)];
+    return texts.map((text) => ({ id, kind, names: namesText(job), text }));
+  });
   if (lines.length === 0) return null;
   return (
     <ul className="outcomes" aria-label="Remarks on single jobs">

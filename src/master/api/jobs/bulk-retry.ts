@@ -13,7 +13,7 @@ import { requireInScope } from "./app-scope.ts";
 import { withoutDescendants } from "./bulk-ancestors.ts";
 import { hasRetry, withFindings } from "./bulk-recovery.ts";
 import { changeAll, countOwn, fittingJobs, joined, namesValue } from "./bulk.ts";
-import { planned, selectionTest, tried, type Eligible } from "./bulk.ts";
+import { planned, refusedItem, selectionTest, tried, type Eligible } from "./bulk.ts";
 import { liveStates, matchOf, type Match } from "./list.ts";
 import { seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
@@ -135,7 +135,7 @@ async function selectByIds(
   };
   const refuse = (id: string) => (error: unknown) => {
     if (!(error instanceof SkeinError) || error.kind.retryable) throw error;
-    refused.push({ id, ok: false, code: error.code, message: error.message });
+    refused.push(refusedItem(id, error));
   };
   await Promise.all(ids.map((id) => find(id).catch(refuse(id))));
   const open = await withoutRetried(context, [...found.values()], body);

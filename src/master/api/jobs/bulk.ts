@@ -306,6 +306,13 @@ export async function tried(
     return { id, ok: true, ...(await change(job)) };
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
-    return { id, ok: false, code: error.code, message: error.message };
+    return refusedItem(id, error);
   }
+}
+
+export function refusedItem(
+  id: string,
+  { code, message, details: { hint } }: SkeinError,
+): BulkItem {
+  return { id, ok: false, code, message, ...(hint && { hint }) };
 }

@@ -188,10 +188,10 @@ function errorOf(json: string): TryView["error"] {
   };
 }
 
-function titleOf(error: unknown): { name: string; message: string } {
+function titleOf(error: unknown): NonNullable<StepView["error"]> {
   // A slot has written it.
-  const { name = "Error", message = "" } = (error ?? {}) as Partial<TaskError>;
-  return { name: String(name), message: String(message) };
+  const { name = "Error", message = "", hint } = (error ?? {}) as Partial<TaskError>;
+  return { name: String(name), message: String(message), ...(hint && { hint: String(hint) }) };
 }
 
 function parsed(json: string): unknown {

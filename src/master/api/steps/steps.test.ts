@@ -234,7 +234,8 @@ const timed = (ask: StepAsk, afterMs: number, runMs: number): StepAsk => ({
 test("a record that has waited out an outage keeps its step's duration and place", async () => {
   await add(0, timed(value("a"), 0, 0));
   world.clock.skipWall(60_000);
-  const error = { name: "E", message: "no", stack: "at x", cause: { name: "C", message: "why" } };
+  const cause = { name: "C", message: "why" };
+  const error = { name: "E", message: "no", hint: "Ask.", stack: "at x", cause };
   const thrown = { name: "b", value: JSON.stringify(error) };
   await add(1, timed({ type: "exhausted", ...thrown }, 10, 20), { type: "error", ...thrown });
   const [a, b, ...others] = (await stepsOf(id)).flatMap(({ tries = [] }) => tries);

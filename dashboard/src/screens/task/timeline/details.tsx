@@ -90,7 +90,7 @@ function Facts({ row, retryOf }: { readonly row: Row; readonly retryOf: string |
 }
 
 function Thrown({ row, error }: { readonly row: Row; readonly error: NonNullable<Row["error"]> }) {
-  const { name, message, cause } = error;
+  const { name, message, hint, cause } = error;
   const title = `${name}: ${message}`;
   // The record of a try that is retried has no stack, but the attempt that it failed has the same error.
   const ofAttempt = row.attempt?.error as Partial<typeof error> | null | undefined;
@@ -108,6 +108,7 @@ function Thrown({ row, error }: { readonly row: Row; readonly error: NonNullable
   return (
     <>
       <Value name="Error" text={own ?? text} />
+      {hint ? <Value name="Hint" text={hint} /> : null}
       {own === undefined ? null : <FullStack text={text} />}
     </>
   );

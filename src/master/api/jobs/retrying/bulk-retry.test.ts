@@ -451,3 +451,11 @@ test("the retry of a named job without relatives searches no list of jobs", asyn
   await retried(id);
   expect(search).not.toHaveBeenCalled();
 });
+
+test("a job that a bulk retry refuses has the same hint as in a retry of its own", async () => {
+  const id = await world.submit([1], { open: true });
+  await world.post(`/v1/jobs/${id}/cancel`);
+  const { hint } = (await world.post(`/v1/jobs/${id}/retry`)).json;
+  const { json } = await world.post("/v1/jobs:retry", { ids: [id] });
+  expect(json["items"]).toMatchObject([{ id, ok: false, hint }]);
+});

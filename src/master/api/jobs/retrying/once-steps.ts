@@ -43,7 +43,7 @@ export interface OnceSteps {
   readonly replayed: readonly string[];
 }
 
-/** The remedy is part of the message, because the response to a bulk retry has no hints. */
+/** The remedy is part of the message, because most clients print no hint for a job of a bulk retry. */
 export class RepeatsOnceStep extends SkeinError {
   constructor({ id }: Run, repeated: readonly string[], mode: RetryMode, isChild: boolean) {
     const what = isChild ? `Retrying the child ${id}` : `Retrying job ${id}`;
