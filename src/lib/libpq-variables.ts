@@ -51,7 +51,7 @@ export function libpqWarnings(url: string, env: Environment): string[] {
     if (!value || harmless?.test(value) || (parameter && given.has(parameter))) return [];
     return parameter
       ? `Skein ignores ${name}. Set the parameter ${parameter} in the database's URL instead.`
-      : `Skein ignores ${name}, and has no equivalent. Unset it for this process.`;
+      : `Skein ignores ${name}, and has no equivalent. If nothing else in this process needs it, unset it.`;
   });
 }
 

@@ -142,7 +142,7 @@ withNpm(
     const second = terminal.start(start, outsideTests);
     await Promise.all([second.prints(/Listening/), second.prints(/on board/)]);
     second.child.kill("SIGINT");
-    const stderr = expect.stringMatching(/^skein: Jobs are stored in .*\n$/);
+    const stderr = expect.stringMatching(/^\[skein] Jobs are stored in .*\n$/);
     expect(await second.ended).toMatchObject({ code: 0, stderr });
     const printed = (first.text.stdout + second.text.stdout).replaceAll(/^Listening.*\n/gm, "");
     expect(printed).toBe("Hello, Ada\nAda is on board\n");

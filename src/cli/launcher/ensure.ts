@@ -19,6 +19,7 @@ import { httpTransport } from "../../link/http-transport.ts";
 import { levelCaps } from "../../master/installation.ts";
 import { plainAppName } from "../../protocol/access/app-scope.ts";
 import { newToken, parseToken } from "../../protocol/access/token.ts";
+import { isStateDir } from "../../lib/project-data.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { duration, sizeText } from "../../protocol/text.ts";
@@ -156,8 +157,9 @@ const refusals: readonly string[] = ["unreachable", "unauthorized"];
 function checkNotMoved(dataDir: string): void {
   const url = readMovedTo(dataDir) ?? readJournalUrl(dataDir);
   if (url === undefined) return;
+  const reset = isStateDir(dataDir) ? "delete that folder" : "give `data` a new folder";
   throw new SkeinError("invalid", `The journal of ${dataDir} has moved to ${engineName(url)}.`, {
-    hint: `Use ${isPostgresUrl(url) ? "`database`, or " : ""}\`url\` and \`token\` instead of \`data\`. For a new local queue, give \`data\` a new folder.`,
+    hint: `Use ${isPostgresUrl(url) ? "`database`, or " : ""}\`url\` and \`token\` instead of \`data\`. For a new local queue, ${reset}.`,
   });
 }
 

@@ -88,7 +88,7 @@ export class AgentThread {
     else if (message.kind === "locate") void this.#locate(message.isTokenUnknown);
     else if (message.kind === "exit") this.#end(message.exit);
     else if (message.kind !== "problem") this.#runner.take(message);
-    else this.#o.listeners.emit("problem", { kind: message.type, message: message.message });
+    else this.#o.listeners.report(message.type, message.message);
   }
 
   /** Attempts renew the id themselves, because a master may refuse them while the thread's sessions stay open (M12). */

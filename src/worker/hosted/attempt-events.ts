@@ -62,8 +62,7 @@ export class AttemptEvents implements RunnerWatcher {
   }
 
   problem({ job }: RunnerAttempt, text: string): void {
-    const message = `Job ${job.job} of the task ${job.name}: ${text}`;
-    this.#listeners.emit("problem", { kind: "warning", message });
+    this.#listeners.report("warning", `Job ${job.job} of the task ${job.name}: ${text}`);
   }
 
   settled(attempt: RunnerAttempt, end: FunctionEnd): void {

@@ -105,8 +105,7 @@ class Host implements AsyncDisposable {
     this.#o = options;
     this.#id = `${workerIdPrefix(app)}${host}-${randomBytes(4).toString("hex")}`;
     this.#finder = finderFor(options, {
-      warn: (message, error) =>
-        this.#listeners.emit("problem", { kind: "warning", message, ...(error && { error }) }),
+      warn: (message, error) => this.#listeners.report("warning", message, error),
       closing: this.#closing.signal,
     });
     this.#offers = new Offers(app, options.version);
@@ -229,7 +228,10 @@ class Host implements AsyncDisposable {
       this.#leavesBy = leavesBy;
       this.#thread?.leave(graceMs);
     }
-    return (this.#left ??= this.#windDown().finally(() => this.#siblings.remove()));
+    return (this.#left ??= this.#windDown().finally(() => {
+      this.#siblings.remove();
+      this.#listeners.flush();
+    }));
   }
 
   async #windDown(): Promise<void> {
@@ -244,7 +246,7 @@ class Host implements AsyncDisposable {
       } catch (thrown) {
         const error = asError(thrown);
         const message = `A listener for the signal of setup has thrown: ${error.message}`;
-        this.#listeners.emit("problem", { kind: "listener", message, error });
+        this.#listeners.report("listener", message, error);
       }
     });
     if (cleanUps.length === 0) return;
@@ -292,7 +294,7 @@ class Host implements AsyncDisposable {
     this.#syncSoon();
     if (dropped.length === 0) return;
     const message = `The worker has dropped ${listed(dropped)}, because the cluster rejected the change: ${error.message}`;
-    this.#listeners.emit("problem", { kind: "refused", message, error });
+    this.#listeners.report("refused", message, error);
   }
 
   // ── incarnations ───────────────────────────────────────────────────────────────────────
@@ -313,8 +315,7 @@ class Host implements AsyncDisposable {
       this.#stop(error);
       const message = `The worker has stopped: ${error.message}`;
       // A listener may call `start`, which needs this run to be over.
-      if (isNews)
-        setImmediate(() => this.#listeners.emit("problem", { kind: "stopped", message, error }));
+      if (isNews) setImmediate(() => this.#listeners.report("stopped", message, error));
     } finally {
       this.#running = undefined;
     }
@@ -349,7 +350,7 @@ class Host implements AsyncDisposable {
     if (this.#o.version !== undefined || process.env["NODE_ENV"] !== "production") return;
     const message =
       "The worker has no version, so Skein cannot tell old code from new. During a deploy, a job with steps may resume on the old code. In any other process, a race whose branches read outside steps may get a different winner. Pass your commit as createWorker({ version }).";
-    this.#listeners.emit("problem", { kind: "warning", message });
+    this.#listeners.report("warning", message);
   }
 
   #warnOfDuplicates({ masters }: ClusterAccess): void {
@@ -357,7 +358,7 @@ class Host implements AsyncDisposable {
     const shared = this.#siblings.serve(name ? [name] : masters, this.#offers.acceptedTasks);
     if (shared.length === 0) return;
     const message = `Another worker in this process also handles ${listed(shared)}. If a hot reload has left it behind, jobs may run old code: pass createWorker({ reloadKey: "jobs" }), and restart the process. If you want both workers, give each its own reloadKey.`;
-    this.#listeners.emit("problem", { kind: "warning", message });
+    this.#listeners.report("warning", message);
   }
 
   /** @throws the reason for which the worker stops */
@@ -381,7 +382,7 @@ class Host implements AsyncDisposable {
     this.#offers.first();
     const why = exit.kind === "died" ? "its thread died" : "the cluster's data was replaced";
     const message = `The worker has aborted its attempts and is restarting, because ${why}: ${error.message}`;
-    this.#listeners.emit("problem", { kind: "restarted", message, error });
+    this.#listeners.report("restarted", message, error);
     return true;
   }
 

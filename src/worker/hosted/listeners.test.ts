@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { SkeinError } from "../../protocol/errors.ts";
 import { Listeners } from "./listeners.ts";
 
 let lines: string[];
@@ -10,6 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => {
   vi.restoreAllMocks();
+  vi.unstubAllEnvs();
   vi.useRealTimers();
 });
 
@@ -33,6 +35,27 @@ test("a flood of one problem hides no other, and is counted", () => {
     expect.stringContaining("Omitted 999 problems"),
     "[skein] Job b7 is late.\n",
   ]);
+});
+
+test("a worker that closes counts the omitted problems immediately, and only once", () => {
+  for (let job = 0; job < 3; job++) warn(`Job a${job} is late.`);
+  listeners.flush();
+  expect(lines.slice(1)).toEqual([expect.stringContaining("Omitted 2 problems")]);
+  vi.advanceTimersByTime(60_000);
+  expect(lines).toHaveLength(2);
+});
+
+test("a printed problem contains no secret of the environment", () => {
+  vi.stubEnv("MAIL_PASSWORD", "correct-horse-7");
+  warn('The step "login correct-horse-7" is late.');
+  expect(lines).toEqual(['[skein] The step "login ***" is late.\n']);
+});
+
+test("a problem's message has the remedy of its error, once", () => {
+  const error = new SkeinError("conflict", "It was drained.", { hint: "Call start again." });
+  listeners.report("stopped", error.message, error);
+  listeners.report("warning", `${error.message} ${error.hint}`, error);
+  expect(lines).toEqual(Array(2).fill("[skein] It was drained. Call start again.\n"));
 });
 
 test("each kind has its own limit", () => {

@@ -4,7 +4,7 @@ import { asError } from "../../lib/as-error.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { toTaskError } from "../slots/common/task-errors.ts";
 import { ProblemPrinter } from "./problem-printer.ts";
-import type { WorkerEvents, WorkerListener } from "./types.ts";
+import type { WorkerEvents, WorkerListener, WorkerProblem } from "./types.ts";
 
 type Name = keyof WorkerEvents;
 
@@ -52,6 +52,18 @@ export class Listeners {
     }
   }
 
+  /** Emits a problem. Its message gets the error's remedy, because most applications log nothing else. */
+  report(kind: WorkerProblem["kind"], text: string, error?: Error): void {
+    const hint = error instanceof SkeinError ? error.details.hint : undefined;
+    const message = hint && !text.includes(hint) ? `${text} ${hint}` : text;
+    this.emit("problem", { kind, message, ...(error && { error }) });
+  }
+
+  /** Call this when the worker has closed. */
+  flush(): void {
+    this.#printer.flush();
+  }
+
   #failed(name: Name, event: WorkerEvents[Name], error: Error): void {
     const message = `A listener for ${name} has thrown: ${toTaskError(error).message}`;
     const problem = { kind: "listener", message, error } as const;
@@ -61,6 +73,6 @@ export class Listeners {
   }
 }
 
-function isProblem(event: WorkerEvents[Name]): event is WorkerEvents["problem"] {
+function isProblem(event: WorkerEvents[Name]): event is WorkerProblem {
   return "kind" in event;
 }

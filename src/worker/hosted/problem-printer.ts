@@ -3,6 +3,7 @@
 import { Console } from "node:console";
 import { plural } from "../../protocol/text.ts";
 import { visibleMessage } from "../../protocol/visible-text.ts";
+import { processMask } from "../slots/common/process-secrets.ts";
 import type { WorkerProblem } from "./types.ts";
 
 const periodMs = 60_000;
@@ -25,7 +26,13 @@ export class ProblemPrinter {
       return;
     }
     period.patterns.add(pattern);
-    printLine(visibleMessage(message));
+    // A warning may quote a step's name or an error.
+    printLine(visibleMessage(processMask("error").hide(message)));
+  }
+
+  /** Prints the counts that are due at the end of their periods, which an exiting process would not reach. */
+  flush(): void {
+    for (const [kind, period] of this.#periods) printOmitted(kind, period);
   }
 
   #beginPeriod(kind: WorkerProblem["kind"]): Period {
@@ -33,16 +40,21 @@ export class ProblemPrinter {
     this.#periods.set(kind, period);
     setTimeout(() => {
       this.#periods.delete(kind);
-      if (period.omitted === 0) return;
-      printLine(
-        `Omitted ${plural(period.omitted, "problem")} of the kind "${kind}" in the last minute. To get all of them, use worker.on("problem").`,
-      );
+      printOmitted(kind, period);
     }, periodMs).unref();
     return period;
   }
 }
 
+function printOmitted(kind: WorkerProblem["kind"], period: Period): void {
+  if (period.omitted === 0) return;
+  printLine(
+    `Omitted ${plural(period.omitted, "problem")} of the kind "${kind}" in the last minute. To get all of them, use worker.on("problem").`,
+  );
+  period.omitted = 0;
+}
+
 /** A console ignores a closed stderr. The global one will not do, because Jest fails a run that uses it after a test. */
-function printLine(text: string): void {
+export function printLine(text: string): void {
   new Console(process.stderr).error("[skein] %s", text);
 }

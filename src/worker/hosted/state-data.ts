@@ -5,6 +5,7 @@ import { canonicalPath, pointedTo, stateDirOf } from "../../lib/project-data.ts"
 import { statePointerName, usualName } from "../../lib/project-data.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { printLine } from "./problem-printer.ts";
 
 const { existsSync } = process.getBuiltinModule("node:fs");
 const paths = process.getBuiltinModule("node:path");
@@ -39,7 +40,7 @@ export function chooseStateData(root: string, env = process.env): StateData {
 function warningsOf(root: string, dataDir: string): string[] {
   const hasOtherJobs = (dir: string) =>
     existsSync(paths.join(dir, "launcher")) && canonicalPath(dir) !== canonicalPath(dataDir);
-  const stop = (dir: string) => `\`skein master stop --data ${shellWord(dir)}\``;
+  const stop = (dir: string) => `\`npx skein master stop --data ${shellWord(dir)}\``;
   const warnings = [...pointedTo(root), paths.join(root, usualName)]
     .filter(hasOtherJobs)
     .map(
@@ -48,7 +49,7 @@ function warningsOf(root: string, dataDir: string): string[] {
     );
   for (const dir of pointedTo(root, statePointerName).filter(hasOtherJobs)) {
     warnings.push(
-      `The jobs in ${dir} do not run here, because the project was moved or copied, or the state directory has changed. To take them over, stop the application, run \`skein master stop\` and ${stop(dir)}, and replace ${dataDir} with that folder.`,
+      `The jobs in ${dir} do not run here, because the project was moved or copied, or the state directory has changed. To take them over, stop the application, run \`npx skein master stop\` and ${stop(dir)}, delete ${dataDir}, and move their folder to that path.`,
     );
   }
   if (dataDir.startsWith(root + paths.sep)) {
@@ -64,7 +65,7 @@ export function announce({ dataDir }: StateData): void {
   const mark = Symbol.for(`skein.announced ${dataDir}`);
   if (Reflect.has(globalThis, mark)) return;
   Reflect.set(globalThis, mark, true);
-  process.stderr.write(
-    `skein: Jobs are stored in ${dataDir} (to reset: stop the application, run \`npx skein master stop\`, and delete that folder).\n`,
+  printLine(
+    `Jobs are stored in ${dataDir} (to reset: stop the application, run \`npx skein master stop\`, and delete that folder).`,
   );
 }

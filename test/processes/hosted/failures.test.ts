@@ -122,6 +122,7 @@ test("a worker that an operator has drained says so, and can start again", async
   const where = async () => jobs.job("where", (await jobs.enqueue("where")).id).result();
   await stage.admin.drainWorker(String(await where()));
   await expect.poll(() => kinds(seen)).toEqual(["stopped"]);
+  expect(seen.problem[0]?.message).toMatch(/drained it\. Call start again\.$/);
   await worker.start();
   await where();
 });

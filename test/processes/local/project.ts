@@ -14,7 +14,6 @@ import { createWorker, defineTask } from "skein/worker";
 
 const { DATA: data = ".skein", MASTER: url, TOKEN: token, ORDER: id } = process.env;
 const worker = createWorker({ app: "shop", ...(url ? { url, token } : { data: data === "true" || data }) });
-if (data === "true") worker.on("problem", ({ message }) => console.warn(message));
 const home = process.cwd();
 if (process.env.CHDIR) process.chdir(process.env.CHDIR);
 worker.handle(defineTask({

@@ -31,7 +31,7 @@ import {
   type RunnerAttempt,
   skeinOf,
 } from "./slot-attempt.ts";
-import { createEmit } from "./slot-print.ts";
+import { createEmit } from "./slot-emit.ts";
 import { sendProgress } from "./slot-progress.ts";
 import type { AttemptFiles } from "./slot-files.ts";
 import { stepKeyOf } from "./slot-keys.ts";

@@ -5,13 +5,9 @@
 
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
-import { emittedJson } from "../../../protocol/data/stream-items.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { emittedHeadBytes, unsplitJsonBytesMax } from "../../../protocol/log-record.ts";
 import { processMask } from "../common/process-secrets.ts";
 import { MaskedOutput, type Print } from "../common/secret-mask.ts";
-import { notYet } from "../steps/step-texts.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import type { SlotScope } from "./slot-scope.ts";
@@ -29,10 +25,9 @@ interface Printer {
   readonly runsCommands?: boolean;
 }
 
-const aliveMs = 100;
-const nothing = new Uint8Array(0);
-const lateText =
-  "[skein] ctx.emit was called after its attempt had ended, so the value was dropped";
+/** Above the limit of a log, an empty message at this interval shows activity. */
+export const aliveMs = 100;
+export const nothing = new Uint8Array(0);
 
 /** Sends output up to the per-attempt limit. After that, occasional empty messages show activity. */
 export function createPrint(runner: Printer): Print {
@@ -64,42 +59,6 @@ export function createPrint(runner: Printer): Print {
     saidAt = now;
     runner.outbox.send({ kind: "log", seq, stream, bytes: nothing });
   };
-}
-
-/** Creates `ctx.emit`, whose values go into the log too. It throws SkeinError `bad_input`, `too_large` or `not_yet`. */
-export function createEmit(host: AttemptHost, attempt: RunnerAttempt): (value: unknown) => void {
-  const { seq } = attempt;
-  let sentBytes = 0;
-  let aliveAt = 0;
-  let hasWarned = false;
-  return (value) => {
-    // Values count as output, so an older master would report them as output that it has lost.
-    if (attempt.job.stepsVersion !== 2) throw notYet("ctx.emit");
-    const json = emittedJson(value);
-    if (!attempt.job.splitsValues) checkUnsplit(json);
-    const now = performance.now();
-    if (!host.isRunning(attempt)) {
-      if (!hasWarned) host.within(attempt, () => host.scope.warn(lateText));
-      hasWarned = true;
-    } else if (sentBytes <= limits.logBytesMax) {
-      // One value goes over the limit, so that the worker records the gap.
-      const content = Buffer.from(`${attempt.steps?.currentStep?.name ?? ""}\n${json}`);
-      sentBytes += emittedHeadBytes + content.length;
-      host.outbox.emit(seq, content, now);
-    } else if (now - aliveAt >= aliveMs) {
-      // As with output, a dropped value still resets the idle timeout.
-      aliveAt = now;
-      host.outbox.emit(seq, nothing, now);
-    }
-  };
-}
-
-function checkUnsplit(json: string): void {
-  if (Buffer.byteLength(json) <= unsplitJsonBytesMax) return;
-  const message = "A value of ctx.emit above 64 KiB requires version 0.9.0 on masters and workers.";
-  const hint =
-    "Upgrade all masters, raise the feature level if it is held, and restart this worker. Until then, emit smaller values.";
-  throw Object.assign(new SkeinError("too_large", message, { hint }), { final: true });
 }
 
 /** From now on console.log and process.stdout.write print through `print`, without secrets. */
