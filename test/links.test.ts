@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Agent, getGlobalDispatcher, interceptors, Pool, setGlobalDispatcher } from "undici";
 import type { Dispatcher } from "undici";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { WebSocketServer } from "ws";
 import { createClient } from "../src/client/client.ts";
 import { namedJobsOf } from "../src/client/named/over-client.ts";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
@@ -369,6 +370,18 @@ test("a load balancer that keeps choosing standbys does not put the link off for
     void links.send(enqueueRequest());
     await expect.poll(() => closed, { interval: 1 }).toHaveBeenCalledTimes(tries);
   }
+});
+
+test("a link responds to a close frame with the same status", async () => {
+  const server = new WebSocketServer({ host: "127.0.0.1", port: 0 });
+  onTestFinished(() => server.close());
+  await once(server, "listening");
+  const link = new Link(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, "Bearer a");
+  const [socket] = await once(server, "connection");
+  await vi.waitUntil(() => link.state === "open", waiting);
+  socket.close(4_001);
+  const [status] = await once(socket, "close");
+  expect([status, link.state]).toEqual([4_001, "closed"]);
 });
 
 test("a request does not follow one that is in flight on another link", async () => {
