@@ -545,3 +545,12 @@ test("pausing a queue that nobody uses pauses it, and names the nearest one", as
   retire(jobId);
   expect(await pause("nightly")).not.toHaveProperty("warning");
 });
+
+test("a job with a very wide option fails alone, before the option is converted", async () => {
+  const wide = Object.fromEntries(Array.from({ length: 60_000 }, (_, n) => [`key${n}`, 1]));
+  const jobs = [{ needs: { custom: wide } }, { input: wide }];
+  expect(await enqueue(...jobs.map((job) => ({ task: "order", ...job })))).toMatchObject([
+    { problem: { code: "invalid", detail: expect.stringContaining("custom has 60,000 keys") } },
+    { created: true },
+  ]);
+});

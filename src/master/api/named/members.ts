@@ -24,6 +24,7 @@ import { parseDelay, type Duration } from "../../../protocol/data/duration.ts";
 import { checkRoomToParse, type RequestMemory } from "../http/request-memory.ts";
 import { isDeeper, isObject, parseBody, parseText } from "../http/validation.ts";
 import { refuseTags, textOf } from "../http/validation.ts";
+import { checkWidths } from "../http/wide-objects.ts";
 import { toLargeInput, type LargeInput } from "./large-inputs.ts";
 import { withSqlValues } from "./row-options.ts";
 import { splitBody } from "./split-body.ts";
@@ -85,7 +86,7 @@ export function readMembers(
   parseBody(bodySchema, withoutMembers(body.given));
   // The schema has checked this.
   const { given, exact } = body as Parsed<{ readonly jobs: readonly unknown[] }>;
-  const reading = { wall, policies: new Map<string, GivenOptions>() };
+  const reading = { wall, policies: new Map<string, GivenOptions>(), isLong: parts.length > 0 };
   return given.jobs.map((job, i) => {
     try {
       const part = Array.isArray(job) ? parts[Number(job[0])] : undefined;
@@ -170,10 +171,12 @@ interface Reading {
   readonly wall: number;
   /** The checked policies of this request, by their JSON. */
   readonly policies: Map<string, GivenOptions>;
+  /** The body is long enough for options that are expensive to convert, which precedes their validation. */
+  readonly isLong?: boolean;
 }
 
 /** `exact` is the same member with all digits of its numbers. */
-function readMember(member: unknown, exact: unknown, { wall, policies }: Reading): Member {
+function readMember(member: unknown, exact: unknown, { wall, policies, isLong }: Reading): Member {
   if (!isObject(member) || !isObject(exact)) {
     throw invalid("A job must be an object.", 'For example: {"task": "order", "input": 7}.');
   }
@@ -181,6 +184,7 @@ function readMember(member: unknown, exact: unknown, { wall, policies }: Reading
     const message = `The job is nested deeper than ${limits.nestingMax} levels.`;
     throw invalid(message, "Send the deeply nested part as a string.");
   }
+  if (isLong) checkWidths(enqueuedJobSchema, member);
   let policy: Record<string, unknown> | undefined;
   let own: Record<string, unknown> | undefined;
   for (const name of Object.keys(member)) {
