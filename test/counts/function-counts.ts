@@ -1,8 +1,9 @@
 // Reduces V8's call counters to what one unit of work runs, and compares that with a recorded list.
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { expect } from "vitest";
+import { compareWithList, type Counts, sumOf } from "./recorded-list.ts";
 
 export interface Called {
   readonly url: string;
@@ -10,9 +11,6 @@ export interface Called {
   readonly offset: number;
   readonly count: number;
 }
-
-/** The calls by "module function". */
-type Counts = Map<string, number>;
 
 const margins = { functions: 1.02, calls: 1.05 };
 
@@ -23,16 +21,10 @@ const margins = { functions: 1.02, calls: 1.05 };
 const dependsOnSpeed =
   /^(journal\/sqlite\/(mailbox|writer)|lib\/(thread-calls|deadline)|.*\/loop-lag)$/;
 
-/** Each sample has the calls during one unit. With UPDATE_COUNTS=1, this rewrites the list instead. */
+/** Each sample has the calls during one unit. */
 export function expectRecorded(list: string, samples: readonly (readonly Called[])[]): void {
-  const file = new URL(list, import.meta.url);
   const counts = typicalCounts(samples);
-  if (process.env["UPDATE_COUNTS"]) writeFileSync(file, textOf(counts));
-  const recorded = parse(readFileSync(file, "utf8"));
-  const news = [...counts]
-    .filter(([name, calls]) => calls > (recorded.get(name) ?? 0))
-    .map(([name, calls]) => `  ${name}: ${calls} calls, ${recorded.get(name) ?? "none"} recorded`);
-  const why = `New since ${list}:\n${news.join("\n")}\nSkip that work, or record it with UPDATE_COUNTS=1 and give the reason in the commit`;
+  const { recorded, why } = compareWithList(list, counts, totalsOf(counts));
   expect(counts.size, why).toBeLessThanOrEqual(recorded.size * margins.functions);
   expect(sumOf(counts), why).toBeLessThanOrEqual(sumOf(recorded) * margins.calls);
   expect(counts.size, "The probe is broken, or the list is outdated").toBeGreaterThan(
@@ -40,7 +32,7 @@ export function expectRecorded(list: string, samples: readonly (readonly Called[
   );
 }
 
-/** A function's lower quartile leaves out periodic work. */
+/** Returns the calls by "module function". A function's lower quartile leaves out periodic work. */
 function typicalCounts(samples: readonly (readonly Called[])[]): Counts {
   const byPlace = new Map<string, Called[]>();
   for (const one of samples.flat().sort((a, b) => a.offset - b.offset || b.count - a.count)) {
@@ -74,26 +66,13 @@ function moduleOf({ url, offset }: Called): string {
   return modules.findLast(({ index }) => index <= offset)?.[1] ?? basename(url);
 }
 
-function sumOf(counts: Counts): number {
-  return [...counts.values()].reduce((sum, calls) => sum + calls, 0);
-}
-
-function textOf(counts: Counts): string {
-  const lines = [...counts].map(([name, calls]) => `${name}\t${calls}`).sort();
+function totalsOf(counts: Counts): string[] {
   const subjects = new Map<string, Counts>();
   for (const [name, calls] of counts) {
     const subject = /^(master\/\w+|core\/(jobs|placement)|[^/ ]+)/.exec(name)?.[0] ?? "";
     subjects.set(subject, (subjects.get(subject) ?? new Map<string, number>()).set(name, calls));
   }
   const totalOf = ([name, own]: [string, Counts]) =>
-    `# ${name}: ${own.size} functions, ${sumOf(own)} calls`;
-  return [totalOf(["total", counts]), ...[...subjects].map(totalOf).sort(), ...lines, ""].join(
-    "\n",
-  );
-}
-
-function parse(text: string): Counts {
-  return new Map(
-    Array.from(text.matchAll(/^(.+)\t(\d+)$/gm), ([, name = "", calls]) => [name, Number(calls)]),
-  );
+    `${name}: ${own.size} functions, ${sumOf(own)} calls`;
+  return [totalOf(["total", counts]), ...[...subjects].map(totalOf).sort()];
 }

@@ -80,7 +80,7 @@ const patterns = {
     "test/package.test.ts",
     "test/acceptance/find-and-mend.test.ts",
     "test/chaos/gate-rounds.test.ts",
-    "test/counts/master.test.ts",
+    "test/counts/{command,master}.test.ts",
     "test/connections/gate-cases.test.ts",
     "test/faults/{disks,sudden-disk}.test.ts",
     "test/fleet/joining.test.ts",
