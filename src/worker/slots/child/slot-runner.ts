@@ -191,7 +191,8 @@ export class Runner implements AttemptHost {
   begin(attempt: RunnerAttempt): void {
     this.enter(phase.run);
     attempt.startedAt = performance.now();
-    this.#meter.read(attempt.startedAt);
+    // Only its processes count for a command, and none has run since the attempt's start.
+    if (!this.#runsCommands) this.#meter.read(attempt.startedAt);
   }
 
   end(attempt: RunnerAttempt, code: number, value: string): void {

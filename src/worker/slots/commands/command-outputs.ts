@@ -24,9 +24,7 @@ export interface Outputs {
 }
 
 /** It follows no link, because a link could name anything on the machine. */
-export function findOutputs(folder: string): Outputs {
-  if (readdirSync(folder).length === 0) return { files: [], layout: [] };
-  const root = realpathSync.native(folder);
+export function findOutputs(root: string): Outputs {
   const files: (Output & { readonly found: Stats })[] = [];
   const layout: LayoutEntry[] = [];
   const note = (name: string, text: string) => void layout.push({ kind: "note", name, text });
@@ -45,7 +43,7 @@ export function findOutputs(folder: string): Outputs {
       if (below.length === 0 || mode !== 0o755) layout.push({ kind: "folder", name, mode });
       for (const child of below) names.push(child);
     } else if (found.isSymbolicLink()) {
-      const target = innerTarget(root, name);
+      const target = innerTarget(realpathSync.native(root), name);
       if (target !== undefined) layout.push({ kind: "link", name, target });
       else
         note(

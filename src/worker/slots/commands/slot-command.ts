@@ -365,14 +365,14 @@ class CommandRun {
       ...(discarded.length > 0 && { discarded }),
     };
     if (left.files.length + left.layout.length > 0)
-      return void this.#endWithOutputs(stdout, { ...left, ...more });
+      return this.#endWithOutputs(stdout, { ...left, ...more });
     this.#ended = true;
-    void this.#cleanUp();
+    this.#cleanUp();
     const result: CommandResult = { exitCode: 0, stdout, outputs: {}, ...more };
     endWithText(this.#runner, this.#attempt, JSON.stringify(result));
   }
 
-  async #endWithOutputs(stdout: string, left: Outputs): Promise<void> {
+  #endWithOutputs(stdout: string, left: Outputs): void {
     const runner = this.#runner;
     const attempt = this.#attempt;
     const micros = (performance.now() - attempt.startedAt) * 1_000;
@@ -387,7 +387,7 @@ class CommandRun {
       } catch (error) {
         return this.fail(endReasons.error, `the result could not be stored: ${String(error)}`);
       }
-      await this.#cleanUp();
+      this.#cleanUp();
     }
     runner.endWithOutputs(attempt, outputs);
   }
@@ -414,14 +414,14 @@ class CommandRun {
   fail(reason: EndReason, message: string, more: object = {}): void {
     if (this.#ended) return;
     this.#ended = true;
-    void this.#cleanUp();
+    this.#cleanUp();
     const text = errorJson({ name: "CommandFailed", message, ...more });
     this.#runner.end(this.#attempt, reason.code, text);
   }
 
-  #cleanUp(): Promise<void> {
+  #cleanUp(): void {
     this.#mirrors?.keep();
-    return removeFolder(this.#folder);
+    void removeFolder(this.#folder);
   }
 }
 

@@ -19,10 +19,10 @@ export function shortPathTo(path: string): string {
   const link = join(folder, "s");
   try {
     // This is repeated for each attempt, because /tmp is cleaned from time to time.
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    const found = lstatSync(folder);
+    const found = lstatSync(folder, { throwIfNoEntry: false });
+    if (!found) mkdirSync(folder, 0o700);
     // Another user may have made it first.
-    if (!found.isDirectory() || found.uid !== process.getuid?.()) return path;
+    else if (!found.isDirectory() || found.uid !== process.getuid?.()) return path;
     if (!lstatSync(link, { throwIfNoEntry: false })) symlinkSync(slot, link);
     return join(link, rest);
   } catch {
