@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { callerNameProblem, concurrencyKeyProblem } from "./model/caller-names.ts";
 import { workerIdPattern, hashPattern, jobPrefixPattern, namePattern } from "./ids.ts";
+import { lazyObject } from "./lazy-object.ts";
 import { limits } from "./limits.ts";
 
 const nameRule = "letters, digits and _ . : @ # -, at most 128";
@@ -39,17 +40,17 @@ export const jobRef = z.string().regex(jobPrefixPattern, "a job id, or at least 
 export const callerPath = z.object({ task: name, id: z.string() });
 
 export const page = <T extends z.ZodType>(items: T) =>
-  z.object({
+  lazyObject(() => ({
     items: z.array(items),
     /** The number of matching items on all pages. */
     total: z.int(),
     nextCursor: z.string().nullable(),
     /** The reason that the items or the total are incomplete. */
     partial: z.string().optional(),
-  });
+  }));
 /** A page of a list whose total may be unknown. */
 export const uncountedPage = <T extends z.ZodType>(items: T) =>
-  page(items).extend({ total: z.int().nullable() });
+  lazyObject(() => ({ ...page(items).shape, total: z.int().nullable() }));
 export const pageQuery = {
   limit: z.coerce.number().int().min(1).max(1000).default(100),
   cursor: z.string().optional(),

@@ -2,6 +2,7 @@
 // items.
 
 import { z } from "zod";
+import { lazyObject } from "./lazy-object.ts";
 import { workerStates } from "./model/workers.ts";
 import { workSchema } from "./summary-views.ts";
 import { counts } from "./views.ts";
@@ -12,7 +13,7 @@ import { jobPhases } from "./model.ts";
 
 const level = z.enum(["ok", "warn", "bad"]);
 
-export const overviewSchema = z.object({
+export const overviewSchema = lazyObject(() => ({
   /** One or a few sentences, problems first. */
   verdict: z.string(),
   level,
@@ -91,7 +92,7 @@ export const overviewSchema = z.object({
       loss: z.int().optional(),
     }),
   ),
-});
+}));
 export type OverviewView = z.infer<typeof overviewSchema>;
 
 /** The part of the overview that the event stream sends every second. */
@@ -99,7 +100,7 @@ export type OverviewBrief = Omit<OverviewView, "workers" | "running" | "failing"
   readonly workers: { readonly total: number };
 };
 
-export const seriesSchema = z.object({
+export const seriesSchema = lazyObject(() => ({
   /** The wall-clock time of the first point, in ms. */
   from: z.number(),
   stepMs: z.int(),
@@ -116,14 +117,14 @@ export const seriesSchema = z.object({
   used: z.array(z.number()),
   total: z.array(z.number()),
   oldestWaitMs: z.array(z.int()),
-});
+}));
 export type SeriesView = z.infer<typeof seriesSchema>;
 
 // ── a job ────────────────────────────────────────────────────────────────────────────────
 
 const column = z.array(z.number());
 
-export const streamSchema = z.object({
+export const streamSchema = lazyObject(() => ({
   /** Wall clock in ms; times below are ms after `from`. */
   from: z.number(),
   to: z.number(),
@@ -156,10 +157,10 @@ export const streamSchema = z.object({
     .nullable(),
   /** A description of how idle the slots were, and why. */
   verdict: z.string(),
-});
+}));
 export type StreamView = z.infer<typeof streamSchema>;
 
-export const gridSchema = z.object({
+export const gridSchema = lazyObject(() => ({
   tasks: z.int(),
   /** Tasks per cell. The last cell may have fewer. */
   perCell: z.int(),
@@ -169,10 +170,10 @@ export const gridSchema = z.object({
   asking: z.array(z.int()).optional(),
   /** The same for suspended tasks. */
   suspended: z.array(z.int()).optional(),
-});
+}));
 export type GridView = z.infer<typeof gridSchema>;
 
-export const errorGroupsSchema = z.object({
+export const errorGroupsSchema = lazyObject(() => ({
   groups: z.array(
     z.object({
       fingerprint: z.string(),
@@ -192,10 +193,10 @@ export const errorGroupsSchema = z.object({
   looked: z.int(),
   /** The reason that the result is incomplete, or null. */
   partial: z.string().nullable(),
-});
+}));
 export type ErrorGroupsView = z.infer<typeof errorGroupsSchema>;
 
-export const jobGraphSchema = z.object({
+export const jobGraphSchema = lazyObject(() => ({
   nodes: z.array(
     z.object({
       job: z.string(),
@@ -214,5 +215,5 @@ export const jobGraphSchema = z.object({
   edges: z.array(z.object({ from: z.string(), to: z.string(), mode: z.enum(["all", "each"]) })),
   /** The reason that the result is incomplete, or null. */
   partial: z.string().nullable(),
-});
+}));
 export type JobGraphView = z.infer<typeof jobGraphSchema>;

@@ -1,10 +1,11 @@
 // The API's response schemas that sum up many jobs: their counts, their errors, and the activity of their queues.
 
 import { z } from "zod";
+import { lazyObject } from "./lazy-object.ts";
 import { jobPhases } from "./model.ts";
 
 /** Why a task of a job failed. */
-export const jobFailureSchema = z.object({
+export const jobFailureSchema = lazyObject(() => ({
   task: z.int(),
   reason: z.string(),
   /** The error's name, such as "TypeError". */
@@ -13,7 +14,7 @@ export const jobFailureSchema = z.object({
   message: z.string(),
   /** Equal for errors that differ only by numbers, ids and quoted names. The filter `error:GROUP` finds failed jobs by it. */
   group: z.string(),
-});
+}));
 export type JobFailure = z.infer<typeof jobFailureSchema>;
 
 const ended = { succeeded: z.int(), failed: z.int(), cancelled: z.int() };
@@ -26,16 +27,16 @@ const phaseCounts = z.record(z.enum(jobPhases), z.int());
 /** The unfinished jobs and tasks by their phase. Masters up to 0.7.0 omit it. */
 export const workSchema = z.object({ jobs: phaseCounts, tasks: phaseCounts }).optional();
 
-export const jobCountsSchema = z.object({
+export const jobCountsSchema = lazyObject(() => ({
   total: z.int(),
   states: z.object({ open: z.int(), waiting: z.int(), running: z.int(), ...ended }),
   stillFailed,
   /** With `phases=true`: the unfinished jobs by their phase. */
   phases: phaseCounts.optional(),
-});
+}));
 export type JobCountsView = z.infer<typeof jobCountsSchema>;
 
-export const jobErrorsSchema = z.object({
+export const jobErrorsSchema = lazyObject(() => ({
   /** The 100 largest, in descending order. */
   groups: z.array(
     jobFailureSchema.omit({ task: true }).extend({
@@ -51,12 +52,12 @@ export const jobErrorsSchema = z.object({
   looked: z.int(),
   /** The reason that the result is incomplete, or null. */
   partial: z.string().nullable(),
-});
+}));
 export type JobErrorsView = z.infer<typeof jobErrorsSchema>;
 
 const column = z.array(z.int());
 
-export const queueActivitySchema = z.object({
+export const queueActivitySchema = lazyObject(() => ({
   items: z.array(
     z.object({
       queue: z.string(),
@@ -79,5 +80,5 @@ export const queueActivitySchema = z.object({
   ),
   /** The reason that queues are missing, or null. */
   partial: z.string().nullable(),
-});
+}));
 export type QueueActivityView = z.infer<typeof queueActivitySchema>;

@@ -1,6 +1,7 @@
 // The API's response schemas for jobs, tasks, workers, queues, and the cluster.
 
 import { z } from "zod";
+import { lazyObject } from "./lazy-object.ts";
 import { measuredSchema } from "./compute/slot-samples.ts";
 import { eventKinds, eventLevels } from "./event.ts";
 import { devicesSchema } from "./fields.ts";
@@ -18,7 +19,7 @@ import { attemptUseSchema } from "./compute/use-view.ts";
 import type { jobLogsSchema, logLineSchema } from "./data/log-views.ts";
 import { placeCountsSchema, placesSchema } from "./apps/place-views.ts";
 
-export const counts = z.object({
+export const counts = lazyObject(() => ({
   waiting: z.int(),
   ready: z.int(),
   backoff: z.int(),
@@ -26,9 +27,9 @@ export const counts = z.object({
   succeeded: z.int(),
   failed: z.int(),
   cancelled: z.int(),
-});
+}));
 
-export const jobSchema = z.object({
+export const jobSchema = lazyObject(() => ({
   id: z.string(),
   number: z.int(),
   state: z.enum(jobStates),
@@ -176,10 +177,10 @@ export const jobSchema = z.object({
     })
     .partial()
     .optional(),
-});
+}));
 export type JobView = z.infer<typeof jobSchema>;
 
-const attemptSchema = z.object({
+const attemptSchema = lazyObject(() => ({
   attempt: z.int(),
   worker: z.string(),
   /** For a named job, except in lists: the version of the app that the worker ran. */
@@ -198,20 +199,21 @@ const attemptSchema = z.object({
   devices: devicesSchema.optional(),
   log: z.object({ worker: z.string(), file: z.string(), length: z.int() }).nullable(),
   error: z.unknown().nullable(),
-});
+}));
 
 /** An attempt in a list, with its job, its task, and the start of its error message. */
-export const listedAttemptSchema = attemptSchema.omit({ error: true }).extend({
+export const listedAttemptSchema = lazyObject(() => ({
+  ...attemptSchema.omit({ error: true }).shape,
   job: z.string(),
   task: z.int(),
   name: z.string(),
   /** The name of the task definition, or null if the job has left the archive. */
   definition: z.string().nullable(),
   message: z.string().nullable(),
-});
+}));
 export type ListedAttemptView = z.infer<typeof listedAttemptSchema>;
 
-export const taskSchema = z.object({
+export const taskSchema = lazyObject(() => ({
   job: z.string(),
   task: z.int(),
   name: z.string(),
@@ -241,10 +243,11 @@ export const taskSchema = z.object({
   asleep: z.literal(true).optional(),
   /** Set if the task is in `backoff` because it is suspended. Lists up to 10 of its waits. */
   suspended: z.array(waitSchema).optional(),
-});
+}));
 export type TaskView = z.infer<typeof taskSchema>;
 
-export const taskDetailSchema = taskSchema.extend({
+export const taskDetailSchema = lazyObject(() => ({
+  ...taskSchema.shape,
   attempts: z.array(attemptSchema),
   /** For a command: the shell-quoted command line, with the input filled in. */
   command: z.string().optional(),
@@ -258,10 +261,10 @@ export const taskDetailSchema = taskSchema.extend({
   result: z.unknown().optional(),
   unusable: z.string().optional().describe("Why the result of a success could not be stored."),
   error: z.unknown().optional(),
-});
+}));
 export type TaskDetailView = z.infer<typeof taskDetailSchema>;
 
-export const whySchema = z.object({
+export const whySchema = lazyObject(() => ({
   task: z.string(),
   state: z.string(),
   /** The same as the task's. */
@@ -301,12 +304,12 @@ export const whySchema = z.object({
       reasons: z.array(z.object({ rule: z.string(), text: z.string(), ms: z.number() })),
     })
     .optional(),
-});
+}));
 export type WhyView = z.infer<typeof whySchema>;
 export type JobLogsView = z.infer<typeof jobLogsSchema>;
 export type LogLineView = z.infer<typeof logLineSchema>;
 
-export const workerSchema = z.object({
+export const workerSchema = lazyObject(() => ({
   id: z.string(),
   number: z.int(),
   incarnation: z.string(),
@@ -344,10 +347,11 @@ export const workerSchema = z.object({
    * none, and null while the responding master does not know.
    */
   lastCopies: z.int().nullable().optional(),
-});
+}));
 export type WorkerView = z.infer<typeof workerSchema>;
 
-export const workerDetailSchema = workerSchema.extend({
+export const workerDetailSchema = lazyObject(() => ({
+  ...workerSchema.shape,
   /** The time of the last state change. For a lost worker, `reason` gives the cause. */
   changed: z.string().nullable(),
   reason: z.string().nullable(),
@@ -355,10 +359,10 @@ export const workerDetailSchema = workerSchema.extend({
   exits: z.boolean(),
   /** The assigned tasks, by job. */
   jobs: z.array(z.object({ job: z.string(), tasks: z.int() })),
-});
+}));
 export type WorkerDetailView = z.infer<typeof workerDetailSchema>;
 
-export const queueSchema = z.object({
+export const queueSchema = lazyObject(() => ({
   name: z.string(),
   paused: z.boolean(),
   pausedReason: z.string().nullable(),
@@ -380,10 +384,11 @@ export const queueSchema = z.object({
   phases: workSchema,
   /** Only in the response to a pause: nobody uses the queue, so its name may be misspelled. */
   warning: z.string().optional(),
-});
+}));
 export type QueueView = z.infer<typeof queueSchema>;
 
-export const queueDetailSchema = queueSchema.extend({
+export const queueDetailSchema = lazyObject(() => ({
+  ...queueSchema.shape,
   by: z.string(),
   namespace: z.string(),
   /** Amounts that its tasks hold now, in thousandths. */
@@ -392,10 +397,10 @@ export const queueDetailSchema = queueSchema.extend({
   ready: z.array(
     z.object({ needs: z.string(), priority: z.int(), tasks: z.int(), idleMs: z.number() }),
   ),
-});
+}));
 export type QueueDetailView = z.infer<typeof queueDetailSchema>;
 
-export const statusSchema = z.object({
+export const statusSchema = lazyObject(() => ({
   verdict: z.string(),
   journal: z.object({
     id: z.string(),
@@ -472,12 +477,12 @@ export const statusSchema = z.object({
   database: databaseSchema.optional(),
   /** Only the leader of a cluster on PostgreSQL, or with a bucket, reports this. */
   store: storeSchema.optional(),
-});
+}));
 export type StatusView = z.infer<typeof statusSchema>;
 
 export const versionSchema = z.object({ version: z.string(), protocol: z.int(), node: z.string() });
 
-export const eventSchema = z.object({
+export const eventSchema = lazyObject(() => ({
   /** The event's position in the timeline: index.n. */
   id: z.string(),
   /** The wall-clock time of the event's batch, in ISO 8601. */
@@ -508,7 +513,7 @@ export const eventSchema = z.object({
       until: z.string().nullable(),
     })
     .optional(),
-});
+}));
 export type EventView = z.infer<typeof eventSchema>;
 
 /** The heartbeat that the event stream sends every second. */

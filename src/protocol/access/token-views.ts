@@ -1,12 +1,13 @@
 // What the API says about tokens. No view contains a token or its hash, except the answer to a new master.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 import { tokenRoles } from "../model/cluster.ts";
 
 /** Only an invitation can have the role "master". */
 export const roleSchema = z.enum(tokenRoles);
 
-export const tokenSchema = z.object({
+export const tokenSchema = lazyObject(() => ({
   name: z.string(),
   /** For an invitation: the role that it grants. */
   role: roleSchema,
@@ -26,35 +27,41 @@ export const tokenSchema = z.object({
   expires: z.string().nullable(),
   state: z.enum(["active", "used", "expired", "ended"]),
   ended: z.object({ by: z.string(), at: z.string() }).nullable(),
-});
+}));
 export type TokenView = z.output<typeof tokenSchema>;
 
-export const whoamiSchema = tokenSchema
-  .pick({ name: true, role: true, invitation: true, shared: true, on: true, expires: true })
-  .extend({
-    ...tokenSchema.pick({ app: true, queues: true }).shape,
-    /** Whether this is the cluster's own token. */
-    own: z.boolean(),
-    /** Only for a pass: the attempt that it belongs to, with the id of its job. */
-    pass: z.object({ job: z.string(), task: z.int(), attempt: z.int() }).optional(),
-    journalId: z.string(),
-    /** The pin for new tokens, in hex. It is null if the cluster has no key. */
-    pin: z.string().nullable(),
-    /** The SHA-256 of the cluster's public key in base64, for `curl --pinnedpubkey sha256//…`. */
-    fingerprint: z.string().nullable(),
-    /** The masters' addresses. Those of the responding master come first. */
-    masters: z.array(z.string()),
-    /** The `--public-url` of the responding master. */
-    publicUrl: z.string().optional(),
-    /**
-     * Present if the responding master serves /skein.tgz, as all do from 0.7.0 on. With `needsFixedName`, the
-     * first https address may present the pinned key only to a client that asks for master.skein.internal.
-     */
-    package: z.object({ needsFixedName: z.boolean() }).optional(),
-  });
+export const whoamiSchema = lazyObject(() => ({
+  ...tokenSchema.pick({
+    name: true,
+    role: true,
+    invitation: true,
+    shared: true,
+    on: true,
+    expires: true,
+  }).shape,
+  ...tokenSchema.pick({ app: true, queues: true }).shape,
+  /** Whether this is the cluster's own token. */
+  own: z.boolean(),
+  /** Only for a pass: the attempt that it belongs to, with the id of its job. */
+  pass: z.object({ job: z.string(), task: z.int(), attempt: z.int() }).optional(),
+  journalId: z.string(),
+  /** The pin for new tokens, in hex. It is null if the cluster has no key. */
+  pin: z.string().nullable(),
+  /** The SHA-256 of the cluster's public key in base64, for `curl --pinnedpubkey sha256//…`. */
+  fingerprint: z.string().nullable(),
+  /** The masters' addresses. Those of the responding master come first. */
+  masters: z.array(z.string()),
+  /** The `--public-url` of the responding master. */
+  publicUrl: z.string().optional(),
+  /**
+   * Present if the responding master serves /skein.tgz, as all do from 0.7.0 on. With `needsFixedName`, the
+   * first https address may present the pinned key only to a client that asks for master.skein.internal.
+   */
+  package: z.object({ needsFixedName: z.boolean() }).optional(),
+}));
 export type WhoamiView = z.output<typeof whoamiSchema>;
 
-export const joinedSchema = z.object({
+export const joinedSchema = lazyObject(() => ({
   role: roleSchema,
   name: z.string(),
   masters: z.array(z.string()),
@@ -63,10 +70,10 @@ export const joinedSchema = z.object({
   master: z
     .object({ token: z.string(), key: z.string(), certificate: z.string(), journalUrl: z.string() })
     .optional(),
-});
+}));
 export type JoinedView = z.output<typeof joinedSchema>;
 
-export const endedTokensSchema = z.object({
+export const endedTokensSchema = lazyObject(() => ({
   name: z.string(),
   /** The tokens and invitations that were revoked. A repeated request lists the same ones. */
   ended: z.array(tokenSchema),
@@ -79,5 +86,5 @@ export const endedTokensSchema = z.object({
   schedules: z.array(z.string()).optional(),
   /** The tokens and invitations created by this name that are still valid. */
   made: z.array(tokenSchema),
-});
+}));
 export type EndedTokensView = z.output<typeof endedTokensSchema>;

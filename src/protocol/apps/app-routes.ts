@@ -1,6 +1,7 @@
 // The routes that list and change apps, and their views.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { jobUseSchema, slotUseSchema } from "../compute/use-view.ts";
 import { appLabel } from "../fields.ts";
@@ -11,7 +12,7 @@ import { appActivitySchema } from "./task-activity.ts";
 
 const labels = z.record(z.string(), z.string());
 
-const versionSchema = z.object({
+const versionSchema = lazyObject(() => ({
   version: z.string(),
   /** The ids of its workers that are neither lost nor gone. */
   workers: z.array(z.string()),
@@ -20,18 +21,18 @@ const versionSchema = z.object({
   /** When it was first seen, and when its last worker left. `left` is null while it has one. */
   seen: z.string(),
   left: z.string().nullable(),
-});
+}));
 
-const retrySchema = z.object({
+const retrySchema = lazyObject(() => ({
   attempts: z.int(),
   backoffMs: z.int(),
   backoffMaxMs: z.int(),
   /** The delay after each failure, if the backoff is a list. The two fields above are then its first and longest delay. */
   backoffListMs: z.array(z.int()).readonly().optional(),
   finalErrors: z.array(z.string()),
-});
+}));
 
-const taskSchema = z.object({
+const taskSchema = lazyObject(() => ({
   name: z.string(),
   /** The version whose definition holds for this name. */
   version: z.string(),
@@ -61,9 +62,9 @@ const taskSchema = z.object({
     })
     .nullable(),
   perSlot: z.int(),
-});
+}));
 
-const appSchema = z.object({
+const appSchema = lazyObject(() => ({
   name: z.string(),
   /** The version that new jobs and new attempts take their policy from. */
   current: z.string(),
@@ -79,7 +80,7 @@ const appSchema = z.object({
         .extend({ tasks: z.array(z.string()), slot: slotUseSchema }),
     )
     .optional(),
-});
+}));
 export type AppView = z.infer<typeof appSchema>;
 
 export const appRoutes = {

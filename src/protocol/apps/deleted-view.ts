@@ -1,6 +1,7 @@
 // The response to the deletion of a job, and its preview.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 import { endStates } from "../model.ts";
 
 export const deletedSchema = z.object({
@@ -12,7 +13,7 @@ export const deletedSchema = z.object({
 });
 export type DeletedView = z.infer<typeof deletedSchema>;
 
-export const deletionPreviewSchema = z.object({
+export const deletionPreviewSchema = lazyObject(() => ({
   /** The job with its children, undos and other runs. */
   jobs: z.int(),
   /** The other runs. The state of an unfinished one is null. */
@@ -25,5 +26,5 @@ export const deletionPreviewSchema = z.object({
   ),
   /** The caller-assigned id that would be released. */
   callerId: z.string().optional(),
-});
+}));
 export type DeletionPreview = z.infer<typeof deletionPreviewSchema>;

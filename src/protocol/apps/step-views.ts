@@ -1,17 +1,18 @@
 // The views of steps, waits and undos.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 import { endStates, jobStates } from "../model.ts";
 
 /** A wait that has not ended. It is a `ctx.sleep`, a `ctx.waitFor` or a `ctx.invoke`. */
-export const waitSchema = z.object({
+export const waitSchema = lazyObject(() => ({
   name: z.string(),
   kind: z.enum(["sleep", "event", "child"]),
   /** Its deadline. It is null for a child. */
   until: z.string().nullable(),
   /** This sleep is the backoff of the step with its name. */
   isBackoff: z.literal(true).optional(),
-});
+}));
 export type WaitView = z.infer<typeof waitSchema>;
 
 const errorSchema = z.object({
@@ -21,7 +22,7 @@ const errorSchema = z.object({
 });
 
 /** One run of a step's function that was recorded. */
-const trySchema = z.object({
+const trySchema = lazyObject(() => ({
   /** The attempt that ran it, and the version of its app. Both are absent for an inherited step. */
   attempt: z.int().optional(),
   version: z.string().optional(),
@@ -36,10 +37,10 @@ const trySchema = z.object({
     .optional(),
   /** The step has `once`, and this try has withdrawn its start with `noEffect`. */
   noEffect: z.literal(true).optional(),
-});
+}));
 export type TryView = z.infer<typeof trySchema>;
 
-export const stepSchema = z.object({
+export const stepSchema = lazyObject(() => ({
   name: z.string(),
   kind: z.enum(["step", "sleep", "event", "child"]),
   /** `abandoned` is a wait that was open when its task ended. An event is `done` as soon as it has arrived. */
@@ -78,7 +79,7 @@ export const stepSchema = z.object({
   childState: z.enum(endStates).optional(),
   /** It ended in the job that this one retries. Its times are those of the retry's creation. */
   inherited: z.literal(true).optional(),
-});
+}));
 export type StepView = z.infer<typeof stepSchema>;
 
 /** A step whose function has run for a second or more, and that has no record yet. */
@@ -86,27 +87,27 @@ const runningSchema = z.object({ name: z.string(), attempt: z.int(), started: z.
 export type RunningStepView = z.infer<typeof runningSchema>;
 
 /** A time in which a step could not begin: a recorded backoff, or the wait for the acknowledgement of a loss. */
-const delaySchema = z.object({
+const delaySchema = lazyObject(() => ({
   /** The empty name stands for the entire function of an undo. */
   name: z.string(),
   cause: z.enum(["backoff", "loss"]),
   began: z.string(),
   /** Null if it is still open, or was when the task ended. */
   ended: z.string().nullable(),
-});
+}));
 export type StepDelayView = z.infer<typeof delaySchema>;
 
-export const undoSchema = z.object({
+export const undoSchema = lazyObject(() => ({
   task: z.int(),
   /** The undo's job, or its latest retry. It is null while the undo is pending. */
   job: z.string().nullable(),
   state: z.enum(["pending", ...jobStates]),
   /** For a pending undo: a phrase that completes "It waits for". */
   waitsFor: z.string().optional(),
-});
+}));
 export type UndoView = z.infer<typeof undoSchema>;
 
-export const stepsSchema = z.object({
+export const stepsSchema = lazyObject(() => ({
   job: z.string(),
   task: z.int(),
   /** In the order in which they were first recorded. */
@@ -121,5 +122,5 @@ export const stepsSchema = z.object({
   undo: undoSchema.optional(),
   /** The reason that the items may be incomplete. */
   partial: z.string().optional(),
-});
+}));
 export type StepsView = z.infer<typeof stepsSchema>;

@@ -1,18 +1,19 @@
 // The figures of named tasks over time, as `GET /v1/apps:activity` returns them.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 
 const column = z.array(z.int());
 
 /** In milliseconds, estimated to within 9%. The percentiles are null if nothing was measured. */
-const timesSchema = z.object({
+const timesSchema = lazyObject(() => ({
   p50: z.number().nullable(),
   p95: z.number().nullable(),
   /** The 95th percentile in each time bucket. */
   points: z.array(z.number().nullable()),
-});
+}));
 
-const taskSchema = z.object({
+const taskSchema = lazyObject(() => ({
   task: z.string(),
   app: z.string(),
   /** Set while most of the task's recent jobs fail, whatever the span. */
@@ -58,10 +59,10 @@ const taskSchema = z.object({
   wait: timesSchema,
   /** The run time of attempts. A suspension ends an attempt. */
   run: timesSchema,
-});
+}));
 export type TaskActivity = z.infer<typeof taskSchema>;
 
-export const appActivitySchema = z.object({
+export const appActivitySchema = lazyObject(() => ({
   /** The wall-clock time at which the first time bucket begins, in ms. The last one is not over yet. */
   from: z.number(),
   stepMs: z.int(),
@@ -75,5 +76,5 @@ export const appActivitySchema = z.object({
   deploys: z.array(z.object({ app: z.string(), version: z.string(), at: z.string() })),
   /** The reason that the result is incomplete, or null. */
   partial: z.string().nullable(),
-});
+}));
 export type AppActivityView = z.infer<typeof appActivitySchema>;

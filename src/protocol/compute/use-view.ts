@@ -1,6 +1,7 @@
 // What attempts and jobs have used. A figure that was not measured is absent, and never 0.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 
 const whole = z.int().min(0);
 
@@ -22,7 +23,7 @@ export const slotUseSchema = z.object({
   bytes: whole,
 });
 
-export const jobUseSchema = z.object({
+export const jobUseSchema = lazyObject(() => ({
   reserved: amounts,
   /** Set if hosted workers handle its task and nothing was measured. They reserve nothing either. */
   hosted: z.literal(true).optional(),
@@ -45,5 +46,5 @@ export const jobUseSchema = z.object({
       room: z.object({ now: z.int(), advised: z.int() }).optional(),
     })
     .optional(),
-});
+}));
 export type JobUseView = z.infer<typeof jobUseSchema>;

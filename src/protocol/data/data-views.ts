@@ -1,8 +1,9 @@
 // The API's response schemas for kept values, and for the copies of stored payloads.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 
-export const nameSchema = z.object({
+export const nameSchema = lazyObject(() => ({
   name: z.string(),
   kind: z.enum(["file", "folder", "value"]),
   /** The size of a file or directory. For a value: the size of its JSON and of all its files. */
@@ -13,10 +14,10 @@ export const nameSchema = z.object({
   /** ISO 8601 times. `until` is null if the value is kept until it is removed. */
   kept: z.string(),
   until: z.string().nullable(),
-});
+}));
 export type NameView = z.infer<typeof nameSchema>;
 
-export const copiesSchema = z.object({
+export const copiesSchema = lazyObject(() => ({
   hash: z.string(),
   /** Null if no copy has been reported. */
   size: z.number().nullable(),
@@ -27,18 +28,19 @@ export const copiesSchema = z.object({
   away: z.array(z.string()),
   /** Its location in the store, if any. All other copies are then caches. */
   store: z.enum(["database", "bucket"]).optional(),
-});
+}));
 export type CopiesView = z.infer<typeof copiesSchema>;
 
-export const nameDetailSchema = nameSchema.extend({
+export const nameDetailSchema = lazyObject(() => ({
+  ...nameSchema.shape,
   /** The value's files, and the value itself if it is stored. `name` is null for the latter. */
   payloads: z.array(copiesSchema.extend({ name: z.string().nullable() })),
   /** The ids of at most 100 jobs that use one of these payloads, newest first. */
   jobs: z.array(z.string()),
-});
+}));
 export type NameDetailView = z.infer<typeof nameDetailSchema>;
 
-export const blobsSchema = z.object({
+export const blobsSchema = lazyObject(() => ({
   /** False after an election, until all workers have listed their blobs. */
   complete: z.boolean(),
   names: z.int(),
@@ -66,7 +68,7 @@ export const blobsSchema = z.object({
       receivedBytes: z.number(),
     }),
   ),
-});
+}));
 export type BlobsView = z.infer<typeof blobsSchema>;
 
 export const freedSchema = z.object({

@@ -1,9 +1,10 @@
 // The response schemas for the output of a whole job.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 
 /** A line that an attempt printed. */
-export const logLineSchema = z.object({
+export const logLineSchema = lazyObject(() => ({
   /** Unique within the job and the same on every master. Followers use it to drop duplicates. */
   id: z.string(),
   task: z.int(),
@@ -13,9 +14,9 @@ export const logLineSchema = z.object({
   stream: z.enum(["stdout", "stderr"]),
   /** The line without its newline. Invalid UTF-8 is replaced with U+FFFD. */
   text: z.string(),
-});
+}));
 
-export const jobLogsSchema = z.object({
+export const jobLogsSchema = lazyObject(() => ({
   items: z.array(logLineSchema),
   /** More may follow even if `items` is short or empty, because each request scans a limited amount. */
   nextCursor: z.string().nullable(),
@@ -24,4 +25,4 @@ export const jobLogsSchema = z.object({
   /** The delay until new output is available, if the worker and masters are healthy. */
   lateMs: z.int(),
   partial: z.string().optional(),
-});
+}));

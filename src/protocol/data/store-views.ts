@@ -1,8 +1,9 @@
 // What the status says about a cluster's history, its database and its store.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 
-export const databaseSchema = z.object({
+export const databaseSchema = lazyObject(() => ({
   /** It has no user or password. */
   address: z.string(),
   /** The bytes that count against `bytesMax`, which is `--database-max`. */
@@ -29,9 +30,9 @@ export const databaseSchema = z.object({
   logSettings: z.array(z.string()).optional(),
   /** The publications that include any of Skein's tables. */
   publications: z.array(z.string()).optional(),
-});
+}));
 
-export const storeSchema = z.object({
+export const storeSchema = lazyObject(() => ({
   /** `failure` says why the latest call failed, and what to do. */
   bucket: z
     .object({
@@ -48,4 +49,4 @@ export const storeSchema = z.object({
   checkpoint: z.object({ index: z.int(), at: z.string(), bytes: z.number() }).nullish(),
   /** What the loss of all machines would take. `state` stands for jobs and results. Null while it is being counted. */
   onlyOnMachines: z.object({ state: z.boolean(), payloads: z.int(), blobs: z.int() }).nullable(),
-});
+}));

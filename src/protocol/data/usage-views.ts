@@ -1,6 +1,7 @@
 // What the status says about the memory that the state uses, and the disk space that the history uses.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 
 export const memorySchema = z.object({
   bytes: z.int(),
@@ -10,11 +11,11 @@ export const memorySchema = z.object({
   master: z.string(),
 });
 
-export const historySchema = z.object({
+export const historySchema = lazyObject(() => ({
   since: z.string(),
   batch: z.int(),
   bytes: z.number(),
   bytesMax: z.number(),
   /** True if `bytesMax` makes the history cover less time than `historyMs`. */
   cutBySize: z.boolean().optional(),
-});
+}));

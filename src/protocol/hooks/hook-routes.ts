@@ -1,6 +1,7 @@
 // The routes for hooks, and their views. No message of a schema may repeat a webhook's URL or secret (C10).
 
 import { z } from "zod";
+import { lazyObject, lazyStrictObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { name } from "../fields.ts";
 import { limits } from "../limits.ts";
@@ -10,7 +11,7 @@ import type { HookEvent } from "./hook-event.ts";
 
 const eventType = z.enum(hookEventTypes);
 
-const settingsSchema = z.strictObject({
+const settingsSchema = lazyStrictObject(() => ({
   on: z.array(eventType).min(1).max(20),
   /** Limits job events to these tasks. It does not filter troubles. */
   for: z.array(name).max(limits.hookTasksMax).optional(),
@@ -19,10 +20,10 @@ const settingsSchema = z.strictObject({
   url: z.string().max(2_048).optional(),
   /** Signs the calls: "whsec_" and 24 to 64 bytes in base64. */
   secret: z.string().max(128).optional(),
-});
+}));
 export type HookSettingsInput = z.input<typeof settingsSchema>;
 
-const hookSchema = z.object({
+const hookSchema = lazyObject(() => ({
   name: z.string(),
   /** The owner, on whose behalf the jobs are submitted. */
   by: z.string(),
@@ -45,18 +46,19 @@ const hookSchema = z.object({
   last: z.object({ job: z.string(), created: z.string() }).nullable(),
   /** When the settings last changed. */
   set: z.string(),
-});
+}));
 export type HookView = z.infer<typeof hookSchema>;
 
 /** `changed` is false if the hook was like this already. */
-const changedSchema = hookSchema.extend({
+const changedSchema = lazyObject(() => ({
+  ...hookSchema.shape,
   changed: z.boolean(),
   /** Only when a hook is set: nobody uses a task in `for`, so its name may be misspelled. */
   warning: z.string().optional(),
-});
+}));
 export type HookChangedView = z.infer<typeof changedSchema>;
 
-const workSchema = z.object({
+const workSchema = lazyObject(() => ({
   // The cast is safe: only masters make this answer. The SDK's reference describes the events.
   events: z.array(z.unknown() as z.ZodType<HookEvent>),
   /** For a task: the stored payload that is the input of the job in the event. */
@@ -70,7 +72,7 @@ const workSchema = z.object({
       counts: z.record(z.string(), z.int()),
     })
     .optional(),
-});
+}));
 export type HookWorkView = z.infer<typeof workSchema>;
 
 const path = "/v1/hooks/:hook";

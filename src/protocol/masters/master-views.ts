@@ -1,17 +1,18 @@
 // The masters of a cluster, as the API lists them.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 
-export const archiveGapsSchema = z.object({
+export const archiveGapsSchema = lazyObject(() => ({
   /** The ranges of batches that the archive is missing. */
   missing: z.array(z.object({ first: z.int(), last: z.int() })).readonly(),
   /** A standby takes over as usual only if the repair is `impossible`, because no master has the batches. */
   repair: z.enum(["running", "pending", "impossible"]),
   /** Why the last attempt at a repair failed. */
   error: z.string().optional(),
-});
+}));
 
-export const masterSchema = z.object({
+export const masterSchema = lazyObject(() => ({
   id: z.string(),
   /** Only the leader knows the state of the standbys. A standby reports the others as "unknown". */
   state: z.enum(["leading", "standing by", "away", "unknown"]),
@@ -37,15 +38,15 @@ export const masterSchema = z.object({
   clockMs: z.number().nullable(),
   /** The time of the master's election. */
   since: z.string().nullable(),
-});
+}));
 export type MasterView = z.infer<typeof masterSchema>;
 
-export const mastersSchema = z.object({
+export const mastersSchema = lazyObject(() => ({
   items: z.array(masterSchema),
   term: z.int(),
   /** A description of the failures that the cluster can survive. */
   survives: z.string(),
   /** Present if the set of masters can change. A client then drops the addresses that are no longer listed. */
   disposable: z.boolean().optional(),
-});
+}));
 export type MastersView = z.infer<typeof mastersSchema>;

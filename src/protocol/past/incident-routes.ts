@@ -2,12 +2,13 @@
 // `withLocalTimes` in local-times.ts shows them by the reader's clock.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import type { Route } from "../route.ts";
 import { when } from "./when-field.ts";
 
 /** One of the things that began together. */
-const findingSchema = z.object({
+const findingSchema = lazyObject(() => ({
   /** A trouble's name, or WorkerLost, LeaderLost or LeaderSilent. */
   kind: z.string(),
   /** The workers, masters, tasks, queues or services that it names. */
@@ -17,9 +18,9 @@ const findingSchema = z.object({
   until: z.string().nullable(),
   /** When it was last seen, if it has stopped. `until` follows a minute later, unless it returns. */
   stopped: z.string().optional(),
-});
+}));
 
-const incidentSchema = z.object({
+const incidentSchema = lazyObject(() => ({
   /** The index of the batch that recorded its beginning. */
   id: z.string(),
   since: z.string(),
@@ -30,10 +31,10 @@ const incidentSchema = z.object({
   /** The text of its first finding. */
   text: z.string(),
   findings: z.array(findingSchema),
-});
+}));
 export type IncidentView = z.infer<typeof incidentSchema>;
 
-const reportSchema = z.object({
+const reportSchema = lazyObject(() => ({
   since: z.string(),
   until: z.string(),
   /** The first line: what the history shows. */
@@ -52,14 +53,14 @@ const reportSchema = z.object({
   during: z.array(z.object({ at: z.string(), text: z.string() })),
   /** What the history cannot show. */
   unknown: z.array(z.string()),
-});
+}));
 export type ReportView = z.infer<typeof reportSchema>;
 
 const span = { since: when.optional(), until: when.optional() };
 
 const lossParams = z.object({ batch: z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER) });
 
-const lossSchema = z.object({
+const lossSchema = lazyObject(() => ({
   batch: z.int(),
   items: z.array(
     z.object({
@@ -85,7 +86,7 @@ const lossSchema = z.object({
   ),
   /** The value of `after` for the next page, or null. */
   next: z.int().nullable(),
-});
+}));
 export type LossView = z.infer<typeof lossSchema>;
 
 export const incidentRoutes = {

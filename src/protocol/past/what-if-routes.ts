@@ -1,6 +1,7 @@
 // The route for replays, and its view.
 
 import { z } from "zod";
+import { lazyObject, lazyStrictObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { name } from "../fields.ts";
 import type { Route } from "../route.ts";
@@ -8,7 +9,7 @@ import type { When } from "./as-of.ts";
 import { when } from "./when-field.ts";
 
 /** The numbers of one run of a load. */
-const runSchema = z.object({
+const runSchema = lazyObject(() => ({
   /** The tasks that ran to their end. Only those count that really did so within the span. */
   tasks: z.int(),
   /** When the last task ended, and how long that was after the work began. */
@@ -21,9 +22,9 @@ const runSchema = z.object({
   queues: z.array(
     z.object({ name: z.string(), tasks: z.int(), ended: z.string(), waitMedianMs: z.number() }),
   ),
-});
+}));
 
-const whatIfSchema = z.object({
+const whatIfSchema = lazyObject(() => ({
   since: z.string(),
   until: z.string(),
   really: runSchema,
@@ -32,10 +33,10 @@ const whatIfSchema = z.object({
   changed: runSchema.extend({ text: z.string() }).nullable(),
   refused: z.string().nullable(),
   assumed: z.array(z.string()),
-});
+}));
 export type WhatIfView = z.infer<typeof whatIfSchema>;
 
-const whatIfBody = z.strictObject({
+const whatIfBody = lazyStrictObject(() => ({
   /** The start of the time range, which is 24 hours long by default. */
   since: when.optional(),
   /** The end of the time range. The default is now. */
@@ -53,7 +54,7 @@ const whatIfBody = z.strictObject({
       }),
     )
     .optional(),
-});
+}));
 export type WhatIfInput = z.input<typeof whatIfBody>;
 export type WhatIfQuestion = Omit<WhatIfInput, "since" | "until"> & {
   readonly since?: When | undefined;

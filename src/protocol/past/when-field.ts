@@ -1,6 +1,7 @@
 // The schemas of a moment in a request, and in an answer.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 import { parseWhen } from "./as-of.ts";
 
 export const when = z
@@ -14,10 +15,10 @@ export const when = z
 export const momentQuery = z.object({ at: when.optional() });
 
 /** See `AsOf`. */
-export const asOfSchema = z.object({
+export const asOfSchema = lazyObject(() => ({
   time: z.string(),
   batch: z.int(),
   recorded: z.string(),
   silentUntil: z.string().optional(),
   contradiction: z.string().optional(),
-});
+}));

@@ -1,16 +1,21 @@
 // The response to a change of all jobs that match a filter.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 import { undoSchema } from "../apps/step-views.ts";
 
 /** The names by which the application knows a job. */
 const namesShape = { callerId: z.string().optional(), tenant: z.string().optional() };
 
 /** The undo of a task of the job `of`, with that job's names. */
-const owedUndoSchema = undoSchema.extend({ of: z.string(), ...namesShape });
+const owedUndoSchema = lazyObject(() => ({
+  ...undoSchema.shape,
+  of: z.string(),
+  ...namesShape,
+}));
 export type OwedUndoView = z.infer<typeof owedUndoSchema>;
 
-export const bulkSchema = z.object({
+export const bulkSchema = lazyObject(() => ({
   /** Jobs that match the filter and can be changed. */
   matched: z.int(),
   done: z.int(),
@@ -55,7 +60,7 @@ export const bulkSchema = z.object({
       ...namesShape,
     }),
   ),
-});
+}));
 export type BulkView = z.infer<typeof bulkSchema>;
 export type BulkItem = BulkView["items"][number];
 export type JobNames = Pick<BulkItem, "callerId" | "tenant">;

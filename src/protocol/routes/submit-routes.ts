@@ -1,6 +1,7 @@
 // The routes that create jobs, and the one that waits for many.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { jobIdPattern } from "../ids.ts";
 import { submitSchema } from "../job-spec.ts";
@@ -9,7 +10,8 @@ import type { Route } from "../route.ts";
 import { jobSchema } from "../views.ts";
 import { waitQuery } from "./time-queries.ts";
 
-const submittedSchema = jobSchema.extend({
+const submittedSchema = lazyObject(() => ({
+  ...jobSchema.shape,
   /** With `wait`, a job with a single task also has its `outcome`. */
   outcome: z.unknown().optional(),
   /** False if another call has created the job, and absent otherwise. */
@@ -18,7 +20,7 @@ const submittedSchema = jobSchema.extend({
   skipped: z.literal(true).optional(),
   /** With `resume` and `skipped`. It is absent if the inputs could not be compared yet. */
   hasSameInputs: z.boolean().optional(),
-});
+}));
 
 const groupedSubmitSchema = z.strictObject({
   /** The NDJSON body of a single submit. With the same text and key, either route finds the same job. */

@@ -1,6 +1,7 @@
 // The routes for schedules, and their views.
 
 import { z } from "zod";
+import { lazyObject, lazyStrictObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { exactTime } from "../data/time.ts";
 import { callerName, hash, milliseconds, name, page, pageQuery } from "../fields.ts";
@@ -27,7 +28,7 @@ const refusedFields = recordOf(refusedOptions("scheduled"), "field", () => true)
 const refusedNames = recordOf(refusedOptions("scheduled"), "name", () => true);
 const specSchema = jobSpecSchema.omit({ ...refusedFields, overlap: true });
 
-export const scheduleSettingsSchema = z.strictObject({
+export const scheduleSettingsSchema = lazyStrictObject(() => ({
   /** Specify either `cron` or `everyMs`. */
   cron: z.string().trim().min(1).max(256).optional(),
   /** Only for `cron`. The default is UTC. */
@@ -61,7 +62,7 @@ export const scheduleSettingsSchema = z.strictObject({
   lines: z.string().min(1).optional(),
   /** The hashes of the stored payloads that the lines refer to. */
   payloads: z.array(hash).max(100).default([]),
-});
+}));
 type AnyInput = z.input<typeof scheduleSettingsSchema>;
 
 export interface ScheduleInput extends Omit<AnyInput, "task" | "options" | "enqueueOptions"> {
@@ -73,7 +74,7 @@ export interface NamedScheduleInput extends Omit<AnyInput, "spec"> {
   task: string;
 }
 
-export const scheduleSchema = z.object({
+export const scheduleSchema = lazyObject(() => ({
   name: z.string(),
   /** The owner, on whose behalf the jobs are submitted. */
   by: z.string(),
@@ -117,15 +118,21 @@ export const scheduleSchema = z.object({
     .nullable(),
   /** When the settings last changed. */
   set: z.string(),
-});
+}));
 export type ScheduleView = z.infer<typeof scheduleSchema>;
 
 /** `changed` is false if the schedule was like this already. */
-const changedSchema = scheduleSchema.extend({ changed: z.boolean() });
+const changedSchema = lazyObject(() => ({
+  ...scheduleSchema.shape,
+  changed: z.boolean(),
+}));
 export type ScheduleChangedView = z.infer<typeof changedSchema>;
 
 /** With `skipped`, `overlap: "skip"` has made no run, and this is the earlier job. */
-const runSchema = jobSchema.extend({ skipped: z.literal(true).optional() });
+const runSchema = lazyObject(() => ({
+  ...jobSchema.shape,
+  skipped: z.literal(true).optional(),
+}));
 export type ScheduleRunView = z.infer<typeof runSchema>;
 
 const path = "/v1/schedules/:schedule";

@@ -1,13 +1,14 @@
 // What a gateway says to the leader each second, and the table that it gets back (G1, G2).
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 import { limits } from "../limits.ts";
 import { callBucketsMs, callOutcomes } from "./calls.ts";
 
 const count = z.int().min(0);
 
 /** Counters run from the start of the gateway's process, so a beat that is lost or repeated does no harm. */
-export const serviceLoadSchema = z.object({
+export const serviceLoadSchema = lazyObject(() => ({
   /** The calls at replicas now, without WebSockets. */
   calls: count,
   waiting: count,
@@ -20,10 +21,10 @@ export const serviceLoadSchema = z.object({
   buckets: z.array(count).max(callBucketsMs.length + 1),
   /** A counter: the sum of the times in `buckets`. */
   sumMs: z.number().min(0),
-});
+}));
 export type ServiceLoad = z.infer<typeof serviceLoadSchema>;
 
-export const beatSchema = z.object({
+export const beatSchema = lazyObject(() => ({
   incarnation: z.string().min(1).max(64),
   /** It rises with each beat of an incarnation. The leader ignores an older one. */
   n: count,
@@ -50,10 +51,10 @@ export const beatSchema = z.object({
   services: z
     .record(z.string().max(128), serviceLoadSchema)
     .refine((all) => Object.keys(all).length <= 2 * limits.servicesMax, "too many services"),
-});
+}));
 export type Beat = z.infer<typeof beatSchema>;
 
-const tableReplicaSchema = z.object({
+const tableReplicaSchema = lazyObject(() => ({
   /** See `replicaId`. */
   id: z.string(),
   task: z.int(),
@@ -64,9 +65,9 @@ const tableReplicaSchema = z.object({
   worker: z.string(),
   /** See `ReplicaPlace`. */
   local: z.string(),
-});
+}));
 
-const tableServiceSchema = z.object({
+const tableServiceSchema = lazyObject(() => ({
   name: z.string(),
   routes: z.array(z.object({ host: z.string(), path: z.string() })),
   /** The versions that have replicas or may get some, newest first. */
@@ -86,9 +87,9 @@ const tableServiceSchema = z.object({
   wakes: z.boolean(),
   /** For `service_down`: the first sentence of `why`. Empty while a replica is ready. */
   why: z.string(),
-});
+}));
 
-const tableWorkerSchema = z.object({
+const tableWorkerSchema = lazyObject(() => ({
   id: z.string(),
   /** A gateway with the same, non-empty value dials `local` itself. */
   network: z.string(),
@@ -97,9 +98,9 @@ const tableWorkerSchema = z.object({
   pin: z.string(),
   /** What this gateway shows at `via`. It ends with the worker's process. */
   grant: z.string(),
-});
+}));
 
-export const tableSchema = z.object({
+export const tableSchema = lazyObject(() => ({
   journalId: z.string(),
   index: z.int(),
   /** An older copy of the journal was put back, so this table counts although its index is lower. */
@@ -108,13 +109,13 @@ export const tableSchema = z.object({
   key: z.string(),
   services: z.array(tableServiceSchema),
   workers: z.array(tableWorkerSchema),
-});
+}));
 export type Table = z.infer<typeof tableSchema>;
 export type TableService = z.infer<typeof tableServiceSchema>;
 export type TableReplica = z.infer<typeof tableReplicaSchema>;
 export type TableWorker = z.infer<typeof tableWorkerSchema>;
 
-export const gatewaysSchema = z.object({
+export const gatewaysSchema = lazyObject(() => ({
   /** The value of `Skein-Key`. It is empty on the public port. */
   key: z.string(),
   items: z.array(
@@ -132,5 +133,5 @@ export const gatewaysSchema = z.object({
       silentMs: z.number(),
     }),
   ),
-});
+}));
 export type GatewaysView = z.infer<typeof gatewaysSchema>;

@@ -2,6 +2,7 @@
 // is lost or repeated does no harm, and a new leader needs nothing from the old one.
 
 import { z } from "zod";
+import { lazyObject, lazyStrictObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { labels, name } from "../fields.ts";
 import { limits } from "../limits.ts";
@@ -17,39 +18,37 @@ const machine = count.min(1);
 const some = <T extends z.ZodType>(item: T) =>
   z.array(item).max(limits.poolMachinesMax).default([]);
 
-const poolBeatSchema = z
-  .strictObject({
-    /** Tells one run of the command from another, and `on` is its host. */
-    command: name,
-    on: name,
-    /** `serving`: a leader has let it serve the pool, less than a lease ago. `stopping`: its last beat. */
-    state: z.enum(["waiting", "serving", "stopping"]).default("waiting"),
-    min: count,
-    max: count,
-    /** What one machine offers, in thousandths. Memory is unlimited unless it is given. */
-    amounts: z
-      .record(name, z.int().min(0))
-      .refine((all) => Object.keys(all).length <= limits.labelsMax, "too many amounts"),
-    labels: labels.default({}),
-    /** The machines whose `add` script runs, and those that have only to join. */
-    adding: some(machine),
-    asked: some(machine),
-    /** Workers whose machines have been removed. The leader forgets them, and ends their tokens. */
-    removed: some(z.strictObject({ machine, incarnation: z.string().max(128) })),
-    /** The last failure, until it is overcome. */
-    trouble: z
-      .strictObject({ kind: z.enum(["add", "join", "remove"]), machine })
-      .nullable()
-      .default(null),
-  })
-  .refine(({ min, max }) => min <= max, "min must not exceed max");
+const poolBeatSchema = lazyStrictObject(() => ({
+  /** Tells one run of the command from another, and `on` is its host. */
+  command: name,
+  on: name,
+  /** `serving`: a leader has let it serve the pool, less than a lease ago. `stopping`: its last beat. */
+  state: z.enum(["waiting", "serving", "stopping"]).default("waiting"),
+  min: count,
+  max: count,
+  /** What one machine offers, in thousandths. Memory is unlimited unless it is given. */
+  amounts: z
+    .record(name, z.int().min(0))
+    .refine((all) => Object.keys(all).length <= limits.labelsMax, "too many amounts"),
+  labels: labels.default({}),
+  /** The machines whose `add` script runs, and those that have only to join. */
+  adding: some(machine),
+  asked: some(machine),
+  /** Workers whose machines have been removed. The leader forgets them, and ends their tokens. */
+  removed: some(z.strictObject({ machine, incarnation: z.string().max(128) })),
+  /** The last failure, until it is overcome. */
+  trouble: z
+    .strictObject({ kind: z.enum(["add", "join", "remove"]), machine })
+    .nullable()
+    .default(null),
+})).refine(({ min, max }) => min <= max, "min must not exceed max");
 export type PoolBeat = z.output<typeof poolBeatSchema>;
 
 /** A `closed` worker is drained or cordoned. An `away` one may return, and an `ended` one is to be removed. */
 export const memberStates = ["up", "closed", "away", "ended"] as const;
 export type MemberState = (typeof memberStates)[number];
 
-const servingSchema = z.object({
+const servingSchema = lazyObject(() => ({
   kind: z.literal("serving"),
   /** How long after sending this beat the command may run scripts. */
   leaseMs: z.int(),
@@ -58,7 +57,7 @@ const servingSchema = z.object({
   workers: z.array(z.object({ machine, incarnation: z.string(), state: z.enum(memberStates) })),
   /** Sentences about machines that differ from what the command says. */
   warnings: z.array(z.string()),
-});
+}));
 export type PoolOrders = z.infer<typeof servingSchema>;
 
 const poolAnswerSchema = z.discriminatedUnion("kind", [
@@ -83,7 +82,7 @@ const pair = z.tuple([z.string().min(1), z.string()]);
 const pairsIn = (text: string) =>
   Object.fromEntries(text.split(",").map((one) => pair.parse(one.split(/=(.*)/, 2))));
 
-const demandQuery = z.strictObject({
+const demandQuery = lazyStrictObject(() => ({
   pool: name.default("default"),
   max: z.coerce.number().int().min(0).max(limits.poolMachinesMax).default(limits.poolMachinesMax),
   /** These four say what one worker offers. They count only while the pool has none. */
@@ -97,10 +96,10 @@ const demandQuery = z.strictObject({
   labels: readAs("a list such as zone=a,disk=ssd", (text) =>
     labels.parse(pairsIn(text)),
   ).optional(),
-});
+}));
 export type DemandAsked = z.output<typeof demandQuery>;
 
-const demandSchema = z.object({
+const demandSchema = lazyObject(() => ({
   pool: z.string(),
   /** How many workers the pool's work needs. */
   workers: z.int(),
@@ -108,7 +107,7 @@ const demandSchema = z.object({
   up: z.int(),
   /** The worker whose offer stands for all, or null if the pool has none. */
   like: z.string().nullable(),
-});
+}));
 export type DemandView = z.infer<typeof demandSchema>;
 
 export const poolRoutes = {

@@ -1,6 +1,7 @@
 // The routes for services and gateways.
 
 import { z } from "zod";
+import { lazyStrictObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { labels, milliseconds, name } from "../fields.ts";
 import { codeSchema, environmentSchema } from "../job-spec.ts";
@@ -22,7 +23,7 @@ const thousandths = z
   .max(10 ** 12);
 
 /** Omitted settings keep their current values. */
-export const serviceChangeSchema = z.strictObject({
+export const serviceChangeSchema = lazyStrictObject(() => ({
   // Each of these makes a new version, if it differs.
   code: codeSchema.optional(),
   /** It goes with `code`, and new code without it has none. `required` has the `tool.` labels of its installers. */
@@ -59,7 +60,7 @@ export const serviceChangeSchema = z.strictObject({
   routes: z.array(z.string().max(512)).max(limits.routesMax).optional(),
   /** Goes back to a kept version. It cannot be combined with what makes a new one. */
   version: z.int().min(1).optional(),
-});
+}));
 export type ServiceChangeInput = z.input<typeof serviceChangeSchema>;
 
 export const serviceRoutes = {

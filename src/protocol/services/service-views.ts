@@ -1,6 +1,7 @@
 // The API's response schemas for services.
 
 import { z } from "zod";
+import { lazyObject } from "../lazy-object.ts";
 import { replicaStates } from "../model/services.ts";
 
 /** `short` has fewer ready replicas than wanted. `failed` has no version that ever started. */
@@ -15,15 +16,15 @@ export const serviceStates = [
 ] as const;
 export type ServiceState = (typeof serviceStates)[number];
 
-const callsSchema = z.object({
+const callsSchema = lazyObject(() => ({
   perSecond: z.number(),
   failedPerSecond: z.number(),
   /** The time until a response begins. Null without calls. */
   p50Ms: z.number().nullable(),
   p99Ms: z.number().nullable(),
-});
+}));
 
-export const serviceSchema = z.object({
+export const serviceSchema = lazyObject(() => ({
   name: z.string(),
   state: z.enum(serviceStates),
   /** The name of the token that created it. */
@@ -39,10 +40,10 @@ export const serviceSchema = z.object({
   calls: callsSchema.extend({ running: z.int(), waiting: z.int(), sockets: z.int() }).nullable(),
   /** Where its replicas listen beyond loopback. It is absent if none does, and on a standby. */
   exposed: z.array(z.object({ worker: z.string(), address: z.string() })).optional(),
-});
+}));
 export type ServiceView = z.infer<typeof serviceSchema>;
 
-const versionSchema = z.object({
+const versionSchema = lazyObject(() => ({
   number: z.int(),
   /** The id of its job. */
   job: z.string(),
@@ -73,10 +74,10 @@ const versionSchema = z.object({
   stopFirst: z.boolean(),
   /** The names of the layers of its environment, if it has one. */
   layers: z.array(z.string()).optional(),
-});
+}));
 export type ServiceVersionView = z.infer<typeof versionSchema>;
 
-const replicaSchema = z.object({
+const replicaSchema = lazyObject(() => ({
   version: z.int(),
   job: z.string(),
   task: z.int(),
@@ -90,10 +91,11 @@ const replicaSchema = z.object({
   ends: z.int(),
   lastEnd: z.string().nullable(),
   calls: z.int().nullable(),
-});
+}));
 export type ReplicaView = z.infer<typeof replicaSchema>;
 
-export const serviceDetailSchema = serviceSchema.extend({
+export const serviceDetailSchema = lazyObject(() => ({
+  ...serviceSchema.shape,
   /** Newest first. */
   versions: z.array(versionSchema),
   replicaList: z.array(replicaSchema),
@@ -103,20 +105,21 @@ export const serviceDetailSchema = serviceSchema.extend({
   verdict: z.string(),
   /** The last 15 minutes in 5 s intervals, oldest first, as far as this leader has seen them. */
   series: z.array(callsSchema.extend({ wall: z.number(), replicas: z.int() })),
-});
+}));
 export type ServiceDetailView = z.infer<typeof serviceDetailSchema>;
 
-export const serviceChangedSchema = serviceDetailSchema.extend({
+export const serviceChangedSchema = lazyObject(() => ({
+  ...serviceDetailSchema.shape,
   /** The version that the request made or chose, or else the newest that runs. */
   version: z.int(),
   /** False if nothing differed. A repeated request gets the same value as the first. */
   changed: z.boolean(),
   /** All replicas of `version` that fit are ready, or it has worked and now sleeps. */
   done: z.boolean(),
-});
+}));
 export type ServiceChangedView = z.infer<typeof serviceChangedSchema>;
 
-export const serviceWhySchema = z.object({
+export const serviceWhySchema = lazyObject(() => ({
   service: z.string(),
   state: z.enum(serviceStates),
   /** One sentence. */
@@ -125,5 +128,5 @@ export const serviceWhySchema = z.object({
   reasons: z.array(z.string()),
   /** What would help. Empty if waiting is enough. */
   change: z.array(z.object({ text: z.string(), command: z.string() })),
-});
+}));
 export type ServiceWhyView = z.infer<typeof serviceWhySchema>;
