@@ -23,15 +23,16 @@ test.for([
   expect(limitYoungGeneration(launch)).toBeUndefined();
 });
 
-test("without the flag, the young generation stays small until collecting it gets costly", () => {
+test("without the flag, the young generation grows only while collecting it is costly", () => {
   const file = runnableFile(new URL("./young-child.fixture.ts", import.meta.url));
   const { stdout, stderr } = spawnSync(process.execPath, ["--expose-gc", file], {
     encoding: "utf8",
     env: {},
   });
-  const [limited, afterThread, loaded] = stdout.split("\n").map(Number);
+  const [limited, afterThread, loaded, calmed] = stdout.split("\n").map(Number);
   expect([stderr, limited, afterThread]).toEqual(["", 4, 4]);
   expect(loaded).toBeGreaterThan(4);
+  expect(calmed).toBeLessThanOrEqual(4);
 });
 
 test.for(["docker/compose.yaml", "helm/skein/templates/masters.yaml"])(

@@ -20,6 +20,10 @@ const mallocArenas = 2;
 const collectingShareMax = 0.03;
 /** A start or a short burst may exceed that share by this much. */
 const excessMsMax = 100;
+/** A load that fills a young generation of that size at most ten times per second is light. 100 lone jobs fill it thrice. */
+const lightBytesPerMs = (10 * semiSpaceMiB * 2 ** 20) / 1_000;
+/** Growing again costs time, so a shorter pause between bursts leaves the generation as it is. */
+const lightMsMin = 20_000;
 
 /** Bun has another engine, and in Bun 1.3 most functions of node:v8 throw. */
 export const hasV8 = process.versions["bun"] === undefined;
@@ -43,6 +47,9 @@ export function withFewArenas(env: Io["env"]): Io["env"] {
  * Keeps the young generation at `semiSpaceMiB` as long as collecting it is cheap. A fixed limit would cost a busy
  * master 5% of its throughput. V8 has read its maximum by now, but reads the growth factor whenever it would grow.
  *
+ * A burst grows both halves together to 100 MiB or more on Node 24, and V8 shrinks it only in an idle process, or in a
+ * collection that is meant to save memory. So once the load is light again, V8 is told to save memory until it has.
+ *
  * Node 20 resets the factor while a thread starts, so call this when no thread is starting. A collection during a later
  * start can still double the generation, until V8 shrinks it again.
  */
@@ -54,17 +61,22 @@ export function limitYoungGeneration(
   // Commands that only spawn a daemon do not load these.
   const v8 = process.getBuiltinModule("node:v8");
   const { PerformanceObserver } = process.getBuiltinModule("node:perf_hooks");
-  let factor = 1;
-  const apply = () => v8.setFlagsFromString(`--semi-space-growth-factor=${factor}`);
-  const isCostly = costCheck(clock);
+  let [factor, isShrinking] = [1, false];
+  const apply = () => {
+    v8.setFlagsFromString(`--semi-space-growth-factor=${factor}`);
+    v8.setFlagsFromString(isShrinking ? "--optimize-for-size" : "--no-optimize-for-size");
+  };
+  const [isCostly, isLight] = [costCheck(clock), lightCheck(clock)];
   const collections = new PerformanceObserver((list) => {
-    const pausedMs = list.getEntries().reduce((sum, { duration }) => sum + duration, 0);
+    const pauses = list.getEntries();
     const young = v8.getHeapSpaceStatistics().find((space) => space.space_name === "new_space");
     const bytes = young ? young.space_used_size + young.space_available_size : 0;
-    // V8 shrinks the generation of an idle process, which must then be able to grow again.
-    const wanted = isCostly(pausedMs) || 2 * bytes <= semiSpaceMiB * 2 ** 20 ? 2 : 1;
-    if (wanted === factor) return;
-    factor = wanted;
+    const needsMore = isCostly(pauses.reduce((sum, { duration }) => sum + duration, 0));
+    // A generation that has been shrunk must be able to grow again.
+    const wanted = needsMore || 2 * bytes <= semiSpaceMiB * 2 ** 20 ? 2 : 1;
+    const shrinks = isLight(bytes) && !needsMore && bytes > semiSpaceMiB * 2 ** 20;
+    if (wanted === factor && shrinks === isShrinking) return;
+    [factor, isShrinking] = [wanted, shrinks];
     apply();
   });
   const onThread = (thread: Worker) => void thread.once("online", apply);
@@ -75,7 +87,7 @@ export function limitYoungGeneration(
     [Symbol.dispose]() {
       process.off("worker", onThread);
       collections.disconnect();
-      factor = 2;
+      [factor, isShrinking] = [2, false];
       apply();
     },
   };
@@ -94,6 +106,22 @@ function costCheck(clock: Pick<Clock, "now">): (pausedMs: number) => boolean {
   };
 }
 
+/** Takes the bytes that were allocated since the last call, and says whether the last period's load was light. */
+function lightCheck(clock: Pick<Clock, "now">): (bytes: number) => boolean {
+  let [since, allocated, wasLight] = [clock.now(), 0, false];
+  return (bytes) => {
+    const now = clock.now();
+    allocated += bytes;
+    if (allocated > lightBytesPerMs * Math.max(lightMsMin, now - since)) wasLight = false;
+    else if (now - since >= lightMsMin) wasLight = true;
+    else return wasLight;
+    [since, allocated] = [now, 0];
+    return wasLight;
+  };
+}
+
 function isSized({ execArgv, env }: Launch): boolean {
-  return /--max[-_]semi[-_]space[-_]size/.test([env["NODE_OPTIONS"], ...execArgv].join());
+  return /--max[-_]semi[-_]space[-_]size|--optimize[-_]for[-_]size/.test(
+    [env["NODE_OPTIONS"], ...execArgv].join(),
+  );
 }
