@@ -292,8 +292,8 @@ async function createMaster(
     halt: (why) => master.losses.beforeHalt(why, () => halt(why)),
   });
   master.code = options.code;
-  // This master may outlive its files, and a package that fails to load inside a decision would halt it.
-  if (options.code?.isLaunched) croner();
+  // A deploy may delete this master's files, and a package that fails to load inside a decision would halt it.
+  croner();
   usage.onRoom(() => master.loop.poke());
   superviseParts(master, opening);
   usage.include(loadedParts(master));

@@ -1,6 +1,6 @@
 // The master of the option `data` outlives the release that has started it (M11), and waits out a full disk.
 
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import {
   existsSync,
   mkdirSync,
@@ -10,19 +10,15 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readLaunched } from "../../../src/cli/launcher/launched.ts";
 import { installRelease } from "../../released/releases.ts";
 import type { Typed } from "../../tools/terminal.ts";
 import { until } from "../tools.ts";
+import { checkout, copyBuild, manifest } from "./copy-build.ts";
 import { Project } from "./project.ts";
 
-const checkout = join(import.meta.dirname, "../../..");
-const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")) as {
-  version: string;
-  dependencies: object;
-};
 const canMount = spawnSync("unshare", ["-rm", "mount", "-t", "tmpfs", "none", "/mnt"]).status === 0;
 
 const application = `const { createWorker, defineTask } = require("skein/worker");
@@ -39,15 +35,9 @@ worker.start().then(() => console.log("listening"));
 `;
 
 /** Installs a copy of this build, whose `.skein` is a link to the project's. Returns the package's folder. */
-function release({ dir }: Project, name: string, version = manifest.version): string {
-  const root = join(dir, name, "node_modules/skein");
-  for (const folder of [root, join(dir, ".skein")]) mkdirSync(folder, { recursive: true });
-  execFileSync("cp", ["-a", join(checkout, "dist"), root]);
-  writeFileSync(join(root, "package.json"), JSON.stringify({ ...manifest, version }));
-  for (const one of Object.keys(manifest.dependencies)) {
-    mkdirSync(dirname(join(root, "..", one)), { recursive: true });
-    symlinkSync(join(checkout, "node_modules", one), join(root, "..", one));
-  }
+function release({ dir }: Project, name: string, version?: string): string {
+  const root = copyBuild(join(dir, name), version);
+  mkdirSync(join(dir, ".skein"), { recursive: true });
   symlinkSync(join(dir, ".skein"), join(dir, name, ".skein"));
   writeFileSync(join(dir, name, "app.cjs"), application);
   return root;
