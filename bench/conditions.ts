@@ -3,19 +3,19 @@ import { spawnSync } from "node:child_process";
 import { statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { previousRelease } from "../test/released/releases.ts";
+import { previousRelease, releases, type Release } from "../test/released/releases.ts";
 import { findNode } from "../test/tools/find-node.ts";
 import { findPostgres } from "../test/tools/postgres.ts";
 import { describeMachine, skeinVersion } from "./lib/machine.ts";
-import { findLastRelease } from "./lib/release.ts";
+import { findRelease, hostedReleases } from "./lib/release.ts";
 import { ensurePeersInstalled, peerVersion } from "./peers/install.ts";
 import type { Conditions } from "./results.ts";
 
-/** pg-boss and graphile-worker need this version. All parts run on it, so that their figures can be published together. */
-const nodeMajorMin = 22;
+/** The version that the manual recommends. All parts run on it, so that their figures can be published together. */
+const nodeMajor = 24;
 const tmpfsType = 0x01_02_19_94;
 
-/** Each returns a name and a version, or throws. */
+/** Each returns names with their versions, or throws. */
 const finders = {
   BullMQ: () => findPackage("BullMQ", "bullmq"),
   "pg-boss": () => findPackage("pg-boss", "pg-boss"),
@@ -26,21 +26,26 @@ const finders = {
   "GNU parallel": () => findProgram("GNU parallel", "parallel"),
   Dask: () =>
     findProgram("Dask", "python3", ["-c", "import distributed as d; print(d.__version__)"]),
-  "last release": () => findLastRelease() && `Skein ${previousRelease}`,
+  "last release": () => findReleases([previousRelease]),
+  "hosted releases": () => findReleases(hostedReleases),
+  "all releases": () => findReleases(releases),
 };
 export type Dependency = keyof typeof finders;
 
 /** Returns the Node binary that runs every system. */
 export function findBenchNode(): string {
-  const isRecent = Number.parseInt(process.versions.node) >= nodeMajorMin;
-  return isRecent ? process.execPath : findNode(nodeMajorMin);
+  return findNode(nodeMajor);
 }
 
 export function conditionsOf(needs: readonly Dependency[], node: string): Conditions {
   if (statfsSync(tmpdir()).type === tmpfsType)
     throw new Error(`Commits must reach a disk, but ${tmpdir()} is in memory. Set TMPDIR.`);
   const machine = describeMachine(`v${versionOf("Node", node)}`);
-  return { version: skeinVersion(), machine, peers: needs.map((name) => finders[name]()) };
+  return { version: skeinVersion(), machine, peers: needs.flatMap((name) => finders[name]()) };
+}
+
+function findReleases(wanted: readonly Release[]): string[] {
+  return wanted.map((release) => findRelease(release) && `Skein ${release}`);
 }
 
 function findPackage(name: string, npmName: string): string {

@@ -9,6 +9,8 @@ export interface Part {
   readonly minutes: number;
   readonly purpose: string;
   readonly needs: readonly Dependency[];
+  /** Its rows must meet the target of target.ts. */
+  readonly hasTarget?: boolean;
   /** A quick run is too small to measure anything, and only shows that the part works. */
   readonly load: () => Promise<(quick: boolean) => Promise<Row[]>>;
 }
@@ -18,14 +20,14 @@ export const parts: readonly Part[] = [
     name: "production",
     minutes: 6,
     purpose: "a production day: twelve quiet instances on PostgreSQL",
-    needs: ["BullMQ", "pg-boss", "DBOS", "PostgreSQL"],
+    needs: ["BullMQ", "pg-boss", "DBOS", "PostgreSQL", "Redis"],
     load: async () => (await import("./parts/production/production.ts")).productionDay,
   },
   {
     name: "day",
     minutes: 7,
     purpose: "an ordinary day: up to 100 single jobs per second, on SQLite",
-    needs: ["BullMQ", "Redis"],
+    needs: ["BullMQ", "Redis", "last release"],
     load: async () => (await import("./parts/day/day.ts")).sqliteDay,
   },
   {
@@ -60,15 +62,24 @@ export const parts: readonly Part[] = [
     name: "commands",
     minutes: 5,
     purpose: "short commands and tiny files with skein map",
-    needs: ["GNU parallel"],
+    needs: ["GNU parallel", "last release"],
     load: async () => (await import("./parts/commands/commands.ts")).shortCommands,
   },
   {
-    name: "last-release",
-    minutes: 10,
-    purpose: "failover and three rates; guards 0.95 of the last release's speed",
-    needs: ["last release", "PostgreSQL"],
-    load: async () => (await import("./parts/last-release.ts")).besideLastRelease,
+    name: "releases",
+    minutes: 9,
+    purpose: "three rates; guards 0.95 of the best release's speed",
+    needs: ["all releases", "PostgreSQL"],
+    hasTarget: true,
+    load: async () => (await import("./parts/releases.ts")).ratesOfReleases,
+  },
+  {
+    name: "failover",
+    minutes: 4,
+    purpose: "failovers; guards the same target",
+    needs: ["hosted releases", "PostgreSQL"],
+    hasTarget: true,
+    load: async () => (await import("./parts/releases.ts")).failoversOfReleases,
   },
   {
     name: "functions",

@@ -3,8 +3,9 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual, parseArgs } from "node:util";
+import { previousRelease } from "../test/released/releases.ts";
 import { conditionsOf, findBenchNode } from "./conditions.ts";
-import { cellOf, type Row } from "./lib/rows.ts";
+import { comparedCellOf, ratiosOf, spreadOf, type Row } from "./lib/rows.ts";
 import { total } from "./lib/statistics.ts";
 import { parts, type Part } from "./list.ts";
 import { withFigures, withSpeed } from "./pages.ts";
@@ -66,7 +67,7 @@ function run(names: readonly string[], quick: boolean): void {
       continue;
     }
     publish(quick ? scratch : root, part, { conditions, date: new Date().toISOString(), rows });
-    const missed = quick ? [] : rows.filter((row) => verdictOf(row)?.isMet === false);
+    const missed = rows.filter((row) => part.hasTarget && !quick && !verdictOf(row)?.isMet);
     problems.push(...missed.map(({ what }) => `${part.name} missed its target: ${what}.`));
   }
   const published = publishable(readResults());
@@ -84,7 +85,8 @@ function partsNamed(names: readonly string[]): readonly Part[] {
 }
 
 /** Each part has its own process, so that it leaves nothing behind for the next. Returns nothing if it fails. */
-function measure({ name, minutes }: Part, node: string, quick: boolean): Row[] | undefined {
+function measure(part: Part, node: string, quick: boolean): Row[] | undefined {
+  const { name, minutes } = part;
   console.log(`\n${name}${quick ? "" : `, about ${minutes} min`} …`);
   const began = performance.now();
   const file = fileURLToPath(new URL("rows.json", scratch));
@@ -92,14 +94,21 @@ function measure({ name, minutes }: Part, node: string, quick: boolean): Row[] |
   const args = [...process.execArgv, program, name, file, ...(quick ? ["--quick"] : [])];
   if (spawnSync(node, args, { stdio: "inherit" }).status !== 0) return undefined;
   const rows: Row[] = JSON.parse(readFileSync(file, "utf8"));
-  for (const row of rows) {
-    const cells = Object.keys(row.samples).map((column) => `${column} ${cellOf(row, column)}`);
-    console.log(`${row.what}: ${cells.join(", ")}`);
-    const verdict = verdictOf(row);
-    if (verdict && !quick) console.log(`  ${verdict.text}`);
-  }
+  for (const row of rows) print(part, row);
   console.log(`${name} took ${Math.round((performance.now() - began) / 1_000)} s`);
   return rows;
+}
+
+function print({ hasTarget }: Part, row: Row): void {
+  console.log(row.what);
+  for (const column of Object.keys(row.samples)) {
+    const isPeer = !hasTarget && !column.startsWith("Skein") && column !== previousRelease;
+    // The pages have only this version's ratios.
+    const last = isPeer && ratiosOf(row, previousRelease, column);
+    const before = last ? `, where ${previousRelease} has ${spreadOf(last)}` : "";
+    console.log(`  ${column}: ${comparedCellOf(row, column)}${before}`);
+  }
+  if (hasTarget) console.log(`  ${verdictOf(row)?.text}`);
 }
 
 function publish(folder: URL, { name }: Part, result: Result): void {

@@ -9,7 +9,7 @@ const readme = "<!-- speed:begin --><!-- speed:end -->";
 const conditions = { version: "2.0.0", machine: "a laptop", peers: ["Dask 1"] };
 
 function resultOf(...whats: string[]): Result {
-  const samples = { Skein: [9_000, 1, 1_234], DBOS: [3] };
+  const samples = { Skein: [9_000, 1, 1_234], DBOS: [3_000, 2, 617] };
   const rows = whats.map((what) => ({ what, unit: "/s", samples }));
   return { conditions, date: "2030-01-02T03:04:05Z", rows };
 }
@@ -21,14 +21,27 @@ test("every part has a table, which shows medians", () => {
   const text = withFigures(page, results);
   expect(text).toContain("version 2.0.0, measured on 2030-01-02. Machine: a laptop.");
   for (const { name } of parts)
-    expect(text).toContain(`| Skein | DBOS |\n| --- | ---: | ---: |\n| ${name} | 1,230/s | 3/s |`);
+    expect(text).toContain(`| Skein | DBOS |\n| --- | ---: | ---: |\n| ${name} | 1,230/s | 617/s `);
+});
+
+test.each([
+  // The ratio of the medians would be 1.
+  ["the median of the rounds' ratios", [10, 30, 40, 60, 20], "30 ms · 0.83 (0.75–1.00)"],
+  ["missing if the other figure is zero", [0, 0, 0, 0, 0], "0 ms |"],
+])("Skein's ratio to another system is %s", (_, other, cell) => {
+  const rows = [{ what: "enqueue", unit: "ms", samples: { Skein: [10, 20, 30, 50, 40], other } }];
+  expect(withFigures(page, { day: { ...workflows, rows } })).toContain(`| 30 ms | ${cell}`);
+});
+
+test("the README gives Skein's figure, and its ratios with their quartiles", () => {
+  expect(withSpeed(readme, { workflows })).toContain("| 1,230/s | DBOS 2.00 (0.50–3.00) |");
 });
 
 test("the README's table begins with the production day, and omits parts without results", () => {
-  const production = resultOf("all processes", "until the job starts", "enqueue, p50");
+  const production = resultOf("all processes", "until the job starts");
   const rows = withSpeed(readme, { workflows, production }).split("\n").slice(4, -2);
   expect(rows.map((row) => /production day|workflows/.exec(row)?.[0])).toEqual([
-    ...Array.from({ length: 3 }, () => "production day"),
+    ...Array.from({ length: 2 }, () => "production day"),
     "workflows",
     "workflows",
   ]);

@@ -1,18 +1,20 @@
 /** Fills the tables of docs/performance.md and README.md, so that no figure is copied manually. */
-import { cellOf, type Row } from "./lib/rows.ts";
+import { skeinVersion } from "./lib/machine.ts";
+import { cellOf, comparedCellOf, ratiosOf, spreadOf } from "./lib/rows.ts";
 import { publishable, type Results } from "./results.ts";
 
-/** The README's rows, including those that Skein loses. Each is a row of a table, beside some peers. */
+const onRedis = "BullMQ on Redis";
+const allQueues = [onRedis, "BullMQ", "pg-boss", "DBOS"];
+
+/** The README's rows, including those that Skein loses: the matching rows of a table, beside some peers. `*` is the match. */
 const headlines: readonly (readonly [title: string, table: string, RegExp, ...peers: string[]])[] =
   [
-    ["production day: CPU per job", "production", /all processes/, "BullMQ", "pg-boss", "DBOS"],
-    ["production day: start latency", "production", /job starts/, "BullMQ", "pg-boss", "DBOS"],
-    ["production day: enqueue latency", "production", /enqueue, p50/, "BullMQ", "pg-boss", "DBOS"],
-    ["100 jobs/s: CPU per job", "postgres-day", /server CPU/, "BullMQ", "pg-boss", "DBOS"],
-    ["100 jobs/s on SQLite: enqueue latency", "day", /^100 .*enqueue, p50/, "BullMQ on Redis"],
-    ["100 jobs/s on SQLite: CPU per job", "day", /^100 .*server CPU/, "BullMQ on Redis"],
-    ["100 jobs/s on SQLite: memory", "day", /memory/, "BullMQ on Redis"],
-    ["separate programs on SQLite", "rates", /separate/, "BullMQ on Redis"],
+    ["production day: CPU per job", "production", /all processes/, ...allQueues],
+    ["production day: start latency", "production", /job starts/, ...allQueues],
+    ["SQLite, 100 jobs/s: enqueue latency", "day", /^100 .*enqueue, p50/, onRedis],
+    ["SQLite, 100 jobs/s: CPU per job", "day", /^100 .*server CPU/, onRedis],
+    ["SQLite, 100 jobs/s: *", "day", /memory.*/, onRedis],
+    ["separate programs on SQLite", "rates", /separate/, onRedis],
     ["five-step workflows, sequential", "workflows", /, 1 at a time/, "DBOS"],
     ["five-step workflows, 64 concurrent", "workflows", /, 64 at a time/, "DBOS"],
     ["short commands with `map`", "commands", /commands/, "GNU parallel", "xargs"],
@@ -22,10 +24,10 @@ export function withFigures(page: string, all: Results): string {
   const results = publishable(all);
   return withSections(page, (name) => {
     if (name === "version") return originOf(results);
-    const rows = rowsOf(results, name);
+    const rows = results[name]?.rows ?? [];
     if (rows.length === 0) return "This table has not been measured for that version.";
     const columns = [...new Set(rows.flatMap(({ samples }) => Object.keys(samples)))];
-    const cells = rows.map((row) => [row.what, ...columns.map((one) => cellOf(row, one))]);
+    const cells = rows.map((row) => [row.what, ...columns.map((one) => comparedCellOf(row, one))]);
     return tableOf(["what", ...columns], cells);
   });
 }
@@ -33,15 +35,23 @@ export function withFigures(page: string, all: Results): string {
 export function withSpeed(readme: string, all: Results): string {
   const results = publishable(all);
   const cells = headlines.flatMap(([title, table, pattern, ...peers]) => {
-    const rows = rowsOf(results, table);
+    const rows = results[table]?.rows ?? [];
     if (rows.length === 0) return [];
-    const row = rows.find(({ what }) => pattern.test(what));
-    if (!row) throw new Error(`The table ${table} has no row that matches ${pattern}.`);
-    const others = peers.map((peer) => `${peer} ${cellOf(row, peer)}`);
-    return [[title, cellOf(row, "Skein"), others.join(", ")]];
+    const chosen = rows.filter(({ what }) => pattern.test(what));
+    if (chosen.length === 0)
+      throw new Error(`The table ${table} has no row that matches ${pattern}.`);
+    return chosen.map((row) => {
+      const others = peers.flatMap((peer) => {
+        const ratios = ratiosOf(row, "Skein", peer);
+        return ratios ? `${peer} ${spreadOf(ratios)}` : [];
+      });
+      const match = pattern.exec(row.what)?.[0] ?? "";
+      return [title.replace("*", match), cellOf(row, "Skein"), others.join(", ")];
+    });
   });
   const version = Object.values(results)[0]?.conditions.version ?? "";
-  return withSections(readme, () => tableOf(["median", `Skein ${version}`, "others"], cells));
+  const head = ["median", `Skein ${version}`, "Skein ÷ others (quartiles)"];
+  return withSections(readme, () => tableOf(head, cells));
 }
 
 function originOf(results: Results): string {
@@ -50,13 +60,9 @@ function originOf(results: Results): string {
   const { version, machine } = all[0].conditions;
   const days = [...new Set(all.map(({ date }) => date.slice(0, 10)))].toSorted().join(" and ");
   const peers = [...new Set(all.flatMap(({ conditions }) => conditions.peers))].join(", ");
-  return `All figures are of version ${version}, measured on ${days}. Machine: ${machine}.\nOther software: ${peers || "none"}.`;
-}
-
-function rowsOf(results: Results, table: string): Row[] {
-  return Object.entries(results).flatMap(([part, { rows }]) =>
-    rows.filter((row) => (row.table ?? part) === table),
-  );
+  const origin = `All figures are of version ${version}, measured on ${days}. Machine: ${machine}.\nOther software: ${peers || "none"}.`;
+  if (version === skeinVersion()) return origin;
+  return `${origin}\n**The text describes the benchmarks of ${skeinVersion()}, whose loads and settings may differ from those of that run.**`;
 }
 
 function tableOf(head: readonly string[], rows: readonly string[][]): string {

@@ -20,6 +20,8 @@ export interface Input {
 export const names = Array.from({ length: 20 }, (_, i) => `send-${i}`);
 export const delayMs = 7 * 86_400_000;
 export const stepsEach = 5;
+/** The jobs or steps before the first round. V8 optimizes a function after thousands of calls, and a job calls most only once. */
+export const warmJobs = 8_000;
 /** The size of each pool of connections to PostgreSQL. It is that of graphile-worker's tuned preset. */
 export const poolSize = 25;
 

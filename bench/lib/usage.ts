@@ -9,8 +9,8 @@ import { total } from "./statistics.ts";
 /** A master collects its garbage only once it is idle. */
 export const restMs = 11_000;
 
-/** `Pss` divides a shared page among its users, so it can be added up. `Rss` suits a single process. */
-export function mibOf(pid: number, measure: "Pss" | "Rss"): number {
+/** `Pss` divides a shared page among its users, so it can be added up. `Rss` suits a single process. `Anonymous` leaves out files. */
+export function mibOf(pid: number, measure: "Pss" | "Rss" | "Anonymous"): number {
   const found = new RegExp(`^${measure}:\\s+(\\d+)`, "m").exec(readProc(`${pid}/smaps_rollup`));
   return Number(found?.[1] ?? 0) / 1_024;
 }

@@ -14,8 +14,8 @@ interface Shape extends Load {
 }
 
 const plans = {
-  full: { rounds: 5, seconds: 4, warmSeconds: 4, scale: 1 },
-  quick: { rounds: 1, seconds: 0.1, warmSeconds: 0.1, scale: 0.005 },
+  full: { rounds: 7, seconds: 2, scale: 1 },
+  quick: { rounds: 1, seconds: 0.1, scale: 0.005 },
 };
 
 const stream: Shape = { what: "64 callers, fire-and-forget", work: "plain", callers: 64 };

@@ -5,6 +5,7 @@ interface RedisConnection {
   readonly host: string;
   readonly port: number;
   readonly password: string;
+  readonly tls?: { readonly ca: string; readonly servername: string };
   /** BullMQ's workers require null. */
   readonly maxRetriesPerRequest: null;
 }

@@ -2,10 +2,11 @@
  * An instance of a production day that uses the peer $BENCH_PEER, with that peer's defaults unless a comment says
  * otherwise. Nothing listens for errors, so an error ends the process and the run.
  */
+import { readFileSync } from "node:fs";
 import { keyOf, stepsEach, type Input } from "../lib/application.ts";
 import { concurrency, instanceOf, runEffect, type Queues, type Settings } from "../lib/instance.ts";
 import { serveParent } from "../lib/program.ts";
-import { backendOf, loadBullmq, type BullmqJob } from "./bullmq-api.ts";
+import { backendOf, loadBullmq, type BullmqJob, type BullmqStore } from "./bullmq-api.ts";
 import { launchDbos } from "./dbos-api.ts";
 import { idOf, openBoss, queue } from "./pg-boss-api.ts";
 
@@ -13,9 +14,9 @@ import { idOf, openBoss, queue } from "./pg-boss-api.ts";
 type Data = Input & { readonly step?: number };
 
 /** A workflow saves its position after each step, as in the manual's pattern "Process Step Jobs". */
-async function openBullmq({ url, number, backlogSeconds }: Settings): Promise<Queues> {
+async function openBullmq(settings: Settings): Promise<Queues> {
   const { Queue, Worker } = await loadBullmq();
-  const connection = { connectionString: url, schema: "bullmq", migrate: number === 0 };
+  const connection = bullmqStoreOf(settings);
   const backend = await backendOf(connection);
   const run = async (job: BullmqJob<Data>) => {
     if (job.data.step === undefined) return runEffect(job.data);
@@ -25,7 +26,7 @@ async function openBullmq({ url, number, backlogSeconds }: Settings): Promise<Qu
     }
     return job.data.n;
   };
-  const limiter = { max: 1, duration: 1_000 * backlogSeconds };
+  const limiter = { max: 1, duration: 1_000 * settings.backlogSeconds };
   await new Worker("jobs", run, { connection, concurrency }, backend).waitUntilReady();
   await new Worker("backlog", run, { connection, concurrency, limiter }, backend).waitUntilReady();
   const jobs = new Queue<Data>("jobs", { connection }, backend);
@@ -38,6 +39,14 @@ async function openBullmq({ url, number, backlogSeconds }: Settings): Promise<Qu
       await backlog.close();
     },
   };
+}
+
+function bullmqStoreOf({ url, number }: Settings): BullmqStore {
+  const { protocol, port, password, searchParams } = new URL(url);
+  if (protocol !== "rediss:")
+    return { connectionString: url, schema: "bullmq", migrate: number === 0 };
+  const tls = { ca: readFileSync(searchParams.get("ca") ?? "", "utf8"), servername: "localhost" };
+  return { host: "127.0.0.1", port: Number(port), password, tls, maxRetriesPerRequest: null };
 }
 
 /**
@@ -94,7 +103,12 @@ async function openDbos({ url, number, backlogSeconds }: Settings): Promise<Queu
   };
 }
 
-const peers = { BullMQ: openBullmq, "pg-boss": openPgBoss, DBOS: openDbos };
+const peers = {
+  "BullMQ on Redis": openBullmq,
+  BullMQ: openBullmq,
+  "pg-boss": openPgBoss,
+  DBOS: openDbos,
+};
 export type Peer = keyof typeof peers;
 
 // The parent sets the variable to one of these names.

@@ -27,7 +27,8 @@ export function startArrivals(
   let isStopped = false;
   const arrive = async () => {
     for (let dueAt = monotonicMs(); ; dueAt -= (1_000 * Math.log(1 - Math.random())) / perSecond) {
-      if (dueAt > monotonicMs()) await sleep(dueAt - monotonicMs());
+      const earlyMs = dueAt - monotonicMs();
+      if (earlyMs > 0) await sleep(earlyMs);
       if (isStopped) return;
       const now = monotonicMs();
       calls.push(caller.send(from + sentAt.length).then(() => monotonicMs() - now));

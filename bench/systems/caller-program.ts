@@ -25,6 +25,7 @@ const openers = {
   "graphile-worker": async () => (await import("./graphile.ts")).openGraphileCaller,
   "pg-boss": async () => (await import("./pg-boss.ts")).openBossCaller,
   DBOS: async () => (await import("./dbos.ts")).openDbosCaller,
+  floor: async () => (await import("./floor/floor.ts")).openFloorCaller,
 };
 
 const methods = {

@@ -1,5 +1,6 @@
 /** Compares the rates of systems at full speed. */
 import { Closer } from "../../src/lib/closer.ts";
+import { stepsEach, warmJobs } from "../lib/application.ts";
 import type { Row } from "../lib/rows.ts";
 import { orderOf } from "../lib/turns.ts";
 import { quiet } from "../lib/usage.ts";
@@ -15,9 +16,8 @@ export interface Entrant {
 
 export interface Plan {
   readonly rounds: number;
-  /** The least duration of a round, and of the warm-up of new servers. */
+  /** The least duration of a round. */
   readonly seconds: number;
-  readonly warmSeconds: number;
   /** A round is this many jobs, instead of a time. */
   readonly jobs?: number;
   /** All systems get new servers after this many rounds, and before Skein's would run out of keys. */
@@ -39,10 +39,9 @@ export async function compareRates(
     const sides: { side: Side; rates: number[] }[] = [];
     for (const { system, load, rates } of all) {
       const side = await Side.open(open, system, load);
-      await prime(side, load, plan);
+      await warmUp(side, load, plan);
       sides.push({ side, rates });
     }
-    for (const { side } of sides) await rateOf(side, undefined, plan.warmSeconds);
     const hasRoom = () =>
       sides.every(({ side }) => side.room > (jobs ?? 1.5 * side.rate * seconds));
     do {
@@ -53,12 +52,16 @@ export async function compareRates(
   return Object.fromEntries(all.map(({ name, rates }) => [name, rates]));
 }
 
-/** A side sizes each batch by its last rate. After a tiny batch, it would measure only the time of a batch's end. */
-async function prime(side: Side, { work, callers, programs = 1 }: Load, { scale }: Plan) {
-  // One caller would need a minute to warm up the code of workflows.
-  if (work === "steps") await side.run(Math.ceil(1_500 * scale), 64);
-  const jobs = work === "steps" ? 2 * callers : Math.min(50 * callers * programs, 2_000) * scale;
-  await side.run(Math.ceil(jobs));
+/** This also gives the side a rate, by which it sizes the batches of its first round. */
+async function warmUp(side: Side, { work, callers }: Load, { scale }: Plan) {
+  const jobs = warmJobs * scale;
+  if (work === "steps") {
+    // One caller would need a minute for these.
+    await side.run(Math.ceil(jobs / stepsEach), 64);
+    await side.run(Math.ceil(Math.max(2 * callers, 100 * scale)));
+  } else await side.run(Math.ceil(jobs));
+  await side.check();
+  await quiet(side.servers.pids());
 }
 
 async function rateOf(side: Side, jobs: number | undefined, seconds: number): Promise<number> {

@@ -11,6 +11,7 @@ import type { Arrived } from "./arrivals.ts";
 import { startBullmqOnPostgres, startBullmqOnRedis } from "./bullmq.ts";
 import type { CallerProgram } from "./caller-program.ts";
 import { startDbos } from "./dbos.ts";
+import { startFloor } from "./floor/floor.ts";
 import { startGraphile } from "./graphile.ts";
 import { startBoss } from "./pg-boss.ts";
 import { startAppWorker, startHosted } from "./skein.ts";
@@ -38,6 +39,7 @@ const starters = {
   "graphile-worker": startGraphile,
   "pg-boss": startBoss,
   DBOS: startDbos,
+  floor: startFloor,
 };
 
 const callerProgram = fileURLToPath(new URL("./caller-program.ts", import.meta.url));

@@ -7,6 +7,7 @@ import type { ProcessClusterOptions } from "../../test/processes/process-cluster
 import { builtApp, builtProgram } from "../lib/built-app.ts";
 import { startProgram } from "../lib/program.ts";
 import type { HostProgram } from "./host-program.ts";
+import { envOfCommand } from "./master-env.ts";
 import type { Address } from "./skein-caller.ts";
 import { newSchema } from "./stores.ts";
 import type { Servers, Setup } from "./system.ts";
@@ -45,7 +46,7 @@ async function startCluster(
     await ProcessCluster.start({
       ...workers,
       masters,
-      env: () => env,
+      env: (dir, command) => ({ ...envOfCommand(dir, command), ...env }),
       spawned: (name, child) => name === "m1" && onSnapshot(child, (at) => (lastSnapshot = at)),
       ...(release && { cli: () => release.cli }),
       ...(database && { journal: `${database.url}?skein_schema=${schema}` }),

@@ -1,5 +1,5 @@
 /** Starts private PostgreSQL and Redis servers on loopback. Both sync every commit to disk. */
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -36,13 +36,14 @@ export async function openCounter(open: Closer, { url }: Database) {
     Number((await client.query(`select count(*) from ${rows}`)).rows[0]?.count);
 }
 
-export async function startRedis(open: Closer) {
+/** With `tls`, it accepts only TLS, and has a self-signed `certificate` for "localhost". */
+export async function startRedis(open: Closer, { tls = false } = {}) {
   const folder = makeTemporaryDirectory("redis");
   const [port = 0] = await freePorts(1);
   const address = { host: "127.0.0.1", port, password: randomUUID() };
   const settings = [
     `bind ${address.host}`,
-    `port ${port}`,
+    ...(tls ? tlsSettings(folder, port) : [`port ${port}`]),
     `requirepass ${address.password}`,
     `dir ${folder}`,
     `save ""`,
@@ -62,5 +63,19 @@ export async function startRedis(open: Closer) {
     if (hasEnded(server)) throw new Error(`Redis did not start: ${log}`);
     return log.includes("Ready to accept connections");
   });
-  return { address, pid: server.pid ?? 0 };
+  return { address, pid: server.pid ?? 0, certificate: join(folder, "redis.crt") };
+}
+
+function tlsSettings(folder: string, port: number): string[] {
+  const request =
+    "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost";
+  const files = ["-keyout", "redis.key", "-out", "redis.crt"];
+  execFileSync("openssl", [...request.split(" "), ...files], { cwd: folder, stdio: "pipe" });
+  return [
+    "port 0",
+    `tls-port ${port}`,
+    "tls-cert-file redis.crt",
+    "tls-key-file redis.key",
+    "tls-auth-clients no",
+  ];
 }

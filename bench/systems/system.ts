@@ -11,7 +11,8 @@ export type SystemName =
   | "BullMQ on Redis"
   | "graphile-worker"
   | "pg-boss"
-  | "DBOS";
+  | "DBOS"
+  | "floor";
 
 export interface Database {
   readonly url: string;

@@ -56,8 +56,8 @@ export interface ProcessClusterOptions {
   readonly node?: (name: string) => string;
   /** The CLI that the next process starts from. The default is this checkout's. */
   readonly cli?: () => string;
-  /** Added to the processes' environment. */
-  readonly env?: (dir: string) => Readonly<Record<string, string>>;
+  /** Added to the processes' environment. `command` is the first argument, such as `master`. */
+  readonly env?: (dir: string, command?: string) => Readonly<Record<string, string>>;
 }
 
 export class ProcessCluster implements AsyncDisposable {
@@ -268,7 +268,7 @@ export class ProcessCluster implements AsyncDisposable {
       stdio: ["ignore", "pipe", "pipe"],
       env: {
         ...process.env,
-        ...this.#options.env?.(this.dir),
+        ...this.#options.env?.(this.dir, args[0]),
         ...(this.#options.machines && args[0] === "worker" && { SKEIN_HOSTNAME: name }),
         // Slots inherit it, so that processesIn() finds them.
         TEST_CLUSTER: this.dir,

@@ -4,6 +4,8 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Closer } from "../../../src/lib/closer.ts";
+import { previousRelease } from "../../../test/released/releases.ts";
+import { installPublished } from "../../lib/release.ts";
 import { figure, samplesOf, type Row } from "../../lib/rows.ts";
 import { inTurns } from "../../lib/turns.ts";
 import { cores, startShell, type Shell } from "./shell.ts";
@@ -28,14 +30,26 @@ export async function shortCommands(quick: boolean): Promise<Row[]> {
   const [rounds, count] = quick ? [1, 10] : [5, 1_000];
   await using open = new Closer();
   const shell = await startShell(open);
+  const last = await startShell(open, installPublished(open, previousRelease).cli);
   const measure = async <Result>(
-    linesOf: (count: number) => Record<string, string>,
+    linesOf: (count: number) => { Skein: string } & Record<string, string>,
     run: (shell: Shell, line: string, count: number) => Promise<Result>,
   ) => {
-    for (const line of Object.values(linesOf(count / 10))) await run(shell, line, count / 10);
-    const lines = Object.entries(linesOf(count));
-    const tools = lines.map(([name, line]) => [name, () => run(shell, line, count)] as const);
-    return inTurns(rounds, Object.fromEntries(tools));
+    const toolsOf = (inputs: number) => {
+      const { Skein, ...others } = linesOf(inputs);
+      const peers = Object.entries(others).map(
+        ([name, line]) => [name, () => run(shell, line, inputs)] as const,
+      );
+      const skeins = {
+        Skein: () => run(shell, Skein, inputs),
+        [previousRelease]: () => run(last, Skein, inputs),
+      };
+      return { skeins, all: { ...skeins, ...Object.fromEntries(peers) } };
+    };
+    // The other tools have no server that stays warm, and need only their files in the page cache.
+    await inTurns(1, toolsOf(count).skeins);
+    await inTurns(1, toolsOf(count / 10).all);
+    return inTurns(rounds, toolsOf(count).all);
   };
   const [echoes, copies] = [await measure(echoLines, echo), await measure(copyLines, copyTwice)];
   const row = (what: string, samples: Row["samples"]): Row => {

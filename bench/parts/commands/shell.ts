@@ -5,7 +5,8 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Closer } from "../../../src/lib/closer.ts";
-import { cli, ProcessCluster } from "../../../test/processes/process-cluster.ts";
+import { cli as ownCli, ProcessCluster } from "../../../test/processes/process-cluster.ts";
+import { envOfCommand } from "../../systems/master-env.ts";
 
 export const cores: number = availableParallelism();
 
@@ -15,8 +16,9 @@ export interface Shell {
   run(line: string): Promise<{ stdout: string; stderr: string; seconds: number }>;
 }
 
-export async function startShell(open: Closer): Promise<Shell> {
-  const cluster = open.use(await ProcessCluster.start({ workers: 1, cpus: cores, machines: true }));
+export async function startShell(open: Closer, cli = ownCli): Promise<Shell> {
+  const options = { workers: 1, cpus: cores, machines: true, cli: () => cli, env: envOfCommand };
+  const cluster = open.use(await ProcessCluster.start(options));
   const dir = join(cluster.dir, "user");
   mkdirSync(dir);
   const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };

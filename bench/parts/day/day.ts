@@ -6,32 +6,29 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Closer } from "../../../src/lib/closer.ts";
-import { limits } from "../../../src/protocol/limits.ts";
-import { until } from "../../../test/processes/tools.ts";
+import { previousRelease } from "../../../test/released/releases.ts";
+import { warmJobs } from "../../lib/application.ts";
 import { makeTemporaryDirectory } from "../../lib/cleanup.ts";
+import { probeEnv } from "../../lib/heaps.ts";
+import { installPublished } from "../../lib/release.ts";
 import { samplesOf, type Row } from "../../lib/rows.ts";
 import { inTurns } from "../../lib/turns.ts";
-import { idleShareOf, quiet, restMs, totalMibOf } from "../../lib/usage.ts";
+import { idleShareOf, quiet, restMs } from "../../lib/usage.ts";
 import { Side } from "../../systems/side.ts";
 import { startDatabase } from "../../systems/stores.ts";
-import type { SystemName } from "../../systems/system.ts";
+import type { Setup, SystemName } from "../../systems/system.ts";
+import { memoryRows } from "./memory.ts";
 import { runRound, type Entry, type Round } from "./round.ts";
 
-interface Plan {
-  readonly systems: readonly SystemName[];
-  /** Each system gets its own server, whose costs count as its own. */
-  readonly onPostgres: boolean;
-  readonly rounds: number;
-  /** Multiplies all durations. */
-  readonly scale: number;
-}
-
-const sizes = { full: { rounds: 3, scale: 1 }, quick: { rounds: 1, scale: 0.05 } };
+/** `scale` multiplies all durations and numbers of jobs. */
+const plans = {
+  full: { rounds: 9, lightRounds: 5, scale: 1 },
+  quick: { rounds: 1, lightRounds: 1, scale: 0.05 },
+};
+type Plan = typeof plans.full;
 
 /** Jobs per second. */
 const [lowRate, busyRate] = [10, 100];
-/** The first thousands of jobs cost more, because V8 is still compiling. */
-const warmSeconds = 15;
 
 const figures = {
   serverCpu: ["server CPU per job", "ms"],
@@ -43,116 +40,83 @@ const figures = {
 } as const;
 
 export async function sqliteDay(quick: boolean): Promise<Row[]> {
-  const systems = ["Skein", "Skein `--app`", "BullMQ on Redis"] as const;
-  const plan = { systems, onPostgres: false, ...sizes[quick ? "quick" : "full"] };
-  return [await atRest(plan), ...(await atLowRate(plan)), ...(await atBusyRate(plan))];
+  const plan = plans[quick ? "quick" : "full"];
+  await using open = new Closer();
+  const release = installPublished(open, previousRelease);
+  const entries = [
+    await openEntry(open, "Skein"),
+    await openEntry(open, "Skein `--app`"),
+    { ...(await openEntry(open, "Skein", { release })), name: previousRelease },
+    await openEntry(open, "BullMQ on Redis"),
+    await openEntry(open, "floor"),
+  ];
+  await warmUp(entries, plan);
+  const light = [await atRest(entries, plan), ...(await atLowRate(entries, plan))];
+  return [...light, ...(await atBusyRate(entries, plan))];
 }
 
-export function postgresDay(quick: boolean): Promise<Row[]> {
-  const systems = ["Skein", "BullMQ", "pg-boss", "DBOS"] as const;
-  return atBusyRate({ systems, onPostgres: true, ...sizes[quick ? "quick" : "full"] });
+/** Each system gets its own server, whose costs count as its own. */
+export async function postgresDay(quick: boolean): Promise<Row[]> {
+  const plan = plans[quick ? "quick" : "full"];
+  await using open = new Closer();
+  const entries: Entry[] = [];
+  for (const system of ["Skein", "BullMQ", "pg-boss", "DBOS"] as const)
+    entries.push(await openEntry(open, system, { database: await startDatabase(open) }));
+  await warmUp(entries, plan);
+  return await atBusyRate(entries, plan);
+}
+
+export async function openEntry(
+  open: Closer,
+  system: SystemName,
+  more: Pick<Setup, "release" | "database"> = {},
+): Promise<Entry> {
+  const starts = join(makeTemporaryDirectory("starts"), "starts");
+  const env = { ...probeEnv(), BENCH_STARTS: starts };
+  const side = await Side.open(open, system, { work: "ordinary", callers: 1, env, ...more });
+  return { name: system, side, starts };
+}
+
+/** One caller sends jobs back to back, which runs the code of a single job as often as possible. */
+export async function warmUp(entries: readonly Entry[], { scale }: Pick<Plan, "scale">) {
+  await Promise.all(entries.map(({ side }) => side.run(warmJobs * scale).then(() => side.check())));
+  await quiet(entries.flatMap(({ side }) => side.servers.pids()));
 }
 
 /** The systems have worked before, as they have on any night. */
-async function atRest(plan: Plan): Promise<Row> {
-  await using open = new Closer();
-  const entries = await openWarm(open, { ...plan, scale: plan.scale / 3 });
-  await sleep(2 * restMs * plan.scale);
-  const samples = await together(entries, plan, async ({ side }) => {
-    return 100 * (await idleShareOf(side.servers.pids(), 6_000 * plan.scale));
+async function atRest(entries: readonly Entry[], { lightRounds, scale }: Plan): Promise<Row> {
+  await sleep(2 * restMs * scale);
+  const samples = await together(entries, lightRounds, async ({ side }) => {
+    return 100 * (await idleShareOf(side.servers.pids(), 5_000 * scale));
   });
   return { what: "at rest, CPU, as a share of one core", unit: "%", samples };
 }
 
-async function atLowRate(plan: Plan): Promise<Row[]> {
-  await using open = new Closer();
-  const rounds = await together(await openWarm(open, plan), plan, (entry) =>
-    runRound(entry, lowRate, () => sleep(15_000 * plan.scale)),
+async function atLowRate(entries: readonly Entry[], { lightRounds, scale }: Plan): Promise<Row[]> {
+  const rounds = await together(entries, lightRounds, (entry) =>
+    runRound(entry, lowRate, () => sleep(10_000 * scale)),
   );
   return rowsOf(lowRate, rounds, ["serverCpu", "enqueueP50"]);
 }
 
-/**
- * A round of Skein lasts from one snapshot to the next, so that a median cannot drop their cost. With the default
- * period, it would take three minutes, so the master takes snapshots ten times as often.
- */
-async function atBusyRate(plan: Plan): Promise<Row[]> {
-  const batches = (limits.snapshotBatches / 10) * plan.scale;
-  // A job takes about one batch, or fewer if the machine is overloaded.
-  const periodMsMax = 30_000 + (3_000 * batches) / busyRate;
-  await using open = new Closer();
-  const entries = await openWarm(open, plan, { SKEIN_SNAPSHOT_BATCHES: String(batches) });
-  const memory = await memoryOf(entries, plan);
-  await Promise.all(entries.map(({ side }) => reachSnapshot(side, periodMsMax)));
-  const turns = entries.map((entry) => {
-    const during = () => nextSnapshot(entry.side, periodMsMax) ?? sleep(10_000 * plan.scale);
-    return [entry.system, () => runRound(entry, busyRate, during)] as const;
-  });
+async function atBusyRate(entries: readonly Entry[], plan: Plan): Promise<Row[]> {
+  const during = () => sleep(3_000 * plan.scale);
+  const turns = entries.map((one) => [one.name, () => runRound(one, busyRate, during)] as const);
   const rounds = await inTurns(plan.rounds, Object.fromEntries(turns));
   const costs = ["serverCpu", "callerCpu", "enqueueP50", "enqueueP99", "start", "written"] as const;
-  return [...rowsOf(busyRate, rounds, costs), memory];
-}
-
-/** One caller sends jobs back to back, which runs the code of a single job as often as possible. */
-async function openWarm(open: Closer, plan: Plan, more = {}): Promise<Entry[]> {
-  const entries: Entry[] = [];
-  for (const system of plan.systems) {
-    const starts = join(makeTemporaryDirectory("starts"), "starts");
-    const env = { ...more, BENCH_STARTS: starts };
-    const store = plan.onPostgres && { database: await startDatabase(open) };
-    const side = await Side.open(open, system, { work: "ordinary", callers: 1, env, ...store });
-    entries.push({ system, side, starts });
-  }
-  const seconds = warmSeconds * plan.scale;
-  await Promise.all(entries.map(({ side }) => side.runFor(seconds).then(() => side.check())));
-  const pids = entries.flatMap(({ side }) => side.servers.pids());
-  await quiet(pids, 3_000);
-  return entries;
+  return [...rowsOf(busyRate, rounds, costs), ...(await memoryRows(entries, busyRate, plan.scale))];
 }
 
 /** Runs each round on all systems at the same time. */
 async function together<Result>(
   entries: readonly Entry[],
-  { rounds }: Plan,
+  rounds: number,
   run: (entry: Entry) => Promise<Result>,
 ): Promise<Record<string, Result[]>> {
   const all = entries.map((entry) => ({ entry, results: new Array<Result>() }));
   for (let round = 0; round < rounds; round++)
     await Promise.all(all.map(async ({ entry, results }) => results.push(await run(entry))));
-  return Object.fromEntries(all.map(({ entry, results }) => [entry.system, results]));
-}
-
-/** V8 shrinks the heap of a process that waits for its turn. So all systems are read together, right after the warm-up. */
-async function memoryOf(entries: readonly Entry[], { rounds, scale }: Plan): Promise<Row> {
-  const columns = entries.map(async ({ system, side }) => {
-    const mibs: number[] = [];
-    const began = performance.now();
-    const { sentAt } = await side.arrive(busyRate, async () => {
-      while (mibs.length < rounds) {
-        await sleep(2_000 * scale);
-        mibs.push(totalMibOf(side.servers.pids()));
-      }
-    });
-    await side.drained(sentAt.length, began);
-    return [system, mibs] as const;
-  });
-  const samples = Object.fromEntries(await Promise.all(columns));
-  return { what: `${busyRate} jobs/s, memory`, unit: "MiB", samples };
-}
-
-/** Brings Skein to the beginning of a snapshot period. */
-async function reachSnapshot(side: Side, boundMs: number): Promise<void> {
-  const last = side.servers.lastSnapshot?.();
-  if (last === undefined) return;
-  await until(() => side.run(100).then(() => side.servers.lastSnapshot?.() !== last), boundMs);
-  await side.check();
-}
-
-/** Returns nothing for a peer. */
-function nextSnapshot({ servers }: Side, boundMs: number): Promise<void> | undefined {
-  const last = servers.lastSnapshot?.();
-  if (last === undefined) return undefined;
-  return until(() => servers.lastSnapshot?.() !== last, boundMs);
+  return Object.fromEntries(all.map(({ entry, results }) => [entry.name, results]));
 }
 
 function rowsOf(rate: number, rounds: Record<string, Round[]>, fields: readonly (keyof Round)[]) {

@@ -7,10 +7,10 @@ import { median, percentile } from "../../lib/statistics.ts";
 import { readNotes } from "../../lib/task-notes.ts";
 import { quiet, spentBy } from "../../lib/usage.ts";
 import type { Side } from "../../systems/side.ts";
-import type { SystemName } from "../../systems/system.ts";
 
 export interface Entry {
-  readonly system: SystemName;
+  /** The title of its column. */
+  readonly name: string;
   readonly side: Side;
   /** The file in which its jobs note their starts. */
   readonly starts: string;
@@ -43,10 +43,7 @@ export async function runRound(entry: Entry, rate: number, during: () => Promise
 }
 
 /** Waits until the jobs from the number `from` on have started, and returns their start times by number. */
-async function startsOf(
-  { system, side, starts }: Entry,
-  from: number,
-): Promise<Map<number, number>> {
+async function startsOf({ name, side, starts }: Entry, from: number): Promise<Map<number, number>> {
   const jobs = side.sent - from;
   let notes: string[][] = [];
   await until(async () => {
@@ -57,5 +54,5 @@ async function startsOf(
   rmSync(starts);
   const times = new Map(notes.map(([n, at]) => [Number(n), Number(at)]));
   if (times.size === jobs && notes.length === jobs) return times;
-  throw new Error(`${system} started ${times.size} of ${jobs} jobs, in ${notes.length} attempts`);
+  throw new Error(`${name} started ${times.size} of ${jobs} jobs, in ${notes.length} attempts`);
 }

@@ -11,6 +11,7 @@ import { keepChild, makeTemporaryDirectory, stopChild } from "../../lib/cleanup.
 import { tsx } from "../../lib/program.ts";
 import { figure, type Row } from "../../lib/rows.ts";
 import { inTurns } from "../../lib/turns.ts";
+import { envOfCommand } from "../../systems/master-env.ts";
 
 /** Maps that many tasks, and returns tasks per second, from the submit to the last result. */
 type Mapper = (tasks: number) => Promise<number>;
@@ -22,13 +23,13 @@ export async function mapOfFunctions(quick: boolean): Promise<Row[]> {
   const [rounds, tasks] = quick ? [1, 100] : [5, 3_000];
   await using open = new Closer();
   const [skein, dask] = [await startSkeinMap(open), startDask(open)];
-  for (const map of [skein, dask]) await map(tasks / 10);
+  for (const map of [skein, dask]) await map(2 * tasks);
   const samples = await inTurns(rounds, { Skein: () => skein(tasks), Dask: () => dask(tasks) });
   return [{ what: `a map of functions, ${figure(tasks)} per round`, unit: "/s", samples }];
 }
 
 export async function startSkeinMap(open: Closer, release?: Installed): Promise<Mapper> {
-  const options = { workers: cores, cli: () => release?.cli ?? cli };
+  const options = { workers: cores, cli: () => release?.cli ?? cli, env: envOfCommand };
   const cluster = open.use(await ProcessCluster.start(options));
   // In the release's project, the program imports the release's SDK.
   if (release) {

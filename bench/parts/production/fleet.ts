@@ -1,4 +1,4 @@
-/** One system as it runs in production: its own PostgreSQL, the instances of an application, and for Skein a master. */
+/** One system as it runs in production: its own database, the instances of an application, and for Skein a master. */
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import type { Closer } from "../../../src/lib/closer.ts";
@@ -12,6 +12,8 @@ import { keepChild, makeTemporaryDirectory, stopChild } from "../../lib/cleanup.
 import type { Peer } from "../../peers/instance-program.ts";
 import { startProgram, type Program } from "../../lib/program.ts";
 import { readNotes } from "../../lib/task-notes.ts";
+import { masterEnv } from "../../systems/master-env.ts";
+import { startRedis } from "../../systems/stores.ts";
 
 interface Size {
   readonly instances: number;
@@ -19,8 +21,15 @@ interface Size {
   readonly backlogSeconds: number;
 }
 
+interface Store {
+  readonly url: string;
+  readonly pid: number | undefined;
+  /** Called after the warm-up. */
+  settle?(): Promise<unknown>;
+}
+
 export interface Fleet {
-  readonly postgres: Postgres;
+  readonly store: Store;
   readonly instances: readonly Program<Instance>[];
   readonly master?: { readonly pid: number | undefined };
   /** Enqueues a job that has the next number. */
@@ -29,31 +38,42 @@ export interface Fleet {
   starts(): Promise<Map<number, number>>;
 }
 
+/** A peer that polls needs this long for the jobs of the warm-up. */
+const drainMsMax = 180_000;
+
 export async function openFleet(open: Closer, size: Size, system: "Skein" | Peer): Promise<Fleet> {
-  const postgres = await startPostgres(open);
+  const store = await (system === "BullMQ on Redis" ? openRedis(open) : openPostgres(open));
   if (system !== "Skein") {
     const file = runnableFile(new URL("../../peers/instance-program.ts", import.meta.url));
-    return startInstances(open, size, { postgres, file, env: { BENCH_PEER: system } });
+    return startInstances(open, size, { store, file, env: { BENCH_PEER: system } });
   }
-  const master = await startMaster(open, postgres);
+  const master = await startMaster(open, store);
   const file = builtProgram(new URL("./instance-program.ts", import.meta.url));
-  return { ...(await startInstances(open, size, { postgres, file })), master };
+  return { ...(await startInstances(open, size, { store, file })), master };
 }
 
-async function startPostgres(open: Closer): Promise<Postgres> {
-  return open.use(await Postgres.start({ tls: true, settings: { max_connections: "500" } }));
+async function openRedis(open: Closer): Promise<Store> {
+  const { address, pid, certificate } = await startRedis(open, { tls: true });
+  return { url: `rediss://:${address.password}@localhost:${address.port}?ca=${certificate}`, pid };
 }
 
-function urlOf(postgres: Postgres): string {
+async function openPostgres(open: Closer): Promise<Store> {
+  const settings = { max_connections: "500" };
+  const postgres = open.use(await Postgres.start({ tls: true, settings }));
   const url = postgres.tcpUrl().replace("127.0.0.1", "localhost");
-  return `${url}?sslmode=verify-full&sslrootcert=${postgres.certificate}`;
+  return {
+    url: `${url}?sslmode=verify-full&sslrootcert=${postgres.certificate}`,
+    pid: postgres.pid,
+    // Otherwise autovacuum would do this during a round, and the queries would have poor plans until then.
+    settle: () => postgres.query("vacuum analyze"),
+  };
 }
 
-async function startMaster(open: Closer, postgres: Postgres) {
+async function startMaster(open: Closer, store: Store) {
   const data = join(makeTemporaryDirectory("master"), "data");
   const place = ["--listen", "127.0.0.1", "--port", "0", "--data", data];
   const args = [cli, "master", "--database", ...place, "--json", "--log-level", "warn"];
-  const env = { ...process.env, DATABASE_URL: urlOf(postgres) };
+  const env = { ...process.env, ...masterEnv, DATABASE_URL: store.url };
   const child = spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "inherit"] });
   keepChild(child, "SIGKILL");
   open.defer(() => stopChild(child, "SIGKILL"));
@@ -68,12 +88,12 @@ async function startMaster(open: Closer, postgres: Postgres) {
 async function startInstances(
   open: Closer,
   { instances: count, backlog, backlogSeconds }: Size,
-  { postgres, file, env }: { postgres: Postgres; file: string; env?: Record<string, string> },
+  { store, file, env }: { store: Store; file: string; env?: Record<string, string> },
 ): Promise<Fleet> {
   const ledger = join(makeTemporaryDirectory("ledger"), "ledger");
   const start = async (number: number) => {
     const instance = open.use(startProgram<Instance>(file, { ...env, TEST_NOTES: ledger }));
-    await instance.call("start", { url: urlOf(postgres), number, backlogSeconds });
+    await instance.call("start", { url: store.url, number, backlogSeconds });
     return instance;
   };
   const first = await start(0);
@@ -83,7 +103,7 @@ async function startInstances(
   for (let number = 1; number < count; number++) others.push(await start(number));
   let [jobs, effects] = [0, 0];
   return {
-    postgres,
+    store,
     instances: [first, ...others],
     async send(from, kind) {
       const n = jobs++;
@@ -91,7 +111,8 @@ async function startInstances(
       return { n, ...(await from.call("enqueue", kind, n)) };
     },
     async starts() {
-      await until(() => readNotes(ledger).filter(([n]) => Number(n) >= 0).length >= effects);
+      const written = () => readNotes(ledger).filter(([n]) => Number(n) >= 0).length;
+      await until(() => written() >= effects, drainMsMax);
       const notes = readNotes(ledger);
       const repeats = notes.length - new Set(notes.map(([n, step]) => `${n} ${step}`)).size;
       if (repeats > 0) throw new Error(`${repeats} effects were repeated`);

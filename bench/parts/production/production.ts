@@ -1,15 +1,15 @@
-/** A production day: twelve quiet instances of an application on PostgreSQL and TLS, beside a backlog. */
+/** A production day: twelve quiet instances of an application on TLS, beside a backlog. */
 import { Closer } from "../../../src/lib/closer.ts";
 import { samplesOf, type Row } from "../../lib/rows.ts";
 import { openFleet, type Fleet } from "./fleet.ts";
 import { runDay } from "./schedule.ts";
 
-const systems = ["Skein", "BullMQ", "pg-boss", "DBOS"] as const;
+const systems = ["Skein", "BullMQ on Redis", "BullMQ", "pg-boss", "DBOS"] as const;
 
 const plans = {
   full: {
     size: { instances: 12, backlog: 10_000, backlogSeconds: 5 },
-    day: { rounds: 5, roundMs: 30_000, settleMs: 20_000, warmJobs: 50 },
+    day: { rounds: 5, roundMs: 30_000, settleMs: 20_000, warmJobs: 200 },
   },
   quick: {
     size: { instances: 2, backlog: 100, backlogSeconds: 5 },
@@ -20,7 +20,7 @@ const plans = {
 const figures = [
   ["CPU per job, all processes", "ms", "cpu"],
   ["of that, the instances", "ms", "instancesCpu"],
-  ["of that, PostgreSQL", "ms", "databaseCpu"],
+  ["of that, the database", "ms", "databaseCpu"],
   ["of that, the master", "ms", "masterCpu"],
   ["enqueue, p50", "ms", "enqueue"],
   ["enqueue until the job starts, p50", "ms", "start"],

@@ -37,8 +37,7 @@ async function warmUp(fleet: Fleet, { warmJobs }: Day): Promise<void> {
     }),
   );
   await fleet.starts();
-  // Otherwise autovacuum would do this during a round, and the queries would have poor plans until then.
-  await fleet.postgres.query("vacuum analyze");
+  await fleet.store.settle?.();
 }
 
 /** Spreads the workflows evenly, so that every round has the same share. */
@@ -94,11 +93,11 @@ function scheduleOf(instances: number, { rounds, roundMs, settleMs }: Day) {
   return sorted.map((one, at) => ({ ...one, kind: kindOf(at) }));
 }
 
-function countersOf({ postgres, master, instances }: Fleet) {
+function countersOf({ store, master, instances }: Fleet) {
   const cpuMsOf = (...all: ({ pid: number | undefined } | undefined)[]) =>
     spentBy(all.flatMap((one) => one?.pid ?? [])).cpuMs;
   return {
-    database: cpuMsOf(postgres),
+    database: cpuMsOf(store),
     master: cpuMsOf(master),
     instances: cpuMsOf(...instances),
   };

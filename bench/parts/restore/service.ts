@@ -12,6 +12,7 @@ import { endProcess, hasEnded, until } from "../../../test/processes/tools.ts";
 import { freePorts } from "../../../test/tools/etcd.ts";
 import type { Postgres } from "../../../test/tools/postgres.ts";
 import { peakMibOf } from "../../lib/usage.ts";
+import { masterEnv } from "../../systems/master-env.ts";
 
 export const boundMs = 300_000;
 const bulkJobs = 2_000;
@@ -28,7 +29,7 @@ export async function startService(open: Closer, postgres: Postgres) {
   const seconds = () => (performance.now() - began) / 1_000;
   const args = [cli, "master", "--database", "--data", dir, "--port", String(port)];
   const master = spawn(process.execPath, args, {
-    env: { DATABASE_URL: postgres.tcpUrl() },
+    env: { ...masterEnv, DATABASE_URL: postgres.tcpUrl() },
     stdio: ["ignore", "ignore", "pipe"],
   });
   open.defer(() => endProcess(master, "SIGKILL"));

@@ -7,6 +7,7 @@ import { until } from "../../../test/processes/tools.ts";
 import * as app from "../../lib/application.ts";
 import { parked } from "../../systems/app.ts";
 import { startAppWorker, type SkeinServers } from "../../systems/skein.ts";
+import { collectGarbage, probeEnv } from "../../lib/heaps.ts";
 import { figure } from "../../lib/rows.ts";
 import { forgetPeak, mibOf, peakMibOf, quiet } from "../../lib/usage.ts";
 
@@ -41,7 +42,7 @@ export class Pile {
   }
 
   static async fill(open: Closer, contents: Contents): Promise<Pile> {
-    const env = {};
+    const env = probeEnv();
     const servers = await startAppWorker(open, { work: "steps", env });
     const { client } = open.use(await servers.cluster.connect());
     await enqueueAll(servers, contents);
@@ -54,12 +55,15 @@ export class Pile {
     return this.servers.cluster.master.pid ?? 0;
   }
 
-  /** The memory of the master that took the jobs in: its peak, and what it keeps at rest. */
-  async memory(restMs: number): Promise<{ fillMib: number; restMib: number }> {
+  /** The memory of the master that took the jobs in: its peak, and what it keeps after a forced collection. */
+  async memory(): Promise<{ fillMib: number; keptMib: number }> {
     await quiet([this.#pid], boundMs);
-    await sleep(restMs);
-    await quiet([this.#pid], boundMs);
-    return { fillMib: peakMibOf(this.#pid), restMib: mibOf(this.#pid, "Rss") };
+    return { fillMib: peakMibOf(this.#pid), keptMib: await this.#collectedMib() };
+  }
+
+  async #collectedMib(): Promise<number> {
+    await collectGarbage([this.#pid]);
+    return mibOf(this.#pid, "Rss");
   }
 
   /**
@@ -68,13 +72,9 @@ export class Pile {
    */
   async snapshots(count: number) {
     const replaySeconds = await this.restart(shortPeriod);
-    const all: { beforeMib: number; peakMib: number }[] = [];
-    while (all.length < count) all.push(await this.#snapshot());
-    return {
-      replaySeconds,
-      peaks: all.map((one) => one.peakMib),
-      idleMib: Math.min(...all.map((one) => one.beforeMib)),
-    };
+    const peaks: number[] = [];
+    while (peaks.length < count) peaks.push(await this.#snapshot());
+    return { replaySeconds, peaks, restartedMib: await this.#collectedMib() };
   }
 
   /** Kills the master. Returns the seconds from its next start until it leads. `batches` is its snapshot period. */
@@ -94,9 +94,9 @@ export class Pile {
     return seconds;
   }
 
-  /** Sends no requests while the master is busy, because they would start a second snapshot. */
-  async #snapshot() {
-    const [last, beforeMib] = [this.servers.lastSnapshot(), mibOf(this.#pid, "Rss")];
+  /** Returns the peak. It sends no requests while the master is busy, because they would start a second snapshot. */
+  async #snapshot(): Promise<number> {
+    const last = this.servers.lastSnapshot();
     forgetPeak(this.#pid);
     await until(async () => {
       for (let n = 0; n < shortPeriod / 2; n++)
@@ -104,7 +104,7 @@ export class Pile {
       await quiet([this.#pid], boundMs);
       return this.servers.lastSnapshot() !== last;
     }, boundMs);
-    return { beforeMib, peakMib: peakMibOf(this.#pid) };
+    return peakMibOf(this.#pid);
   }
 
   async #checkArchive(): Promise<void> {
