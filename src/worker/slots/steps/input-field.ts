@@ -1,5 +1,8 @@
 // Decides whether a schema has replaced text with other text, which may be a decrypted secret. A transform may sort or
 // filter a list, so one field stands for the same part of all its items.
+//
+// A move shows only where it leaves a place without text. So if a schema reorders a list and also gives the field a
+// default, a decrypted text that lands where none was given passes for that default, and is recorded.
 
 import { orElse } from "../../../lib/untrusted.ts";
 import { toBase64 } from "../../../protocol/data/binary.ts";
