@@ -21,7 +21,8 @@ export interface Match {
 
 /**
  * The oldest child takes precedence, unless the same version has submitted a later one with identical options. Those of
- * another version say nothing, because a deploy may have changed the options of every submit.
+ * another version say nothing, because a deploy may have changed the options of every submit. Hosted workers without
+ * `version` hide such a deploy, so a replay can then swap the results of two children with equal inputs.
  */
 export function findChild(state: State, job: Job, parent: Parent): Match | undefined {
   const family = job.flow?.families.get(parent.task);

@@ -42,7 +42,10 @@ function lacksKey(spec: JobSettings, task: ManifestTask | undefined, app: App): 
   return concurrency === null || (lacksHold && !keysFrom) || hasFixedKey(spec, app);
 }
 
-/** A kind does not include the key itself, so a fixed key is recognized by the other settings of its definition. */
+/**
+ * A kind does not include the key itself, so a fixed key is recognized by the other settings of its definition. That can
+ * miss one in a child that runs again, or once the cluster has dropped the version that defined it.
+ */
 function hasFixedKey({ task, keysFrom, concurrency }: JobSettings, { versions }: App): boolean {
   return [...versions.values()].some(({ byName }) => {
     const defined = byName.get(task);

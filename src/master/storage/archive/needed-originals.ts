@@ -2,6 +2,9 @@
 //
 // A retry that resumes has copies of its original's records, and one that starts over by id releases their claims. One
 // that starts over in bulk does neither. Any step may get `once` in a later deploy, so its earlier runs must stay.
+//
+// A missing original leaves no trace of its successes. So a step that succeeded before it had `once` runs again if that
+// run had expired before the restart, or if a full archive removes it between two retries.
 
 import { decodeJob, type JobJson } from "./job-json.ts";
 import type { ChildLookups } from "./needed-children.ts";

@@ -72,7 +72,10 @@ export function hasHash(value: unknown, recorded: string): boolean {
   return saltedHash(value, recorded.split(".")[0]) === recorded;
 }
 
-/** What a value shows of itself. A class's name may change in a build, and its getters may have effects. */
+/**
+ * What a value shows of itself. A class's name may change in a build, and its getters may have effects. So if a schema
+ * draws a value into a private field that neither `toJSON` nor `toString` shows, a replay gets another one unnoticed.
+ */
 function contentOf(value: unknown, depth: number, seen: Set<unknown>): unknown {
   const kind = kindOf(value);
   if (kind === "date") return [kind, Number(value)];
