@@ -115,8 +115,8 @@ export const exemptions = {
     "`begun` lists only the recorded starts that were not withdrawn, so a name's absence there proves nothing.",
   ],
   "unreported loss": [
-    "reliability.md",
-    "a step with `once` that began in the lost period can run again until the loss is reported.",
+    "reference/backups.md",
+    "A step with `once` that began in the lost span can run again until the loss is reported.",
   ],
 
   // The cluster
@@ -168,8 +168,8 @@ export const exemptions = {
     "If it jumps back by up to an hour, schedules wait, and no run is repeated.",
   ],
   "clock set far back": [
-    "reliability.md",
-    "If the leader's clock jumps back by more than an hour, a schedule can repeat runs.",
+    "schedules.md",
+    "If the leader's clock jumps back by more than an hour, a schedule can repeat runs",
   ],
   "one copy": [
     "large-files.md",
