@@ -7,6 +7,8 @@
 // An application's mock sends neither, and was written when a status was enough. It differs from a router in that its
 // responses have not passed through an HTTP server. Only the headers can show that, because a custom transport that
 // wraps `fetch` passes on nothing else.
+// So a router's JSON or plain text without any of those headers passes for a mock's, and with status 200 a call such as
+// a cancel seems to have succeeded. An enqueue checks the body too.
 //
 // The tunnel's probe and the ports of workers have no Skein-Index, so their callers check a success by its text or hash.
 

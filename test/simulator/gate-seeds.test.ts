@@ -31,7 +31,8 @@ describe("the simulator", () => {
     await expectSeedsToPass([seed]);
   });
 
-  // A known fault: `lend` books a prefetched parent before the report that frees its amounts has arrived.
+  // If a prefetched task waits for a child before the previous task's outcome has arrived, `lend` books a custom amount
+  // for both until it does. Only the leader's count is too high, because the previous task has ended.
   it("still finds an amount counted twice in seed 3934448", async () => {
     await expect(expectSeedsToPass([3_934_448])).rejects.toThrow("w1 uses 2000 license");
   });

@@ -2,7 +2,8 @@
 // An attempt that waits for such work counts as progressing meanwhile.
 //
 // The work is not attributed to attempts. Transfers share a few connections and one rate limit, so an attempt that
-// waits behind the transfers of others is not stuck either.
+// waits behind the transfers of others is not stuck either. In return, an attempt whose own transfer is stuck counts as
+// progressing while others advance.
 
 export interface TransferSources {
   /** Grows while requests to the masters advance. */

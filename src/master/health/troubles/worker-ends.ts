@@ -5,6 +5,7 @@
 // blamed. For an app they must also run the same version, or the workers of a bad deploy would be blamed.
 // Once a worker has recovered, it is compared only with what ended until its last failure. Otherwise the workers
 // that ran during an outage would be blamed for the successes of those that joined after it.
+// One that has attempted a task only during the outage has not recovered, and looks like a broken machine for an hour.
 
 import type { Effect } from "../../../core/effect.ts";
 import type { State } from "../../../core/state.ts";
