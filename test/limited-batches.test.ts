@@ -2,7 +2,7 @@
 
 import { setImmediate } from "node:timers/promises";
 import pLimit from "p-limit";
-import { describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { recordsForRetry } from "../src/core/steps/copy.ts";
 import type { StepRecord } from "../src/protocol/model/steps.ts";
 import { entryPoint } from "../src/worker/slots/steps/call-sites.ts";
@@ -178,7 +178,8 @@ test("a refund that looks like another branch still makes the error final", asyn
   expect(await recovered(order)).toEqual({ end: "rejected", effects: ["refund"] });
 });
 
-test("a refund that is mistaken for another branch is reported as a problem", async () => {
+// A known fault.
+describe("a refund that is mistaken for another branch", () => {
   const order: Flow = async (ctx, effect) => {
     const limit = pLimit(1);
     const step = (name: string) => limit(() => ctx.step(name, effect(name)));
@@ -187,8 +188,20 @@ test("a refund that is mistaken for another branch is reported as a problem", as
     await shipping.finally(() => {}).finally(() => {});
   };
   const problems: string[] = [];
-  await recovered(order, /ship/, problems);
-  expect(problems).toEqual([expect.stringContaining('"refund" did not begin')]);
+  let effects: string[] = [];
+
+  beforeAll(async () => {
+    ({ effects } = await recovered(order, /ship/, problems));
+  });
+
+  test("is reported as a problem, and does not run", () => {
+    expect(problems).toEqual([expect.stringContaining('"refund" did not begin')]);
+    expect(effects).not.toContain("refund");
+  });
+
+  test.fails("runs like any other compensation", () => {
+    expect(effects).toEqual(["refund"]);
+  });
 });
 
 test.each([/tax70/, /ship70/])(

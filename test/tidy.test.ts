@@ -18,7 +18,7 @@ import {
 import { checkFolderCircles } from "./tidy/folders.ts";
 import { checkLayers } from "./tidy/layers.ts";
 import { checkDeadFiles, checkPackages } from "./tidy/modules.ts";
-import { checkRuleTests } from "./tidy/named-tests.ts";
+import { checkFaultTests, checkRuleTests } from "./tidy/named-tests.ts";
 import { checkPlatform } from "./tidy/platform.ts";
 import { checkParsedSentences } from "./tidy/sentences.ts";
 import { checkSignals } from "./tidy/signals.ts";
@@ -39,6 +39,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["imports between folders run in one direction", checkFolderCircles],
   ["every cited rule number is defined, and only once", checkRuleNumbers],
   ["every rule names a test that exists", checkRuleTests],
+  ["every known fault names a test that is marked as failing", checkFaultTests],
   ["every cited document is in the repository", checkCitedDocuments],
   ["the core has no clock, chance, locale or waiting", checkCoreWords],
   ["no code parses a message of Skein", checkParsedSentences],

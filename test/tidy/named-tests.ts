@@ -15,6 +15,10 @@ const testFile =
 /** A rule is an item of a list, with its indented lines. */
 const ruleItem = /^- \*\*([A-Z]+\d+)\*\*.*(?:\n .*)*/gm;
 
+const faultsPage = "docs/reliability.md";
+const faultsSection = /^## Known faults\n(?:(?!## ).*\n?)*/m;
+const faultItem = /^- .*(?:\n .*)*/gm;
+
 export const checkRuleTests: Rule = (sources) => {
   const page = textAt(sources, rulesPage);
   const byPath = new Map(sources.map((source) => [source.path, source]));
@@ -33,6 +37,37 @@ export const checkRuleTests: Rule = (sources) => {
     }));
   });
 };
+
+export const checkFaultTests: Rule = (sources) => {
+  const page = textAt(sources, faultsPage);
+  const section = faultsSection.exec(page);
+  if (!section) throw new Error(`${faultsPage} has no section "Known faults"`);
+  const byPath = new Map(sources.map((source) => [source.path, source]));
+  return [...section[0].matchAll(faultItem)].flatMap(({ 0: item, index }) => {
+    const tests = namedTestsIn(item);
+    const problems =
+      tests.length === 0
+        ? ["names no test"]
+        : tests.flatMap((test) => problemWithFailing(test, byPath.get(test.file)) ?? []);
+    return problems.map((problem): Finding => ({
+      path: faultsPage,
+      line: lineAt(page, section.index + index),
+      rule: "known fault's test",
+      what: `The entry ${problem}.`,
+      remedy: 'name the `test.fails` that shows the fault, as `FILE` "part of its title".',
+    }));
+  });
+};
+
+function problemWithFailing(test: NamedTest, source: Source | undefined): string | undefined {
+  const problem = problemWith(test, source);
+  if (problem || !source) return problem;
+  const { code } = source;
+  const isMarked = code.some(
+    ({ text }, i) => text === "fails" && code[i + 2]?.text.includes(test.title),
+  );
+  return isMarked ? undefined : `names "${test.title}", which is not marked as failing`;
+}
 
 export function namedTestsIn(text: string): readonly NamedTest[] {
   const unwrapped = text.replaceAll(/\n */g, " ");

@@ -20,7 +20,7 @@ import { checkFolderCircles } from "./folders.ts";
 import { importsOf } from "./imports.ts";
 import { checkLayers } from "./layers.ts";
 import { checkDeadFiles, checkPackages } from "./modules.ts";
-import { checkRuleTests } from "./named-tests.ts";
+import { checkFaultTests, checkRuleTests } from "./named-tests.ts";
 import { checkParsedSentences } from "./sentences.ts";
 import { checkSignals } from "./signals.ts";
 import { describeFinding, readRepository, sourceOf, type Rule } from "./source.ts";
@@ -316,6 +316,27 @@ describe("citations", () => {
       'docs/internals/rules.md:6 K4 names "only a comment", which occurs 0 times in src/a.test.ts.',
       'docs/internals/rules.md:7 K5 names "a part", which occurs 2 times in src/a.test.ts.',
       'docs/internals/rules.md:8 K6 names "afterAll", which occurs 0 times in src/a.test.ts.',
+    ]);
+  });
+  it("a known fault must name a test that is marked as failing", () => {
+    const files = {
+      "docs/reliability.md": [
+        "- Not a fault.",
+        "## Known faults",
+        '- Good.\n  `src/a.test.ts` "is refunded"',
+        "### A group",
+        "- Only words.",
+        '- `src/a.test.ts` "is refunded", "is reported"',
+        '- `src/a.test.ts` "is gone"',
+        "## Another section",
+        "- Not a fault either.",
+      ].join("\n"),
+      "src/a.test.ts": 'test.fails("it is refunded", f); test("it is reported", f);',
+    };
+    expect(found(checkFaultTests, files)).toEqual([
+      "docs/reliability.md:6 The entry names no test.",
+      'docs/reliability.md:7 The entry names "is reported", which is not marked as failing.',
+      'docs/reliability.md:8 The entry names "is gone", which occurs 0 times in src/a.test.ts.',
     ]);
   });
   it("a cited document must be in the repository", () => {

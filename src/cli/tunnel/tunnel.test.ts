@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
 import { startMaster } from "../../master/master.ts";
 import type { RunningMaster } from "../../master/running-master.ts";
@@ -38,6 +38,27 @@ test("the tunnel adds no token, gives the session the user's role, and ends with
   expect(await ui.get("/v1/tokens")).toMatchObject({ status: 403 });
   ui.io.interrupt();
   expect(await ui.exited).toBe(0);
+});
+
+// A known fault. The page keeps sending its session to the port, which anybody on the machine may bind next.
+describe("after Ctrl-C", () => {
+  let whoami: unknown;
+
+  beforeEach(async () => {
+    const env = await envOf("viewer");
+    const stopped = await openUi(env);
+    await stopped[Symbol.asyncDispose]();
+    await using next = await openUi(env);
+    whoami = await next.get("/v1/whoami", stopped.session);
+  });
+
+  test("the page's session still has the user's role", () => {
+    expect(whoami).toMatchObject({ name: "ana", role: "viewer" });
+  });
+
+  test.fails("the session has ended with its tunnel", () => {
+    expect(whoami).toMatchObject({ status: 401 });
+  });
 });
 
 test("with several masters on this machine, the tunnel follows the leader and says when none is left", async () => {
@@ -101,6 +122,7 @@ async function openUi(env: Record<string, string>) {
     io,
     link,
     exited,
+    session,
     get: async (path: string, headers: Record<string, string> = session): Promise<unknown> =>
       (await fetch(new URL(path, link), { headers })).json(),
     async [Symbol.asyncDispose]() {

@@ -1,8 +1,9 @@
-import { describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { wholeSpec } from "../jobs/kinds.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { lines } from "../cluster.fixture.ts";
+import type { Job } from "../state.ts";
 import { isAsleep } from "./families.ts";
 import { sleepersOn } from "./sleep.ts";
 import { attempts, command, FlowCluster, needs } from "./flows.fixture.ts";
@@ -211,6 +212,31 @@ describe("who may submit and wait", () => {
     const { cluster, parent } = withParent(command);
     expect(cluster.child(parent, { spec: { unique: "x" } }).spec.childOf).toBeUndefined();
     expect(isAsleep(parent, 0)).toBe(false);
+  });
+
+  // A known fault.
+  describe("a command that fails after such a submit", () => {
+    const keyed = (key: string) => ({ concurrency: { key, limit: 9 } });
+    let jobs: Job[] = [];
+
+    beforeAll(() => {
+      const spec = { ...command, ...attempts(2), ...keyed("a") };
+      const { cluster, parent } = withParent(spec, { cpu: 9_000 });
+      jobs = [1, 2].map(() => {
+        const job = cluster.child(parent, { spec: keyed("b"), body: "same" });
+        cluster.end(parent, error);
+        return job;
+      });
+    });
+
+    test("leaves one unfinished job per attempt", () => {
+      expect(jobs[1]?.number).not.toBe(jobs[0]?.number);
+      expect(jobs.map(({ ended, stopping }) => ended || stopping)).toEqual([null, null]);
+    });
+
+    test.fails("gets the same job in its next attempt", () => {
+      expect(jobs[1]?.number).toBe(jobs[0]?.number);
+    });
   });
 
   test("a recursion ends at the greatest depth", () => {

@@ -70,6 +70,9 @@ export async function playPartition(stage: Stage, random: Random, layout: Layout
     !(await oracle.within(partitionMs, () => oracle.isFinished || !isHealthy(oracle.verdict)))
   ) {
     oracle.fail("silent stall", "A partition.");
+  } else if (layout.masters > 1) {
+    const hasYielded = await oracle.within(partitionMs, () => oracle.isFinished);
+    report.situations.push(`isolated leader: ${hasYielded ? "replaced" : "keeps leading"}`);
   }
   await pause(random.pick([0, 0, 40_000]));
   report.say("the partition heals");

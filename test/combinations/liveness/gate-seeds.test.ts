@@ -1,6 +1,6 @@
 // A short run of the faults that never heal. The sweep has more seeds, and shows that they find the faults of past releases.
 
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import type { SeedResult } from "../report.ts";
 import { failuresIn, runSeeds, seedsFrom } from "../run.ts";
 
@@ -56,6 +56,20 @@ test.each([
 ])("the seeds include the situation %j", (wanted) => {
   const situations = results.flatMap((result) => result.situations);
   expect(situations).toContainEqual(expect.stringContaining(wanted));
+});
+
+// A known fault.
+describe("a leader that neither its workers nor its standby can reach", () => {
+  const ends = () =>
+    results.flatMap(({ situations }) => situations.filter((one) => one.startsWith("isolated")));
+
+  test("keeps leading", () => {
+    expect(ends()).toContain("isolated leader: keeps leading");
+  });
+
+  test.fails("is replaced by the standby", () => {
+    expect(ends()).not.toContain("isolated leader: keeps leading");
+  });
 });
 
 test("a seed has the same trace, whichever seeds ran before it", () => {

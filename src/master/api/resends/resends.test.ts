@@ -165,6 +165,47 @@ describe("a resent enqueue", () => {
   });
 });
 
+// Known faults. These requests journal no key, so only the memory of the first leader connects their tries.
+describe("under a new leader, the resend of", () => {
+  describe("an enqueue whose job had an id and was deleted", () => {
+    beforeEach(async () => {
+      const send = enqueue([a]);
+      await world.call("DELETE", `/v1/jobs/${(await send())[0]?.jobId}`);
+      await world.restartApi();
+      await send();
+    });
+
+    test("creates the job again", () => expect(jobCount()).toBe(2));
+
+    test.fails("creates no second job", () => expect(jobCount()).toBe(1));
+  });
+
+  describe("a cancel or an event for a job without reuseId, whose id a later job has", () => {
+    let later: { state: unknown; outcome: unknown };
+
+    beforeEach(async () => {
+      await enqueue([a])();
+      const event = `${pathOf("a")}/events/paid`;
+      const [send, stop] = [request("POST", event, {}), request("POST", `${pathOf("a")}/cancel`)];
+      await send();
+      await stop();
+      await enqueue([{ ...a, reuseId: true }])();
+      await world.restartApi();
+      const { outcome } = await send();
+      await stop();
+      later = { outcome, state: (await view("a"))["state"] };
+    });
+
+    test("reaches that job", () => {
+      expect(later).toEqual({ outcome: "accepted", state: "cancelled" });
+    });
+
+    test.fails("spares the later job", () => {
+      expect(later).toEqual({ outcome: "duplicate", state: "waiting" });
+    });
+  });
+});
+
 test("a submit with a user's key is new only for the call that created the job", async () => {
   const body = { spec: commandSpec, inputs: [1], key: "k" };
   const send = request("POST", "/v1/jobs", body);
