@@ -75,6 +75,7 @@ test("the worker leaves the application's output, signals, handlers, files and g
     changed: [],
     kept: Array(3).fill("the application's"),
   });
+  expect(readFileSync(app.trail, "utf8")).toMatch(/^problem: .* hangs is still running after/m);
 });
 
 test("with `data`, no finished step runs again and no job is lost when the app, the master or both are killed", async () => {

@@ -96,6 +96,8 @@ const tasks = {
 for (const [name, run] of Object.entries(tasks))
   worker.handle(defineTask({ name, run, ...(name === "hasty" && { timeouts: { run: 100 } }) }));
 worker.handle(child).on("succeeded", ({ id }) => note(`${id} succeeded`));
+// Without a listener, the worker would print these.
+worker.on("problem", ({ message }) => note(`problem: ${message}`));
 await worker.start();
 
 if (isInspecting) {
