@@ -10,7 +10,7 @@ export type Heaps = Record<string, readonly HeapSpaceInfo[]>;
 
 type Post = (method: string, params?: object) => Promise<unknown>;
 
-const builtin = process.getBuiltinModule;
+const builtin = process.getBuiltinModule.bind(process);
 /** A thread that blocks, as the journal's does while it waits for an append, answers late or never. */
 const threadMsMax = 3_000;
 

@@ -13,7 +13,7 @@ import { jobPhases } from "./model.ts";
 
 const level = z.enum(["ok", "warn", "bad"]);
 
-export const overviewSchema = lazyObject(() => ({
+export const overviewSchema = z.object({
   /** One or a few sentences, problems first. */
   verdict: z.string(),
   level,
@@ -92,7 +92,7 @@ export const overviewSchema = lazyObject(() => ({
       loss: z.int().optional(),
     }),
   ),
-}));
+});
 export type OverviewView = z.infer<typeof overviewSchema>;
 
 /** The part of the overview that the event stream sends every second. */

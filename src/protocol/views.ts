@@ -29,7 +29,7 @@ export const counts = lazyObject(() => ({
   cancelled: z.int(),
 }));
 
-export const jobSchema = lazyObject(() => ({
+export const jobSchema = z.object({
   id: z.string(),
   number: z.int(),
   state: z.enum(jobStates),
@@ -177,7 +177,7 @@ export const jobSchema = lazyObject(() => ({
     })
     .partial()
     .optional(),
-}));
+});
 export type JobView = z.infer<typeof jobSchema>;
 
 const attemptSchema = lazyObject(() => ({
@@ -400,7 +400,7 @@ export const queueDetailSchema = lazyObject(() => ({
 }));
 export type QueueDetailView = z.infer<typeof queueDetailSchema>;
 
-export const statusSchema = lazyObject(() => ({
+export const statusSchema = z.object({
   verdict: z.string(),
   journal: z.object({
     id: z.string(),
@@ -477,7 +477,7 @@ export const statusSchema = lazyObject(() => ({
   database: databaseSchema.optional(),
   /** Only the leader of a cluster on PostgreSQL, or with a bucket, reports this. */
   store: storeSchema.optional(),
-}));
+});
 export type StatusView = z.infer<typeof statusSchema>;
 
 export const versionSchema = z.object({ version: z.string(), protocol: z.int(), node: z.string() });
