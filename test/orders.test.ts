@@ -1,8 +1,11 @@
 // The orders that a master builds, as a worker reads them.
 
 import { encode } from "@msgpack/msgpack";
+import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Cluster } from "../src/core/cluster.fixture.ts";
+import { eleventhLevel } from "../src/core/masters/feature-level.ts";
+import { originOfRetry, taskOrigin } from "../src/core/steps/origin.ts";
 import { limits } from "../src/protocol/limits.ts";
 import type { MasterRun } from "../src/protocol/messages.ts";
 import { runProtocol } from "../src/protocol/run-message.ts";
@@ -39,6 +42,29 @@ test("a message describes each kind once, and means what an older worker is told
     ],
   });
 });
+
+test.each([runProtocol - 1, runProtocol])(
+  "a worker gets the original number of a retried task, wherever the retry places it, in protocol %i",
+  (protocol) => {
+    const number = fc.nat(3);
+    fc.assert(
+      fc.property(number, number, fc.boolean(), (task, place, isUndone) => {
+        const undone = new Set(isUndone ? [task] : []);
+        const source = { id: "first", spec: {} };
+        const origin = originOfRetry(source, [task], [], undone, Uint32Array.of(place));
+        const cluster = new Cluster();
+        cluster.state.featureLevel = eleventhLevel;
+        cluster.worker("w1", { cpu: 4_000 }, { protocol });
+        const job = cluster.submit({ spec: { code, origin }, tasks: 4 });
+        const starts = [{ job: job.number, first: place, count: 1, attempt: 1, fence: 9 }];
+        const offset = taskOrigin(job, place).task - place;
+        expect(read(orderMessages(cluster.state, cluster.workerOf(1), starts, {}))).toMatchObject([
+          { ranges: [{ origin: { seed: "first", offset } }] },
+        ]);
+      }),
+    );
+  },
+);
 
 test.each([runProtocol - 1, runProtocol])(
   "long commands are cut and weighed by their size in protocol %i",

@@ -334,6 +334,7 @@ export interface TaskOrigin extends Omit<Origin, "runs"> {
 
 /** The origin of consecutive tasks that have the same offset. */
 export interface RangeOrigin extends Omit<Origin, "runs"> {
+  /** It is negative if a child's task was restarted alone, and its parent's retry has put it back in its place. */
   readonly offset: number;
 }
 

@@ -205,7 +205,7 @@ const rangeExtras = {
   origin: maybe(
     fields({
       seed: isString,
-      offset: isCount,
+      offset: Number.isSafeInteger,
       isCause: maybe(isBoolean),
       renewed: maybe(listOf(generation)),
     }),
