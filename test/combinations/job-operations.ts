@@ -197,7 +197,10 @@ export async function recoverAll(world: World, desk: Desk): Promise<void> {
         order.placedAt <= loss.restoredAt &&
         Date.parse(job.ended ?? "") <= (loss.acknowledged?.at ?? 0),
     );
-    const blamesLoss = refusal?.message.includes("acknowledgement of the loss") === true;
+    // An order also stays behind if its undo is refused.
+    const blamesLoss = [refusal, ...result.undos.filter(({ undoOf }) => undoOf === job.id)].some(
+      (one) => one?.message?.includes("acknowledgement of the loss"),
+    );
     if (exempt("ended before an acknowledgement", predatesLoss && blamesLoss)) continue;
     const isWithdrawn = desk.describe(job).endsWith(postRefused) && job.retryOf === null;
     if (

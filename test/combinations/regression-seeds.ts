@@ -59,6 +59,12 @@ const groups = [
   { without: [], seeds: [731_864] },
   // A bulk retry ran a child although the retry of its parent had been cancelled.
   { without: [], seeds: [730_325] },
+  // A worker rejected every frame with a child's task that had been restarted alone, and then got its place back.
+  { without: [], seeds: [870_226] },
+  // A recovery blamed a tolerated error, although the order had failed with the error of a child.
+  { without: [], seeds: [870_931] },
+  // A recovery rightly leaves an order whose undo may have been retried in a lost span.
+  { without: [], seeds: [870_762] },
   // Mutants depend on these.
   { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.

@@ -23,25 +23,19 @@ export interface Replayed {
 }
 
 /** The error that a task's function has thrown. */
-interface Failure {
+export interface Failure {
   readonly message: string;
   /** The message and the stack, which includes the causes. */
   readonly text: string;
   readonly isFinal: boolean;
   /** It has the code `outcome_unknown`. */
   readonly isUnknown: boolean;
+  /** It stems from a submitted child that a retry would run again. No record has the failure of such a child. */
+  readonly isOfChild?: boolean;
 }
 
 const callTypes: readonly StepRecord["type"][] = ["value", "exhausted", "child"];
 const thrown: readonly number[] = [endReasons.error.code, endReasons.finalError.code];
-
-export async function replayedBy(
-  archive: Archive,
-  job: number,
-  task: number,
-): Promise<Replayed | undefined> {
-  return replayedIn(await archive.steps(job, task, 0), await failureOf(archive, job, task));
-}
 
 export async function failureOf(
   archive: Archive,
@@ -91,7 +85,7 @@ function causeAmong(
   const mentioned = retried.filter(isMentioned);
   const cause = kept.find((record) => isRethrown(records, record, failure));
   if (mentioned.some(({ type }) => type !== "failed" || !cause)) return undefined;
-  return cause ?? errorOfBatch(records, kept);
+  return cause ?? (failure.isOfChild ? undefined : errorOfBatch(records, kept));
 }
 
 /**

@@ -4,9 +4,10 @@ import { shortId } from "../../../protocol/text.ts";
 import type { JobView, WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
+import { replayedBy } from "../jobs/retrying/replays.ts";
 import { retryWarningOf } from "../jobs/retrying/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
-import { remedyText, replayedBy } from "../records/replay-advice.ts";
+import { remedyText } from "../records/replay-advice.ts";
 
 /** An undo is owed until it has run, so a risk that does not rule out its retry comes with the command. */
 export async function retryRiskText(
@@ -37,7 +38,7 @@ export async function withRetryAdvice(
   const { id, tasks, counts, gang } = own;
   if (view.state !== "failed" || gang) return view;
   // `why` has already said so if the archive cannot be read.
-  const replayed = await replayedBy(context.master.archive, job, task).catch(() => undefined);
+  const replayed = await replayedBy(context.master, job, task).catch(() => undefined);
   if (!replayed) return view;
   const isOnly = tasks - counts.succeeded === 1;
   const text = `A plain retry ${replayed.what}. ${remedyText(id, replayed, isOnly)}`;

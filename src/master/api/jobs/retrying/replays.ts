@@ -2,14 +2,19 @@
 
 import { isHeld } from "../../../../core/flows/held.ts";
 import { recordsForRetry } from "../../../../core/steps/copy.ts";
+import { unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
+import { isOfSubmit, type StepRecord } from "../../../../protocol/model/steps.ts";
 import { count, shortId } from "../../../../protocol/text.ts";
 import { failedTasks } from "../../../lineage/load.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { failureOf, remedyText, replayedIn } from "../../records/replay-advice.ts";
-import type { Replayed } from "../../records/replay-advice.ts";
+import type { Failure, Replayed } from "../../records/replay-advice.ts";
 import type { Source } from "./plan.ts";
-import { runsOf } from "./runs.ts";
+import { runsOf, type Run } from "./runs.ts";
+
+/** Each costs a read of the archive, and a parent usually fails with the first. */
+const quotedErrorsMax = 10;
 
 export interface Replay {
   /** The steps to run again, those of children first. */
@@ -61,7 +66,7 @@ async function replayOfTask(
   const records = await archive.steps(number, task, 0);
   // An undone task starts over.
   if (records.some(({ type }) => type === "undo")) return undefined;
-  const failure = await failureOf(archive, number, task);
+  const failure = await tracedFailure(master, number, task, records);
   const replayed = replayedIn(records, failure);
   const steps = replayed ? [{ job: id, replayed, isOnlyTask }] : [];
   const isFutile = replayed?.isCause === true;
@@ -75,6 +80,43 @@ async function replayOfTask(
     if (below) return { steps: [...below.steps, ...steps], isFutile: isFutile || below.isFutile };
   }
   return replayed && { steps, isFutile };
+}
+
+/** What a plain retry of this task would replay, leaving aside its children's steps. */
+export async function replayedBy(
+  master: Master,
+  job: number,
+  task: number,
+): Promise<Replayed | undefined> {
+  const records = await master.archive.steps(job, task, 0);
+  return replayedIn(records, await tracedFailure(master, job, task, records));
+}
+
+async function tracedFailure(
+  master: Master,
+  job: number,
+  task: number,
+  records: readonly StepRecord[],
+): Promise<Failure | undefined> {
+  const failure = await failureOf(master.archive, job, task);
+  // Only a recorded error could be blamed in place of a child.
+  if (!failure || !records.some(({ type }) => type === "error")) return failure;
+  for (const record of unfinishedInvokes(records).filter(isOfSubmit)) {
+    for (const run of await runsOf(master, record).catch(unlessGone))
+      if (await stemsFrom(master, failure, run)) return { ...failure, isOfChild: true };
+  }
+  return failure;
+}
+
+/** Whether the error names this run of a child, or quotes one of its first errors. */
+async function stemsFrom({ archive }: Master, { text }: Failure, run: Run): Promise<boolean> {
+  if (run.state !== "failed") return false;
+  if (text.includes(run.id)) return true;
+  for (const task of (await failedTasks(archive, run.number)).subarray(0, quotedErrorsMax)) {
+    const own = await failureOf(archive, run.number, task);
+    if (own?.message && text.includes(own.message)) return true;
+  }
+  return false;
 }
 
 /** The plan refuses a retry that needs such a child. */
