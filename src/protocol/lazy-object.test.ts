@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
-import { lazyObject, lazyStrictObject } from "./lazy-object.ts";
+import { lazyObject } from "./lazy-object.ts";
 
 const shape = () => ({ id: z.string(), tries: z.int().default(1) });
 
@@ -12,10 +12,8 @@ test("the fields are built once, and not by wrapping or describing the schema", 
   expect(build).toHaveBeenCalledOnce();
 });
 
-test.for([
-  ["lazyObject", lazyObject(shape), z.object(shape())],
-  ["lazyStrictObject", lazyStrictObject(shape), z.strictObject(shape())],
-] as const)("%s parses and documents as zod's own schema does", ([, lazy, eager]) => {
+test("it parses and documents as zod's own schema does", () => {
+  const [lazy, eager] = [lazyObject(shape), z.object(shape())];
   for (const value of [{ id: "a" }, { id: 1 }, { id: "a", other: 1 }, null]) {
     const [own, expected] = [lazy.safeParse(value), eager.safeParse(value)];
     expect([own.data, own.error?.issues]).toEqual([expected.data, expected.error?.issues]);

@@ -2,7 +2,7 @@
 // handlers to this table, the OpenAPI document is generated from it, and the client takes its types from it.
 
 import { z } from "zod";
-import { lazyObject, lazyStrictObject } from "./lazy-object.ts";
+import { lazyObject } from "./lazy-object.ts";
 import { may } from "./access/may.ts";
 import { probeRoute } from "./access/probe-route.ts";
 import { tokenRoutes } from "./access/token-routes.ts";
@@ -196,7 +196,7 @@ export const routes = {
     may: may.viewOwn,
     summary: "One job; ?wait=MS waits up to that long for it to finish",
     params: jobPath,
-    query: lazyObject(() => ({
+    query: z.object({
       wait: waitQuery.optional(),
       deletion: z
         .enum(["true", "false"])
@@ -206,7 +206,7 @@ export const routes = {
         description: "Also counts a map's successes by the versions of its local scripts.",
       }),
       ...waiterQuery.shape,
-    })),
+    }),
     answer: jobSchema,
   },
   cancelJob: {
@@ -389,7 +389,7 @@ export const routes = {
     may: may.viewOwn,
     summary: "An attempt's output",
     params: taskPath,
-    query: lazyObject(() => ({
+    query: z.object({
       attempt: z.coerce.number().int().min(1).optional(),
       stream: z.enum(["stdout", "stderr", "both"]).default("both"),
       from: z.coerce.number().int().min(0).default(0),
@@ -404,7 +404,7 @@ export const routes = {
       step: z.string().refine(isStepName, stepNameRule).optional(),
       /** Also send a command's stdout as it was printed, with its secrets. A filtered log is always masked. */
       unmasked: z.enum(["0", "1"]).optional(),
-    })),
+    }),
     /** Log records: see `log-record.ts`. */
     gives: ["application/octet-stream"],
   },
@@ -582,7 +582,7 @@ export const routes = {
     only: "An app may change only the queues that its token lists.",
     summary: "Change a queue: weight, limits, rate, retention, stall bound, pause",
     params: z.object({ queue: name }),
-    body: lazyStrictObject(() => ({
+    body: z.strictObject({
       weight: z.int().min(1).max(1_000_000).optional(),
       runningMax: z.int().min(0).optional(),
       queuedMax: z.int().min(0).optional(),
@@ -604,7 +604,7 @@ export const routes = {
         .optional(),
       paused: z.boolean().optional(),
       pausedReason: z.string().max(200).optional(),
-    })),
+    }),
     answer: queueSchema,
   },
   ...flowRoutes,

@@ -1,7 +1,6 @@
 // The routes that make, list and end tokens. The holder of a token makes its secret, and sends only the hash.
 
 import { z } from "zod";
-import { lazyStrictObject } from "../lazy-object.ts";
 import { appLabel, hash, milliseconds, name } from "../fields.ts";
 import { limits } from "../limits.ts";
 import type { Route } from "../route.ts";
@@ -61,7 +60,7 @@ export const tokenRoutes = {
     only: "An operator may only invite workers. A browser session cannot create tokens.",
     status: 201,
     summary: "Register a token or an invitation by its hash; idempotent",
-    body: lazyStrictObject(() => ({
+    body: z.strictObject({
       /** The SHA-256 of the new token's secret. */
       hash,
       /** Only an invitation may have no name. Then each machine that joins chooses its own. */
@@ -78,7 +77,7 @@ export const tokenRoutes = {
       uses: z.int().min(1).max(1_000_000).optional(),
       /** By default an invitation lasts one hour, and a token lasts until somebody ends it. */
       forMs: milliseconds.min(1).optional(),
-    })),
+    }),
     answer: tokenSchema,
   },
   endTokens: {

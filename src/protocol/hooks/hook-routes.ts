@@ -1,7 +1,7 @@
 // The routes for hooks, and their views. No message of a schema may repeat a webhook's URL or secret (C10).
 
 import { z } from "zod";
-import { lazyObject, lazyStrictObject } from "../lazy-object.ts";
+import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { name } from "../fields.ts";
 import { limits } from "../limits.ts";
@@ -11,7 +11,7 @@ import type { HookEvent } from "./hook-event.ts";
 
 const eventType = z.enum(hookEventTypes);
 
-const settingsSchema = lazyStrictObject(() => ({
+const settingsSchema = z.strictObject({
   on: z.array(eventType).min(1).max(20),
   /** Limits job events to these tasks. It does not filter troubles. */
   for: z.array(name).max(limits.hookTasksMax).optional(),
@@ -20,7 +20,7 @@ const settingsSchema = lazyStrictObject(() => ({
   url: z.string().max(2_048).optional(),
   /** Signs the calls: "whsec_" and 24 to 64 bytes in base64. */
   secret: z.string().max(128).optional(),
-}));
+});
 export type HookSettingsInput = z.input<typeof settingsSchema>;
 
 const hookSchema = lazyObject(() => ({

@@ -1,7 +1,6 @@
 // The routes with which `skein drill` begins and ends a drill. Its tasks are added as parts of its job.
 
 import { z } from "zod";
-import { lazyStrictObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { hash } from "../fields.ts";
 import { jobIdPattern } from "../ids.ts";
@@ -25,7 +24,7 @@ export const drillRoutes = {
     may: may.operate,
     summary: "Create a drill's job and admit its two workers; a repeated request only rechecks it",
     params: drillPath,
-    body: lazyStrictObject(() => ({
+    body: z.strictObject({
       /** The command of the drill's tasks. */
       argv: z.array(z.string().max(4_096)).min(1).max(16),
       /** The SHA-256 of each worker's secret. Workers with the cluster's own token need none. */
@@ -34,7 +33,7 @@ export const drillRoutes = {
       network: z.string().max(255).default(""),
       /** Refuse unless the leader can hand over safely now. */
       leader: z.boolean().default(false),
-    })),
+    }),
     answer: begunSchema,
   },
   endDrill: {

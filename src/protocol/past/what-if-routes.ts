@@ -1,7 +1,7 @@
 // The route for replays, and its view.
 
 import { z } from "zod";
-import { lazyObject, lazyStrictObject } from "../lazy-object.ts";
+import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { name } from "../fields.ts";
 import type { Route } from "../route.ts";
@@ -36,7 +36,7 @@ const whatIfSchema = lazyObject(() => ({
 }));
 export type WhatIfView = z.infer<typeof whatIfSchema>;
 
-const whatIfBody = lazyStrictObject(() => ({
+const whatIfBody = z.strictObject({
   /** The start of the time range, which is 24 hours long by default. */
   since: when.optional(),
   /** The end of the time range. The default is now. */
@@ -54,7 +54,7 @@ const whatIfBody = lazyStrictObject(() => ({
       }),
     )
     .optional(),
-}));
+});
 export type WhatIfInput = z.input<typeof whatIfBody>;
 export type WhatIfQuestion = Omit<WhatIfInput, "since" | "until"> & {
   readonly since?: When | undefined;

@@ -1,7 +1,7 @@
 // The routes for schedules, and their views.
 
 import { z } from "zod";
-import { lazyObject, lazyStrictObject } from "../lazy-object.ts";
+import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { exactTime } from "../data/time.ts";
 import { callerName, hash, milliseconds, name, page, pageQuery } from "../fields.ts";
@@ -28,7 +28,7 @@ const refusedFields = recordOf(refusedOptions("scheduled"), "field", () => true)
 const refusedNames = recordOf(refusedOptions("scheduled"), "name", () => true);
 const specSchema = jobSpecSchema.omit({ ...refusedFields, overlap: true });
 
-export const scheduleSettingsSchema = lazyStrictObject(() => ({
+export const scheduleSettingsSchema = z.strictObject({
   /** Specify either `cron` or `everyMs`. */
   cron: z.string().trim().min(1).max(256).optional(),
   /** Only for `cron`. The default is UTC. */
@@ -62,7 +62,7 @@ export const scheduleSettingsSchema = lazyStrictObject(() => ({
   lines: z.string().min(1).optional(),
   /** The hashes of the stored payloads that the lines refer to. */
   payloads: z.array(hash).max(100).default([]),
-}));
+});
 type AnyInput = z.input<typeof scheduleSettingsSchema>;
 
 export interface ScheduleInput extends Omit<AnyInput, "task" | "options" | "enqueueOptions"> {

@@ -8,7 +8,7 @@ import { callBucketsMs, callOutcomes } from "./calls.ts";
 const count = z.int().min(0);
 
 /** Counters run from the start of the gateway's process, so a beat that is lost or repeated does no harm. */
-export const serviceLoadSchema = lazyObject(() => ({
+export const serviceLoadSchema = z.object({
   /** The calls at replicas now, without WebSockets. */
   calls: count,
   waiting: count,
@@ -21,10 +21,10 @@ export const serviceLoadSchema = lazyObject(() => ({
   buckets: z.array(count).max(callBucketsMs.length + 1),
   /** A counter: the sum of the times in `buckets`. */
   sumMs: z.number().min(0),
-}));
+});
 export type ServiceLoad = z.infer<typeof serviceLoadSchema>;
 
-export const beatSchema = lazyObject(() => ({
+export const beatSchema = z.object({
   incarnation: z.string().min(1).max(64),
   /** It rises with each beat of an incarnation. The leader ignores an older one. */
   n: count,
@@ -51,7 +51,7 @@ export const beatSchema = lazyObject(() => ({
   services: z
     .record(z.string().max(128), serviceLoadSchema)
     .refine((all) => Object.keys(all).length <= 2 * limits.servicesMax, "too many services"),
-}));
+});
 export type Beat = z.infer<typeof beatSchema>;
 
 const tableReplicaSchema = lazyObject(() => ({

@@ -2,7 +2,7 @@
 // is lost or repeated does no harm, and a new leader needs nothing from the old one.
 
 import { z } from "zod";
-import { lazyObject, lazyStrictObject } from "../lazy-object.ts";
+import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { labels, name } from "../fields.ts";
 import { limits } from "../limits.ts";
@@ -18,30 +18,32 @@ const machine = count.min(1);
 const some = <T extends z.ZodType>(item: T) =>
   z.array(item).max(limits.poolMachinesMax).default([]);
 
-const poolBeatSchema = lazyStrictObject(() => ({
-  /** Tells one run of the command from another, and `on` is its host. */
-  command: name,
-  on: name,
-  /** `serving`: a leader has let it serve the pool, less than a lease ago. `stopping`: its last beat. */
-  state: z.enum(["waiting", "serving", "stopping"]).default("waiting"),
-  min: count,
-  max: count,
-  /** What one machine offers, in thousandths. Memory is unlimited unless it is given. */
-  amounts: z
-    .record(name, z.int().min(0))
-    .refine((all) => Object.keys(all).length <= limits.labelsMax, "too many amounts"),
-  labels: labels.default({}),
-  /** The machines whose `add` script runs, and those that have only to join. */
-  adding: some(machine),
-  asked: some(machine),
-  /** Workers whose machines have been removed. The leader forgets them, and ends their tokens. */
-  removed: some(z.strictObject({ machine, incarnation: z.string().max(128) })),
-  /** The last failure, until it is overcome. */
-  trouble: z
-    .strictObject({ kind: z.enum(["add", "join", "remove"]), machine })
-    .nullable()
-    .default(null),
-})).refine(({ min, max }) => min <= max, "min must not exceed max");
+const poolBeatSchema = z
+  .strictObject({
+    /** Tells one run of the command from another, and `on` is its host. */
+    command: name,
+    on: name,
+    /** `serving`: a leader has let it serve the pool, less than a lease ago. `stopping`: its last beat. */
+    state: z.enum(["waiting", "serving", "stopping"]).default("waiting"),
+    min: count,
+    max: count,
+    /** What one machine offers, in thousandths. Memory is unlimited unless it is given. */
+    amounts: z
+      .record(name, z.int().min(0))
+      .refine((all) => Object.keys(all).length <= limits.labelsMax, "too many amounts"),
+    labels: labels.default({}),
+    /** The machines whose `add` script runs, and those that have only to join. */
+    adding: some(machine),
+    asked: some(machine),
+    /** Workers whose machines have been removed. The leader forgets them, and ends their tokens. */
+    removed: some(z.strictObject({ machine, incarnation: z.string().max(128) })),
+    /** The last failure, until it is overcome. */
+    trouble: z
+      .strictObject({ kind: z.enum(["add", "join", "remove"]), machine })
+      .nullable()
+      .default(null),
+  })
+  .refine(({ min, max }) => min <= max, "min must not exceed max");
 export type PoolBeat = z.output<typeof poolBeatSchema>;
 
 /** A `closed` worker is drained or cordoned. An `away` one may return, and an `ended` one is to be removed. */
@@ -82,7 +84,7 @@ const pair = z.tuple([z.string().min(1), z.string()]);
 const pairsIn = (text: string) =>
   Object.fromEntries(text.split(",").map((one) => pair.parse(one.split(/=(.*)/, 2))));
 
-const demandQuery = lazyStrictObject(() => ({
+const demandQuery = z.strictObject({
   pool: name.default("default"),
   max: z.coerce.number().int().min(0).max(limits.poolMachinesMax).default(limits.poolMachinesMax),
   /** These four say what one worker offers. They count only while the pool has none. */
@@ -96,7 +98,7 @@ const demandQuery = lazyStrictObject(() => ({
   labels: readAs("a list such as zone=a,disk=ssd", (text) =>
     labels.parse(pairsIn(text)),
   ).optional(),
-}));
+});
 export type DemandAsked = z.output<typeof demandQuery>;
 
 const demandSchema = lazyObject(() => ({

@@ -1,7 +1,6 @@
 // The routes for services and gateways.
 
 import { z } from "zod";
-import { lazyStrictObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { labels, milliseconds, name } from "../fields.ts";
 import { codeSchema, environmentSchema } from "../job-spec.ts";
@@ -23,7 +22,7 @@ const thousandths = z
   .max(10 ** 12);
 
 /** Omitted settings keep their current values. */
-export const serviceChangeSchema = lazyStrictObject(() => ({
+export const serviceChangeSchema = z.strictObject({
   // Each of these makes a new version, if it differs.
   code: codeSchema.optional(),
   /** It goes with `code`, and new code without it has none. `required` has the `tool.` labels of its installers. */
@@ -60,7 +59,7 @@ export const serviceChangeSchema = lazyStrictObject(() => ({
   routes: z.array(z.string().max(512)).max(limits.routesMax).optional(),
   /** Goes back to a kept version. It cannot be combined with what makes a new one. */
   version: z.int().min(1).optional(),
-}));
+});
 export type ServiceChangeInput = z.input<typeof serviceChangeSchema>;
 
 export const serviceRoutes = {
