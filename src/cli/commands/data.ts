@@ -45,11 +45,11 @@ interface PutOptions extends ClusterOptions {
 function definePut(put: Command, cli: Cli): void {
   described(
     put,
-    "Store a file or directory under a name.\nAny existing value with that name is replaced.",
+    "Store a file or directory under a name.\nAny existing value with that name is replaced.\nA pipe does not show that its writer has failed, so write a dump to a file first.",
     [
       "skein data put genome.fa",
       "skein data put photos --name holiday --for 90d",
-      "pg_dump shop | skein data put - --name shop.sql",
+      "pg_dump shop > shop.sql && skein data put shop.sql",
     ],
   );
   put
