@@ -6,6 +6,8 @@ import { failuresIn, runSeeds, seedsFrom } from "../run.ts";
 
 /** A connection closes in the middle of a request's body, which the master logged as its own error. */
 const cutDuringUpload = 61_736_951_907;
+/** Nothing joins the two masters during a partition. */
+const isolatedLeader = 167;
 const regressions = {
   "an undo ignores its timeout, and fails only after the fault is removed": 127,
   "a function ignores its timeout until it is abandoned": 66,
@@ -27,7 +29,7 @@ let results: SeedResult[] = [];
 
 beforeAll(async () => {
   results = await runSeeds(
-    [...seedsFrom(1, 40), cutDuringUpload, ...Object.values(regressions), 1],
+    [...seedsFrom(1, 40), cutDuringUpload, isolatedLeader, ...Object.values(regressions), 1],
     {
       liveness: true,
     },

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import pg from "pg";
 import type { Skein } from "skein";
 import { createProducer, type SqlStatement } from "skein/producer";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Closer } from "../../../src/lib/closer.ts";
 import { stepKey } from "../../../src/lib/step-key.ts";
 import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
@@ -202,20 +202,16 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
   describe("a row behind one with its ordered key that is refused for a dependency", () => {
     let left: unknown[] = [];
 
-    beforeAll(async () => {
+    test("overtakes it", async () => {
       const concurrency = { key: "d", hold: true };
       const add = (id: string, options: object) =>
         `"user".enqueue('echo', '1', '${id}', '${JSON.stringify(options)}')`;
       const after = [{ job: "0123456789abcdef" }];
       await settled();
       await db.query(`select ${add("d1", { concurrency, after })}, ${add("d2", { concurrency })}`);
-      // `expect.poll` works only inside a test.
-      await vi.waitUntil(async () => (await rows()).every(({ code }) => code), 45_000);
+      await expect.poll(async () => (await rows()).every(({ code }) => code)).toBe(true);
       left = await rows();
       await db.query('delete from "user".outbox');
-    });
-
-    test("overtakes it", async () => {
       expect(left).toEqual([{ id: "d1", code: "unknown_dependency" }]);
       expect(await resultOf("d2")).toBe(1);
     });
