@@ -11,10 +11,10 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } fro
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { freePorts } from "../src/lib/port/free-ports.fixture.ts";
 import { stateDirOf } from "../src/lib/project-data.ts";
 import { endProcess, hasEnded, until } from "./processes/tools.ts";
 import { programsIn } from "./tools/document-programs.ts";
-import { freePorts } from "./tools/etcd.ts";
 
 // On Windows, `npm` is a batch file, which only a shell can run.
 const npmCli = process.env["npm_execpath"] ?? assert.fail("Start this with `npm run try-package`.");

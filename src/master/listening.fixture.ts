@@ -1,14 +1,11 @@
 // Real masters in the test's own process, which serve TLS on loopback. Everything ends with the test.
 
-import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { requestOnce } from "../lib/http/pool.ts";
 import { silentLog } from "../lib/log.ts";
-import { listenOn } from "../lib/port/listen-on.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { certificateFile } from "./storage/disk/key-files.ts";
 import { startMaster, type MasterOptions } from "./master.ts";
@@ -19,13 +16,6 @@ export function newFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "skein-listen-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   return folder;
-}
-
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  const { port } = await listenOn(server, "127.0.0.1", 0);
-  await once(server.close(), "close");
-  return port;
 }
 
 interface Call {

@@ -3,11 +3,11 @@
 import { connect } from "node:net";
 import { createServer } from "node:tls";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { listenOn } from "../../src/lib/port/listen-on.ts";
 import { splice } from "../../src/lib/port/splice.ts";
 import { certificateFor, newKey } from "../../src/lib/tls/certificate.ts";
 import { tryKill } from "../processes/tools.ts";
-import { freePorts } from "../tools/etcd.ts";
 import { Terminal } from "../tools/terminal.ts";
 import { chromiumFound, launchBrowser } from "./dashboard.fixture.ts";
 

@@ -9,7 +9,6 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, existsSync, mkdtempSync, openSync } from "node:fs";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
-import { createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,6 +17,7 @@ import { EtcdConnection } from "../../src/journal/etcd/connection.ts";
 import { methods, statusAnswer, type Status } from "../../src/journal/etcd/messages.ts";
 import { numberField } from "../../src/journal/etcd/protobuf.ts";
 import { systemClock } from "../../src/lib/clock.ts";
+import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { findEtcd, howToGetEtcd } from "./find-etcd.ts";
 
 export interface EtcdClusterOptions {
@@ -307,21 +307,4 @@ function hasStopped(pid: number | undefined): boolean {
 function gone(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return Promise.resolve();
   return new Promise((resolve) => child.once("exit", () => resolve()));
-}
-
-/** Finds free ports. It binds them all at once, so that they are distinct. */
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = await Promise.all(Array.from({ length: count }, listen));
-  // A TCP server's address is an AddressInfo.
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
-}
-
-function listen(): Promise<Server> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once("error", reject);
-    server.listen(0, "127.0.0.1", () => resolve(server));
-  });
 }

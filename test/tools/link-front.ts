@@ -9,10 +9,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Client } from "skein/client";
 import { hashOfToken } from "../../src/cli/connection/invitation.ts";
+import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { newToken } from "../../src/protocol/access/token.ts";
 import { endProcess, until } from "../processes/tools.ts";
 import type { Random } from "../simulator/random.ts";
-import { freePorts } from "./etcd.ts";
 import { LinkRelay } from "./link-relay.ts";
 
 const cutChance = 0.02;

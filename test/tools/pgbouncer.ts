@@ -3,8 +3,8 @@ import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { delimiter, join } from "node:path";
+import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { endProcess, hasEnded, until } from "../processes/tools.ts";
-import { freePorts } from "./etcd.ts";
 import { nobody, postgresPassword, type Postgres } from "./postgres.ts";
 import { skipBecause } from "./skips.ts";
 

@@ -5,8 +5,8 @@ import { appendFile, chmod, chown, mkdtemp, rm, writeFile } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
+import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { descendantsOf, endProcess, hasEnded, until } from "../processes/tools.ts";
-import { freePorts } from "./etcd.ts";
 import { skipBecause } from "./skips.ts";
 
 const run = promisify(execFile);

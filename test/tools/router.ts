@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { certificateFor, newKey } from "../../src/lib/tls/certificate.ts";
 import { endProcess, until } from "../processes/tools.ts";
-import { freePorts } from "./etcd.ts";
 import { Relay, type Chunk, type Connection } from "./relay.ts";
 import { skipBecause } from "./skips.ts";
 

@@ -4,8 +4,8 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AwsClient } from "aws4fetch";
+import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { endProcess, hasEnded, until } from "../processes/tools.ts";
-import { freePorts } from "./etcd.ts";
 import { findConda } from "./find-conda.ts";
 
 export const weed = findConda("weed", "seaweedfs");

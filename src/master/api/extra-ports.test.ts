@@ -7,12 +7,13 @@ import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { silentLog } from "../../lib/log.ts";
+import { freePort } from "../../lib/port/free-ports.fixture.ts";
 import { planListening } from "../../lib/port/listen-options.ts";
 import { hashOfSecret } from "../../lib/tls/certificate.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { formatToken } from "../../protocol/access/token.ts";
 import { linkMessage, linkPath } from "../../protocol/routes/link.ts";
-import { freePort, listening, newFolder, patient } from "../listening.fixture.ts";
+import { listening, newFolder, patient } from "../listening.fixture.ts";
 import { ExtraPorts } from "./extra-ports.ts";
 
 const job = { spec: { task: "t", code: { kind: "command", argv: ["true"] } }, inputs: [1] };

@@ -6,6 +6,7 @@ import { request, type IncomingMessage } from "node:http";
 import { decode, encode } from "@msgpack/msgpack";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
+import { freePort } from "../../lib/port/free-ports.fixture.ts";
 import { hashOfSecret } from "../../lib/tls/certificate.ts";
 import { workerIdPrefix } from "../../protocol/access/app-scope.ts";
 import { formatToken } from "../../protocol/access/token.ts";
@@ -17,7 +18,7 @@ import {
 } from "../../protocol/messages.ts";
 import { peerPath } from "../../protocol/routes.ts";
 import { linkPath } from "../../protocol/routes/link.ts";
-import { freePort, listening, newFolder, patient } from "../listening.fixture.ts";
+import { listening, newFolder, patient } from "../listening.fixture.ts";
 import type { MasterOptions } from "../master.ts";
 
 const publicUrl = "https://jobs.example";

@@ -3,9 +3,9 @@
 import { spawnSync } from "node:child_process";
 import { createWorker, defineTask } from "skein/worker";
 import { expect, test } from "vitest";
+import { freePorts } from "../../../src/lib/port/free-ports.fixture.ts";
 import { createProducer as overFetch } from "../../../src/producer/index.ts";
 import { createProducer as overLink } from "../../../src/producer/node.ts";
-import { freePorts } from "../../tools/etcd.ts";
 import { startNginx } from "../../tools/link-front.ts";
 import { ProcessCluster } from "../process-cluster.ts";
 import { endProcess } from "../tools.ts";

@@ -1,7 +1,8 @@
 // A master on a copy of the database has the original's journal id, secrets and list of masters (M12).
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { lookUpForApp } from "../../../src/cli/connection/look-up.ts";
-import { freePort, listening, newFolder, patient } from "../../../src/master/listening.fixture.ts";
+import { freePort } from "../../../src/lib/port/free-ports.fixture.ts";
+import { listening, newFolder, patient } from "../../../src/master/listening.fixture.ts";
 import { plainTransport } from "../../../src/worker/hosted/cluster-finder.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 

@@ -12,6 +12,7 @@ import { clientOf, findCluster } from "../../../src/cli/connection/connection.ts
 import { lookUpForApp, lookUpForCli } from "../../../src/cli/connection/look-up.ts";
 import { fakeIo, run } from "../../../src/cli/fakes.fixture.ts";
 import { runCli } from "../../../src/cli/program.ts";
+import { freePorts } from "../../../src/lib/port/free-ports.fixture.ts";
 import { newKey } from "../../../src/lib/tls/certificate.ts";
 import { Derivation, derivedPath } from "../../../src/master/access/derivation.ts";
 import { bearing, skipAhead } from "../../../src/master/api/tokens/holders.fixture.ts";
@@ -21,7 +22,6 @@ import { newOwnToken } from "../../../src/master/storage/disk/token.ts";
 import { formatToken, parseToken } from "../../../src/protocol/access/token.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { root } from "../../suites/projects.ts";
-import { freePorts } from "../../tools/etcd.ts";
 import { hasPgBouncer, startPgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
 import { makeCertificates } from "../etcd-certificates.ts";

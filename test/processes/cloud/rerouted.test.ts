@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Closer } from "../../../src/lib/closer.ts";
-import { freePorts } from "../../tools/etcd.ts";
+import { freePorts } from "../../../src/lib/port/free-ports.fixture.ts";
 import { hasPgBouncer, startPgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { Relay } from "../../tools/relay.ts";

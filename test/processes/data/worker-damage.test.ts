@@ -4,6 +4,7 @@ import { chmodSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } 
 import { join } from "node:path";
 import type { Skein } from "skein";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { freePort } from "../../../src/lib/port/free-ports.fixture.ts";
 import { listBlobFiles, type BlobId } from "../../../src/payloads/blobs/blob-files.ts";
 import { hasEnded, ProcessCluster, until } from "../process-cluster.ts";
 import { isText } from "./large-bundle-tasks.ts";
@@ -30,11 +31,6 @@ afterAll(async () => {
   await skein?.[Symbol.asyncDispose]();
   await cluster?.[Symbol.asyncDispose]();
 });
-
-async function freePort(): Promise<number> {
-  using probe = new Wire();
-  return await probe.listen();
-}
 
 const holders = (blob: BlobId) => intactOn(cluster, ids, blob);
 const scratchOn = (id: string) => skein.run(makeFile, 3 * mib, scratch(id));

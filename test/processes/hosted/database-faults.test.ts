@@ -6,7 +6,7 @@ import { connect, type AddressInfo } from "node:net";
 import { createServer } from "node:tls";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../tools/etcd.ts";
+import { freePorts } from "../../../src/lib/port/free-ports.fixture.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
 import { Relay } from "../../tools/relay.ts";
 import { endProcess } from "../tools.ts";

@@ -2,8 +2,8 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts } from "../../../../src/lib/port/free-ports.fixture.ts";
 import { Said } from "../../../faults/tools.ts";
-import { freePorts } from "../../../tools/etcd.ts";
 import { descendantsOf, hasEnded, isAlive, processesIn, tryKill, until } from "../../tools.ts";
 
 type Variables = Readonly<Record<string, string>>;
