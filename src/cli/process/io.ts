@@ -83,9 +83,8 @@ export function processIo(): Io {
     stdout: sinkOf(process.stdout, pipe.signal),
     stderr: sinkOf(process.stderr, left.signal),
     sharesOutput: () => {
-      const [out, err] = [fstatSync(1), fstatSync(2)];
-      // On Windows, no pipe has an inode.
-      return out.ino !== 0 && out.ino === err.ino && out.dev === err.dev;
+      const stdout = identityOf(1);
+      return stdout !== undefined && stdout === identityOf(2);
     },
     now: () => Date.now(),
     signal: pipe.signal,
@@ -110,6 +109,16 @@ export function processIo(): Io {
       return () => void began.then((stop) => stop());
     },
   };
+}
+
+/** Undefined if the system does not say. On Windows, no pipe has an inode, and `fstat` rejects some handles. */
+function identityOf(fd: number): string | undefined {
+  try {
+    const { dev, ino } = fstatSync(fd, { bigint: true });
+    return ino === 0n ? undefined : `${dev}:${ino}`;
+  } catch {
+    return undefined;
+  }
 }
 
 function named(error: NodeJS.ErrnoException, path: string): Error {
