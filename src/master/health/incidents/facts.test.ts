@@ -133,3 +133,12 @@ test("a lost worker's fate follows from the cause, whatever the reason says", as
   const story = new Story().at(100).note({ ...loss, cause: "silence" });
   expect(await story.lines()).toEqual([expect.stringContaining("it stopped responding")]);
 });
+
+test("a worker that was silent until a new process joined is not said to have exited", async () => {
+  const loss = { about: "worker.lost", worker: "w1", reason: "it hung", tasks: 1 } as const;
+  const story = new Story().at(100).note({ ...loss, cause: "silence" });
+  story.at(160).note({ about: "worker.joined", worker: "w1" });
+  expect(await story.lines()).toEqual([
+    expect.stringMatching(/: it stopped responding\. It came back/),
+  ]);
+});

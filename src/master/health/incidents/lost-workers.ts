@@ -56,7 +56,8 @@ function isPlanned(row: TimelineRow, before: TimelineRow | undefined, restarts: 
 function lossOf(row: TimelineRow, before?: TimelineRow, after?: TimelineRow): Finding {
   const isBack = after?.kind === "worker.back" || after?.kind === "worker.joined";
   const since = before?.kind === "worker.suspect" ? before.wall : row.wall;
-  const wasSilent = row.facts?.loss?.cause === "silence" && after?.kind !== "worker.joined";
+  // If a new process joins after a silence, nobody knows whether the old one exited or its machine went down.
+  const silentFate = after?.kind === "worker.back" ? "silent" : "gone";
   const finding: Finding = {
     kind: "WorkerLost",
     about: [row.worker],
@@ -67,7 +68,7 @@ function lossOf(row: TimelineRow, before?: TimelineRow, after?: TimelineRow): Fi
     rows: [row],
     recorded: row.wall,
     proof: [`${sentenceTime(row.wall)} ${row.text}.`],
-    fate: wasSilent ? (isBack ? "silent" : "gone") : "died",
+    fate: row.facts?.loss?.cause === "silence" ? silentFate : "died",
     back: isBack ? after.wall : null,
     ...(row.facts?.isHosted && { isHosted: true }),
   };
