@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
 import { StoredFile, type FileAccess } from "../../files/stored-file.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
@@ -63,4 +63,28 @@ it("a user's own key differs from a reference, and the next input has no referen
   expect(part?.body.toString()).toBe(
     '@{"value":[{"$skein":"Object","of":[["$skein",0]]},{"$skein":0}],"refs":[{"job":"ab","task":1}]}\n2\n',
   );
+});
+
+it("warns once per class about a part of a function's input that arrives as another type", async () => {
+  const warnings: unknown[] = [];
+  const spy = vi
+    .spyOn(process, "emitWarning")
+    .mockImplementation((text) => void warnings.push(text));
+  onTestFinished(() => spy.mockRestore());
+  const changing = { at: [new Date(0)], url: new URL("https://shop.example/"), done() {} };
+  const kept = { ids: new Set([1n]), row: { toJSON: () => ({ id: 1 }) }, bytes: Buffer.from("a") };
+
+  await partsOf([changing], { kind: "command" });
+  await partsOf([kept]);
+  expect(warnings).toEqual([]);
+
+  const [part] = await partsOf([{ at: new Date(0) }, changing, changing]);
+  expect(part!.body.toString()).toContain(
+    '{"at":["1970-01-01T00:00:00.000Z"],"url":"https://shop.example/"}',
+  );
+  expect(warnings).toEqual([
+    "An input changes type: an instance of Date arrives as the string that its toJSON() returns.",
+    "An input changes type: an instance of URL arrives as the string that its toJSON() returns.",
+    "An input contains a function, which is lost. Send plain data.",
+  ]);
 });

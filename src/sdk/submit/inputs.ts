@@ -71,12 +71,7 @@ export class PartBuilder {
   #refs: OutputRef[] = [];
   /** The jobs among them that may be retries. */
   readonly #unchecked: string[] = [];
-  readonly #encoding: EncodeOptions = {
-    onReference: (job, task, reference) => {
-      if (mayBePartial(reference)) this.#unchecked.push(job);
-      return this.#refs.push(task === undefined ? { job } : { job, task }) - 1;
-    },
-  };
+  readonly #encoding: EncodeOptions;
   readonly #checkOutputs: CheckOutputs;
   readonly #makeFile: MakeFile;
   readonly #wholeId: WholeId;
@@ -94,6 +89,14 @@ export class PartBuilder {
     this.#schema = input;
     this.#isCommand = kind === "command";
     this.#ambiguities = command?.fill ? ambiguousPlaceholders(command.argv) : [];
+    this.#encoding = {
+      // A command expects text, whereas a function declares the types of its input.
+      warnsOfChanges: !this.#isCommand,
+      onReference: (job, task, reference) => {
+        if (mayBePartial(reference)) this.#unchecked.push(job);
+        return this.#refs.push(task === undefined ? { job } : { job, task }) - 1;
+      },
+    };
   }
 
   get empty(): boolean {
