@@ -3,11 +3,16 @@
 
 import { Command, CommanderError, Help, type Argument } from "commander";
 import { Cli, type CliFlags } from "./invocation/cli.ts";
-import { currentArguments } from "./invocation/deprecated.ts";
 import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";
-import { described, passOptionsDown, showOptions, subcommand } from "./invocation/options.ts";
+import {
+  currentArguments,
+  described,
+  passOptionsDown,
+  showOptions,
+  subcommand,
+} from "./invocation/options.ts";
 
 type Define = (command: Command, cli: Cli) => void;
 

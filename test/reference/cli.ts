@@ -3,7 +3,7 @@
 import { Help, type Command, type Option } from "commander";
 import { fakeIo, run } from "../../src/cli/fakes.fixture.ts";
 import { Cli } from "../../src/cli/invocation/cli.ts";
-import { isDeprecated } from "../../src/cli/invocation/deprecated.ts";
+import { isDeprecated } from "../../src/cli/invocation/options.ts";
 import { wholeProgram } from "../../src/cli/program.ts";
 import { blocks, code, fenced, link, page, prose, table } from "./markdown.ts";
 

@@ -6,7 +6,6 @@ import { Option, type Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
-import { deprecated } from "../invocation/deprecated.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -16,10 +15,11 @@ import { bulkOptions } from "../invocation/lists.ts";
 import {
   cannotWaitInPast,
   clusterOptions,
-  readOptions,
+  deprecated,
   described,
   dryRunOption,
   jsonOption,
+  readOptions,
 } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { homePath } from "../text/render.ts";

@@ -4,7 +4,6 @@
 import { Option, type Command } from "commander";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { deprecated } from "../invocation/deprecated.ts";
 import { commandFiles, commandFlags, olderMaster, withFiles } from "../submit/command-options.ts";
 import { checkEnvironment } from "../submit/environment-options.ts";
 import { checkAmountNames } from "../submit/amount-names.ts";
@@ -19,6 +18,7 @@ import { MapRun, type MapRunOptions } from "../submit/map-run.ts";
 import {
   clusterOptions,
   collected,
+  deprecated,
   described,
   encodingFlag,
   jsonOption,

@@ -10,7 +10,6 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { workerStates } from "../../protocol/model/workers.ts";
 import { forEach } from "../invocation/bulk.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
-import { deprecated } from "../invocation/deprecated.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { runWorker, workerOptions, type WorkerFlags } from "../daemon/run-worker.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -26,12 +25,13 @@ import {
 import type { FilterOptions } from "../invocation/lists.ts";
 import {
   clusterOptions,
-  readOptions,
   collected,
+  deprecated,
   described,
   dryRunOption,
   jsonOption,
   placeOptions,
+  readOptions,
   showOptions,
   someOf,
   wholeNumber,

@@ -1,8 +1,7 @@
 // Finds completion candidates by walking Commander's command tree along the words before the cursor.
 
 import type { Argument, Command, Option } from "commander";
-import { currentArguments } from "../invocation/deprecated.ts";
-import { subcommand } from "../invocation/options.ts";
+import { currentArguments, subcommand } from "../invocation/options.ts";
 
 export interface Candidate {
   readonly value: string;

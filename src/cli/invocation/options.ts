@@ -1,6 +1,6 @@
-// Options that many commands share, and the parsers of their values.
+// Options that many commands share, the parsers of their values, and the mark of deprecated ones.
 
-import { InvalidArgumentError, Option, type Command } from "commander";
+import { InvalidArgumentError, Option, type Argument, type Command } from "commander";
 import { usageError } from "../text/errors.ts";
 import type { Cli } from "./cli.ts";
 
@@ -185,4 +185,24 @@ export function outputFlags(command: Command): Command {
   return command
     .option("--tag", "begin each line of output with the task's input and a tab")
     .option("--joblog <file>", "write a table of each task's input, worker, times and exit code");
+}
+
+const deprecatedParts = new WeakSet<Option | Argument>();
+
+/**
+ * Marks a flag or an argument that docs/stability.md lists as deprecated. It keeps working without a warning, but
+ * help and completion leave it out. The alias of a command is always deprecated.
+ */
+export function deprecated<Part extends Option | Argument>(part: Part): Part {
+  deprecatedParts.add(part);
+  if (part instanceof Option) part.hideHelp();
+  return part;
+}
+
+export function isDeprecated(part: Option | Argument): boolean {
+  return deprecatedParts.has(part);
+}
+
+export function currentArguments(command: Command): Argument[] {
+  return command.registeredArguments.filter((argument) => !isDeprecated(argument));
 }

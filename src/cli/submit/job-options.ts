@@ -14,8 +14,14 @@ import { amountOf, parseDuration, type Cores } from "../../protocol/policy/units
 import { meantAmount, ownPrefix } from "./amount-names.ts";
 import { environmentOf, type EnvironmentFlags } from "./environment-options.ts";
 import { usageError } from "../text/errors.ts";
-import { collected, oneOf, orOlder, pairs, wholeNumber } from "../invocation/options.ts";
-import { deprecated } from "../invocation/deprecated.ts";
+import {
+  collected,
+  deprecated,
+  oneOf,
+  orOlder,
+  pairs,
+  wholeNumber,
+} from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { ms } from "../../protocol/policy/policy-spec.ts";
 
