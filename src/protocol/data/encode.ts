@@ -38,8 +38,8 @@ export interface EncodeOptions {
   readonly onReference?: (job: string, task: number | undefined, reference: object) => number;
   /** Returns the mask for an error inside the value. Other data is never masked. */
   readonly errorMask?: () => TextMask;
-  /** Warns about parts that the receiver does not get with their declared type, such as a Date. */
-  readonly warnsOfChanges?: boolean;
+  /** Warns about a function inside the value, which the receiver does not get. */
+  readonly warnsOfFunctions?: boolean;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -51,7 +51,7 @@ const depthMax = 32;
 export function encodeValue(value: unknown, options?: EncodeOptions): string {
   // For ids and indexes, setting up JSON.stringify takes longer than the conversion.
   if (Number.isFinite(value)) return String(value);
-  const isQuick = isPlain(value, options?.warnsOfChanges);
+  const isQuick = isPlain(value, options?.warnsOfFunctions);
   const json = isQuick ? stringify(value) : new Writer(options).write(value);
   if (json !== undefined) return json;
   const isCode = typeof value === "function" || typeof value === "symbol";
@@ -62,27 +62,28 @@ export function encodeValue(value: unknown, options?: EncodeOptions): string {
 const stringify: (value: unknown) => string | undefined = JSON.stringify;
 
 /**
- * Whether JSON.stringify writes the value as `encodeValue` does. In doubt it says no. With `keepsTypes`, it also
- * says no to a Date and to a function.
+ * Whether JSON.stringify writes the value as `encodeValue` does. In doubt it says no. With `findsFunctions`, it
+ * also says no to a function.
  */
-export function isPlain(value: unknown, keepsTypes = false, depth = 0): boolean {
+export function isPlain(value: unknown, findsFunctions = false, depth = 0): boolean {
   if (typeof value === "object")
-    return value === null || isPlainInside(value, keepsTypes, depth + 1);
-  if (typeof value === "function") return !keepsTypes;
+    return value === null || isPlainInside(value, findsFunctions, depth + 1);
+  if (typeof value === "function") return !findsFunctions;
   return typeof value === "number" ? Number.isFinite(value) : typeof value !== "bigint";
 }
 
-function isPlainInside(value: object, keepsTypes: boolean, depth: number): boolean {
+function isPlainInside(value: object, findsFunctions: boolean, depth: number): boolean {
   if (depth > depthMax) return false;
-  if (hasToJson(value)) return !keepsTypes && value.constructor === Date;
+  if (hasToJson(value)) return value.constructor === Date;
   if (Array.isArray(value)) {
-    for (let i = 0; i < value.length; i++) if (!isPlain(value[i], keepsTypes, depth)) return false;
+    for (let i = 0; i < value.length; i++)
+      if (!isPlain(value[i], findsFunctions, depth)) return false;
     return true;
   }
   if (value.constructor !== Object && !isRecord(value)) return false;
   let isEmpty = true;
   for (const key in value) {
-    if (key === "$skein" || !isPlain((value as Fields)[key], keepsTypes, depth)) return false;
+    if (key === "$skein" || !isPlain((value as Fields)[key], findsFunctions, depth)) return false;
     isEmpty = false;
   }
   return !isEmpty || Object.getPrototypeOf(value) === Object.prototype;
@@ -157,7 +158,7 @@ class Writer {
     if (given instanceof JsonNumber) return given.text;
     const converts = hasToJson(given) && !isBuffer(given) && !isMarked(given);
     const value = converts ? converted(given, String(key), this.#options) : given;
-    if (this.#options.warnsOfChanges && this.#outer.size > 0) warnOfFunction(value);
+    if (this.#options.warnsOfFunctions && this.#outer.size > 0) warnOfFunction(value);
     if (typeof value === "bigint") return tag("BigInt", `"${value}"`);
     if (typeof value === "number" && !Number.isFinite(value)) return tag("Number", `"${value}"`);
     if (typeof value !== "object" || value === null) return stringify(value);
@@ -173,7 +174,7 @@ class Writer {
   /** Near the limit, every level must be counted. */
   #isPlain(value: unknown): boolean {
     const hasRoom = this.#outer.size + depthMax <= valueDepthMax;
-    return hasRoom && isPlain(value, this.#options.warnsOfChanges);
+    return hasRoom && isPlain(value, this.#options.warnsOfFunctions);
   }
 
   #part(value: unknown, key: string | number, step = stepTo): Container | string | undefined {
@@ -288,7 +289,6 @@ function converted(
   if (isError(value)) return redactError(value, key, options.errorMask?.());
   const json = value.toJSON(key);
   if (typeOf(value) === "Object" && typeOf(json) === "Object") warnOfGetters(value, Object(json));
-  if (options.warnsOfChanges) warnOfNewType(value, json);
   if (typeof value !== "object" || !isHttpResponse(value)) return json;
   warnOnce(
     "SKEIN_UNSENT",
@@ -297,14 +297,6 @@ function converted(
       "An HTTP response is serialized without its request, which may hold credentials. Pass only the fields that you need.",
   );
   return redactResponse(json);
-}
-
-function warnOfNewType(value: object, json: unknown): void {
-  if (typeOf(json) === typeOf(value)) return;
-  const kind = `an instance of ${value.constructor?.name}`;
-  const text = () =>
-    `An input changes type: ${kind} arrives as the ${typeOf(json).toLowerCase()} that its toJSON() returns.`;
-  warnOnce("SKEIN_TO_JSON", kind, text);
 }
 
 function warnOfFunction(value: unknown): void {

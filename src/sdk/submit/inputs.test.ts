@@ -65,26 +65,21 @@ it("a user's own key differs from a reference, and the next input has no referen
   );
 });
 
-it("warns once per class about a part of a function's input that arrives as another type", async () => {
+it("warns once about a function in an input, but not about what toJSON() converts", async () => {
   const warnings: unknown[] = [];
   const spy = vi
     .spyOn(process, "emitWarning")
     .mockImplementation((text) => void warnings.push(text));
   onTestFinished(() => spy.mockRestore());
-  const changing = { at: [new Date(0)], url: new URL("https://shop.example/"), done() {} };
+  const lossy = { id: 1, done() {} };
+  const converted = { at: [new Date(0)], url: new URL("https://shop.example/") };
   const kept = { ids: new Set([1n]), row: { toJSON: () => ({ id: 1 }) }, bytes: Buffer.from("a") };
 
-  await partsOf([changing], { kind: "command" });
-  await partsOf([kept]);
+  await partsOf([lossy], { kind: "command" });
+  await partsOf([converted, kept]);
   expect(warnings).toEqual([]);
 
-  const [part] = await partsOf([{ at: new Date(0) }, changing, changing]);
-  expect(part!.body.toString()).toContain(
-    '{"at":["1970-01-01T00:00:00.000Z"],"url":"https://shop.example/"}',
-  );
-  expect(warnings).toEqual([
-    "An input changes type: an instance of Date arrives as the string that its toJSON() returns.",
-    "An input changes type: an instance of URL arrives as the string that its toJSON() returns.",
-    "An input contains a function, which is lost. Send plain data.",
-  ]);
+  const [part] = await partsOf([lossy, lossy]);
+  expect(part?.body.toString()).toBe('{"id":1}\n{"id":1}\n');
+  expect(warnings).toEqual(["An input contains a function, which is lost. Send plain data."]);
 });

@@ -91,7 +91,7 @@ export class PartBuilder {
     this.#ambiguities = command?.fill ? ambiguousPlaceholders(command.argv) : [];
     this.#encoding = {
       // A command expects text, whereas a function declares the types of its input.
-      warnsOfChanges: !this.#isCommand,
+      warnsOfFunctions: !this.#isCommand,
       onReference: (job, task, reference) => {
         if (mayBePartial(reference)) this.#unchecked.push(job);
         return this.#refs.push(task === undefined ? { job } : { job, task }) - 1;
