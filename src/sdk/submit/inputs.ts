@@ -90,7 +90,6 @@ export class PartBuilder {
     this.#isCommand = kind === "command";
     this.#ambiguities = command?.fill ? ambiguousPlaceholders(command.argv) : [];
     this.#encoding = {
-      // A command expects text, whereas a function declares the types of its input.
       warnsOfFunctions: !this.#isCommand,
       onReference: (job, task, reference) => {
         if (mayBePartial(reference)) this.#unchecked.push(job);
