@@ -259,7 +259,7 @@ describe("a command", () => {
     const { hash, size, encoding } = value.outputs["frames/1.txt"];
     expect({ size, encoding }).toEqual({ size: 3, encoding: "bytes" });
     expect(trial.payloads.get(hash)?.toString()).toBe("abc");
-    expect(folders(trial)).toEqual([]);
+    await trial.until(() => folders(trial).length === 0);
   });
 
   test("of which one output cannot be stored names none: those that were are given up", async () => {
