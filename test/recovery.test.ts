@@ -5,6 +5,7 @@ import { withoutDescendants } from "../src/cli/invocation/descendants.ts";
 import { inParts, jobsAtOnce } from "../src/client/bulk-parts.ts";
 import { planRecovery, runRecovery } from "../src/client/recovery.ts";
 import type { RecoveryChoices, RecoveryWait, Selection } from "../src/client/recovery.ts";
+import { recoverySummary } from "../src/client/recovery-text.ts";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
 import { taskOrigin } from "../src/core/steps/origin.ts";
 import { endReasons, stepsLabel } from "../src/protocol/model.ts";
@@ -164,6 +165,18 @@ describe("a recovery", () => {
     expect((await recovery).jobs).toMatchObject([{ id: order, ok: true }]);
     expect(await jobsThat(world, `undoOf:${order}`)).toHaveLength(2);
   });
+
+  test.each([["queue:default"], ["task:order/undo"]])(
+    "of %s does not report an undo as succeeded if it is dismissed meanwhile",
+    async (filter) => {
+      const order = await owing();
+      const plan = await planRecovery(ask, { filter }, restart);
+      await world.call("DELETE", `/v1/jobs/${order}`);
+      const recovery = await runRecovery(ask, plan, {});
+      expect(recovery.undos).toMatchObject([{ outcome: "refused", dismissed: true }]);
+      expect(recoverySummary(recovery)).toMatch(/^1 undo dismissed[,.]/);
+    },
+  );
 
   test("retries each job once, even if it is repeated or runs twice at a time", async () => {
     const many = await submitted("mail", [1, 2]);

@@ -2,12 +2,12 @@
 
 import type { JobNames } from "../protocol/routes/bulk-view.ts";
 import { plural } from "../protocol/text.ts";
-import type { RecoveredUndo, Recovery } from "./recovery.ts";
+import { isOwed, type RecoveredUndo, type Recovery } from "./recovery.ts";
 
 export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
   if (undos.length + jobs.length === 0) return "No matching job needs a retry.";
-  const undosThat = (...outcomes: RecoveredUndo["outcome"][]) =>
-    undos.filter(({ outcome }) => outcomes.includes(outcome)).length;
+  const undosThat = (wanted: RecoveredUndo["outcome"]) =>
+    undos.filter(({ outcome }) => outcome === wanted).length;
   const retried = jobs.filter(({ ok }) => ok);
   const restarted = retried.filter(({ undone }) => undone).length;
   const resumed = retried.length - restarted;
@@ -25,7 +25,11 @@ export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
         [undosThat("succeeded"), (n) => `${plural(n, "undo")} succeeded`],
         [restarted, (n) => `${plural(n, "undone job")} started over`],
         [resumed, (n) => `${plural(n, "job")} resumed`],
-        [undosThat("failed", "unfinished", "refused"), (n) => `${plural(n, "undo")} still owed`],
+        [
+          undos.filter(({ dismissed }) => dismissed).length,
+          (n) => `${plural(n, "undo")} dismissed`,
+        ],
+        [undos.filter(isOwed).length, (n) => `${plural(n, "undo")} still owed`],
         [skipped, (n) => `${plural(n, "job")} skipped`],
       ];
   const text = parts.flatMap(([n, say]) => (n > 0 ? say(n) : [])).join(", ");

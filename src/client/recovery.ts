@@ -41,6 +41,8 @@ export interface RecoveredUndo {
   readonly warnings?: string[] | undefined;
   /** It is retried only with `overtakenUndos`. */
   readonly overtaken?: true | undefined;
+  /** Its job was deleted during the recovery, so it is `refused` but no longer owed. */
+  readonly dismissed?: true | undefined;
 }
 
 export interface Recovery {
@@ -67,6 +69,12 @@ export interface RecoveryWait {
 
 const namesCancelled = /^state:.*\bcancelled\b/;
 const notFinished = "It has not finished.";
+const success = { outcome: "succeeded" } as const;
+const dismissal = {
+  outcome: "refused",
+  dismissed: true,
+  message: "It was dismissed, because its job was deleted.",
+} as const;
 const usualTimeoutMs = 300_000;
 const firstPauseMs = 50;
 const pauseMsMax = 2_000;
@@ -142,8 +150,15 @@ async function finishUndos(
     const owed = undosOf(items);
     const untried = [...owed].flatMap(([key, undo]) => (retries.get(key)?.ok ? [] : [undo]));
     for (const [key, item] of await retryFailed(ask, untried)) retries.set(key, item);
-    for (const [key, report] of reports)
-      if (!owed.has(key)) reports.set(key, succeeded(report, retries.get(key)));
+    const settled = [...reports.values()].filter(
+      (report) => isOwed(report) && !owed.has(keyOfReport(report)),
+    );
+    const deleted = await deletedAmong(ask, [...new Set(settled.map(({ undoOf }) => undoOf))]);
+    for (const report of settled) {
+      const key = keyOfReport(report);
+      const ending = deleted.has(report.undoOf) ? dismissal : success;
+      reports.set(key, { ...withLatestRun(report, retries.get(key)), ...ending });
+    }
     for (const [key, undo] of owed) reports.set(key, reportOf(undo, retries, "unfinished"));
     const all = [...reports.values()];
     const unfinished = all.filter(({ outcome }) => outcome === "unfinished").length;
@@ -187,12 +202,22 @@ function reportOf(
   return { ...report, jobId: retry?.job ?? job, outcome: underway, message: notFinished };
 }
 
-function succeeded(
+export function isOwed({ outcome, dismissed }: RecoveredUndo): boolean {
+  return outcome !== "succeeded" && !dismissed;
+}
+
+/** An undo stops being owed when it succeeds, but also when its job is deleted. */
+async function deletedAmong(ask: AskBulk, ids: readonly string[]): Promise<Set<string>> {
+  const { items } = await askAbout((body) => ask({ ...body, dryRun: true }), ids);
+  return new Set(items.flatMap(({ id, code }) => (code === "not_found" ? id : [])));
+}
+
+function withLatestRun(
   { undoOf, callerId, tenant, task, jobId }: RecoveredUndo,
   retry: BulkItem | undefined,
-): RecoveredUndo {
+): Omit<RecoveredUndo, "outcome"> {
   const { job = jobId, warnings } = retry ?? {};
-  return { undoOf, callerId, tenant, task, jobId: job, outcome: "succeeded", warnings };
+  return { undoOf, callerId, tenant, task, jobId: job, warnings };
 }
 
 /** The master's dry run assumes that a job's undos will succeed. */

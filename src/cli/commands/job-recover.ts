@@ -80,7 +80,7 @@ async function run(words: readonly string[], options: RecoverOptions, cli: Cli):
 function exitCodeOf({ undos, jobs }: Recovery): number {
   if (undos.some(({ outcome }) => outcome === "unfinished")) return exitCodes.timeout;
   const results = [
-    ...undos.map(({ outcome }) => outcome === "succeeded"),
+    ...undos.filter(({ dismissed }) => !dismissed).map(({ outcome }) => outcome === "succeeded"),
     ...jobs.filter(({ cancelled }) => !cancelled).map(({ ok }) => ok),
   ];
   if (!results.includes(false)) return exitCodes.ok;
@@ -118,12 +118,14 @@ async function show(recovery: Recovery, choices: RecoveryChoices, cli: Cli): Pro
 }
 
 function showUndo(undo: RecoveredUndo, names: string, dryRun: boolean, cli: Cli): void {
-  const { undoOf, jobId, outcome, message = "", warnings = [] } = undo;
+  const { undoOf, jobId, outcome, dismissed, message = "", warnings = [] } = undo;
   const { fail, warn } = cli.err.symbols;
   const original = shortId(undoOf) + names;
   const name = `${jobId ? `${shortId(jobId)}, the` : "The"} undo of ${original}`;
   if (outcome === "planned") cli.print(`${jobId}  retry the undo of ${original}\n`);
   else if (outcome !== "succeeded")
-    cli.say(`${dryRun && outcome === "unfinished" ? warn : fail} ${name}: ${message}`);
+    cli.say(
+      `${dismissed || (dryRun && outcome === "unfinished") ? warn : fail} ${name}: ${message}`,
+    );
   for (const warning of warnings) cli.say(`${warn} ${name}: ${warning}`);
 }

@@ -222,6 +222,6 @@ export interface QueueBulkResult {
 export interface QueueRecoveryResult extends QueueBulkResult {
   /** The ids of the jobs that start over, because they were undone. */
   readonly restarted: string[];
-  /** The undos that were owed. Each is still owed unless its outcome is "succeeded". */
+  /** The undos that were owed. Each is still owed unless its outcome is "succeeded" or it was `dismissed`. */
   readonly undos: RecoveredUndo[];
 }
