@@ -243,6 +243,8 @@ export const taskSchema = lazyObject(() => ({
   asleep: z.literal(true).optional(),
   /** Set if the task is in `backoff` because it is suspended. Lists up to 10 of its waits. */
   suspended: z.array(waitSchema).optional(),
+  /** Only in the response to a mark: work that continues although the task has ended. */
+  warnings: z.array(z.string()).optional(),
 }));
 export type TaskView = z.infer<typeof taskSchema>;
 

@@ -213,6 +213,7 @@ function defineMark(mark: Command, cli: Cli): void {
       const view = await client.markTask(job, task, body, { signal });
       if (options.json) return cli.json(view);
       cli.say(`${cli.err.symbols.ok} Task ${shortId(view.job)}/${task} has ${view.state}.`);
+      for (const warning of view.warnings ?? []) cli.say(`${cli.err.symbols.warn} ${warning}`);
     },
   );
 }

@@ -43,6 +43,13 @@ export function mayLackStarts({ losses }: State, job: Job): boolean {
   });
 }
 
+/** The acknowledged loss that may have had a retry of this ended job, with its `once` steps. */
+export function lossHidingRetry(state: State, job: Dated, endedWall: number): Loss | undefined {
+  const loss = state.losses.known.findLast((one) => isExposed(job, one));
+  if (!loss?.isAcknowledged || !onceUseOf(state, job.spec.task)) return undefined;
+  return endedWall > (loss.acknowledgedWall ?? Infinity) ? undefined : loss;
+}
+
 /** The fields of a submit that say where its job comes from. */
 interface NewJob {
   readonly spec: JobSpec;

@@ -19,4 +19,4 @@ export function partOfText({ partOf }: LossView["items"][number]): string {
 }
 
 export const endedJobsNote =
-  "Failed and cancelled jobs are not listed, but may have been retried in the lost span. After the acknowledgement, those that use `once` can be retried only by id.";
+  "Failed and cancelled jobs are not listed, but may have been retried in the lost span. Retry them before the acknowledgement to have them listed. Afterward, a recovery skips only those whose task has already reached a `once` step in this cluster.";

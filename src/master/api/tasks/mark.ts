@@ -1,10 +1,13 @@
 // POST /v1/jobs/:job/tasks/:task/mark: gives an unfinished task its outcome by hand. A repeat changes nothing.
 
 import { endedText } from "../../../core/jobs/mark.ts";
+import { blockingLoss } from "../../../core/losses/exposure.ts";
+import { isLeftRunning, outstandingBelow } from "../../../core/settling/settled.ts";
+import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { sizeText } from "../../../protocol/text.ts";
+import { listed, shortId, sizeText } from "../../../protocol/text.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -21,10 +24,34 @@ export async function handleMarkTask(
   const value = valueOf(body, bytes);
   const job = await findJob(context, params.job);
   const { view, over } = await seeTask(context, job, task);
-  if (over && view.state === state) return view;
-  if (over) throw new SkeinError("conflict", endedText(view.job, task, view.state));
-  await propose(context.master, { kind: "markTask", job, task, state, value, actor: bearer });
-  return (await seeTask(context, job, task)).view;
+  if (over && view.state !== state)
+    throw new SkeinError("conflict", endedText(view.job, task, view.state));
+  if (!over)
+    await propose(context.master, { kind: "markTask", job, task, state, value, actor: bearer });
+  const marked = over ? view : (await seeTask(context, job, task)).view;
+  const warnings = context.master.loop.peek((now) => warningsOf(now, job, task));
+  return warnings.length > 0 ? { ...marked, warnings } : marked;
+}
+
+/** An operator marks a task to keep its work from running, but the children of a success continue (F3). */
+function warningsOf(state: State, number: number, task: number): string[] {
+  const job = state.jobs.get(number);
+  if (!job) return [];
+  const children = [...outstandingBelow(state, job)]
+    .filter((child) => child.spec.childOf?.task === task && isLeftRunning(child, job))
+    .toSorted((a, b) => a.number - b.number);
+  if (children.length === 0) return [];
+  const ids = listed(children.map(({ id }) => shortId(id)));
+  const continuing =
+    children.length === 1
+      ? `Its child ${ids} has not finished, and continues.`
+      : `Its children ${ids} have not finished, and continue.`;
+  const loss = blockingLoss(state, job);
+  if (!loss) return [continuing];
+  return [
+    continuing,
+    `Acknowledging the loss lets children run their \`once\` steps, even if those ran in the lost span. First list them with \`skein journal acknowledge ${loss.batch} --dry-run\`, and mark each one that has had its effect.`,
+  ];
 }
 
 function valueOf(body: Call<"markTask">["body"], bytes: Uint8Array): Uint8Array {

@@ -3,6 +3,7 @@
 // or it is deleted (Q19), so no restart forgets it.
 
 import { jobNumbered } from "../../../core/invariants.ts";
+import { lossHidingRetry } from "../../../core/losses/exposure.ts";
 import { overtakerOf } from "../../../core/settling/retried-undos.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { overdueUndos, type OverdueUndo } from "../../../core/undos/failing.ts";
@@ -54,10 +55,14 @@ function ofFailed(state: State, { first: undo, undos, recoverable }: FailedUndos
   const all = undos > 1 ? ` In all, ${count(undos)} undos of ${task} are still owed.` : "";
   const end = undo.ended === "cancelled" ? "was cancelled" : "failed";
   const advice = end === "failed" && recoverable > 1 ? recovery(undo) : remedies(state, undo);
+  const loss = lossHidingRetry(state, undo, undo.endedWall);
+  const effect = loss
+    ? `but the loss at batch ${loss.batch} may hide a retry that has reversed its work, so check that first`
+    : "so its work has not been reversed";
   const problem =
     undo.ended === ""
       ? warn(`${subject} failed, and its retry has not finished.${all}`, hint, link)
-      : bad(`${subject} ${end}, so its work has not been reversed.${all} ${advice}`, hint, link);
+      : bad(`${subject} ${end}, ${effect}.${all} ${advice}`, hint, link);
   const failures = `${isTerm("undoOf", original)} state:failed`;
   return asTrouble({ ...problem, failures }, { name: "UndoFailed", about: task });
 }

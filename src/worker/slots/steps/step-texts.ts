@@ -149,13 +149,13 @@ export function cannotDefer(name: string, { name: errorName, message }: Error): 
 }
 
 export function cannotWithdraw(name: string): string {
-  return `The step ${quoted(name)} called noEffect, but its error is final, because withdrawing a start requires feature level 11. Upgrade all masters to 0.11.0, let the level rise, and restart this worker.`;
+  return `The step ${quoted(name)} called noEffect, but its error is final, because withdrawing a start requires feature level 11. Upgrade all masters to 0.11.0, and let the level rise.`;
 }
 
 export function cannotStop(name: string): SkeinError {
   const message = `${quoted(name)} is a step, and ctx.stopWaiting can stop one only from feature level 11 on.`;
   return new SkeinError("not_yet", message, {
-    hint: "Upgrade all masters to 0.11.0, let the level rise, and restart this worker.",
+    hint: "Upgrade all masters to 0.11.0, and let the level rise.",
   });
 }
 

@@ -1,16 +1,13 @@
 // The acknowledgement of a loss lists no job that has ended, although the lost batches may have had its retry (X31).
 
-import { isExposed } from "../../../../core/losses/exposure.ts";
+import { lossHidingRetry } from "../../../../core/losses/exposure.ts";
 import type { Job, State } from "../../../../core/state.ts";
-import { onceUseOf } from "../../../../core/steps/once.ts";
 
 export function lostRetryWarning(
   state: State,
   job: Pick<Job, "number" | "spec"> & { readonly ended: string | null },
 ): string | undefined {
-  const loss = state.losses.known.findLast((one) => isExposed(job, one));
-  if (!loss?.isAcknowledged || !onceUseOf(state, job.spec.task)) return undefined;
-  if (job.ended === null || Date.parse(job.ended) > (loss.acknowledgedWall ?? Infinity))
-    return undefined;
+  const loss = job.ended !== null && lossHidingRetry(state, job, Date.parse(job.ended));
+  if (!loss) return undefined;
   return `The acknowledgement of the loss at batch ${loss.batch} did not list this job, which had ended. If it ran or was retried in the lost span, a retry repeats the steps with \`once\` that ran there.`;
 }

@@ -13,6 +13,7 @@ import {
 import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
 import { jobSchema } from "../../../../protocol/views.ts";
 import { propose } from "../../../deciding/loop/propose.ts";
+import { ofUndos } from "../../../health/troubles/of-undos.ts";
 import { expireByQueue } from "../../../storage/disk/queue-retention.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
 import { fail, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
@@ -186,6 +187,32 @@ describe("a job's own step", () => {
     const later = [listed, next.id, await submit("post")];
     for (const id of later) await failed(id);
     for (const id of [plain, ...later]) expect((await retry(id)).warnings).toBeUndefined();
+  });
+
+  test("the status does not advise retrying an undo that may have succeeded in a lost span", async () => {
+    const undo = await undoOf(await failed(await submit("ship")));
+    await failed(undo, start, withdrawal);
+    const advice = () => world.master.loop.peek((state) => ofUndos(state, state.time)[0]?.text);
+    expect(advice()).not.toContain("loss");
+    await lose();
+    await propose(world.master, { kind: "acknowledgeLoss", batch: 7 });
+    expect(advice()).toMatch(/loss at batch 7 .* check that first\. .*skein job retry/);
+    expect(advice()).not.toContain("has not been reversed");
+  });
+
+  test("marking a parent names the children that continue, and says if a loss holds them back", async () => {
+    const mark = async (id: string) =>
+      (await world.post(`/v1/jobs/${id}/tasks/0/mark`, { state: "succeeded" })).json["warnings"];
+    const parent = await submit("campaign");
+    const child = await childOf(parent, "post", "invoked");
+    const continues = `Its child ${child.slice(0, 8)} has not finished, and continues.`;
+    expect(await mark(parent)).toEqual([continues]);
+    await lose();
+    expect(await mark(parent)).toEqual([
+      continues,
+      expect.stringContaining("acknowledge 7 --dry-run"),
+    ]);
+    expect(await mark(child)).toBeUndefined();
   });
 
   test("a loss lists a child with its ancestor, and the child's steps include the wait", async () => {
