@@ -2,6 +2,7 @@
 // begin and end between two looks, so only their effects show that a line is moving.
 
 import { isLendable } from "../../../core/accounting.ts";
+import { uniqueKeyOf } from "../../../core/flows/unique.ts";
 import { jobsAbove } from "../../../core/settling/settled.ts";
 import type { JobSettings, ScannedJob, State, Worker } from "../../../core/state.ts";
 import { placesFor } from "../../../protocol/apps/places.ts";
@@ -36,9 +37,11 @@ export class Advances {
       groups.add(taskGroup(spec));
       for (const worker of workers)
         for (const name of groupsOf(spec, state.workers.get(worker))) groups.add(name);
+      if (spec.unique !== undefined) groups.add(uniqueGroup(uniqueKeyOf(spec)));
       for (const above of jobsAbove(state, spec)) {
         jobs.add(above.number);
         if (above.spec.concurrency?.hold) groups.add(`key ${above.spec.concurrency.key}`);
+        if (above.spec.unique !== undefined) groups.add(uniqueGroup(uniqueKeyOf(above.spec)));
       }
     }
     [this.#jobs, this.#workers] = [new Set(), new Map()];
@@ -70,6 +73,11 @@ export function placesKey({ number, hosted }: Worker, spec: JobSettings): string
 /** Stands for a queue's line while there are no attempts in its way to go by. */
 export function taskGroup({ queue, priority, task }: JobSettings): string {
   return `task ${queue} ${priority} ${task}`;
+}
+
+/** Stands for all the jobs of a unique name, including those that have been replaced. */
+export function uniqueGroup(key: string): string {
+  return `unique ${key}`;
 }
 
 /** The function has got past a call, or has reached a new wait. The records of tries and backoffs are absent. */

@@ -255,6 +255,7 @@ function hasOwnAdvance(clock: LineClock, isRunning: boolean, { jobs, groups }: A
   const { number, spec } = clock.front.node.job;
   const { kind } = clock.line;
   if (kind === "key") return groups.has(`key ${spec.concurrency?.key}`);
+  if (kind === "unique") return groups.has(clock.line.name);
   if (kind === "queue") return !isRunning && groups.has(taskGroup(spec));
   return kind !== "attempt" && jobs.has(number);
 }

@@ -1,11 +1,12 @@
-// Finds the lines: the work that waits in one queue at one priority for the same workers, or for one key, child,
-// dependency or schedule. A line is represented by its front, so its length costs nothing.
+// Finds the lines: the work that waits in one queue at one priority for the same workers, or for one key, unique name,
+// child, dependency or schedule. A line is represented by its front, so its length costs nothing.
 //
 // Keys and dependencies can number in the millions. They are therefore found from the jobs that have not advanced, and by
 // a slow scan, which covers a job that has been in a backoff since before its line formed or this leader was elected.
 
 import { keyOfClass } from "../../../core/classes.ts";
 import { attemptOf } from "../../../core/columns.ts";
+import { uniqueKeyOf } from "../../../core/flows/unique.ts";
 import { frontOf, jobsIn } from "../../../core/job-line.ts";
 import { keyLimitRoom } from "../../../core/placement/filters.ts";
 import { oldestUnfinishedRun } from "../../../core/schedules/progress.ts";
@@ -14,13 +15,13 @@ import { jobAbove, jobsAbove } from "../../../core/settling/settled.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
-import { placesKey } from "./advances.ts";
+import { placesKey, uniqueGroup, type Advanced } from "./advances.ts";
 import { firstFew, type Attempt } from "./silences.ts";
 import type { WaitsFor, WorkNode } from "./waits-for.ts";
 
 export interface Line {
   /** An attempt is a line of its own, so that one that hangs with nothing behind it is found too. */
-  readonly kind: "queue" | "key" | "parent" | "dependent" | "schedule" | "attempt";
+  readonly kind: "queue" | "key" | "unique" | "parent" | "dependent" | "schedule" | "attempt";
   readonly name: string;
   /** Returns undefined while nothing waits. A line outlives a state, so it refers to jobs by number. */
   readonly front: (graph: WaitsFor) => Front | undefined;
@@ -34,11 +35,27 @@ export interface Front {
 
 /** The entries of each index that one look scans. */
 const scannedMax = 100;
+const replacedMax = 1_000;
 
 export class LineFinder {
   readonly #ordered = new Scan<string | number>();
   readonly #paused = new Scan<string>();
   readonly #read = new Scan<string>();
+  /** The unique names whose jobs were replaced after one had started, and have not advanced since. */
+  readonly #replaced = new Set<string>();
+
+  /** A replacement takes the clocks of its job with it, so the name needs its own. */
+  noteReplaced(state: State, job: ScannedJob): void {
+    if (job.spec.unique === undefined || this.#replaced.size >= replacedMax) return;
+    const key = uniqueKeyOf(job.spec);
+    const namesakes = [job, ...(state.unique.get(key) ?? [])];
+    if (namesakes.some(({ startedWall }) => startedWall)) this.#replaced.add(key);
+  }
+
+  forgetAdvanced(state: State, { groups }: Advanced): void {
+    for (const key of this.#replaced)
+      if (groups.has(uniqueGroup(key)) || !state.unique.has(key)) this.#replaced.delete(key);
+  }
 
   /** May return a line more than once. `suspects` have lost an attempt, or have ended without an advance. */
   *find(state: State, silent: readonly Attempt[], suspects: Iterable<number>): Generator<Line> {
@@ -58,6 +75,7 @@ export class LineFinder {
       const holder = state.orderedKeys.get(name)?.holder;
       if (holder?.startedWall) yield* linesBehind(state, holder);
     }
+    for (const key of this.#replaced) yield uniqueLine(key);
     for (const key of this.#paused.next(state.keyPauses)) yield* keyLines(state, key);
     for (const [name, { outstanding, paused }] of state.schedules)
       if (paused === null && outstanding && outstanding.times > 1) yield scheduleLine(name);
@@ -66,6 +84,12 @@ export class LineFinder {
 
 /** The lines in which this work may be waiting. */
 export function linesOf(state: State, node: WorkNode): Line[] {
+  const { spec } = node.job;
+  const lines = ownLinesOf(state, node);
+  return spec.unique === undefined ? lines : [uniqueLine(uniqueKeyOf(spec)), ...lines];
+}
+
+function ownLinesOf(state: State, node: WorkNode): Line[] {
   const { job } = node;
   if (node.kind === "attempt") return [attemptLine(node.attempt)];
   if (node.kind === "ready")
@@ -143,6 +167,14 @@ function orderedKeyLine(name: string | number): Line {
     return undefined;
   };
   return { kind: "key", name: `held ${JSON.stringify(name)}`, front };
+}
+
+function uniqueLine(key: string): Line {
+  const front: Line["front"] = (graph) => {
+    const oldest = [...(graph.state.unique.get(key) ?? [])].find(({ stopping }) => !stopping);
+    return oldest && { node: graph.job(oldest), size: 1 };
+  };
+  return { kind: "unique", name: uniqueGroup(key), front };
 }
 
 function parentLine(number: number, child: number): Line {

@@ -174,6 +174,7 @@ export class ProgressWatch {
     if (!job) return;
     if (effect.kind === "attempt" && effect.reason === endReasons.retryLater.code)
       this.#deferrals.deferred(job, effect.task);
+    if (job.stopping?.reason === endReasons.replaced.code) this.#finder.noteReplaced(state, job);
     if (effect.kind === "steps") {
       if (!effect.records.some(isAdvance)) return;
       this.#advances.note(job, workerOf(job.tasks, effect.task));
@@ -201,6 +202,7 @@ export class ProgressWatch {
         silentMsOf(silence) >= Math.min(ledMs, suspectAfterMs),
     );
     const own = silent.filter((one) => this.#needsClock(one)).map(attemptLine);
+    this.#finder.forgetAdvanced(state, advanced);
     const lines = [...this.#finder.find(state, silent, this.#suspects), ...own];
     const look = { waits, advanced, passedMs, ledMs };
     this.#clocks.look(lines, look);

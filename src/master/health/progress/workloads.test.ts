@@ -23,6 +23,8 @@ type Row = [name: string, changes: string, ...setUp: SetUp[]];
 const minute = 60_000;
 const held = ordered();
 const limited = { concurrency: { key: "customer", limit: 1 } };
+const debounce = { unique: "user", delayMs: 5_000 };
+const latest = { unique: "user", overlap: "replace" } as const;
 const tries = (attempts: number) => ({ retry: { attempts } });
 const timeout = (minutes: number) => ({ timeouts: { runMs: minutes * minute } });
 
@@ -298,6 +300,20 @@ const stalls: Row[] = [
     followed(fails, { ...held, ...tries(1_000) }),
     others,
   ],
+  [
+    "a hung job behind which a debounce keeps being replaced",
+    "warn 65, bad 605 WorkStalled",
+    hosted,
+    jobs(1, hangs, debounce),
+    each(30, jobs(1, hangs, debounce)),
+  ],
+  [
+    "hung jobs that keep replacing each other",
+    "warn 90, bad 630 WorkStalled",
+    hosted,
+    jobs(1, hangs, latest),
+    each(30, jobs(1, hangs, latest)),
+  ],
   // These three look like a queue that moves and like legitimate waits, so they are not reported.
   ["a provider that is 800 times slower", "", hosted, flow(takes(40)), each(2, jobs(1, takes(40)))],
   ["an event that nobody sends, under an ordered key", "", hosted, flow(awaitsEvent, held)],
@@ -314,6 +330,25 @@ const stalls: Row[] = [
 ];
 
 const healthy: Row[] = [
+  [
+    "a debounce that is slower than its enqueues",
+    "",
+    hosted,
+    each(8, jobs(1, takes(40), debounce)),
+  ],
+  ["a debounce that is postponed forever", "", hosted, each(3, jobs(1, quick, debounce))],
+  [
+    "bursts of jobs that replace each other",
+    "",
+    hosted,
+    each(100, (w) => [0, 15, 30].map((s) => w.after(s + 1, () => w.add(takes(20), latest)))),
+  ],
+  [
+    "a slow job after a burst of debounces",
+    "warn 65, ok 905",
+    hosted,
+    jobs(3, takes(900), debounce),
+  ],
   [
     "rolling deploys and a new leader",
     "",

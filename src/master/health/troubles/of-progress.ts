@@ -132,7 +132,10 @@ function blocking(state: State, time: number, queue: string, stall: WorkStall): 
   const { job, attempt, cause, blocked = job, level } = stall;
   const advice = cause === "unstarted" ? whyNotStarted(state, time, job) : adviceFor(stall);
   const command = `skein why ${cause === "overtaken" ? shortId(blocked.id) : blamedName(stall)}`;
-  const waiting = tasksWait(stall.waiting) + (waitsFor[stall.line] ?? "");
+  const waiting =
+    stall.line === "unique"
+      ? "newer jobs with its unique name have replaced earlier ones"
+      : tasksWait(stall.waiting) + (waitsFor[stall.line] ?? "");
   const fact = `has not advanced for ${duration(stall.stalledMs)}, and ${waiting}`;
   if (level === "warn") {
     const text = `Work in queue "${queue}" ${fact}: ${silenceText(stall)}. See "${command}". ${advice}`;
