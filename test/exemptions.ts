@@ -65,7 +65,7 @@ export const exemptions = {
   ],
   "ended before an acknowledgement": [
     "reference/backups.md",
-    "If their task uses `once`, bulk retries and recoveries refuse them from then on.",
+    "If their task is known to use `once`, bulk retries and recoveries refuse them from then on.",
   ],
   "once repeated by id": [
     "reference/apps.md",
