@@ -45,7 +45,7 @@ export class LineFinder {
   readonly #replaced = new Set<string>();
 
   /** A replacement takes the clocks of its job with it, so the name needs its own. */
-  noteReplaced(state: State, job: ScannedJob): void {
+  noteReplaced(state: State, job: Job): void {
     if (job.spec.unique === undefined || this.#replaced.size >= replacedMax) return;
     const key = uniqueKeyOf(job.spec);
     const namesakes = [job, ...(state.unique.get(key) ?? [])];

@@ -174,7 +174,8 @@ export class ProgressWatch {
     if (!job) return;
     if (effect.kind === "attempt" && effect.reason === endReasons.retryLater.code)
       this.#deferrals.deferred(job, effect.task);
-    if (job.stopping?.reason === endReasons.replaced.code) this.#finder.noteReplaced(state, job);
+    if ("stopping" in job && job.stopping?.reason === endReasons.replaced.code)
+      this.#finder.noteReplaced(state, job);
     if (effect.kind === "steps") {
       if (!effect.records.some(isAdvance)) return;
       this.#advances.note(job, workerOf(job.tasks, effect.task));
