@@ -40,6 +40,8 @@ interface OnceMembers {
   readonly noEffect: (error: unknown) => never;
 }
 
+type AnyStepOptions = StepOptions | OnceStepOptions;
+
 /** A step's value is serialized like a result, so a Date becomes a string. The exception is undefined, which is preserved. */
 export type StepValue<Value> = Value extends void ? undefined : Json<Value>;
 
@@ -60,14 +62,18 @@ export interface StepContext {
    * await ctx.step("publish", () => publish(post), { once: true });
    */
   readonly step: {
-    // The parameters of a method are bivariant, so a hand-written `step` may accept only `StepOptions`.
-    step<Value>(
+    // The compiler compares overloads without their type parameters, so a hand-written `step` may accept only `StepOptions`.
+    step<Value, Options extends AnyStepOptions = AnyStepOptions>(
       name: string,
       // With a rest parameter, a hand-written `step` can still call `run` without an argument.
       run: (...step: StepArgument[]) => Value,
-      options: StepOptions | OnceStepOptions,
+      options: NoInfer<Options>,
     ): Promise<StepValue<Awaited<Value>>>;
-    step<Value>(name: string, run: () => Value): Promise<StepValue<Awaited<Value>>>;
+    // Only if both have the same type parameters are the parameters of a hand-written `step` inferred.
+    step<Value, _Options extends AnyStepOptions = AnyStepOptions>(
+      name: string,
+      run: () => Value,
+    ): Promise<StepValue<Awaited<Value>>>;
   }["step"];
   /**
    * Returns the idempotency key of the step with this name, as a UUID. It is the same in every attempt and in every
@@ -103,7 +109,8 @@ export interface StepContext {
    *
    * With the name of a step that has been called, it ends that step's remaining tries. It awaits a running try, and
    * returns the step's value if it has succeeded. Otherwise it returns null, and the step rejects. If a `once` step has
-   * failed without `noEffect`, it throws `outcome_unknown` instead.
+   * failed without `noEffect`, it throws `outcome_unknown` instead. A step without options that has finished outside
+   * any race does not count, so its name is taken for an event's.
    *
    * @example
    * const payment = await ctx.stopWaiting<Payment>("paid");

@@ -46,10 +46,11 @@ import type { AnyWorkerOptions, MountedDashboard, WorkerEvents, WorkerListener }
  * await worker.start();
  * @throws SkeinError `invalid`
  */
-export function createWorker<App = unknown>(
-  options: HostedWorkerOptions<string | boolean>,
+export function createWorker<App = unknown, Data extends string | boolean = string | boolean>(
+  options: HostedWorkerOptions<NoInfer<Data>>,
 ): HostedWorker<App>;
-// `Parameters` reads the last signature, where released programs expect `data` to be a string.
+// Released programs expect `data` to be a string. `Parameters` reads the last signature, and an assignment to
+// `typeof createWorker` ignores the type parameters of the first.
 export function createWorker<App = unknown>(options: HostedWorkerOptions): HostedWorker<App>;
 export function createWorker<App = unknown>(options: AnyWorkerOptions): HostedWorker<App> {
   checkOptions(options);
