@@ -1,6 +1,6 @@
 import { once as next } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { defineTask, typeOnly, type StepArgument, type TaskContext } from "../src/sdk/index.ts";
 import { runTask } from "../src/testing/run-task.ts";
 import type { RunTaskOptions } from "../src/testing/run-task-types.ts";
@@ -16,7 +16,12 @@ function ran<T>(run: (ctx: TaskContext) => Promise<T>, options?: RunTaskOptions)
 }
 
 let calls = 0;
-beforeEach(() => void (calls = 0));
+let warnings: string[] = [];
+beforeEach(() => {
+  [calls, warnings] = [0, []];
+  const spy = vi.spyOn(console, "error").mockImplementation((line) => warnings.push(line));
+  return () => spy.mockRestore();
+});
 
 function failsOnce() {
   if (++calls === 1) throw new Error("503");
@@ -161,6 +166,47 @@ describe("stopWaiting does not return null beside a possible effect:", () => {
     await expect(run).rejects.toMatchObject({ name: "StepStopped" });
     expect(calls).toBe(0);
   });
+});
+
+describe("stopWaiting for an event, as in earlier releases,", () => {
+  const child = defineTask({ name: "child", run: () => "asked" });
+
+  test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
+    ["step", (ctx) => ctx.step("approval", () => "asked")],
+    ["invoke", (ctx) => ctx.invoke("approval", child, null)],
+  ])("ignores a %s of that name that ran alone, and warns", async (_, ask) => {
+    const flow = async (ctx: TaskContext) => {
+      await ask(ctx);
+      await ctx.sleep("window", "1d");
+      const approval = await ctx.stopWaiting("approval");
+      await ctx.sleep("replay", "1d");
+      return approval;
+    };
+    expect((await ran(flow)).result).toBeNull();
+    expect(warnings).toEqual([expect.stringContaining("Give the event another name")]);
+    expect((await ran(flow, { events: { approval: "yes" } })).result).toBe("yes");
+  });
+
+  test("does not hide the value of a step with options", async () => {
+    const run = await ran(async (ctx) => {
+      await ctx.step("wire", () => "paid", { once: true });
+      return ctx.stopWaiting("wire");
+    });
+    expect([run.result, warnings]).toEqual(["paid", []]);
+  });
+});
+
+test("tries that are dropped cause a warning, unless the step was stopped", async () => {
+  const flow = (stops: boolean) => async (ctx: TaskContext) => {
+    calls = 0;
+    ctx.step("mail", failsOnce).catch(() => {});
+    await deadline(ctx);
+    if (stops) await ctx.stopWaiting("mail");
+  };
+  await ran(flow(true));
+  expect(warnings).toEqual([]);
+  await ran(flow(false));
+  expect(warnings).toEqual([expect.stringContaining('step "mail" had tries left')]);
 });
 
 describe("noEffect", () => {

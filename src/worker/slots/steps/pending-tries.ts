@@ -10,7 +10,13 @@ import { stepsAround, type Call } from "./step-call.ts";
 import { handedOver, suspended } from "./step-halts.ts";
 import { nodeTimers, type FunctionEnd } from "./step-port.ts";
 import type { StepRecorder } from "./step-recorder.ts";
-import { cannotStop, cannotStopChild, droppedInLoss } from "./step-texts.ts";
+import {
+  cannotStop,
+  cannotStopChild,
+  droppedInLoss,
+  droppedTries,
+  stoppedNamesake,
+} from "./step-texts.ts";
 import type { StepWork } from "./step-work.ts";
 
 export interface PendingTriesOptions extends RunParts {
@@ -31,6 +37,8 @@ export class PendingTries {
   #settledAtWait = 0;
   /** Most attempts neither delay nor stop a step, and need not scan their calls. */
   isUsed = false;
+  /** The steps without options and the invokes that have run beside no other call. */
+  readonly #lone = new Set<string>();
 
   constructor(options: PendingTriesOptions) {
     this.#o = options;
@@ -53,6 +61,16 @@ export class PendingTries {
   /** Whether a call waits for a record from the leader. */
   get isWaiting(): boolean {
     return this.#callsIn("failed", "parked", "withheld").length > 0;
+  }
+
+  /**
+   * Such a call was in no race, and its function already has the outcome, so there is nothing to stop. Before 0.11.0, a
+   * `stopWaiting` with its name could only mean an event, and released programs rely on that.
+   */
+  noteCall({ name, request, parent }: Call, others: readonly Call[]): void {
+    for (const other of others) this.#lone.delete(other.name);
+    const isPlain = request.type === "step" ? !request.options : request.type === "child";
+    if (isPlain && !parent && others.length === 0) this.#lone.add(name);
   }
 
   /** Call this when a sleep or an event reaches the function. */
@@ -109,6 +127,10 @@ export class PendingTries {
     const { name } = stop;
     // An event that was never awaited may share its name with another call.
     if (log.find("event", name) ?? log.find("wait", name)) return false;
+    if (this.#lone.has(name)) {
+      host.warn(stoppedNamesake(name));
+      return false;
+    }
     const isInvoke = (call: Call) => call.name === name && call.request.type === "child";
     if (log.find("child", name) ?? [...calls].some(isInvoke)) throw cannotStopChild(name);
     if (!(log.finished(name) ?? this.#stepNamed(name) ?? order.hasRecordedStep(name))) return false;
@@ -148,7 +170,7 @@ export class PendingTries {
   /** The function has ended, so waiting for the acknowledgement of a loss could not change its result. */
   async #drop(step: Call): Promise<void> {
     const { host, recorder } = this.#o;
-    if (await recorder.tryDrop(step)) return;
+    if (await recorder.tryDrop(step)) return host.warn(droppedTries(step.name));
     host.warn(droppedInLoss(step.name));
     await recorder.mark(step, "dropped");
   }

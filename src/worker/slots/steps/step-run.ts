@@ -320,6 +320,7 @@ export class StepRun {
     const call: Call = { name, key, request, parent, burst, settledBefore, state: "new", ...ends };
     if (parent) parent.hasNested = true;
     if (others.length > 0) for (const one of [call, ...others]) one.isConcurrent = true;
+    this.#pending.noteCall(call, others);
     this.#idle.isQuiet = false;
     this.#calls.add(call);
     this.#sites.note(name);

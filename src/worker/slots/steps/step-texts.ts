@@ -183,6 +183,14 @@ export function droppedInLoss(name: string): string {
   return `The task ended while a loss of batches held back its step ${quoted(name)}. The step will not begin, but it may have run in the lost batches.`;
 }
 
+export function droppedTries(name: string): string {
+  return `The step ${quoted(name)} had tries left when the task ended, and will not get them. Await it if it must succeed, or end it with ctx.stopWaiting.`;
+}
+
+export function stoppedNamesake(name: string): string {
+  return `ctx.stopWaiting took ${quoted(name)} for an event, because the step or invoke of that name had already finished, outside any race. Give the event another name. If you meant that call, use its own result.`;
+}
+
 export function stoppedTooEarly(name: string): string {
   return `The step ${quoted(name)} runs although ctx.stopWaiting was called with its name. It had not been called then, so the name was taken for an event's. Call a step before you stop it.`;
 }
