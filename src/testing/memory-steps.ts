@@ -67,7 +67,7 @@ export class MemorySteps implements StepPort {
   }
 
   #add(ask: StepAsk): void {
-    if (ask.type === "backoff") return this.#beginBackoff(ask);
+    if (ask.type === "backoff") return ask.ofKey ? undefined : this.#beginBackoff(ask);
     const { type, name, call } = ask;
     if (type === "value" || type === "exhausted") this.#backoffs.delete(name);
     const now = this.#startWall + this.elapsedMs;

@@ -8,6 +8,7 @@ import { startTestCluster, type TestCluster } from "./cluster.ts";
 let cluster: TestCluster;
 let dir: string;
 let call: Task<unknown, unknown>;
+let beside: Task<boolean, unknown>;
 let slow: Task<unknown, unknown>;
 let parent: Task<unknown, unknown>;
 
@@ -29,6 +30,13 @@ beforeAll(async () => {
        ctx.progress(40, "page 2 of 5");
        return new Promise((_, reject) => ctx.signal.addEventListener("abort", reject));
      } });
+     export const beside = defineTask({ name: "beside", run: (fails, ctx) => Promise.all([
+       ctx.step("sibling", () => fails ? Promise.reject(new Error("500")) : new Promise((done) => ctx.signal.addEventListener("abort", done))),
+       ctx.step("call", async () => {
+         await new Promise((done) => setTimeout(done, 20));
+         throw ctx.retryAfter("1h", { pauseKey: true });
+       }),
+     ]) });
      export const parent = defineTask({ name: "parent", run: async (_, ctx) => {
        return (await ctx.skein.submit(call, {})).id;
      } });`,
@@ -36,6 +44,7 @@ beforeAll(async () => {
   const tasks = await loadTasks(file);
   call = tasks.get("call") as typeof call;
   slow = tasks.get("slow") as typeof slow;
+  beside = tasks.get("beside") as typeof beside;
   parent = tasks.get("parent") as typeof parent;
 });
 afterAll(async () => {
@@ -109,4 +118,20 @@ test("a job that never ran is marked as failed with a reason, and a result that 
   await expect(large).rejects.toMatchObject({ code: "too_large" });
   await client.markTask(job.id, 0, { state: "failed", reason: "the account is closed" });
   await expect(job.result()).rejects.toThrow("the account is closed");
+});
+
+test.each([
+  ["fails", true],
+  ["runs", false],
+])("a step pauses its key although a parallel step %s", async (key, fails) => {
+  const options = { concurrency: { key, limit: 5 }, retry: { attempts: 3, backoff: "1h" } };
+  const job = await cluster.skein.submit(beside, fails, options);
+  const startsLater = async () => {
+    const next = await cluster.skein.submit(call, {}, options);
+    const { verdict } = await cluster.skein.client.why(next.id, 0);
+    await next.cancel();
+    return verdict;
+  };
+  await expect.poll(startsLater, { timeout: 10_000, interval: 200 }).toMatch(/paused/);
+  await job.cancel();
 });

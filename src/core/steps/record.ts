@@ -26,6 +26,7 @@ import { lendFor } from "../flows/wait.ts";
 import { present } from "../invariants.ts";
 import { checkLevel, ninthLevel } from "../masters/feature-level.ts";
 import { levelOf, mayWrite } from "../masters/level-table.ts";
+import { pauseKey } from "../rates/key-pauses.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -212,6 +213,10 @@ function inOrder({ events }: TaskSteps, asks: readonly StepAsk[]): readonly Step
 function backoffRecords(turn: Turn, job: Job, task: number, ask: BackoffAsk): StepRecord[] {
   const { type, name, call } = ask;
   const ms = stepBackoffMs(turn.state, job, task, ask);
+  if (ask.ofKey) {
+    pauseKey(turn, job, Math.min(ms, limits.retryAfterMaxMs));
+    return [];
+  }
   const open = stepBackoffsOf(job, task).find((wait) => wait.name === name);
   if (open && open.time >= turn.time + ms) return [];
   const begun = { type, name, value: String(turn.wall + ms), ...(call && { call }) };

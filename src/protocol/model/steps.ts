@@ -346,6 +346,8 @@ export interface BackoffAsk extends Pick<StepRecord, "name" | "call"> {
   readonly tries?: number | undefined;
   readonly backoff?: Some<Backoff> | undefined;
   readonly ms?: number | undefined;
+  /** It pauses the job's concurrency key instead of the step, and adds no record. */
+  readonly ofKey?: true | undefined;
 }
 
 /** What a worker reports with an attempt that is suspended. */

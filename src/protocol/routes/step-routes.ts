@@ -68,6 +68,7 @@ const askSchema = z.union([
       })
       .optional(),
     ms: milliseconds.optional(),
+    ofKey: z.literal(true).optional(),
     call,
   }),
 ]);

@@ -1,5 +1,6 @@
 // Writes the records of calls, with the facts by which a replay orders them (call-order.ts).
 
+import type { RetryAfter } from "../../../protocol/data/retry-after.ts";
 import {
   type CallFacts,
   inputRecordIn,
@@ -96,6 +97,13 @@ export class StepRecorder {
     if (typeof line !== "string") host.warn(texts.unusable(name, line.unusable).message);
     const kept = typeof line === "string" ? line : unrecordedValue;
     await this.record(call, { type: "began", name, value: kept }, { unusable });
+  }
+
+  /** The attempt's own end pauses the key too. But it waits for the other steps, and reports only the first error. */
+  pauseKey({ name, isConcurrent, parent }: Call, error: RetryAfter): Promise<unknown> | undefined {
+    const { host, log } = this.#o;
+    if (!error.pauseKey || !host.hasLevel11 || !(isConcurrent ?? parent)) return undefined;
+    return log.add({ type: "backoff", name, ms: error.afterMs, ofKey: true });
   }
 
   recordWithdrawal(call: Call): Promise<unknown> | undefined {

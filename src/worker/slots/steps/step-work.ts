@@ -335,6 +335,7 @@ export class StepWork {
     const { name } = call;
     const isWait = backoffs.areWaits(call);
     const isDeferral = isRetryAfter(error);
+    const pausing = isDeferral ? this.#recorder.pauseKey(call, error) : undefined;
     // The step around a nested one must end, and the leader must learn of a deferral, which may pause a key.
     if (isWait && !call.parent && !isDeferral && !doom.error()) call.failure = { error };
     else doom.condemn(error, call);
@@ -343,6 +344,7 @@ export class StepWork {
     const outermost = stepsAround(call).at(-1) ?? call;
     // These share a request, so all are recorded or none.
     await Promise.all([
+      pausing,
       isDeferral
         ? undefined
         : this.#recorder.record(call, { type: "failed", name, value: retriedLine(error) }, facts),
