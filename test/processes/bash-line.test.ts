@@ -1,7 +1,11 @@
 import { spawnSync } from "node:child_process";
-import { describe, expect, test } from "vitest";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { commandArguments } from "../../src/protocol/data/command-input.ts";
 import { lineOf } from "../../src/protocol/wrapped-line.ts";
+import { run as runCli } from "../../src/cli/fakes.fixture.ts";
 import { bashCommand } from "../../src/cli/inputs/bash-line.ts";
 import { dialectChecks } from "../../src/cli/inputs/line-checks.ts";
 import { shellNotices, unknownNotices } from "../../src/cli/inputs/line-notices.ts";
@@ -176,6 +180,56 @@ test.each([
   "SLURM_ARRAY_TASK_ID={}; echo $SLURM_ARRAY_TASK_ID",
 ])("%j is accepted", (line) => {
   expect(lineOf(command(line))).toBe(line);
+});
+
+const running = (line: string, text: string) => () =>
+  bashCommand(line, [""], { exported, scripts: [{ name: "job.sh", text, isShell: true }] });
+
+test("a script may use one of Slurm's variables only if it is set, or has a default", () => {
+  const line = "SLURM_ARRAY_TASK_ID={} bash job.sh";
+  expect(running(line, "mkdir $SLURM_JOB_ID")).toThrow("job.sh uses $SLURM_JOB_ID");
+  expect(running("bash job.sh", "echo ${SLURM_ARRAY_TASK_ID}")).toThrow("$SLURM_ARRAY_TASK_ID");
+  expect(running("cd $SLURM_SUBMIT_DIR; bash job.sh", "")).toThrow("$SLURM_SUBMIT_DIR");
+  expect(running(line, "echo $SLURM_ARRAY_TASK_ID ${SLURM_CPUS_PER_TASK:-1}")).not.toThrow();
+});
+
+test.each([
+  ["while getopts s: o; do case $o in s) X=$OPTARG;; esac; done; echo ${X:-1}", true],
+  ['[ -n "$2" ] && X=$2\necho $X', true],
+  ["if a; then X=1; fi; echo $X", true],
+  ["if a; then X=1; else echo $X; fi", true],
+  ["case a in a) b; X=1;; b) echo $X;; esac", true],
+  ["if a; then X=1; if b; then c; else d; fi; echo $X; fi", false],
+  ["if a; then X=1; fi; X=2; echo $X", false],
+  ["X=1; if a; then echo done; fi; echo $X", false],
+  ["cd a && X=1 && echo $X", false],
+  ["for X in a; do b; done; while read X; do echo $X; done", false],
+])("an assignment hides an exported variable only if it is certain: %j", (text, isNeeded) => {
+  expect(running("bash job.sh", text)()[2]?.includes("job.sh uses $X")).toBe(isNeeded);
+});
+
+test("inputs that run as lines of sh get a notice", () => {
+  const noticesOf = (shell: string) => shellNotices([shell, "-c", "{}"], {}, {});
+  expect([noticesOf("sh"), noticesOf("bash")]).toEqual([
+    [expect.stringContaining("bash -c {}")],
+    [],
+  ]);
+});
+
+test.each([
+  "echo {} >> $T/$$; cat $T/$$",
+  "[ {} = 1 ] && return; echo {}",
+  ": $((n+=1)); echo {} $n",
+  "echo {} $v; : ${v:=set}",
+  "command cd ..; echo {} $PWD",
+  "echo {} $i; for i in a; do :; done",
+])("a dry run of %j gives each line its own shell", async (line) => {
+  const T = mkdtempSync(join(tmpdir(), "skein-dry-"));
+  onTestFinished(() => rmSync(T, { recursive: true }));
+  const sh = (input: string) =>
+    spawnSync("sh", { input, encoding: "utf8", env: { PATH: process.env["PATH"], T } }).stdout;
+  const { stdout } = await runCli(`map --input 1..2 --dry-run --shell '${line}'`);
+  expect(sh(stdout)).toBe(sh(line.replaceAll("{}", "1")) + sh(line.replaceAll("{}", "2")));
 });
 
 test("the line can be recovered from both wrappers", () => {

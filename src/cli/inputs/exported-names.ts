@@ -105,9 +105,44 @@ function hasAssignment(line: string, name: string): boolean {
 /** Whether the line has set the variable before it uses it. */
 function assigns(before: string, name: string): boolean {
   const assignment = `(?:${commandStart}|\\b(?:export|local|declare|readonly)\\s+)(?:\\w+=\\S*\\s+)*${name}=[^;&\\n]*(?:[;&\\n]|${innerShell}')`;
-  return new RegExp(
-    `${assignment}|\\b(?:for\\s+|(?:read|unset)\\s(?:[^;&|\\n<]*\\s)?)${name}\\b`,
-  ).test(before);
+  const setting = `${assignment}|\\b(?:for\\s+|(?:read|unset)\\s(?:[^;&|\\n<]*\\s)?)${name}\\b`;
+  let outline: string | undefined;
+  // Matches may overlap, because one ends with the separator at which the next begins.
+  return [...before.matchAll(new RegExp(`(?=${setting})[^]`, "g"))].some(({ index }) =>
+    isCertain((outline ??= scanLine(before, []).outline), before.indexOf(name, index)),
+  );
+}
+
+const blockWords =
+  /(?<=^|[;&|(\n]|\b(?:then|else|do)\s)\s*(if|case|do|fi|esac|done|else|elif)(?![\w=./-])|;;/g;
+
+/** Whether the command at this position has run whenever the end of the outline is reached. */
+function isCertain(outline: string, at: number): boolean {
+  const rest = outline.slice(at);
+  const isChained = /(?:&&|\|\|)\s*(?:export\s+)?$/.test(outline.slice(0, at));
+  if (isChained && /;|(?<!&&\s*)\n/.test(rest)) return false;
+  let depth = 0;
+  for (const [, word = ";;"] of rest.matchAll(blockWords)) {
+    if (/^(?:if|case|do)$/.test(word)) depth++;
+    else if (depth === 0) return false;
+    else if (/^(?:fi|esac|done)$/.test(word)) depth--;
+  }
+  return true;
+}
+
+/** Lists the wanted variables that a local shell script needs and the line does not set, each with that script. */
+export function unsetInScripts(
+  line: string,
+  { scripts = [] }: Submitter,
+  isWanted: (name: string) => boolean,
+): [variable: string, script: string][] {
+  const isUnset = (name: string) => isWanted(name) && !hasAssignment(line, name);
+  return scripts.flatMap(({ name, text, isShell }) => {
+    const withoutDefaults = text.replace(/\$\{\w+(?=:?[-=+])/g, "$${_");
+    const unset =
+      isShell && !isProfile.test(name) ? usedVariables(withoutDefaults, [], isUnset) : [];
+    return unset.map((variable): [string, string] => [variable, name]);
+  });
 }
 
 export function exportedFunctions(line: string, env: NodeJS.ProcessEnv): string[] {

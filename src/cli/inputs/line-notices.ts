@@ -50,6 +50,10 @@ export function shellNotices(
     notices.push(
       `The line uses ${listed(features, shownMax)}, which a worker's sh may read differently from bash. Use --bash LINE.`,
     );
+  if (shell !== "bash" && typeof typed !== "string" && /^\{\w*\}$/.test(line))
+    notices.push(
+      `Each input runs as a line of ${shell}, which may misread bash's syntax, such as &>. Use -- bash -c ${line}.`,
+    );
   if ((flags.cache || flags.resume) && hasPipeline(code) && !String(typed).includes("pipefail"))
     notices.push(
       "A pipeline succeeds if its last command does, so incomplete output may be reused. Use --bash LINE, which checks every member of the last pipeline.",

@@ -12,7 +12,7 @@ import { parseExact } from "../../protocol/data/exact-json.ts";
 import { plural } from "../../protocol/text.ts";
 import { lineOf } from "../../protocol/wrapped-line.ts";
 import type { Task } from "../../sdk/task.ts";
-import { commandStart, scanLine } from "../inputs/bash-syntax.ts";
+import { commandStart, expanding, scanLine } from "../inputs/bash-syntax.ts";
 import { filesIn, replaceFiles } from "../inputs/input-file.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { type Cli, jsonLineOf } from "../invocation/cli.ts";
@@ -54,16 +54,23 @@ export async function printDryRun(
   if (cli.io.stderr.isTTY) cli.say(`${plural(tasks, "task")} would run. Nothing was submitted.`);
 }
 
-const changesShell = new RegExp(
-  `${commandStart}(?:\\w+=|\\w+\\s*\\(\\)|(?:\\.|alias|cd|eval|exec|exit|export|readonly|set|source|trap|ulimit|umask|unset)(?![\\w./-]))`,
-);
+/** Builtins count wherever they stand, because a redirection or `command` may precede them. */
+const changesShell =
+  /(?<![^\s;&|(){])\w+=|\(\)|(?<![^\s;&|(){])(?:alias|cd|eval|exec|exit|export|for|getopts|read|readonly|set|shift|source|trap|ulimit|umask|unalias|unset|wait)(?![^\s;&|()])/;
+const sourcesOrAssigns = new RegExp(`${commandStart}\\.\\s|\\$\\(\\(|\\$\\{\\w+:?=`);
+/** A subshell shares these with its parent, and a comment would swallow its parenthesis. */
+const needsProcess = /#|\$\{?[$?!]|\breturn\b/;
 
 /** Released scripts pipe the lines of --shell into one shell, where a `cd` or an `exit` must not affect the next line. */
 function scriptLine(argv: readonly string[]): string {
   const shown = shownCommand(argv, { isFilled: true });
   if (argv[0] !== "sh" || shown !== lineOf(argv, { isFilled: true })) return shown;
-  if (!changesShell.test(scanLine(shown, []).only("command"))) return shown;
-  return shown.includes("#") ? `sh -c ${shellWord(shown)}` : `( ${shown} )`;
+  const { only } = scanLine(shown, []);
+  const expanded = only(...expanding);
+  const isIsolated = changesShell.test(only("command")) || sourcesOrAssigns.test(expanded);
+  const isProcess = needsProcess.test(isIsolated ? shown : expanded);
+  if (isProcess) return `sh -c ${shellWord(shown)}`;
+  return isIsolated ? `( ${shown} )` : shown;
 }
 
 function sharedFiles({ in: paths = [], dir }: CommandFlags): ListedFile[] {
