@@ -2,6 +2,7 @@
 
 import { hash, randomUUID } from "node:crypto";
 import { InvalidArgumentError, Option, type Command } from "commander";
+import { mapKey } from "../../protocol/model/map-key.ts";
 import { resumeLabel, scriptsLabel } from "../../protocol/compute/resume.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -101,7 +102,7 @@ function limitOf({ skein, task }: MapWork, { concurrency }: SubmitSettings, flag
   // A submit that is repeated, with --key or by a task's next attempt, must be the same again.
   const submit = key ?? (skein.client.hasPass ? `${SKEIN_JOB}/${SKEIN_TASK}` : randomUUID());
   const own = digest([submit, task.name, task.command?.argv]);
-  return { concurrency: { key: `map-${own}`, ...concurrency, limit } };
+  return { concurrency: { key: mapKey(own), ...concurrency, limit } };
 }
 
 function digest(parts: readonly unknown[]): string {

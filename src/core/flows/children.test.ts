@@ -214,6 +214,14 @@ describe("who may submit and wait", () => {
     expect(isAsleep(parent, 0)).toBe(false);
   });
 
+  test("a map with -j is a child, because no other job can hold its key", () => {
+    const limited = (digit: string) => ({
+      concurrency: { key: `map-${digit.repeat(32)}`, limit: 2 },
+    });
+    const { cluster, parent } = withParent({ ...command, ...limited("a") }, { cpu: 9_000 });
+    expect(cluster.child(parent, { spec: limited("b") }).spec.childOf?.job).toBe(parent.id);
+  });
+
   // A known fault.
   describe("a command that fails after such a submit", () => {
     const keyed = (key: string) => ({ concurrency: { key, limit: 9 } });

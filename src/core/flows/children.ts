@@ -1,5 +1,6 @@
 // The rules for what a running task may submit and wait for (F1, F4, F6, F7).
 
+import { isMapKey } from "../../protocol/model/map-key.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { inheritedByChild } from "../../protocol/model/job-inheritance.ts";
@@ -99,7 +100,7 @@ export function gangCannotWait({ id }: Job): Refusal {
 
 /** Two tasks that each keep what the other's child needs would wait forever (F6). */
 function checkKept(state: State, spec: JobSpec, job: Job, task: number): Refusal | undefined {
-  const needed = spec.childOf?.keeps ? unlendable(spec) : undefined;
+  const needed = spec.childOf?.keeps ? contestedBy(spec) : undefined;
   if (needed === undefined) return undefined;
   const keeper = keeperFor(state, spec, job, task) ?? "";
   return refuse("cannot_wait", `${keeper} while it waits, and this child needs ${needed}.`, {
@@ -116,7 +117,7 @@ function keeperFor(state: State, child: JobSpec, job: Job, task: number): string
 
 /** Whether an invoked child may be unable to start for as long as its parent is in its process. */
 export function isHeldUpBy(child: Job, parent: Job): boolean {
-  return unlendable(child.spec) !== undefined && keptBy(parent.spec) !== undefined;
+  return contestedBy(child.spec) !== undefined && keptBy(parent.spec) !== undefined;
 }
 
 /** Says which task at or above this one keeps something, such as `4f2a/3 keeps key "db"`. */
@@ -137,6 +138,12 @@ function keeperAbove(state: State, job: Job): string | undefined {
 /** An ordered key is not kept from descendants, because they run under it (F13). */
 function keptBy(spec: JobSettings): string | undefined {
   return unlendable(spec.concurrency?.hold ? { concurrency: null, needs: spec.needs } : spec);
+}
+
+/** What a child needs that a waiting task may keep. */
+function contestedBy(spec: JobSettings): string | undefined {
+  const isOwn = spec.concurrency !== null && isMapKey(spec.concurrency.key);
+  return unlendable(isOwn ? { concurrency: null, needs: spec.needs } : spec);
 }
 
 function unlendable({
