@@ -395,6 +395,34 @@ test.each([
   expect(result).toEqual([value, value]);
 });
 
+describe("a race of two events, of which the second in the array came first,", () => {
+  const options = { events: { yes: "yes", no: "no" }, eventDelays: { no: "1h", yes: "2h" } };
+  const winnerIf = async (readsFirst: boolean) => {
+    const { result } = await ran(async (ctx) => {
+      const waits = ["yes", "no"].map((name) => ctx.waitFor(name, { timeout: "3d" }));
+      const early = readsFirst ? undefined : Promise.race(waits);
+      await pause(20);
+      const winner = await (early ?? Promise.race(waits));
+      await Promise.all(waits);
+      return winner;
+    }, options);
+    return result;
+  };
+
+  test("keeps its winner if it begins before a read", async () => {
+    expect(await winnerIf(false)).toBe("no");
+  });
+
+  // A known fault.
+  test("goes by the array if it begins after a read", async () => {
+    expect(await winnerIf(true)).toBe("yes");
+  });
+
+  test.fails("keeps its winner if it begins after a read", async () => {
+    expect(await winnerIf(true)).toBe("no");
+  });
+});
+
 describe("a function that breaks the rules is warned", () => {
   test("when it takes another branch", async () => {
     await ran(async (ctx) => {
