@@ -35,10 +35,14 @@ export function lossBlockingUndo(state: State, job: Dated): Loss | undefined {
 }
 
 /** Whether the job may have begun steps of which it has no record. An acknowledgement does not change that. */
-export function mayLackStarts({ losses }: State, job: Job): boolean {
-  return losses.known.some((loss) => {
-    const hadEnded =
-      job.number < loss.nextJob && job.ended !== "" && job.endedWall <= loss.fromWall;
+export function mayLackStarts(state: State, job: Job): boolean {
+  return lossBeforeEnd(state, job, job.ended === "" ? Infinity : job.endedWall) !== undefined;
+}
+
+/** A loss in whose span the job may have run. */
+export function lossBeforeEnd({ losses }: State, job: Dated, endedWall: number): Loss | undefined {
+  return losses.known.find((loss) => {
+    const hadEnded = job.number < loss.nextJob && endedWall <= loss.fromWall;
     return isExposed(job, loss) && !hadEnded;
   });
 }

@@ -200,6 +200,38 @@ describe("a job's own step", () => {
     expect(advice()).not.toContain("has not been reversed");
   });
 
+  test("a restart names every child whose step it repeats", async () => {
+    const parent = await submit("campaign");
+    const children: string[] = [];
+    for (const step of ["a", "b", "c"]) {
+      const spec = { task: "post", code, labels: { [stepLabel]: step } };
+      const id = String((await asAttempt(parent, "/v1/jobs", { spec, inputs: [null] }))["id"]);
+      await record(parent, { type: "child", name: step, value: id, call });
+      await record(id, start, value("publish"));
+      await succeed(world, id);
+      children.push(id.slice(0, 8));
+    }
+    await fail(world, parent);
+    const named = `"publish" of post (jobs ${children.join(", ")})`;
+    expect(await retryInBulk(parent, { fromStart: true })).toMatchObject(refusalOf(named));
+    expect(await retry(parent, { fromStart: true })).toMatchObject(warningOf(named));
+  });
+
+  test("a bulk restart does not repeat a child that was marked after a loss", async () => {
+    await record(await submit("post"), start);
+    const parent = await submit("campaign");
+    const child = await childOf(parent, "post", "invoked");
+    await record(parent, { type: "child", name: "child", value: child, call });
+    await lose();
+    await world.post(`/v1/jobs/${child}/tasks/0/mark`, { state: "succeeded" });
+    await propose(world.master, { kind: "acknowledgeLoss", batch: 7 });
+    world.clock.pass(10);
+    await fail(world, parent);
+    const named = `any of job ${child.slice(0, 8)} that ran in the batches lost at 7`;
+    expect(await retryInBulk(parent, { fromStart: true })).toMatchObject(refusalOf(named));
+    expect(await retry(parent, { fromStart: true })).toMatchObject(warningOf(named));
+  });
+
   test("marking a parent names the children that continue, and says if a loss holds them back", async () => {
     const mark = async (id: string) =>
       (await world.post(`/v1/jobs/${id}/tasks/0/mark`, { state: "succeeded" })).json["warnings"];

@@ -4,6 +4,7 @@
 //
 // Records that are gone count as claims if jobs of the same task have ever had such steps there.
 
+import { lossBeforeEnd } from "../../../../core/losses/exposure.ts";
 import { onceUseOf } from "../../../../core/steps/once.ts";
 import type { RetryMode } from "../../../../core/steps/retry-plan.ts";
 import type { OnceUse } from "../../../../core/steps/steps.ts";
@@ -11,7 +12,7 @@ import { shellWord } from "../../../../protocol/command-line.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import type { JobSpec } from "../../../../protocol/model.ts";
 import type { StepRecord } from "../../../../protocol/model/steps.ts";
-import { listed, shortId } from "../../../../protocol/text.ts";
+import { listed, plural, shortId } from "../../../../protocol/text.ts";
 import { EqualRuns } from "../../../lineage/equal-runs.ts";
 import type { Claim, Member } from "../../../lineage/lineage.ts";
 import { jobWithId } from "../../../lineage/load.ts";
@@ -61,8 +62,10 @@ export class RepeatsOnceStep extends SkeinError {
   }
 }
 
+const namedMax = 20;
+
 export function stepsText(steps: readonly string[]): string {
-  return listed(steps, 20);
+  return listed(steps, namedMax);
 }
 
 interface Scope {
@@ -86,15 +89,24 @@ export async function onceStepsOf(master: Master, draft: Draft, scope: Scope): P
   await loader.load(draft, scope);
   const released = scope.releases?.steps;
   // By task and step, so that a thousand equal children make one item.
-  const repeated = new Map<string, string>();
+  const repeated = new Map<string, [Claim, ...Claim[]]>();
   const { replayed } = loader;
+  const seen = new Set<string | undefined>();
   for (const { claim, via } of verdict(runs.lineage, { kind: "claim" }).claims ?? []) {
+    if (released && via !== undefined && !released.includes(via)) {
+      replayed.add(phraseOf([claim], source));
+      continue;
+    }
     const key = claim.doubt ?? `${claim.holder.task}\n${claim.step}`;
-    if (released && via !== undefined && !released.includes(via))
-      replayed.add(phraseOf(claim, source));
-    else if (!repeated.has(key)) repeated.set(key, phraseOf(claim, source));
+    const equal = repeated.get(key);
+    if (!equal) repeated.set(key, [claim]);
+    else if (!seen.has(claim.key)) equal.push(claim);
+    seen.add(claim.key);
   }
-  return { repeated: [...repeated.values()], replayed: [...replayed] };
+  return {
+    repeated: [...repeated.values()].map((claims) => phraseOf(claims, source)),
+    replayed: [...replayed],
+  };
 }
 
 /** The steps that these tasks would repeat if they started over. */
@@ -127,9 +139,15 @@ async function keptCalls(draft: Draft, task: number): Promise<TaskCalls> {
   );
 }
 
-function phraseOf({ step, holder: { id, task }, doubt }: Claim, source: Run): string {
-  const where = id === source.id ? "" : ` of ${task} (job ${shortId(id)})`;
-  return doubt ?? JSON.stringify(step) + where;
+/** The operator verifies exactly what is named, so no job or task may go uncounted. */
+function phraseOf(claims: readonly [Claim, ...Claim[]], source: Run): string {
+  const [{ step, holder, doubt }] = claims;
+  if (doubt !== undefined) return doubt;
+  const ids = [...new Set(claims.map((claim) => claim.holder.id))];
+  const tasks = claims.length > ids.length ? `, in ${plural(claims.length, "task")}` : "";
+  if (ids.every((id) => id === source.id)) return JSON.stringify(step) + tasks;
+  const jobs = `${ids.length === 1 ? "job" : "jobs"} ${listed(ids.map(shortId), namedMax)}`;
+  return `${JSON.stringify(step)} of ${holder.task} (${jobs}${tasks})`;
 }
 
 /** The calls of a task, and those that its retry begins with. */
@@ -216,8 +234,10 @@ class ClaimLoader {
     run.abandonedBy = via;
     await this.#checkGap(run, isDiscarded);
     const mayHaveAny = this.#useOf(run) ?? (run.hasChildren || run.state === null);
+    let begun = 0;
     for (const task of mayHaveAny ? await this.#master.archive.steppedTasks(run.number) : []) {
       const calls = await this.#runs.reads.calls(run, task);
+      if (calls.starts.size > 0) begun++;
       for (const step of calls.starts.keys())
         await this.#addStart(run, task, calls, step, isDiscarded);
       for (const child of calls.children.keys()) {
@@ -225,7 +245,8 @@ class ClaimLoader {
           this.#addGone(run, child, isDiscarded);
       }
     }
-    const { retriedBy } = this.#runs.rowOf(run);
+    const { retriedBy, counts } = this.#runs.rowOf(run);
+    if (counts.succeeded > begun) this.#checkLoss(run, isDiscarded);
     return retriedBy === undefined || this.#addChild(retriedBy, via, isDiscarded);
   }
 
@@ -243,6 +264,16 @@ class ClaimLoader {
     const doubt = `any of job ${shortId(run.id)} that are missing from the archive`;
     if (row && (await mayHaveLivedInGap(this.#master, row)))
       this.#addDoubt(run, doubt, isDiscarded);
+  }
+
+  /** After a loss, an operator marks the tasks that have run in it as succeeded, which records no start (X31). */
+  #checkLoss(run: Member, isDiscarded: boolean): void {
+    const row = this.#runs.rowOf(run);
+    const endedWall = row.ended === null ? Infinity : Date.parse(row.ended);
+    const loss = this.#master.loop.peek((state) => lossBeforeEnd(state, row, endedWall));
+    if (!loss || !this.#useOf(run)) return;
+    const doubt = `any of job ${shortId(run.id)} that ran in the batches lost at ${loss.batch}`;
+    this.#addDoubt(run, doubt, isDiscarded);
   }
 
   #addGone(run: Member, id: string, isDiscarded: boolean): void {
