@@ -13,6 +13,7 @@ import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
 import { Advances, isAdvance, nothingAdvanced, type Advanced } from "./advances.ts";
+import { CutOffs, type CutOff } from "./cut-offs.ts";
 import { Deferrals, type Deferring } from "./deferrals.ts";
 import { earlyMs, LineClocks, type LineClock, type StallLevel } from "./line-clocks.ts";
 import { attemptLine, LineFinder, linesOf, scheduleLine, type Line } from "./lines.ts";
@@ -70,6 +71,7 @@ export class ProgressWatch {
   readonly #clocks: LineClocks;
   readonly #suspects = new Set<number>();
   readonly #deferrals = new Deferrals();
+  readonly #cutOffs = new CutOffs();
   #finder = new LineFinder();
   #advances = new Advances();
   #found: readonly WorkStall[] = [];
@@ -95,6 +97,10 @@ export class ProgressWatch {
     return this.#deferrals.found;
   }
 
+  get cutOffs(): readonly CutOff[] {
+    return this.#cutOffs.found;
+  }
+
   performed(state: State, effects: readonly Effect[]): void {
     for (const effect of effects) {
       this.#usual.performed(state, effect);
@@ -114,6 +120,7 @@ export class ProgressWatch {
     if (term !== this.#term) {
       for (const one of [this.#silences, this.#clocks.byName, this.#suspects, this.#deferrals])
         one.clear();
+      this.#cutOffs.clear();
       [this.#term, this.#found] = [term, []];
       [this.#finder, this.#advances] = [new LineFinder(), new Advances()];
       this.#passedMs = this.#restMs = this.#ledMs = 0;
@@ -174,8 +181,7 @@ export class ProgressWatch {
     if (!job) return;
     if (effect.kind === "attempt" && effect.reason === endReasons.retryLater.code)
       this.#deferrals.deferred(job, effect.task);
-    if ("stopping" in job && job.stopping?.reason === endReasons.replaced.code)
-      this.#finder.noteReplaced(state, job);
+    if ("stopping" in job && job.stopping) this.#noteStopped(state, job);
     if (effect.kind === "steps") {
       if (!effect.records.some(isAdvance)) return;
       this.#advances.note(job, workerOf(job.tasks, effect.task));
@@ -183,12 +189,20 @@ export class ProgressWatch {
     } else if (effect.kind === "outcomes" && howEnded(effect.block) === "own") {
       this.#advances.note(job, effect.worker);
       this.#deferrals.finished(job);
+      this.#cutOffs.finished(job);
       const parent = job.spec.childOf;
       if (parent) this.#silences.advanced(state.jobNumbers.get(parent.job) ?? 0, parent.task);
     } else if (effect.kind === "attempt" && effect.reason === endReasons.suspended.code) {
       // The task may have left its worker by the time its records were durable.
       if (this.#advances.has(job.number)) this.#advances.note(job, effect.worker);
     } else if (this.#suspects.size < suspectsMax) this.#suspects.add(job.number);
+  }
+
+  #noteStopped(state: State, job: Job): void {
+    const reason = job.stopping?.reason;
+    const isReplaced = reason === endReasons.replaced.code;
+    if (isReplaced) this.#finder.noteReplaced(state, job);
+    if (isReplaced || reason === endReasons.cancelled.code) this.#cutOffs.stopped(job);
   }
 
   #look(state: State, time: number, passedMs: number): void {
@@ -208,6 +222,7 @@ export class ProgressWatch {
     const look = { waits, advanced, passedMs, ledMs };
     this.#clocks.look(lines, look);
     this.#deferrals.look(look, this.#usual);
+    this.#cutOffs.look(passedMs, this.#usual);
     this.#suspects.clear();
     const found = [...this.#clocks.byName.values()].flatMap((one) => this.#stall(state, one) ?? []);
     this.#found = found.toSorted((a, b) => rankOf(a) - rankOf(b) || b.stalledMs - a.stalledMs);

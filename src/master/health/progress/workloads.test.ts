@@ -314,6 +314,22 @@ const stalls: Row[] = [
     jobs(1, hangs, latest),
     each(30, jobs(1, hangs, latest)),
   ],
+  [
+    "jobs that advance, but are always replaced before they finish",
+    "warn 150",
+    hosted,
+    jobs(1, steps(Infinity), latest),
+    each(30, jobs(1, steps(Infinity), latest)),
+  ],
+  [
+    "a caller that cancels its hung job and enqueues another",
+    "warn 265",
+    hosted,
+    each(45, (w) => {
+      const job = w.add(hangs);
+      w.after(40, () => w.cancel(job));
+    }),
+  ],
   // These three look like a queue that moves and like legitimate waits, so they are not reported.
   ["a provider that is 800 times slower", "", hosted, flow(takes(40)), each(2, jobs(1, takes(40)))],
   ["an event that nobody sends, under an ordered key", "", hosted, flow(awaitsEvent, held)],
@@ -330,6 +346,15 @@ const stalls: Row[] = [
 ];
 
 const healthy: Row[] = [
+  [
+    "a bulk cancel of running jobs",
+    "",
+    hosted,
+    (w) => {
+      const all = w.many(10, hangs);
+      w.after(30, () => all.forEach((job) => w.cancel(job)));
+    },
+  ],
   [
     "a debounce that is slower than its enqueues",
     "",

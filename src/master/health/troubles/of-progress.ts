@@ -7,6 +7,7 @@ import type { Job, State } from "../../../core/state.ts";
 import type { Trouble } from "../../../core/troubles/trouble.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, duration, listed, shortId } from "../../../protocol/text.ts";
+import type { CutOff } from "../progress/cut-offs.ts";
 import type { Deferring } from "../progress/deferrals.ts";
 import type { ProgressWatch, WorkStall } from "../progress/progress-watch.ts";
 import { silentMsOf } from "../progress/silences.ts";
@@ -42,6 +43,9 @@ export function ofProgress(state: State, time: number, watch: ProgressWatch): Pr
     ),
     ...first(byTask.values()).map(({ oldest, all }) => hanging(oldest, all)),
     ...first(watch.deferring).map(deferring),
+    ...first(new Map(watch.cutOffs.map((one) => [one.job.kind.spec.task, one])).values()).map(
+      cutOff,
+    ),
   ];
 }
 
@@ -181,6 +185,17 @@ function hanging(oldest: WorkStall, all: number): Problem {
 function deferring({ job, ms }: Deferring): Problem {
   const command = `skein why ${shortId(job.id)}`;
   const text = `Jobs of task "${job.spec.task}" keep deferring with ctx.retryAfter, and none has finished for ${duration(ms)}. See "${command}". Check the service that the task calls.`;
+  return { ...warn(text, command, `/jobs/${job.id}`), isOfOneTask: true };
+}
+
+function cutOff({ job, jobs, ms }: CutOff): Problem {
+  const { task, overlap } = job.kind.spec;
+  const command = `skein why ${shortId(job.id)}`;
+  const follow =
+    overlap === "replace"
+      ? ' If they are only slower than their replacements, use overlap "follow".'
+      : "";
+  const text = `${count(jobs)} jobs of task "${task}" were replaced or cancelled after they had started, and none has finished for ${duration(ms)}. See "${command}". Check whether they hang.${follow}`;
   return { ...warn(text, command, `/jobs/${job.id}`), isOfOneTask: true };
 }
 
