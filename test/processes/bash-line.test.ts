@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -191,9 +191,20 @@ test("a script may use one of Slurm's variables only if it is set, or has a defa
   expect(running("bash job.sh", "echo ${SLURM_ARRAY_TASK_ID}")).toThrow("$SLURM_ARRAY_TASK_ID");
   expect(running("cd $SLURM_SUBMIT_DIR; bash job.sh", "")).toThrow("$SLURM_SUBMIT_DIR");
   expect(running(line, "echo $SLURM_ARRAY_TASK_ID ${SLURM_CPUS_PER_TASK:-1}")).not.toThrow();
+  expect(running(line, "echo ${SLURM_ARRAY_TASK_COUNT:-5}")).toThrow("$SLURM_ARRAY_TASK_COUNT");
+  expect(running("SLURM_JOB_ID={}; bash job.sh", "echo $SLURM_JOB_ID")).toThrow("$SLURM_JOB_ID");
+  const python = { name: "a.py", text: 'os.getenv("SLURM_ARRAY_TASK_ID", 0)', isShell: false };
+  expect(() => bashCommand("python a.py", [], { exported, scripts: [python] })).toThrow(
+    "a.py uses",
+  );
 });
 
 test.each([
+  ["f() { local X=1; echo $X; }; echo $X", true],
+  ["X=1 a; echo $X", true],
+  ["f() { local X=1; { a; }; echo $X; }", false],
+  ["X=1 Y=$(a b); echo $X", false],
+  ["export X=1 Y; echo $X", false],
   ["while getopts s: o; do case $o in s) X=$OPTARG;; esac; done; echo ${X:-1}", true],
   ['[ -n "$2" ] && X=$2\necho $X', true],
   ["if a; then X=1; fi; echo $X", true],
@@ -208,12 +219,28 @@ test.each([
   expect(running("bash job.sh", text)()[2]?.includes("job.sh uses $X")).toBe(isNeeded);
 });
 
-test("inputs that run as lines of sh get a notice", () => {
-  const noticesOf = (shell: string) => shellNotices([shell, "-c", "{}"], {}, {});
-  expect([noticesOf("sh"), noticesOf("bash")]).toEqual([
-    [expect.stringContaining("bash -c {}")],
-    [],
-  ]);
+test("inputs that run as lines get the notices of a typed line, each once", async () => {
+  const noticesOf = async (shell: string) => {
+    const given = { stdin: "a &> log\necho $X\necho $X\n", env: exported };
+    const { stderr } = await runCli(`map --dry-run --text --input - -- ${shell} -c {}`, given);
+    return stderr.match(/An input uses \S+/g);
+  };
+  expect(await noticesOf("sh")).toEqual(["An input uses &>,", "An input uses $X,"]);
+  expect(await noticesOf("bash")).toEqual(["An input uses $X,"]);
+});
+
+test("Slurm's variables get a notice in the released forms, and the advised line sets them", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "skein-slurm-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const script = join(folder, "job.sh");
+  writeFileSync(script, "echo $((SLURM_JOBID % 1000)) $SLURM_ARRAY_TASK_ID $SLURM_CPUS_PER_TASK");
+  const map = (command: string) => runCli(`map --dry-run --input 1..1 ${command}`);
+  expect((await map(`-- bash ${script}`)).stderr).toContain("$SLURM_JOBID");
+  const { stderr } = await map(`--bash 'bash ${script}'`);
+  const [advice] = /export .*;/.exec(stderr.replace(/\s+/g, " ")) ?? [];
+  const env = { SKEIN_JOB: "00003e9abcdef012", SKEIN_TASK: "4", SKEIN_CPUS: "2" };
+  expect(run(`${advice} bash ${script}`, "3", env).stdout).toBe("5 3 2\n");
+  expect((await map(`--bash '${advice} bash ${script}'`)).code).toBe(0);
 });
 
 test.each([

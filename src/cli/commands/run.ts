@@ -16,7 +16,7 @@ import type { Cores } from "../../protocol/policy/units.ts";
 import { bashCommand } from "../inputs/bash-line.ts";
 import { shellNotices } from "../inputs/line-notices.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { submitterOf } from "../submit/submitter.ts";
+import { slurmNotices, submitterOf } from "../submit/submitter.ts";
 import {
   commandFiles,
   commandFlags,
@@ -125,6 +125,7 @@ function commandOf(words: readonly string[], options: RunOptions, cli: Cli): rea
   if (words.length === 0)
     throw usageError("Specify a command after --, or --bash LINE.", "skein run -- echo hi");
   for (const notice of shellNotices(words, options, cli.io.env)) cli.say(notice);
+  for (const notice of slurmNotices(words, options)) cli.say(notice);
   return words;
 }
 

@@ -11,27 +11,21 @@ import {
   neededVariables,
   sourcesFile,
   type Submitter,
-  unsetInScripts,
   usedVariables,
   variableRemedy,
 } from "./exported-names.ts";
 import { withPipelineCheck } from "./last-pipeline.ts";
 import { complaint, required, unknownPlaceholders } from "./line-checks.ts";
+import { unsetSlurmVariables } from "./slurm-variables.ts";
 
 const noSlots =
   "There are no slot numbers. Use {#} for a unique number, or --needs gpu=1 for a GPU.";
 
 /** The variables in which other tools pass a task's identity, each with its replacement. */
-const ofOtherTools: readonly (readonly [names: RegExp, hint: string])[] = [
-  [/^PARALLEL_SEQ$/, "Use {#}."],
-  [/^PARALLEL_JOBSLOT$/, noSlots],
-  [/^SLURM_ARRAY_TASK_ID$/, "Use {}, or begin the line with export SLURM_ARRAY_TASK_ID={};"],
-  [
-    /^SLURM_(?:ARRAY|JOB|SUBMIT|CPUS|MEM|GPUS|NTASKS|PROCID|TMPDIR)/,
-    "Set it at the start of the line, as in: export SLURM_JOB_ID=$SKEIN_JOB-$SKEIN_TASK SLURM_SUBMIT_DIR=$PWD SLURM_CPUS_PER_TASK=$SKEIN_CPUS;",
-  ],
-];
-const hintFor = (name: string) => ofOtherTools.find(([names]) => names.test(name))?.[1];
+const ofOtherTools = new Map([
+  ["PARALLEL_SEQ", "Use {#}."],
+  ["PARALLEL_JOBSLOT", noSlots],
+]);
 
 /** `known` lists the placeholders. It is empty for `skein run`, which leaves all braces to bash. */
 export function bashCommand(
@@ -40,6 +34,9 @@ export function bashCommand(
   submitter: Submitter,
 ): [string, ...string[]] {
   if (known.length > 0) checkInputReferences(line, known, submitter);
+  const unset = unsetSlurmVariables(line, known, submitter);
+  if (unset)
+    throw usageError(`--bash: ${unset.problem}`, `Begin the line with: ${unset.assignments}`);
   const plain = withVariables(line, known);
   const { script, setup } = withPipelineCheck(plain);
   const checks = [
@@ -57,13 +54,10 @@ function checkInputReferences(line: string, known: readonly string[], submitter:
   const [unknown] = unknownPlaceholders(line, known);
   if (unknown !== undefined)
     throw usageError(`--bash: ${unknown} names no input or column.`, unknownHint(unknown));
-  const isForeign = (name: string) =>
-    hintFor(name) !== undefined && !submitter.passed?.includes(name);
+  const isForeign = (name: string) => ofOtherTools.has(name) && !submitter.passed?.includes(name);
   const [foreign] = usedVariables(line, known, isForeign);
   if (foreign !== undefined)
-    throw usageError(`--bash: Skein does not set $${foreign}.`, hintFor(foreign));
-  for (const [name, script] of unsetInScripts(line, submitter, isForeign))
-    throw usageError(`--bash: ${script} uses $${name}, which Skein does not set.`, hintFor(name));
+    throw usageError(`--bash: Skein does not set $${foreign}.`, ofOtherTools.get(foreign));
   const { only } = scanLine(line, known);
   const setsArguments = /\(\s*\)|\bfunction\s|\bset\s+(?![-+]\w+(?:\s+pipefail)?\s*[;&\n])/;
   const [, number] = /\$(?:\{(?=\d[^}]))?([1-9])/.exec(only(...expanding)) ?? [];

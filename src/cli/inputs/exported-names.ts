@@ -39,8 +39,7 @@ export function neededVariables(
   { exported, passed = [], isHere = false, scripts = [] }: Submitter,
 ): Map<string, string> {
   const isExported = (name: string) => Object.hasOwn(exported, name) && !passed.includes(name);
-  // A program also sees an assignment that prefixes its command.
-  const isInherited = (name: string) => isExported(name) && !hasAssignment(line, name);
+  const isInherited = (name: string) => isExported(name) && !passesOn(line, name);
   const sourced = sourcesFile(line) ? scripts.filter(({ isShell }) => isShell) : [];
   const isSourced = (name: string, user?: Script) =>
     sourced.some((script) => script !== user && assigns(`${script.text}\n`, name));
@@ -89,7 +88,7 @@ export function usedVariables(
   return [...new Set([...uses.map(({ name }) => name), ...read])];
 }
 
-function readVariables(code: string, isWanted: (name: string) => boolean): string[] {
+export function readVariables(code: string, isWanted: (name: string) => boolean): string[] {
   const names = [...code.matchAll(lookups)].map(([, name = ""]) => name);
   return names.filter((name) => isVariable(name) && isWanted(name));
 }
@@ -101,6 +100,19 @@ function isVariable(name: string): boolean {
 function hasAssignment(line: string, name: string): boolean {
   return new RegExp(`(?<![\\w-])${name}=`).test(line);
 }
+
+/** Whether the programs of the line see its assignment. A plain one reaches only a file that the line sources. */
+export function passesOn(line: string, name: string): boolean {
+  const { outline } = scanLine(line, []);
+  const exports = new RegExp(`\\b(?:export|declare\\s+-x)\\s[^;&|\\n]*\\b${name}\\b|\\bset\\s+-a`);
+  const assignments = [...outline.matchAll(new RegExp(`(?<![\\w-])${name}=`, "g"))];
+  // One that is not in the outline is quoted, and so belongs to an inner shell.
+  if (assignments.length === 0) return hasAssignment(line, name);
+  if (exports.test(outline) || sourcesFile(line)) return true;
+  return assignments.some(({ index }) => prefixesCommand.test(outline.slice(index)));
+}
+
+const prefixesCommand = /^(?:\w+=[^\s;&|(]*[ \t]+)+(?!\w+=|\d*[<>])[^\s;&|#)]/;
 
 /** Whether the line has set the variable before it uses it. */
 function assigns(before: string, name: string): boolean {
@@ -114,35 +126,23 @@ function assigns(before: string, name: string): boolean {
 }
 
 const blockWords =
-  /(?<=^|[;&|(\n]|\b(?:then|else|do)\s)\s*(if|case|do|fi|esac|done|else|elif)(?![\w=./-])|;;/g;
+  /(?<=^|[;&|(\n]|\b(?:then|else|do)\s)\s*(if|case|do|fi|esac|done|else|elif|\})(?![\w=./-])|(?<=^|[\s;&|()])(\{)\s|;;/g;
 
 /** Whether the command at this position has run whenever the end of the outline is reached. */
 function isCertain(outline: string, at: number): boolean {
   const rest = outline.slice(at);
   const isChained = /(?:&&|\|\|)\s*(?:export\s+)?$/.test(outline.slice(0, at));
   if (isChained && /;|(?<!&&\s*)\n/.test(rest)) return false;
+  const isDeclared = /\b(?:export|local|declare|readonly)\s[^;&|\n]*$/.test(outline.slice(0, at));
+  if (!isDeclared && prefixesCommand.test(rest) && /[;&|\n]/.test(rest)) return false;
   let depth = 0;
-  for (const [, word = ";;"] of rest.matchAll(blockWords)) {
-    if (/^(?:if|case|do)$/.test(word)) depth++;
+  for (const [all, keyword, brace] of rest.matchAll(blockWords)) {
+    const word = keyword ?? brace ?? all;
+    if (/^(?:if|case|do|\{)$/.test(word)) depth++;
     else if (depth === 0) return false;
-    else if (/^(?:fi|esac|done)$/.test(word)) depth--;
+    else if (/^(?:fi|esac|done|\})$/.test(word)) depth--;
   }
   return true;
-}
-
-/** Lists the wanted variables that a local shell script needs and the line does not set, each with that script. */
-export function unsetInScripts(
-  line: string,
-  { scripts = [] }: Submitter,
-  isWanted: (name: string) => boolean,
-): [variable: string, script: string][] {
-  const isUnset = (name: string) => isWanted(name) && !hasAssignment(line, name);
-  return scripts.flatMap(({ name, text, isShell }) => {
-    const withoutDefaults = text.replace(/\$\{\w+(?=:?[-=+])/g, "$${_");
-    const unset =
-      isShell && !isProfile.test(name) ? usedVariables(withoutDefaults, [], isUnset) : [];
-    return unset.map((variable): [string, string] => [variable, name]);
-  });
 }
 
 export function exportedFunctions(line: string, env: NodeJS.ProcessEnv): string[] {

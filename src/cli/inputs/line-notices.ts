@@ -8,6 +8,7 @@ import {
   usedVariables,
   variableRemedy,
 } from "./exported-names.ts";
+import type { MapInputs } from "./inputs.ts";
 import { bashOperators, quotedPlaceholders, unknownPlaceholders } from "./line-checks.ts";
 
 /** A line of --shell, or a program and its arguments. */
@@ -32,6 +33,8 @@ const bashFeatures = new RegExp(
   "g",
 );
 const shownMax = 3;
+const inputNoticesMax = 10;
+const bashHint = "Use -- bash -o pipefail -c {}.";
 
 export function shellNotices(
   typed: Typed,
@@ -50,10 +53,6 @@ export function shellNotices(
     notices.push(
       `The line uses ${listed(features, shownMax)}, which a worker's sh may read differently from bash. Use --bash LINE.`,
     );
-  if (shell !== "bash" && typeof typed !== "string" && /^\{\w*\}$/.test(line))
-    notices.push(
-      `Each input runs as a line of ${shell}, which may misread bash's syntax, such as &>. Use -- bash -c ${line}.`,
-    );
   if ((flags.cache || flags.resume) && hasPipeline(code) && !String(typed).includes("pipefail"))
     notices.push(
       "A pipeline succeeds if its last command does, so incomplete output may be reused. Use --bash LINE, which checks every member of the last pipeline.",
@@ -67,6 +66,32 @@ export function shellNotices(
   for (const name of exportedFunctions(line, exported))
     notices.push(`The line calls the exported function ${name}. ${functionRemedy}`);
   return notices;
+}
+
+/** With `-- sh -c {}`, each input is a line, and gets the notices of a typed one. Each notice is given once. */
+export function withLineNotices(
+  items: MapInputs["items"],
+  typed: Typed,
+  noticesOf: (typed: Typed) => string[],
+  say: (notice: string) => void,
+): MapInputs["items"] {
+  const script = typeof typed === "string" ? undefined : scriptOf(typed);
+  if (!script || !/^\{1?\}$/.test(script.line)) return items;
+  const said = new Set<string>();
+  return (async function* () {
+    for await (const item of items) {
+      const notices =
+        typeof item === "string"
+          ? noticesOf([...typed].map((word) => (word === script.line ? item : word)))
+          : [];
+      for (const notice of notices) {
+        if (said.has(notice) || said.size === inputNoticesMax) continue;
+        said.add(notice);
+        say(notice.replace(/^The line/, "An input").replace(/Use --bash LINE.*/, bashHint));
+      }
+      yield item;
+    }
+  })();
 }
 
 function scriptOf(typed: Typed): { shell: string; line: string } | undefined {

@@ -13,7 +13,7 @@ import {
   readRowFiles,
   type RowOptions,
 } from "../inputs/inputs.ts";
-import { shellNotices } from "../inputs/line-notices.ts";
+import { shellNotices, withLineNotices } from "../inputs/line-notices.ts";
 import type { OwnPath } from "../inputs/own-files.ts";
 import { again, fillCommand, marksIn } from "../inputs/placeholders.ts";
 import { withoutClashes } from "../inputs/shared-files.ts";
@@ -23,7 +23,7 @@ import { type CommandFlags, commandTask } from "./command-options.ts";
 import { loadTask } from "./load-task.ts";
 import { checkNotShellLine } from "./one-argument.ts";
 import { inOwnDirectory } from "./out-advice.ts";
-import { submitterOf } from "./submitter.ts";
+import { slurmNotices, submitterOf } from "./submitter.ts";
 
 export interface MapFlags extends CommandFlags {
   readonly input?: readonly string[];
@@ -126,7 +126,10 @@ async function mappedCommand(
   const ownPaths = [...linesToSend(options, read, templates), ...templates.map(asOwnPath)];
   const inputs = { ...read, hasOwnFiles: ownPaths.length > 0 };
   checkSend(options, inputs);
-  const { argv, fill, items, notices, usesOut } = await fillCommand(typed, inputs.items, {
+  const noticesOf = (command: readonly string[] | string) =>
+    shellNotices(command, options, cli.io.env);
+  const noticed = withLineNotices(inputs.items, typed, noticesOf, (text) => cli.say(text));
+  const { argv, fill, items, notices, usesOut } = await fillCommand(typed, noticed, {
     bash: options.bash === undefined ? undefined : submitterOf(options.bash, options, cli.io.env),
     hasColumns: (options.rows ?? options.grid) !== undefined,
     hasOut: sends,
@@ -144,7 +147,7 @@ async function mappedCommand(
   // The SDK would otherwise repeat those about ambiguous placeholders.
   for (const notice of notices) warnOnce(notice, (text) => cli.say(text));
   if (options.bash === undefined)
-    for (const notice of shellNotices(typed, options, cli.io.env)) cli.say(notice);
+    for (const notice of [...noticesOf(typed), ...slurmNotices(typed, options)]) cli.say(notice);
   const mayClash = sends && (options.in ?? options.dir) !== undefined;
   const checked = mayClash ? withoutClashes(items, { ...options, in: shared }) : items;
   const isChecked = inputs.hasOwnFiles && !inputs.isLive;

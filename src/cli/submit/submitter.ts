@@ -2,6 +2,8 @@
 
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { shellWord } from "../../protocol/command-line.ts";
+import { unsetSlurmVariables } from "../inputs/slurm-variables.ts";
 import type { Script, Submitter } from "../inputs/exported-names.ts";
 import type { CommandFlags } from "./command-options.ts";
 import { type LocalScript, localScripts } from "./local-scripts.ts";
@@ -19,6 +21,16 @@ export function submitterOf(
   const place = { cwd: resolve(cwd ?? dir ?? "."), env: variables };
   const scripts = localScripts({ argv: ["bash", "-c", line], ...place }).flatMap(scriptOf);
   return { exported, passed: Object.keys(env), isHere: here, scripts };
+}
+
+/** The released forms keep running where --bash refuses. */
+export function slurmNotices(typed: readonly string[] | string, flags: CommandFlags): string[] {
+  const line = typeof typed === "string" ? typed : typed.map((word) => shellWord(word)).join(" ");
+  const unset = unsetSlurmVariables(line, [], submitterOf(line, flags, {}));
+  if (!unset) return [];
+  return [
+    `Warning: ${unset.problem} Use --bash LINE, and begin the line with: ${unset.assignments}`,
+  ];
 }
 
 function scriptOf({ name, path }: LocalScript): Script[] {

@@ -1,0 +1,54 @@
+// Finds the variables of a Slurm job that a line or its local scripts use. Here they would be empty, so that tasks
+// would share a scratch directory or a shard.
+
+import { listed } from "../../protocol/text.ts";
+import { passesOn, readVariables, usedVariables, type Submitter } from "./exported-names.ts";
+
+const ofJob = /^SLURM_(?:ARRAY|JOB|SUBMIT|CPUS|MEM|GPUS|NTASKS|PROCID|TMPDIR)/;
+/** A default lets a script run outside Slurm. That of an array's variable would still choose the wrong share of the work. */
+const withDefault = /\$\{(?!SLURM_ARRAY)\w+(?=:?[-=+])/g;
+
+/** Scripts derive seeds and ports from these ids, so they must be numbers. */
+const jobNumber = "16#${SKEIN_JOB:0:7}";
+const replacements = new Map([
+  ["SLURM_ARRAY_TASK_ID", "{}"],
+  ["SLURM_ARRAY_JOB_ID", `$((${jobNumber}))`],
+  ["SLURM_JOB_ID", `$((${jobNumber} + SKEIN_TASK))`],
+  ["SLURM_JOBID", `$((${jobNumber} + SKEIN_TASK))`],
+  ["SLURM_SUBMIT_DIR", '"$PWD"'],
+  ["SLURM_CPUS_PER_TASK", "$SKEIN_CPUS"],
+  ["SLURM_TMPDIR", '"$TMPDIR"'],
+]);
+
+export interface UnsetVariables {
+  readonly problem: string;
+  /** The text with which a line of --bash can begin. */
+  readonly assignments: string;
+}
+
+export function unsetSlurmVariables(
+  line: string,
+  known: readonly string[],
+  { passed = [], scripts = [] }: Submitter,
+): UnsetVariables | undefined {
+  const isWanted = (name: string) => ofJob.test(name) && !passed.includes(name);
+  const isUnset = (name: string) => isWanted(name) && !passesOn(line, name);
+  const users = new Map([["the line", usedVariables(line, known, isWanted)]]);
+  for (const { name, text, isShell } of scripts) {
+    const needed = isShell
+      ? usedVariables(text.replace(withDefault, "$${_"), [], isUnset)
+      : readVariables(text, isUnset);
+    users.set(name, needed);
+  }
+  const [user] = [...users].find(([, needed]) => needed.length > 0) ?? [];
+  if (user === undefined) return undefined;
+  const names = [...new Set([...users.values()].flat())];
+  const valueOf = (name: string) => {
+    const value = replacements.get(name);
+    return value === undefined || (value === "{}" && known.length === 0) ? "VALUE" : value;
+  };
+  return {
+    problem: `${user} uses ${listed(names.map((name) => `$${name}`))}, which Skein does not set.`,
+    assignments: `export ${names.map((name) => `${name}=${valueOf(name)}`).join(" ")};`,
+  };
+}
