@@ -273,6 +273,19 @@ describe("a recovery", () => {
     expect((await ask(all)).items).toMatchObject([{ id, ok: false, message }]);
   });
 
+  test("warns that a parent runs its cancelled child again, also in the preview", async () => {
+    const parent = await enqueue("mail");
+    const child = await invoked(parent, "mail");
+    const add = [{ type: "child", name: "ship", value: child, call: { code: "c", after: 0 } }];
+    const steps = { after: 0, request: 1, add, version: 2 };
+    await world.post("/v1/attempt/steps", steps, await running(world, parent));
+    for (const id of [child, parent]) await fail(world, id);
+    const preview = async () => (await planRecovery(ask, { ids: [parent] }, {})).jobs[0]?.warnings;
+    expect(await preview()).toBeUndefined();
+    await world.post(`/v1/jobs/${child}/cancel`, {});
+    expect(await preview()).toEqual([expect.stringMatching(`cancelled.*${child.slice(0, 8)}`)]);
+  });
+
   test("revives a cancelled job with a failed task only if it is asked for", async () => {
     const id = await submitted("mail", [1, 2]);
     await fail(world, id, 0);

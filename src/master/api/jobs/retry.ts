@@ -302,7 +302,7 @@ async function planAndCheck(
   // The plan waits for a cancelled attempt, whose report may show that it has not started and needs no undo.
   const plan = await planRetry(master, source, tasks, mode, { by, withRivals: true });
   if (early.refusal) throw errorOfOwedUndo(source, early.refusal, request);
-  const replayedBelow = await checkChildren(master, plan, lineage);
+  const children = await checkChildren(master, plan, lineage);
   const { refusal, warnings } = verdict(lineage, action);
   if (refusal) throw toError(refusal);
   const lost = master.loop.peek((state) => lostRetryWarning(state, source));
@@ -315,7 +315,11 @@ async function planAndCheck(
   }
   const keepsChildren = mode.kind === "resume" || mode.kind === "from";
   const replaces = keepsChildren ? [] : unsuccessfulChildrenOf(lineage);
-  return { plan, mode, risks: lost ? [...warnings, lost] : warnings, replaces, replayedBelow };
+  const revived =
+    children.cancelled.size > 0 &&
+    `It runs children again that were cancelled: ${listed([...children.cancelled].map(shortId))}. If they must not run, cancel this job too.`;
+  const risks = [...warnings, lost, revived].filter((risk) => typeof risk === "string");
+  return { plan, mode, risks, replaces, replayedBelow: [...children.replayed] };
 }
 
 /** A job that starts over creates new children, so nobody needs to retry these (I20). They all go into one batch. */

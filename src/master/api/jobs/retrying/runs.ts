@@ -1,6 +1,7 @@
 // Follows an invoked child through its retries (Q14). It has at most one, and so has a parent that needs it. So
 // the runs of both form chains, and no two jobs can continue the same child.
 
+import { saysCancelled } from "../../../../core/explain/stopped.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { isOfSubmit, stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
 import { readState } from "../../../deciding/loop/propose.ts";
@@ -64,17 +65,23 @@ export async function planChild(
   );
 }
 
+export interface ContinuedChildren {
+  /** The steps with `once` whose failures they replay. */
+  readonly replayed: Set<string>;
+  /** The ids of those that a user has cancelled. */
+  readonly cancelled: Set<string>;
+}
+
 /**
  * Checks now what the retry will need later, at any depth. When an invoke meets such a refusal, a `catch` may take
  * it for the child's failure. Only the plans tell which children the retry reaches, so this adds that to the lineage.
- * Returns the steps with `once` whose failures those children replay.
  */
 export async function checkChildren(
   master: Master,
   plan: RetryPlan,
   lineage: Lineage,
-): Promise<string[]> {
-  const replayed = new Set<string>();
+  found: ContinuedChildren = { replayed: new Set(), cancelled: new Set() },
+): Promise<ContinuedChildren> {
   if (plan.restarted.length > 0) {
     const repeatsSuccess = await hasProgress(master, lineage, plan.restarted);
     const { job } = lineage;
@@ -91,10 +98,12 @@ export async function checkChildren(
       continue;
     }
     const own = await planChild(master, last, kind, { by: "parent", withRivals: true });
-    for (const step of own.once.replayed) replayed.add(`${step} of ${last.task}`);
-    for (const step of await checkChildren(master, own, lineage)) replayed.add(step);
+    for (const step of own.once.replayed) found.replayed.add(`${step} of ${last.task}`);
+    if (own.tasks.length > 0 && (last.cancelledAfterFailure ?? saysCancelled(last.reason)))
+      found.cancelled.add(last.id);
+    await checkChildren(master, own, lineage, found);
   }
-  return [...replayed];
+  return found;
 }
 
 /** For a recovery's dry run, while undos are still owed. Other refusals are left to the retry. @throws RepeatsOnceStep */
