@@ -202,6 +202,10 @@ test("a script may use one of Slurm's variables only if it is set, or has a defa
 test.each([
   ["f() { local X=1; echo $X; }; echo $X", true],
   ["X=1 a; echo $X", true],
+  ["a && { X=1; }; echo $X", true],
+  ["a && export A=1 X=1; echo $X", true],
+  ["(X=1; a); echo $X", true],
+  ["a && b\nX=1\necho $X", false],
   ["f() { local X=1; { a; }; echo $X; }", false],
   ["X=1 Y=$(a b); echo $X", false],
   ["export X=1 Y; echo $X", false],

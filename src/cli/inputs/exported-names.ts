@@ -131,10 +131,14 @@ const blockWords =
 /** Whether the command at this position has run whenever the end of the outline is reached. */
 function isCertain(outline: string, at: number): boolean {
   const rest = outline.slice(at);
-  const isChained = /(?:&&|\|\|)\s*(?:export\s+)?$/.test(outline.slice(0, at));
+  const isChained = /(?:&&|\|\|)[^;&|\n{(]*$/.test(
+    outline.slice(0, at).replace(/(?<=&&|\|\|)\s+/g, " "),
+  );
   if (isChained && /;|(?<!&&\s*)\n/.test(rest)) return false;
   const isDeclared = /\b(?:export|local|declare|readonly)\s[^;&|\n]*$/.test(outline.slice(0, at));
   if (!isDeclared && prefixesCommand.test(rest) && /[;&|\n]/.test(rest)) return false;
+  // A closing parenthesis without a partner ends a subshell, unless it ends a pattern of a case.
+  if (!/\bcase\b/.test(rest) && rest.split(")").length > rest.split("(").length) return false;
   let depth = 0;
   for (const [all, keyword, brace] of rest.matchAll(blockWords)) {
     const word = keyword ?? brace ?? all;

@@ -8,11 +8,11 @@ import {
   usedVariables,
   variableRemedy,
 } from "./exported-names.ts";
-import type { MapInputs } from "./inputs.ts";
 import { bashOperators, quotedPlaceholders, unknownPlaceholders } from "./line-checks.ts";
 
 /** A line of --shell, or a program and its arguments. */
 type Typed = readonly string[] | string;
+type Items = Iterable<unknown> | AsyncIterable<unknown>;
 
 interface LineFlags {
   readonly env?: Readonly<Record<string, string>>;
@@ -70,19 +70,20 @@ export function shellNotices(
 
 /** With `-- sh -c {}`, each input is a line, and gets the notices of a typed one. Each notice is given once. */
 export function withLineNotices(
-  items: MapInputs["items"],
+  items: Items,
   typed: Typed,
   noticesOf: (typed: Typed) => string[],
   say: (notice: string) => void,
-): MapInputs["items"] {
-  const script = typeof typed === "string" ? undefined : scriptOf(typed);
+): Items {
+  if (typeof typed === "string") return items;
+  const script = scriptOf(typed);
   if (!script || !/^\{1?\}$/.test(script.line)) return items;
   const said = new Set<string>();
   return (async function* () {
     for await (const item of items) {
       const notices =
         typeof item === "string"
-          ? noticesOf([...typed].map((word) => (word === script.line ? item : word)))
+          ? noticesOf(typed.map((word) => (word === script.line ? item : word)))
           : [];
       for (const notice of notices) {
         if (said.has(notice) || said.size === inputNoticesMax) continue;
