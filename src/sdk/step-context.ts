@@ -109,8 +109,8 @@ export interface StepContext {
    *
    * With the name of a step that has been called, it ends that step's remaining tries. It awaits a running try, and
    * returns the step's value if it has succeeded. Otherwise it returns null, and the step rejects. If a `once` step has
-   * failed without `noEffect`, it throws `outcome_unknown` instead. A step without options that has finished outside
-   * any race does not count, so its name is taken for an event's.
+   * failed without `noEffect`, it throws `outcome_unknown` instead. A step without options that has finished beside
+   * no other call does not count, so its name is taken for an event's.
    *
    * @example
    * const payment = await ctx.stopWaiting<Payment>("paid");

@@ -188,7 +188,7 @@ export function droppedTries(name: string): string {
 }
 
 export function stoppedNamesake(name: string): string {
-  return `ctx.stopWaiting took ${quoted(name)} for an event, because the step or invoke of that name had already finished, outside any race. Give the event another name. If you meant that call, use its own result.`;
+  return `ctx.stopWaiting took ${quoted(name)} for an event, because the step or invoke of that name had already finished, and had run beside no other call. Give the event another name. If you meant the step, give it options, such as a timeout.`;
 }
 
 export function stoppedTooEarly(name: string): string {
