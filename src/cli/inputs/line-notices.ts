@@ -20,6 +20,12 @@ interface LineFlags {
   readonly resume?: boolean;
 }
 
+interface NoticeOptions {
+  readonly flags: LineFlags;
+  readonly exported: NodeJS.ProcessEnv;
+  readonly say: (notice: string) => void;
+}
+
 /** Workers have their own. */
 const usualVariables = /^(?:PATH|HOME|USER|LOGNAME|SHELL|LANG|TMPDIR|HOSTNAME|SKEIN_\w+)$/;
 
@@ -34,12 +40,16 @@ const bashFeatures = new RegExp(
 );
 const shownMax = 3;
 const inputNoticesMax = 10;
-const bashHint = "Use -- bash -o pipefail -c {}.";
+
+/** How a notice names the line, and what it advises in place of sh. */
+const ofTyped = { subject: "The line", remedy: "Use --bash LINE" };
+const ofInput = { subject: "An input", remedy: "Use -- bash -o pipefail -c {}" };
 
 export function shellNotices(
   typed: Typed,
   flags: LineFlags,
   exported: NodeJS.ProcessEnv,
+  { subject, remedy } = ofTyped,
 ): string[] {
   const script = scriptOf(typed);
   if (!script) return [];
@@ -51,20 +61,20 @@ export function shellNotices(
   const features = [...new Set([...operators, ...(code.match(bashFeatures) ?? [])])];
   if (shell !== "bash" && features.length > 0)
     notices.push(
-      `The line uses ${listed(features, shownMax)}, which a worker's sh may read differently from bash. Use --bash LINE.`,
+      `${subject} uses ${listed(features, shownMax)}, which a worker's sh may read differently from bash. ${remedy}.`,
     );
   if ((flags.cache || flags.resume) && hasPipeline(code) && !String(typed).includes("pipefail"))
     notices.push(
-      "A pipeline succeeds if its last command does, so incomplete output may be reused. Use --bash LINE, which checks every member of the last pipeline.",
+      `A pipeline succeeds if its last command does, so incomplete output may be reused. ${remedy}, which checks every member of the last pipeline.`,
     );
   const isMissing = (name: string) =>
     Object.hasOwn(exported, name) && flags.env?.[name] === undefined && !usualVariables.test(name);
   for (const name of usedVariables(line, [], isMissing))
     notices.push(
-      `The line uses $${name}, which is exported here but is not sent. ${variableRemedy(name)}`,
+      `${subject} uses $${name}, which is exported here but is not sent. ${variableRemedy(name)}`,
     );
   for (const name of exportedFunctions(line, exported))
-    notices.push(`The line calls the exported function ${name}. ${functionRemedy}`);
+    notices.push(`${subject} calls the exported function ${name}. ${functionRemedy}`);
   return notices;
 }
 
@@ -72,24 +82,22 @@ export function shellNotices(
 export function withLineNotices(
   items: Items,
   typed: Typed,
-  noticesOf: (typed: Typed) => string[],
-  say: (notice: string) => void,
+  { flags, exported, say }: NoticeOptions,
 ): Items {
   if (typeof typed === "string") return items;
-  const script = scriptOf(typed);
-  if (!script || !/^\{1?\}$/.test(script.line)) return items;
+  const line = scriptOf(typed)?.line;
+  if (line !== "{}" && line !== "{1}") return items;
   const said = new Set<string>();
+  const check = (item: string) => {
+    const command = typed.map((word) => (word === line ? item : word));
+    for (const notice of shellNotices(command, flags, exported, ofInput)) {
+      if (!said.has(notice)) say(notice);
+      said.add(notice);
+    }
+  };
   return (async function* () {
     for await (const item of items) {
-      const notices =
-        typeof item === "string"
-          ? noticesOf(typed.map((word) => (word === script.line ? item : word)))
-          : [];
-      for (const notice of notices) {
-        if (said.has(notice) || said.size === inputNoticesMax) continue;
-        said.add(notice);
-        say(notice.replace(/^The line/, "An input").replace(/Use --bash LINE.*/, bashHint));
-      }
+      if (typeof item === "string" && said.size < inputNoticesMax) check(item);
       yield item;
     }
   })();

@@ -126,9 +126,9 @@ async function mappedCommand(
   const ownPaths = [...linesToSend(options, read, templates), ...templates.map(asOwnPath)];
   const inputs = { ...read, hasOwnFiles: ownPaths.length > 0 };
   checkSend(options, inputs);
-  const noticesOf = (command: readonly string[] | string) =>
-    shellNotices(command, options, cli.io.env);
-  const noticed = withLineNotices(inputs.items, typed, noticesOf, (text) => cli.say(text));
+  const { env: exported } = cli.io;
+  const say = (text: string) => cli.say(text);
+  const noticed = withLineNotices(inputs.items, typed, { flags: options, exported, say });
   const { argv, fill, items, notices, usesOut } = await fillCommand(typed, noticed, {
     bash: options.bash === undefined ? undefined : submitterOf(options.bash, options, cli.io.env),
     hasColumns: (options.rows ?? options.grid) !== undefined,
@@ -145,9 +145,9 @@ async function mappedCommand(
     );
   }
   // The SDK would otherwise repeat those about ambiguous placeholders.
-  for (const notice of notices) warnOnce(notice, (text) => cli.say(text));
+  for (const notice of notices) warnOnce(notice, say);
   if (options.bash === undefined)
-    for (const notice of [...noticesOf(typed), ...slurmNotices(typed, options)]) cli.say(notice);
+    [...shellNotices(typed, options, exported), ...slurmNotices(typed, options)].forEach(say);
   const mayClash = sends && (options.in ?? options.dir) !== undefined;
   const checked = mayClash ? withoutClashes(items, { ...options, in: shared }) : items;
   const isChecked = inputs.hasOwnFiles && !inputs.isLive;
