@@ -35,23 +35,23 @@ export function lossBlockingUndo(state: State, job: Dated): Loss | undefined {
 }
 
 /** Whether the job may have begun steps of which it has no record. An acknowledgement does not change that. */
-export function mayLackStarts(state: State, job: Job): boolean {
-  return lossBeforeEnd(state, job, job.ended === "" ? Infinity : job.endedWall) !== undefined;
-}
-
-/** A loss in whose span the job may have run. */
-export function lossBeforeEnd({ losses }: State, job: Dated, endedWall: number): Loss | undefined {
-  return losses.known.find((loss) => {
-    const hadEnded = job.number < loss.nextJob && endedWall <= loss.fromWall;
+export function mayLackStarts({ losses }: State, job: Job): boolean {
+  return losses.known.some((loss) => {
+    const hadEnded =
+      job.number < loss.nextJob && job.ended !== "" && job.endedWall <= loss.fromWall;
     return isExposed(job, loss) && !hadEnded;
   });
 }
 
 /** The acknowledged loss that may have had a retry of this ended job, with its `once` steps. */
 export function lossHidingRetry(state: State, job: Dated, endedWall: number): Loss | undefined {
-  const loss = state.losses.known.findLast((one) => isExposed(job, one));
-  if (!loss?.isAcknowledged || !onceUseOf(state, job.spec.task)) return undefined;
-  return endedWall > (loss.acknowledgedWall ?? Infinity) ? undefined : loss;
+  if (!onceUseOf(state, job.spec.task)) return undefined;
+  return state.losses.known.findLast(
+    (loss) =>
+      loss.isAcknowledged &&
+      isExposed(job, loss) &&
+      endedWall <= (loss.acknowledgedWall ?? Infinity),
+  );
 }
 
 /** The fields of a submit that say where its job comes from. */

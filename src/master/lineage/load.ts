@@ -2,7 +2,7 @@
 // one child does not grow with their number.
 
 import { fieldIs } from "../../protocol/filter.ts";
-import { isEndState } from "../../protocol/model.ts";
+import { endReasons, isEndState } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
 import type { ArchiveReads, JobRow, JobsQuery } from "../storage/archive/archive.ts";
@@ -146,4 +146,21 @@ export async function failedTasks(archive: ArchiveReads, job: number): Promise<U
     after = page.next;
   } while (after);
   return Uint32Array.from(found).sort();
+}
+
+/** Such an outcome has no duration and comes from no worker. */
+export async function hasMarkedSuccess(
+  archive: ArchiveReads,
+  { number, tasks }: Pick<JobJson, "number" | "tasks">,
+): Promise<boolean> {
+  for (let from = 0; from < tasks;) {
+    const count = Math.min(4_096, tasks - from);
+    const { items, next } = await archive.results(number, { from, count, values: false });
+    for (const { task, code, micros } of items) {
+      if (code !== endReasons.succeeded.code || micros > 0) continue;
+      if ((await archive.task(number, task)).outcome?.worker === "") return true;
+    }
+    from = next;
+  }
+  return false;
 }

@@ -92,8 +92,8 @@ async function failWith(id: string, error: object): Promise<void> {
   await world.report(w1, id, [{ task: 0, attempt: 1, ...end }]);
 }
 
-async function lose(): Promise<void> {
-  const words = { name: "BatchesLost", about: "7", text: "", hint: null, since: 0 } as const;
+async function lose(about = "7"): Promise<void> {
+  const words = { name: "BatchesLost", about, text: "", hint: null, since: 0 } as const;
   await propose(world.master, {
     kind: "setTrouble",
     trouble: { ...words, level: "bad" },
@@ -217,19 +217,31 @@ describe("a job's own step", () => {
     expect(await retry(parent, { fromStart: true })).toMatchObject(warningOf(named));
   });
 
-  test("a bulk restart does not repeat a child that was marked after a loss", async () => {
+  test.each([true, false])(
+    "a bulk restart does not repeat a child that was marked: %s",
+    async (isMarked) => {
+      await record(await submit("post"), start);
+      const parent = await submit("campaign");
+      const child = await childOf(parent, "post", "invoked");
+      await record(parent, { type: "child", name: "child", value: child, call });
+      if (isMarked) await world.post(`/v1/jobs/${child}/tasks/0/mark`, { state: "succeeded" });
+      else await succeed(world, child);
+      await fail(world, parent);
+      const named = `any of job ${child.slice(0, 8)}, which was marked as succeeded`;
+      const preview = await retryInBulk(parent, { fromStart: true, dryRun: true });
+      expect(preview).toMatchObject(isMarked ? refusalOf(named) : { ok: true });
+      const { warnings = [] } = await retry(parent, { fromStart: true });
+      expect(warnings.join().includes(named)).toBe(isMarked);
+    },
+  );
+
+  test("a later loss does not lift the refusal of a job that an earlier one did not list", async () => {
     await record(await submit("post"), start);
-    const parent = await submit("campaign");
-    const child = await childOf(parent, "post", "invoked");
-    await record(parent, { type: "child", name: "child", value: child, call });
+    const older = await failed(await submit("post"));
     await lose();
-    await world.post(`/v1/jobs/${child}/tasks/0/mark`, { state: "succeeded" });
     await propose(world.master, { kind: "acknowledgeLoss", batch: 7 });
-    world.clock.pass(10);
-    await fail(world, parent);
-    const named = `any of job ${child.slice(0, 8)} that ran in the batches lost at 7`;
-    expect(await retryInBulk(parent, { fromStart: true })).toMatchObject(refusalOf(named));
-    expect(await retry(parent, { fromStart: true })).toMatchObject(warningOf(named));
+    await lose("9");
+    expect(await retryInBulk(older)).toMatchObject(refusalOf("loss at batch 7"));
   });
 
   test("marking a parent names the children that continue, and says if a loss holds them back", async () => {

@@ -4,7 +4,6 @@
 //
 // Records that are gone count as claims if jobs of the same task have ever had such steps there.
 
-import { lossBeforeEnd } from "../../../../core/losses/exposure.ts";
 import { onceUseOf } from "../../../../core/steps/once.ts";
 import type { RetryMode } from "../../../../core/steps/retry-plan.ts";
 import type { OnceUse } from "../../../../core/steps/steps.ts";
@@ -15,7 +14,7 @@ import type { StepRecord } from "../../../../protocol/model/steps.ts";
 import { listed, plural, shortId } from "../../../../protocol/text.ts";
 import { EqualRuns } from "../../../lineage/equal-runs.ts";
 import type { Claim, Member } from "../../../lineage/lineage.ts";
-import { jobWithId } from "../../../lineage/load.ts";
+import { hasMarkedSuccess, jobWithId } from "../../../lineage/load.ts";
 import { CachedReads, TaskCalls } from "../../../lineage/task-calls.ts";
 import { verdict } from "../../../lineage/verdict.ts";
 import type { Master } from "../../../wiring/parts.ts";
@@ -246,7 +245,7 @@ class ClaimLoader {
       }
     }
     const { retriedBy, counts } = this.#runs.rowOf(run);
-    if (counts.succeeded > begun) this.#checkLoss(run, isDiscarded);
+    if (counts.succeeded > begun && this.#useOf(run)) await this.#checkMarks(run, isDiscarded);
     return retriedBy === undefined || this.#addChild(retriedBy, via, isDiscarded);
   }
 
@@ -266,14 +265,11 @@ class ClaimLoader {
       this.#addDoubt(run, doubt, isDiscarded);
   }
 
-  /** After a loss, an operator marks the tasks that have run in it as succeeded, which records no start (X31). */
-  #checkLoss(run: Member, isDiscarded: boolean): void {
-    const row = this.#runs.rowOf(run);
-    const endedWall = row.ended === null ? Infinity : Date.parse(row.ended);
-    const loss = this.#master.loop.peek((state) => lossBeforeEnd(state, row, endedWall));
-    if (!loss || !this.#useOf(run)) return;
-    const doubt = `any of job ${shortId(run.id)} that ran in the batches lost at ${loss.batch}`;
-    this.#addDoubt(run, doubt, isDiscarded);
+  /** An operator marks a task whose effect has happened by hand or in lost batches, which records no start. */
+  async #checkMarks(run: Member, isDiscarded: boolean): Promise<void> {
+    const doubt = `any of job ${shortId(run.id)}, which was marked as succeeded`;
+    if (await hasMarkedSuccess(this.#master.archive, this.#runs.rowOf(run)))
+      this.#addDoubt(run, doubt, isDiscarded);
   }
 
   #addGone(run: Member, id: string, isDiscarded: boolean): void {
