@@ -239,6 +239,12 @@ test("Slurm's variables get a notice in the released forms, and the advised line
   const script = join(folder, "job.sh");
   writeFileSync(script, "echo $((SLURM_JOBID % 1000)) $SLURM_ARRAY_TASK_ID $SLURM_CPUS_PER_TASK");
   const map = (command: string) => runCli(`map --dry-run --input 1..1 ${command}`);
+  const outer = async (text: string) => {
+    writeFileSync(join(folder, "outer.sh"), `#!/bin/bash\n# It's a job.\n${text}\n`);
+    return (await map(`--bash 'bash ${folder}/outer.sh'`)).stderr;
+  };
+  expect(await outer(`bash ${folder}/outer.sh\nsource ${script}`)).toContain("$SLURM_JOBID");
+  expect(await outer(`export SLURM_JOBID=1\nbash ${script}`)).not.toContain("SLURM_JOBID");
   expect((await map(`-- bash ${script}`)).stderr).toContain("$SLURM_JOBID");
   const { stderr } = await map(`--bash 'bash ${script}'`);
   const [advice] = /export .*;/.exec(stderr.replace(/\s+/g, " ")) ?? [];

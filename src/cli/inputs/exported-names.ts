@@ -10,6 +10,8 @@ export interface Submitter {
   readonly isHere?: boolean;
   /** The local scripts that the line runs, or reads with `source`. */
   readonly scripts?: readonly Script[];
+  /** Those that these scripts run or read in turn. */
+  readonly nested?: readonly Script[];
 }
 
 export interface Script {

@@ -29,23 +29,28 @@ export interface UnsetVariables {
 export function unsetSlurmVariables(
   line: string,
   known: readonly string[],
-  { passed = [], scripts = [] }: Submitter,
+  { passed = [], scripts = [], nested = [] }: Submitter,
 ): UnsetVariables | undefined {
   const isWanted = (name: string) => ofJob.test(name) && !passed.includes(name);
-  const isUnset = (name: string) => isWanted(name) && !passesOn(line, name);
   const users = new Map([["the line", usedVariables(line, known, isWanted)]]);
-  for (const { name, text, isShell } of scripts) {
+  const callers = [line];
+  for (const { name, text, isShell } of [...scripts, ...nested]) {
+    const isUnset = (variable: string) =>
+      isWanted(variable) &&
+      !callers.some((one) => one.includes(`${variable}=`) && passesOn(one, variable));
     const needed = isShell
       ? usedVariables(text.replace(withDefault, "$${_"), [], isUnset)
       : readVariables(text, isUnset);
     users.set(name, needed);
+    if (isShell) callers.push(text);
   }
   const [user] = [...users].find(([, needed]) => needed.length > 0) ?? [];
   if (user === undefined) return undefined;
   const names = [...new Set([...users.values()].flat())];
   const valueOf = (name: string) => {
     const value = replacements.get(name);
-    return value === undefined || (value === "{}" && known.length === 0) ? "VALUE" : value;
+    // Bash rejects the brackets, so the advice cannot be pasted without a value.
+    return value === undefined || (value === "{}" && known.length === 0) ? "<value>" : value;
   };
   return {
     problem: `${user} uses ${listed(names.map((name) => `$${name}`))}, which Skein does not set.`,

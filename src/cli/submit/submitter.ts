@@ -10,6 +10,7 @@ import { type LocalScript, localScripts } from "./local-scripts.ts";
 
 /** A larger file is a bundle, whose libraries mention many variables that the work does not need. */
 const scriptBytesMax = 256 * 2 ** 10;
+const scriptsMax = 32;
 
 export function submitterOf(
   line: string,
@@ -19,8 +20,17 @@ export function submitterOf(
   // The wrappers of installed programs mention many too, so PATH is not searched.
   const variables = Object.fromEntries(Object.entries(env).filter(([name]) => name !== "PATH"));
   const place = { cwd: resolve(cwd ?? dir ?? "."), env: variables };
-  const scripts = localScripts({ argv: ["bash", "-c", line], ...place }).flatMap(scriptOf);
-  return { exported, passed: Object.keys(env), isHere: here, scripts };
+  const seen = new Set<string>();
+  const scriptsOf = (text: string) =>
+    localScripts({ argv: ["bash", "-c", text], ...place })
+      .filter(({ path }) => seen.size < scriptsMax && !seen.has(path) && seen.add(path))
+      .flatMap(scriptOf);
+  const scripts = scriptsOf(line);
+  const all = [...scripts];
+  // The loop also visits the scripts that it appends.
+  for (const { text, isShell } of all) if (isShell) all.push(...scriptsOf(text));
+  const nested = all.slice(scripts.length);
+  return { exported, passed: Object.keys(env), isHere: here, scripts, nested };
 }
 
 /** The released forms keep running where --bash refuses. */
