@@ -1,4 +1,4 @@
-// Finds the work whose jobs keep being replaced or cancelled after they have started, while none finishes. Each of them
+// Finds the work whose jobs keep being replaced or cancelled while they run, while none finishes. Each of them
 // may advance, or end before its clock shows anything. It may also be deliberate, so it is only a warning.
 
 import { uniqueKeyOf } from "../../../core/flows/unique.ts";
@@ -35,9 +35,9 @@ export class CutOffs {
     this.found = [];
   }
 
-  /** Call this for each outcome of a job that is being stopped. Children end with their parents, and schedules have their own report. */
-  stopped({ id, number, kind, spec, startedWall }: Job): void {
-    if (!startedWall || spec.childOf || spec.scheduled || spec.serves) return;
+  /** Call this for each attempt that the stop of its job aborts. Schedules have their own report. */
+  stopped({ id, number, kind, spec }: Job): void {
+    if (spec.scheduled || spec.serves) return;
     const [name, job] = [nameOf(spec), { id, number, kind }];
     const known = this.#series.get(name);
     if (!known) {

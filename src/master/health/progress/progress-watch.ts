@@ -63,6 +63,11 @@ const restMaxMs = 10_000;
 /** Most attempts end or advance sooner, and so cost no search for the lines behind them. */
 const suspectAfterMs = 2_000;
 const suspectsMax = 1_000;
+const cutOffCodes = new Set<number>([
+  endReasons.replaced.code,
+  endReasons.cancelled.code,
+  endReasons.parentEnded.code,
+]);
 
 export class ProgressWatch {
   readonly #ports: ProgressPorts;
@@ -176,12 +181,14 @@ export class ProgressWatch {
   }
 
   #note(state: State, effect: Effect): void {
+    if (effect.kind === "cancel") return this.#noteAborted(state.jobs.get(effect.job));
     if (effect.kind !== "outcomes" && effect.kind !== "steps" && effect.kind !== "attempt") return;
     const job = state.jobs.peek(effect.job);
     if (!job) return;
     if (effect.kind === "attempt" && effect.reason === endReasons.retryLater.code)
       this.#deferrals.deferred(job, effect.task);
-    if ("stopping" in job && job.stopping) this.#noteStopped(state, job);
+    if ("stopping" in job && job.stopping?.reason === endReasons.replaced.code)
+      this.#finder.noteReplaced(state, job);
     if (effect.kind === "steps") {
       if (!effect.records.some(isAdvance)) return;
       this.#advances.note(job, workerOf(job.tasks, effect.task));
@@ -198,11 +205,9 @@ export class ProgressWatch {
     } else if (this.#suspects.size < suspectsMax) this.#suspects.add(job.number);
   }
 
-  #noteStopped(state: State, job: Job): void {
-    const reason = job.stopping?.reason;
-    const isReplaced = reason === endReasons.replaced.code;
-    if (isReplaced) this.#finder.noteReplaced(state, job);
-    if (isReplaced || reason === endReasons.cancelled.code) this.#cutOffs.stopped(job);
+  /** Only a running attempt counts, because a job that is asleep or awaits an event is often cancelled on purpose. */
+  #noteAborted(job: Job | undefined): void {
+    if (job?.stopping && cutOffCodes.has(job.stopping.reason)) this.#cutOffs.stopped(job);
   }
 
   #look(state: State, time: number, passedMs: number): void {

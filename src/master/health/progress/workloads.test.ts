@@ -322,6 +322,13 @@ const stalls: Row[] = [
     each(30, jobs(1, steps(Infinity), latest)),
   ],
   [
+    "parents that are always replaced while their child hangs",
+    "warn 150",
+    hosted,
+    jobs(1, invokes(hangs), latest),
+    each(30, jobs(1, invokes(hangs), latest)),
+  ],
+  [
     "a caller that cancels its hung job and enqueues another",
     "warn 265",
     hosted,
@@ -346,6 +353,12 @@ const stalls: Row[] = [
 ];
 
 const healthy: Row[] = [
+  [
+    "drafts that are replaced while they await an event",
+    "",
+    hosted,
+    each(30, jobs(1, awaitsEvent, latest)),
+  ],
   [
     "a bulk cancel of running jobs",
     "",

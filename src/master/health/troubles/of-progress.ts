@@ -195,7 +195,7 @@ function cutOff({ job, jobs, ms }: CutOff): Problem {
     overlap === "replace"
       ? ' If they are only slower than their replacements, use overlap "follow".'
       : "";
-  const text = `${count(jobs)} jobs of task "${task}" were replaced or cancelled after they had started, and none has finished for ${duration(ms)}. See "${command}". Check whether they hang.${follow}`;
+  const text = `${count(jobs)} jobs of task "${task}" were replaced or cancelled while they were running, and none has finished for ${duration(ms)}. See "${command}". Check whether they hang.${follow}`;
   return { ...warn(text, command, `/jobs/${job.id}`), isOfOneTask: true };
 }
 
