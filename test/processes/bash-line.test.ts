@@ -244,6 +244,8 @@ test("Slurm's variables get a notice in the released forms, and the advised line
     return (await map(`--bash 'bash ${folder}/outer.sh'`)).stderr;
   };
   expect(await outer(`bash ${folder}/outer.sh\nsource ${script}`)).toContain("$SLURM_JOBID");
+  expect(await outer(`# SLURM_JOBID=1 bash a\nbash ${script}`)).toContain("$SLURM_JOBID");
+  expect(await outer("echo $SLURM_NNODES $SLURM_CONF")).toMatch(/uses \$SLURM_NNODES,\s+which/);
   expect(await outer(`export SLURM_JOBID=1\nbash ${script}`)).not.toContain("SLURM_JOBID");
   expect((await map(`-- bash ${script}`)).stderr).toContain("$SLURM_JOBID");
   const { stderr } = await map(`--bash 'bash ${script}'`);

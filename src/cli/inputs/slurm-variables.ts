@@ -4,7 +4,8 @@
 import { listed } from "../../protocol/text.ts";
 import { passesOn, readVariables, usedVariables, type Submitter } from "./exported-names.ts";
 
-const ofJob = /^SLURM_(?:ARRAY|JOB|SUBMIT|CPUS|MEM|GPUS|NTASKS|PROCID|TMPDIR)/;
+/** The exceptions configure Slurm's own commands. */
+const ofJob = /^SLURM_(?!CONF|CLUSTERS|JWT|TIME_FORMAT)/;
 /** A default lets a script run outside Slurm. That of an array's variable would still choose the wrong share of the work. */
 const withDefault = /\$\{(?!SLURM_ARRAY)\w+(?=:?[-=+])/g;
 
@@ -42,7 +43,7 @@ export function unsetSlurmVariables(
       ? usedVariables(text.replace(withDefault, "$${_"), [], isUnset)
       : readVariables(text, isUnset);
     users.set(name, needed);
-    if (isShell) callers.push(text);
+    if (isShell) callers.push(text.replace(/^\s*#.*/gm, ""));
   }
   const [user] = [...users].find(([, needed]) => needed.length > 0) ?? [];
   if (user === undefined) return undefined;
@@ -50,7 +51,7 @@ export function unsetSlurmVariables(
   const valueOf = (name: string) => {
     const value = replacements.get(name);
     // Bash rejects the brackets, so the advice cannot be pasted without a value.
-    return value === undefined || (value === "{}" && known.length === 0) ? "<value>" : value;
+    return value === undefined || (value === "{}" && !known.includes("")) ? "<value>" : value;
   };
   return {
     problem: `${user} uses ${listed(names.map((name) => `$${name}`))}, which Skein does not set.`,
