@@ -50,8 +50,10 @@ export function createWorker<App = unknown, Data extends string | boolean = stri
   options: HostedWorkerOptions<NoInfer<Data>>,
 ): HostedWorker<App>;
 // Released programs expect `data` to be a string. `Parameters` reads the last signature, and an assignment to
-// `typeof createWorker` ignores the type parameters of the first.
-export function createWorker<App = unknown>(options: HostedWorkerOptions): HostedWorker<App>;
+// `typeof createWorker` ignores the type parameters, but infers its own parameter only if both have the same.
+export function createWorker<App = unknown, _Data extends string | boolean = string | boolean>(
+  options: HostedWorkerOptions,
+): HostedWorker<App>;
 export function createWorker<App = unknown>(options: AnyWorkerOptions): HostedWorker<App> {
   checkOptions(options);
   checkCall("createWorker", [workerNames], arguments);
