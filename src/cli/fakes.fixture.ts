@@ -6,7 +6,10 @@ import { version } from "../lib/version.ts";
 import { errorKinds, isErrorCode, type ErrorCode } from "../protocol/errors.ts";
 import type { PhaseCounts } from "../protocol/model.ts";
 import type { JobView, TaskView, WorkerView } from "../protocol/views.ts";
-import type { Io, Sink } from "./process/io.ts";
+import type { DoctorIo } from "./doctor/examine.ts";
+import { wellMachine } from "./doctor/machine.fixture.ts";
+import type { MachineProbe } from "./doctor/machine.ts";
+import type { Sink } from "./process/io.ts";
 import { runCli } from "./program.ts";
 
 export const noon = "2026-11-20T12:00:00.000Z";
@@ -16,6 +19,7 @@ export interface FakeOptions {
   /** Makes both streams terminals of this width. */
   readonly columns?: number;
   readonly stdin?: string;
+  readonly machine?: MachineProbe;
 }
 
 export interface Piece {
@@ -23,7 +27,7 @@ export interface Piece {
   readonly text: string;
 }
 
-export interface FakeIo extends Io {
+export interface FakeIo extends DoctorIo {
   readonly text: { stdout: string; stderr: string };
   /** All writes, in order. */
   readonly pieces: readonly Piece[];
@@ -31,7 +35,8 @@ export interface FakeIo extends Io {
   press(key: string): void;
 }
 
-export function fakeIo({ env = {}, columns, stdin = "" }: FakeOptions = {}): FakeIo {
+export function fakeIo(options: FakeOptions = {}): FakeIo {
+  const { env = {}, columns, stdin = "", machine = wellMachine } = options;
   const text = { stdout: "", stderr: "" };
   const pieces: Piece[] = [];
   const listeners = new Set<() => void>();
@@ -51,6 +56,7 @@ export function fakeIo({ env = {}, columns, stdin = "" }: FakeOptions = {}): Fak
   });
   return {
     env,
+    machine,
     stdin: {
       isTTY: stdin === "" && columns !== undefined,
       async *[Symbol.asyncIterator]() {

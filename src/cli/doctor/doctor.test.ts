@@ -10,6 +10,7 @@ import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "./cluster.fixt
 import { newestBackup } from "./backups.ts";
 import { worstOf, type Finding, type Level } from "./finding.ts";
 import * as local from "./local-checks.ts";
+import { wellMachine } from "./machine.fixture.ts";
 import * as machine from "./machine.ts";
 import * as reported from "./reported-checks.ts";
 
@@ -371,13 +372,15 @@ describe("this machine", () => {
   });
 
   test("is all that is looked at while no cluster is known", async () => {
-    const ran = await run("doctor", { env: { SKEIN_DATA: dir } });
+    const { measureFsyncMs } = wellMachine;
+    const here = { env: { SKEIN_DATA: dir }, machine: { ...machine, measureFsyncMs } };
+    const ran = await run("doctor", here);
     expect(ran).toMatchObject({ code: 0, stderr: "" });
     expect(ran.stdout).toContain("This machine only: No cluster found");
     expect(ran.stdout).not.toMatch(/^\S+ +leader/m);
     await writeFile(join(dir, "token"), "secret");
     await chmod(join(dir, "token"), 0o644);
-    const bad = await run("doctor", { env: { SKEIN_DATA: dir } });
+    const bad = await run("doctor", here);
     expect(bad.code).toBe(1);
     expect(bad.stdout).toContain(`do   chmod 600 ${join(dir, "token")}\n`);
     await rm(join(dir, "token"));

@@ -24,6 +24,7 @@ import { encodeRecord } from "../../protocol/outcome-stream.ts";
 import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "../doctor/cluster.fixture.ts";
 import { counts, fakeJob, fakeTask, fakeWorker, noon, page, problem } from "../fakes.fixture.ts";
 import { work, type FakeRoutes } from "../fakes.fixture.ts";
+import { wellMachine } from "../doctor/machine.fixture.ts";
 import type { MachineProbe } from "../doctor/machine.ts";
 import { recoveryRound, type RecoveryRequest } from "./recovery.fixture.ts";
 import { streamOf } from "./stream.fixture.ts";
@@ -485,24 +486,7 @@ export function worldRoutes(url: () => string): FakeRoutes {
 }
 
 /** A machine with exactly one problem. */
-export const machine: MachineProbe = {
-  placeOf: async (dir) => {
-    const size = { freeBytes: 50 * 2 ** 30, totalBytes: 100 * 2 ** 30 };
-    const fileSystem = { kind: "disk" } as const;
-    return { dir, there: dir, exists: true, writable: true, fileSystem, ...size };
-  },
-  measureFsyncMs: async () => 0.4,
-  tokenFile: async () => ({ path: "~/token", mode: 0o100600, inEnvironment: true }),
-  openFilesLimit: () => 1_024,
-  capacity: () => {
-    const cgroup = { cgroupCpus: undefined, cgroupMemoryBytes: undefined };
-    return { cpus: 8, memoryBytes: 16 * 2 ** 30, ...cgroup };
-  },
-  firstProgram: () => "systemd",
-  lookups: async () => [{ name: "localhost", addresses: ["127.0.0.1"] }],
-  probePort: async (_host, port) => (port === 7420 ? "connection refused" : undefined),
-  loopbackTrouble: async () => undefined,
-};
+export const machine: MachineProbe = { ...wellMachine, openFilesLimit: () => 1_024 };
 
 const heldBack = {
   id: "4f2a91c07be3d816",
