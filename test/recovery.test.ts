@@ -178,6 +178,16 @@ describe("a recovery", () => {
     },
   );
 
+  test("does not report an undo as succeeded if it is dismissed while it runs", async () => {
+    const order = await owing();
+    const plan = await planRecovery(ask, all, restart);
+    await world.post(`/v1/jobs/${await undoOf(order)}/retry`, {});
+    await endUndo(async (_, undo) => void (await running(world, undo)));
+    await world.call("DELETE", `/v1/jobs/${order}`);
+    const { undos } = await runRecovery(ask, plan, {});
+    expect(undos).toMatchObject([{ outcome: "refused", dismissed: true }]);
+  });
+
   test("retries each job once, even if it is repeated or runs twice at a time", async () => {
     const many = await submitted("mail", [1, 2]);
     for (const task of [0, 1]) await fail(world, many, task);

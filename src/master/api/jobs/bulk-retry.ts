@@ -15,7 +15,7 @@ import { hasRetry, withFindings } from "./bulk-recovery.ts";
 import { changeAll, countOwn, fittingJobs, joined, namesValue } from "./bulk.ts";
 import { planned, refusedItem, selectionTest, tried, type Eligible } from "./bulk.ts";
 import { liveStates, matchOf, type Match } from "./list.ts";
-import { seeJob } from "./lookup.ts";
+import { checkNotDeleted, seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
 import { checkRetry, retry } from "./retry.ts";
 import { bulkKeyOf, earlierRetries } from "./retrying/bulk-keys.ts";
@@ -128,6 +128,8 @@ async function selectByIds(
   const find = async (ref: string) => {
     if (bearer.scope) await requireInScope(context, bearer.scope, ref);
     const number = await findOwnJob(context, { bearer, params: { job: ref } });
+    // Otherwise, a job that is deleted while its undo runs would look like one that owes nothing.
+    if (body.recover) await checkNotDeleted(context, number);
     const job = await seeJob(context, number, jobView, viewOfRow);
     const isRetriable = job.ended === null ? job.asks : job.state !== "succeeded";
     if (job.undoOf && body.recover && body.dryRun) watched.set(number, matchOf(job));
