@@ -4,8 +4,9 @@ import { attemptOf } from "../../../core/columns.ts";
 import { command, needs } from "../../../core/flows/flows.fixture.ts";
 import { ordered } from "../../../core/settling/settling.fixture.ts";
 import type { Job } from "../../../core/state.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { endReasons, flowsProtocol } from "../../../protocol/model.ts";
-import { worstStalls } from "../troubles/of-progress.ts";
+import { blockingStalls, worstStalls } from "../troubles/of-progress.ts";
 import { ProgressCluster } from "./progress.fixture.ts";
 
 const hour = 3_600;
@@ -63,6 +64,18 @@ describe("work that waits for a hung attempt is a trouble that names it", () => 
     expect(cluster.run(1)).toEqual(["warn"]);
     for (const job of [second, waiting]) cluster.succeed(job);
     expect(cluster.run(1)).toEqual([]);
+  });
+
+  test("in every queue, even in more than can have a trouble", () => {
+    const queues = Array.from({ length: pastLimits.troublesEachMax + 2 }, (_, i) => `q${i}`);
+    const { cluster, one } = shop({ queues: Object.fromEntries(queues.map((q) => [q, 1])) });
+    for (const queue of queues) {
+      cluster.setQueue({ stallAfterMs: 60_000 }, null, queue);
+      for (let i = 0; i < 2; i++) one("send", { queue });
+    }
+    cluster.run(70);
+    const stalled = blockingStalls(cluster.state, cluster.time, cluster.watch);
+    expect(stalled.map(({ about }) => about).toSorted()).toEqual(queues.toSorted());
   });
 
   test("behind a task's limit, while the rest of its queue keeps moving", () => {

@@ -13,7 +13,12 @@ import type { ProgressWatch, WorkStall } from "../progress/progress-watch.ts";
 import { silentMsOf } from "../progress/silences.ts";
 import { asTrouble, bad, tasksWait, warn, type Observation, type Problem } from "./problem.ts";
 
-export function ofProgress(state: State, time: number, watch: ProgressWatch): Problem[] {
+export function ofProgress(
+  state: State,
+  time: number,
+  watch: ProgressWatch,
+  eachMax: number = pastLimits.troublesEachMax,
+): Problem[] {
   const byQueue = new Map<string, { readonly worst: WorkStall; waiting: number }>();
   const blamed = new Set<string>();
   const byTask = new Map<string, { readonly oldest: WorkStall; all: number }>();
@@ -35,7 +40,7 @@ export function ofProgress(state: State, time: number, watch: ProgressWatch): Pr
   const isPaged = (queue: string) => byQueue.get(queue)?.worst.level === "bad";
   const inherited = [...inheritedStalls(state, watch)].filter(([queue]) => !isPaged(queue));
   for (const [queue] of inherited) byQueue.delete(queue);
-  const first = <T>(all: Iterable<T>) => [...all].slice(0, pastLimits.troublesEachMax);
+  const first = <T>(all: Iterable<T>) => [...all].slice(0, eachMax);
   return [
     ...inherited.map(([, problem]) => problem),
     ...first(byQueue).map(([queue, { worst, waiting }]) =>
@@ -61,9 +66,9 @@ export function worstStalls(stalls: readonly Problem[], most: number): Problem[]
   return [...stalls.slice(0, most), { ...next, text, hint: null, link: "/queues" }];
 }
 
-/** The stalls that page now. Their troubles stay open for a minute longer. */
+/** All stalls that page now, even those for whose troubles there is no room. A trouble stays open for a minute longer. */
 export function blockingStalls(state: State, time: number, watch: ProgressWatch): Observation[] {
-  return ofProgress(state, time, watch).flatMap(({ troubles = [] }) => troubles);
+  return ofProgress(state, time, watch, Infinity).flatMap(({ troubles = [] }) => troubles);
 }
 
 /** The name by which commands take the task that is to blame. */
