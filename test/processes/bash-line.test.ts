@@ -223,6 +223,24 @@ test.each([
   expect(running("bash job.sh", text)()[2]?.includes("job.sh uses $X")).toBe(isNeeded);
 });
 
+test.each([
+  ["bash inner.sh", true],
+  ["X=1; echo $X", true],
+  ["# X=1 bash inner.sh\nbash inner.sh", true],
+  ["X=1 bash inner.sh", false],
+  ["export X=1; bash inner.sh", false],
+  ["X=1; source inner.sh", false],
+  ["read X; source inner.sh", false],
+])(
+  "a script's own script needs an exported variable unless it is passed on: %j",
+  (text, isNeeded) => {
+    const scripts = [{ name: "outer.sh", text, isShell: true }];
+    const nested = [{ name: "inner.sh", text: "echo $X", isShell: true }];
+    const [, , script] = bashCommand("bash outer.sh", [""], { exported, scripts, nested });
+    expect(script?.includes("inner.sh uses $X")).toBe(isNeeded);
+  },
+);
+
 test("inputs that run as lines get the notices of a typed line, each once", async () => {
   const noticesOf = async (shell: string) => {
     const given = { stdin: "a &> log\necho $X\necho $X\n", env: exported };
@@ -262,6 +280,11 @@ test.each([
   "echo {} $v; : ${v:=set}",
   "command cd ..; echo {} $PWD",
   "echo {} $i; for i in a; do :; done",
+  "\\cd ..; echo {} $PWD",
+  'c"d" ..; echo {} $PWD',
+  "$(echo cd) ..; echo {} $PWD",
+  "[ {} = 2 ] || echo ${nope?}; echo {}",
+  "[ {} = 2 ] || : > $T/no/file; echo {}",
 ])("a dry run of %j gives each line its own shell", async (line) => {
   const T = mkdtempSync(join(tmpdir(), "skein-dry-"));
   onTestFinished(() => rmSync(T, { recursive: true }));
@@ -282,6 +305,7 @@ test("the line can be recovered from both wrappers", () => {
 test("the released forms report only what differs", () => {
   expect(dialectChecks("[[ a ]] &> b; ((1))", [])).toHaveLength(3);
   expect(dialectChecks("echo '&>' [[ $((1)); grep 'a$'", [])).toEqual([]);
+  expect(dialectChecks('if [ -n "$BASH_VERSION" ]; then [[ a ]]; fi', [])).toEqual([]);
   expect(shellNotices("a $X | b", { cache: true }, exported)).toHaveLength(2);
   expect(unknownNotices(["echo", "{2}"], [""], [])).toHaveLength(1);
   expect(unknownNotices("awk '{print}' {}", [""], [])).toEqual([]);

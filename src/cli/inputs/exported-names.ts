@@ -38,19 +38,25 @@ const isProfile = /(?:^|\/)\.[^/]+$/;
 export function neededVariables(
   line: string,
   known: readonly string[],
-  { exported, passed = [], isHere = false, scripts = [] }: Submitter,
+  { exported, passed = [], isHere = false, scripts = [], nested = [] }: Submitter,
 ): Map<string, string> {
   const isExported = (name: string) => Object.hasOwn(exported, name) && !passed.includes(name);
   const isInherited = (name: string) => isExported(name) && !passesOn(line, name);
   const sourced = sourcesFile(line) ? scripts.filter(({ isShell }) => isShell) : [];
   const isSourced = (name: string, user?: Script) =>
     sourced.some((script) => script !== user && assigns(`${script.text}\n`, name));
+  const isFromCaller = (name: string, user: Script) =>
+    nested.includes(user) &&
+    [...scripts, ...nested].some((caller) => caller !== user && provides(caller, name));
   const needed = new Map<string, string>();
   for (const name of isHere ? implicit.filter(isInherited) : [])
     needed.set(name, "Programs may use");
-  for (const script of scripts.filter(({ name }) => !isProfile.test(name))) {
+  for (const script of [...scripts, ...nested].filter(({ name }) => !isProfile.test(name))) {
     const isWanted = (name: string) =>
-      isInherited(name) && !ofSession.test(name) && !isSourced(name, script);
+      isInherited(name) &&
+      !ofSession.test(name) &&
+      !isSourced(name, script) &&
+      !isFromCaller(name, script);
     const { text, isShell } = script;
     const names = isShell ? usedVariables(text, [], isWanted) : readVariables(text, isWanted);
     for (const name of names) needed.set(name, `${script.name} uses`);
@@ -104,7 +110,7 @@ function hasAssignment(line: string, name: string): boolean {
 }
 
 /** Whether the programs of the line see its assignment. A plain one reaches only a file that the line sources. */
-export function passesOn(line: string, name: string): boolean {
+function passesOn(line: string, name: string): boolean {
   const { outline } = scanLine(line, []);
   const exports = new RegExp(`\\b(?:export|declare\\s+-x)\\s[^;&|\\n]*\\b${name}\\b|\\bset\\s+-a`);
   const assignments = [...outline.matchAll(new RegExp(`(?<![\\w-])${name}=`, "g"))];
@@ -112,6 +118,13 @@ export function passesOn(line: string, name: string): boolean {
   if (assignments.length === 0) return hasAssignment(line, name);
   if (exports.test(outline) || sourcesFile(line)) return true;
   return assignments.some(({ index }) => prefixesCommand.test(outline.slice(index)));
+}
+
+/** Whether the files that a script runs or sources may get the variable from it. */
+export function provides({ text, isShell }: Script, name: string): boolean {
+  if (!isShell || !text.includes(name)) return false;
+  const code = text.replace(/^\s*#.*/gm, "");
+  return passesOn(code, name) || (sourcesFile(code) && assigns(`${code}\n`, name));
 }
 
 const prefixesCommand = /^(?:\w+=[^\s;&|(]*[ \t]+)+(?!\w+=|\d*[<>])[^\s;&|#)]/;

@@ -1,7 +1,7 @@
 // Detects where a line would give another result than in bash with GNU parallel.
 
 import { shellWord } from "../../protocol/command-line.ts";
-import { commandStart, scanLine } from "./bash-syntax.ts";
+import { commandStart, expanding, scanLine } from "./bash-syntax.ts";
 
 /** A command that fails the task unless the condition holds on the worker. */
 export function required(condition: string, message: string): string {
@@ -31,10 +31,11 @@ const operators: readonly Operator[] = [
   ["$'...'", /(?<!\$)\$'/, "echo $'y'"],
 ];
 
-/** Only the worker knows which shell its `sh` is. */
+/** Only the worker knows which shell its `sh` is. A portable line asks that itself, and guards its operators. */
 export function dialectChecks(line: string, known: readonly string[]): string[] {
-  const code = scanLine(line, known).only("command");
-  return bashOperators(code).map(([name, , probe]) =>
+  const { only } = scanLine(line, known);
+  if (/\$\{?BASH_VERSION\b/.test(only(...expanding))) return [];
+  return bashOperators(only("command")).map(([name, , probe]) =>
     required(
       `[ "$(exec 2>/dev/null; eval ${shellWord(probe)})" = y ]`,
       `The line uses ${name}, which sh on this worker would misread. Use --bash instead of --shell.`,

@@ -2,7 +2,13 @@
 // would share a scratch directory or a shard.
 
 import { listed } from "../../protocol/text.ts";
-import { passesOn, readVariables, usedVariables, type Submitter } from "./exported-names.ts";
+import {
+  provides,
+  readVariables,
+  usedVariables,
+  type Script,
+  type Submitter,
+} from "./exported-names.ts";
 
 /** The exceptions configure Slurm's own commands. */
 const ofJob = /^SLURM_(?!CONF|CLUSTERS|JWT|TIME_FORMAT)/;
@@ -34,16 +40,16 @@ export function unsetSlurmVariables(
 ): UnsetVariables | undefined {
   const isWanted = (name: string) => ofJob.test(name) && !passed.includes(name);
   const users = new Map([["the line", usedVariables(line, known, isWanted)]]);
-  const callers = [line];
-  for (const { name, text, isShell } of [...scripts, ...nested]) {
+  const callers: Script[] = [{ name: "the line", text: line, isShell: true }];
+  for (const script of [...scripts, ...nested]) {
+    const { name, text, isShell } = script;
     const isUnset = (variable: string) =>
-      isWanted(variable) &&
-      !callers.some((one) => one.includes(`${variable}=`) && passesOn(one, variable));
+      isWanted(variable) && !callers.some((caller) => provides(caller, variable));
     const needed = isShell
       ? usedVariables(text.replace(withDefault, "$${_"), [], isUnset)
       : readVariables(text, isUnset);
     users.set(name, needed);
-    if (isShell) callers.push(text.replace(/^\s*#.*/gm, ""));
+    callers.push(script);
   }
   const [user] = [...users].find(([, needed]) => needed.length > 0) ?? [];
   if (user === undefined) return undefined;

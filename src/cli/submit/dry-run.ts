@@ -56,8 +56,10 @@ export async function printDryRun(
 
 /** Builtins count wherever they stand, because a redirection or `command` may precede them. */
 const changesShell =
-  /(?<![^\s;&|(){])\w+=|\(\)|(?<![^\s;&|(){])(?:alias|cd|eval|exec|exit|export|for|getopts|read|readonly|set|shift|source|trap|ulimit|umask|unalias|unset|wait)(?![^\s;&|()])/;
-const sourcesOrAssigns = new RegExp(`${commandStart}\\.\\s|\\$\\(\\(|\\$\\{\\w+:?=`);
+  /(?<![^\s;&|(){])\w+=|\(\)|(?<![^\s;&|(){])(?::|alias|cd|eval|exec|exit|export|for|getopts|read|readonly|set|shift|source|trap|ulimit|umask|unalias|unset|wait)(?![^\s;&|()])/;
+const sourcesOrAssigns = new RegExp(`${commandStart}\\.\\s|\\$\\(\\(|\\$\\{\\w+:?[=?]`);
+/** A name that is quoted or computed may be any builtin. */
+const hidesCommand = new RegExp(`${commandStart}[^\\s;&|()]*[\\0\\\\$\`]`);
 /** A subshell shares these with its parent, and a comment would swallow its parenthesis. */
 const needsProcess = /#|\$\{?[$?!]|\breturn\b/;
 
@@ -67,7 +69,9 @@ function scriptLine(argv: readonly string[]): string {
   if (argv[0] !== "sh" || shown !== lineOf(argv, { isFilled: true })) return shown;
   const { only } = scanLine(shown, []);
   const expanded = only(...expanding);
-  const isIsolated = changesShell.test(only("command")) || sourcesOrAssigns.test(expanded);
+  const code = only("command");
+  const isIsolated =
+    changesShell.test(code) || hidesCommand.test(code) || sourcesOrAssigns.test(expanded);
   const isProcess = needsProcess.test(isIsolated ? shown : expanded);
   if (isProcess) return `sh -c ${shellWord(shown)}`;
   return isIsolated ? `( ${shown} )` : shown;

@@ -1,4 +1,4 @@
-// The concurrency key with which `skein map -j` limits its tasks. Only that map has it.
+// The concurrency key with which `skein map -j` limits its tasks. Only that map has it, or one task's maps of the same command.
 
 export function mapKey(digest: string): string {
   return `map-${digest}`;
