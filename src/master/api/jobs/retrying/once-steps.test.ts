@@ -235,6 +235,25 @@ describe("a job's own step", () => {
     },
   );
 
+  // A known fault.
+  describe("a marked child whose task has never begun such a step", () => {
+    let preview: unknown;
+    beforeEach(async () => {
+      const parent = await submit("campaign");
+      const child = await childOf(parent, "post", "invoked");
+      await record(parent, { type: "child", name: "child", value: child, call });
+      await world.post(`/v1/jobs/${child}/tasks/0/mark`, { state: "succeeded" });
+      await fail(world, parent);
+      preview = await retryInBulk(parent, { fromStart: true, dryRun: true });
+    });
+
+    test("starts over with its parent", () => expect(preview).toMatchObject({ ok: true }));
+
+    test.fails("is named before a restart repeats it", () => {
+      expect(JSON.stringify(preview)).toContain("which was marked as succeeded");
+    });
+  });
+
   test("a later loss does not lift the refusal of a job that an earlier one did not list", async () => {
     await record(await submit("post"), start);
     const older = await failed(await submit("post"));
