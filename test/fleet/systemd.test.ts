@@ -35,7 +35,8 @@ describe.skipIf(!mayNetwork)("under systemd's rules (needs root and namespaces)"
   const listed = async () => (await a.client().workers()).items[0];
   const gated = (gate: string) => {
     const file = join(b.home, gate);
-    const script = `echo attempt $SKEIN_ATTEMPT; until [ -e ${file} ]; do sleep 0.05; done`;
+    // A redirected run prints the stdout of only one attempt.
+    const script = `echo attempt $SKEIN_ATTEMPT >&2; until [ -e ${file} ]; do sleep 0.05; done`;
     return { task: run("--", "sh", "-c", script), open: () => writeFileSync(file, "") };
   };
 
