@@ -179,7 +179,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/undos/retries.ts",
     "if (!undo) continue;",
     "continue;",
-    6_500_001,
+    6_500_002,
   ),
   one(
     "ordered key: it is released when its job ends",
