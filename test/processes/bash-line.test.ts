@@ -205,6 +205,8 @@ test.each([
   ["a && { X=1; }; echo $X", true],
   ["a && export A=1 X=1; echo $X", true],
   ["(X=1; a); echo $X", true],
+  ["(X=1); case a in a) b;; esac; echo $X", true],
+  ["X=1; case a in a) if b; then (c); fi;; esac; echo $X", false],
   ["a && b\nX=1\necho $X", false],
   ["f() { local X=1; { a; }; echo $X; }", false],
   ["X=1 Y=$(a b); echo $X", false],
@@ -234,9 +236,11 @@ test.each([
 ])(
   "a script's own script needs an exported variable unless it is passed on: %j",
   (text, isNeeded) => {
-    const scripts = [{ name: "outer.sh", text, isShell: true }];
-    const nested = [{ name: "inner.sh", text: "echo $X", isShell: true }];
-    const [, , script] = bashCommand("bash outer.sh", [""], { exported, scripts, nested });
+    const scripts = [
+      { name: "outer.sh", text, isShell: true },
+      { name: "inner.sh", text: "echo $X", isShell: true },
+    ];
+    const [, , script] = bashCommand("bash outer.sh", [""], { exported, scripts });
     expect(script?.includes("inner.sh uses $X")).toBe(isNeeded);
   },
 );

@@ -11,12 +11,12 @@ import {
   neededVariables,
   sourcesFile,
   type Submitter,
-  usedVariables,
   variableRemedy,
 } from "./exported-names.ts";
 import { withPipelineCheck } from "./last-pipeline.ts";
 import { complaint, required, unknownPlaceholders } from "./line-checks.ts";
 import { unsetSlurmVariables } from "./slurm-variables.ts";
+import { usedVariables } from "./variable-uses.ts";
 
 const noSlots =
   "There are no slot numbers. Use {#} for a unique number, or --needs gpu=1 for a GPU.";

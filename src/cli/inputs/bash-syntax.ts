@@ -148,3 +148,6 @@ export function literalPattern(text: string): string {
 /** A pattern for what precedes the name of a command. */
 export const commandStart =
   "(?:^|[;&|(){!`\\n]|\\b(?:if|elif|then|else|do|while|until|time)\\s)\\s*";
+
+/** A pattern for what precedes the text that another shell, or the same one, runs later. */
+export const innerShell = "\\b(?:(?:ba)?sh\\s+(?:-\\w+\\s+)*-\\w*c|eval|trap)\\s+";

@@ -2,13 +2,9 @@
 
 import { listed } from "../../protocol/text.ts";
 import { commandStart, scanLine } from "./bash-syntax.ts";
-import {
-  exportedFunctions,
-  functionRemedy,
-  usedVariables,
-  variableRemedy,
-} from "./exported-names.ts";
+import { exportedFunctions, functionRemedy, variableRemedy } from "./exported-names.ts";
 import { bashOperators, quotedPlaceholders, unknownPlaceholders } from "./line-checks.ts";
+import { usedVariables } from "./variable-uses.ts";
 
 /** A line of --shell, or a program and its arguments. */
 type Typed = readonly string[] | string;

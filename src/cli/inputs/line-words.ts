@@ -5,6 +5,12 @@ import { scanLine } from "./bash-syntax.ts";
 const tokens = /(&?>[>&|]?|<+)|([;&|()`\n])|(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^\s;&|()`<>'"\\])+/gs;
 const quoting = /'([^']*)'|"((?:\\.|[^"\\])*)"|\\(.)/gs;
 
+/** The words that may precede the name of a program. */
+export const prefixes = /^(?:\w+=.*|[!{]|if|elif|then|else|do|while|until)$/s;
+/** These programs run none of their operands. */
+export const utilities =
+  /^(?:cat|cp|mv|rm|ln|ls|tee|touch|chmod|echo|printf|test|\[+|[ef]?grep|rg|wc|head|tail|cut|sort|diff|cmp|tar|g?zip|rsync|git|\w+sum)$/;
+
 /** A redirection operator is a word of its own. */
 export function commandsOf(line: string): string[][] {
   const { syntax } = scanLine(line, []);
@@ -22,4 +28,8 @@ export function commandsOf(line: string): string[][] {
     else commands.at(-1)?.push(operator ?? word.replace(quoting, unquoted));
   }
   return [...commands, ...substituted].filter((words) => words.length > 0);
+}
+
+export function takesOnlyData(words: readonly string[]): boolean {
+  return utilities.test(words.find((word) => !prefixes.test(word)) ?? "");
 }

@@ -2,13 +2,8 @@
 // would share a scratch directory or a shard.
 
 import { listed } from "../../protocol/text.ts";
-import {
-  provides,
-  readVariables,
-  usedVariables,
-  type Script,
-  type Submitter,
-} from "./exported-names.ts";
+import type { Submitter } from "./exported-names.ts";
+import { inheritedUses } from "./script-variables.ts";
 
 /** The exceptions configure Slurm's own commands. */
 const ofJob = /^SLURM_(?!CONF|CLUSTERS|JWT|TIME_FORMAT)/;
@@ -36,24 +31,16 @@ export interface UnsetVariables {
 export function unsetSlurmVariables(
   line: string,
   known: readonly string[],
-  { passed = [], scripts = [], nested = [] }: Submitter,
+  { passed = [], scripts = [] }: Submitter,
 ): UnsetVariables | undefined {
   const isWanted = (name: string) => ofJob.test(name) && !passed.includes(name);
-  const users = new Map([["the line", usedVariables(line, known, isWanted)]]);
-  const callers: Script[] = [{ name: "the line", text: line, isShell: true }];
-  for (const script of [...scripts, ...nested]) {
-    const { name, text, isShell } = script;
-    const isUnset = (variable: string) =>
-      isWanted(variable) && !callers.some((caller) => provides(caller, variable));
-    const needed = isShell
-      ? usedVariables(text.replace(withDefault, "$${_"), [], isUnset)
-      : readVariables(text, isUnset);
-    users.set(name, needed);
-    callers.push(script);
-  }
-  const [user] = [...users].find(([, needed]) => needed.length > 0) ?? [];
-  if (user === undefined) return undefined;
-  const names = [...new Set([...users.values()].flat())];
+  const withoutDefaults = scripts.map((script) =>
+    script.isShell ? { ...script, text: script.text.replace(withDefault, "$${_") } : script,
+  );
+  const uses = inheritedUses(line, known, withoutDefaults, isWanted);
+  if (uses.length === 0) return undefined;
+  const user = uses[0]?.script?.name ?? "the line";
+  const names = [...new Set(uses.map(({ name }) => name))];
   const valueOf = (name: string) => {
     const value = replacements.get(name);
     // Bash rejects the brackets, so the advice cannot be pasted without a value.

@@ -8,7 +8,7 @@ import { readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, delimiter, isAbsolute, join, resolve } from "node:path";
 import { lineOf } from "../../protocol/wrapped-line.ts";
-import { commandsOf } from "../inputs/line-words.ts";
+import { commandsOf, prefixes, utilities } from "../inputs/line-words.ts";
 
 export interface LocalScript {
   /** As the command spells it. */
@@ -27,15 +27,12 @@ interface Place {
 /** So many fit into a label. */
 const scriptsMax = 16;
 const scriptBytesMax = 32 * 2 ** 20;
-const prefixes = /^(?:\w+=.*|[!{]|if|elif|then|else|do|while|until)$/s;
 const shells = /^(?:ba|da|k|z)?sh$/;
 const interpreters =
   /^(?:(?:ba|da|k|z)?sh|source|\.|(?:python|pypy|perl|ruby|php|lua)[\d.]*|node|tsx|Rscript|julia)$/;
 const launchers = /^(?:env|exec|time|timeout|nice|nohup|stdbuf|taskset|xargs|srun|mpirun|mpiexec)$/;
 /** Their operands are data, and a script follows -f. */
 const filters = /^(?:[gm]?awk|sed|jq|make|psql)$/;
-const utilities =
-  /^(?:cat|cp|mv|rm|ln|ls|tee|touch|chmod|echo|printf|test|\[+|[ef]?grep|rg|wc|head|tail|cut|sort|diff|cmp|tar|g?zip|rsync|git|\w+sum)$/;
 const extensions = /\.(?:(?:ba|z)?sh|py|r|rmd|jl|pl|rb|php|lua|[cm]?[jt]s|awk|m|do|tcl|ps1|jar)$/i;
 const outputs = /^(?:&?>[>&|]?|-o|--?(?:out|log|dest|save)[\w-]*)$/;
 

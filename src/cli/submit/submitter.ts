@@ -4,7 +4,8 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { shellWord } from "../../protocol/command-line.ts";
 import { unsetSlurmVariables } from "../inputs/slurm-variables.ts";
-import type { Script, Submitter } from "../inputs/exported-names.ts";
+import type { Submitter } from "../inputs/exported-names.ts";
+import type { Script } from "../inputs/script-variables.ts";
 import type { CommandFlags } from "./command-options.ts";
 import { type LocalScript, localScripts } from "./local-scripts.ts";
 
@@ -26,11 +27,9 @@ export function submitterOf(
       .filter(({ path }) => seen.size < scriptsMax && !seen.has(path) && seen.add(path))
       .flatMap(scriptOf);
   const scripts = scriptsOf(line);
-  const all = [...scripts];
   // The loop also visits the scripts that it appends.
-  for (const { text, isShell } of all) if (isShell) all.push(...scriptsOf(text));
-  const nested = all.slice(scripts.length);
-  return { exported, passed: Object.keys(env), isHere: here, scripts, nested };
+  for (const { text, isShell } of scripts) if (isShell) scripts.push(...scriptsOf(text));
+  return { exported, passed: Object.keys(env), isHere: here, scripts };
 }
 
 /** The released forms keep running where --bash refuses. */
