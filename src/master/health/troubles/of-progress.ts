@@ -13,44 +13,55 @@ import type { ProgressWatch, WorkStall } from "../progress/progress-watch.ts";
 import { silentMsOf } from "../progress/silences.ts";
 import { asTrouble, bad, tasksWait, warn, type Observation, type Problem } from "./problem.ts";
 
-export function ofProgress(
-  state: State,
-  time: number,
-  watch: ProgressWatch,
-  eachMax: number = pastLimits.troublesEachMax,
-): Problem[] {
-  const byQueue = new Map<string, { readonly worst: WorkStall; waiting: number }>();
+export function ofProgress(state: State, time: number, watch: ProgressWatch): Problem[] {
+  const { troublesEachMax } = pastLimits;
   const blamed = new Set<string>();
   const byTask = new Map<string, { readonly oldest: WorkStall; all: number }>();
   for (const stall of watch.found) {
     const { task } = stall.job.spec;
     if (stall.blocked) {
-      const { queue } = stall.blocked.spec;
-      const lines = byQueue.get(queue) ?? { worst: stall, waiting: 0 };
-      byQueue.set(queue, lines);
-      // Lines of different kinds may contain the same tasks.
-      if (stall.line === lines.worst.line && stall.cause === lines.worst.cause)
-        lines.waiting += stall.waiting;
       if (stall.attempt) blamed.add(task);
     } else if (!blamed.has(task)) {
       const hung = byTask.get(task) ?? { oldest: stall, all: 0 };
       if (hung.all++ === 0) byTask.set(task, hung);
     }
   }
-  const isPaged = (queue: string) => byQueue.get(queue)?.worst.level === "bad";
-  const inherited = [...inheritedStalls(state, watch)].filter(([queue]) => !isPaged(queue));
-  for (const [queue] of inherited) byQueue.delete(queue);
-  const first = <T>(all: Iterable<T>) => [...all].slice(0, eachMax);
+  const first = <T>(all: Iterable<T>) => [...all].slice(0, troublesEachMax);
   return [
-    ...inherited.map(([, problem]) => problem),
-    ...first(byQueue).map(([queue, { worst, waiting }]) =>
-      blocking(state, time, queue, { ...worst, waiting }),
-    ),
+    ...ofStalledQueues(state, time, watch, troublesEachMax),
     ...first(byTask.values()).map(({ oldest, all }) => hanging(oldest, all)),
     ...first(watch.deferring).map(deferring),
     ...first(new Map(watch.cutOffs.map((one) => [one.job.kind.spec.task, one])).values()).map(
       cutOff,
     ),
+  ];
+}
+
+/** `most` does not count the stalls that an earlier leader has found. */
+function ofStalledQueues(
+  state: State,
+  time: number,
+  watch: ProgressWatch,
+  most: number,
+): Problem[] {
+  const byQueue = new Map<string, { readonly worst: WorkStall; waiting: number }>();
+  for (const stall of watch.found) {
+    if (!stall.blocked) continue;
+    const { queue } = stall.blocked.spec;
+    const lines = byQueue.get(queue) ?? { worst: stall, waiting: 0 };
+    byQueue.set(queue, lines);
+    // Lines of different kinds may contain the same tasks.
+    if (stall.line === lines.worst.line && stall.cause === lines.worst.cause)
+      lines.waiting += stall.waiting;
+  }
+  const isPaged = (queue: string) => byQueue.get(queue)?.worst.level === "bad";
+  const inherited = [...inheritedStalls(state, watch)].filter(([queue]) => !isPaged(queue));
+  for (const [queue] of inherited) byQueue.delete(queue);
+  return [
+    ...inherited.map(([, problem]) => problem),
+    ...[...byQueue]
+      .slice(0, most)
+      .map(([queue, { worst, waiting }]) => blocking(state, time, queue, { ...worst, waiting })),
   ];
 }
 
@@ -66,9 +77,9 @@ export function worstStalls(stalls: readonly Problem[], most: number): Problem[]
   return [...stalls.slice(0, most), { ...next, text, hint: null, link: "/queues" }];
 }
 
-/** All stalls that page now, even those for whose troubles there is no room. A trouble stays open for a minute longer. */
+/** Every stall that pages now, including those beyond the limit on troubles. A trouble stays open for a minute longer. */
 export function blockingStalls(state: State, time: number, watch: ProgressWatch): Observation[] {
-  return ofProgress(state, time, watch, Infinity).flatMap(({ troubles = [] }) => troubles);
+  return ofStalledQueues(state, time, watch, Infinity).flatMap(({ troubles = [] }) => troubles);
 }
 
 /** The name by which commands take the task that is to blame. */
