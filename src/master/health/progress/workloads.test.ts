@@ -4,6 +4,7 @@
 // The times are those of the finders, so they leave out the patience with which a trouble is shown and journaled.
 // There is no database here, so the rows marked "given" begin with what a master would have measured.
 
+import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { appWorker, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { command, needs } from "../../../core/flows/flows.fixture.ts";
@@ -810,6 +811,58 @@ describe.for([
     const workload = started(...setUps);
     expect(workload.run(1_080)).toBe(changes);
     for (const { hint } of workload.problems()) expect(hint ?? "").not.toContain("cancel");
+  });
+});
+
+describe("generated jobs that cut each other off", () => {
+  const ways = { replacement: latest, debounce, cancel: undefined };
+  const handlers = { hangs, prints, advances: steps(Infinity), invokes: invokes(hangs) };
+  const workers = { hosted, places: places(2), taskLimit: taskLimit(2), processes: processes() };
+  const keysOf = <T extends object>(table: T) =>
+    fc.constantFrom(...(Object.keys(table) as (keyof T)[]));
+  const streams = fc.record({
+    way: keysOf(ways),
+    handler: keysOf(handlers),
+    worker: keysOf(workers),
+    gaps: fc.array(fc.integer({ min: 8, max: 120 }), { minLength: 1, maxLength: 4 }),
+    hasTraffic: fc.boolean(),
+  });
+  type Stream = typeof streams extends fc.Arbitrary<infer T> ? T : never;
+
+  /** Enqueues a job after each gap, in a cycle. Without a unique name, the caller cancels the previous one. */
+  function changesOf({ way, worker, gaps, hasTraffic }: Stream, script: Script, seconds: number) {
+    const w = started(workers[worker]);
+    if (hasTraffic) w.every(3, () => w.add(quick, {}, "other"));
+    const enqueue = (round: number) => {
+      const job = w.add(script, ways[way]);
+      w.after(gaps[round % gaps.length] ?? 0, () => {
+        if (way === "cancel" && job.ended === "") w.cancel(job);
+        enqueue(round + 1);
+      });
+    };
+    enqueue(0);
+    return w.run(seconds);
+  }
+
+  test("are reported if none finishes, and page if a unique name's jobs hang", () => {
+    const property = fc.property(streams, (stream) => {
+      const { way, handler, gaps } = stream;
+      // A debounce lets the running job continue, so one that advances is healthy.
+      fc.pre(way !== "debounce" || handler !== "advances");
+      const pages = way !== "cancel" && (handler === "hangs" || handler === "prints");
+      const gap = Math.max(...gaps);
+      const changes = changesOf(stream, handlers[handler], pages ? 610 + gap : 70 + 6 * gap);
+      expect(changes).toMatch(pages ? /bad \d+ WorkStalled$/ : /^warn/);
+    });
+    fc.assert(property, { numRuns: 40 });
+  });
+
+  test("are not reported if some finish within a minute of each other", () => {
+    const property = fc.property(streams, (stream) => {
+      const gaps = [...stream.gaps.map((gap) => 1 + (gap % 8)), 20];
+      expect(changesOf({ ...stream, gaps }, takes(10), 400)).toBe("");
+    });
+    fc.assert(property, { numRuns: 20 });
   });
 });
 

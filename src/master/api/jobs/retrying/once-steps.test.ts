@@ -1,5 +1,6 @@
 // What retries do with a step that has `once` and has begun. The tests play the worker w1.
 
+import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
 import { stepsSchema } from "../../../../protocol/apps/step-views.ts";
@@ -702,4 +703,96 @@ describe("the evidence for an undo", () => {
     await fail(world, again, task);
     expect(await evidenceOf(again)).toMatchObject({ steps: task === 0 ? ["publish"] : [] });
   });
+});
+
+describe("in generated histories", () => {
+  /** A retry waits until the worker has stopped the attempt. */
+  async function cancel(id: string): Promise<void> {
+    await running(world, id);
+    await world.post(`/v1/jobs/${id}/cancel`, {});
+    await world.report(w1, id, [{ task: 0, attempt: 1, code: endReasons.cancelled.code }]);
+  }
+
+  /** How a child ends, and whether its step may then have had its effect. */
+  const fates = {
+    succeeded: [false, (id) => succeed(world, id)],
+    failed: [false, (id) => failed(id)],
+    withdrawn: [false, (id) => failed(id, start, withdrawal)],
+    cancelled: [false, cancel],
+    published: [true, (id) => record(id, start, value("publish")).then(() => succeed(world, id))],
+    interrupted: [true, (id) => failed(id, start)],
+    marked: [true, (id) => world.post(`/v1/jobs/${id}/tasks/0/mark`, { state: "succeeded" })],
+  } satisfies Record<string, [boolean, (id: string) => Promise<unknown>]>;
+  const children = fc.record({
+    fate: fc.constantFrom(...(Object.keys(fates) as (keyof typeof fates)[])),
+    isInvoked: fc.boolean(),
+    isNested: fc.boolean(),
+  });
+  const families = fc.record({
+    all: fc.array(children, { minLength: 1, maxLength: 4 }),
+    resumes: fc.nat(2),
+  });
+
+  // Otherwise the task is not known to use `once`, which is the known fault above.
+  beforeEach(async () => void (await record(await submit("post"), start)));
+
+  async function addChild(parent: string, task: string, step: string | undefined) {
+    if (step === undefined) return childOf(parent, task, "submitted");
+    const spec = { task, code, labels: { [stepLabel]: step } };
+    const id = String((await asAttempt(parent, "/v1/jobs", { spec, inputs: [null] }))["id"]);
+    await record(parent, { type: "child", name: step, value: id, call });
+    return id;
+  }
+
+  test.for(fc.sample(families, 30))(
+    "a restart names exactly the children that it would repeat: %j",
+    async ({ all, resumes }) => {
+      let parent = await submit("campaign");
+      const effects = new Map<string, boolean>();
+      for (const [i, { fate, isInvoked, isNested }] of all.entries()) {
+        const step = isInvoked ? `call ${i}` : undefined;
+        const above = isNested ? await addChild(parent, "campaign", step) : parent;
+        const child = await addChild(above, "post", step);
+        const [hasEffect, end] = fates[fate];
+        await end(child);
+        effects.set(child.slice(0, 8), hasEffect);
+        if (isNested) await succeed(world, above);
+      }
+      await failed(parent);
+      for (let i = 0; i < resumes; i++) parent = await failed((await retry(parent)).id);
+      const repeated = [...effects].filter(([, hasEffect]) => hasEffect).map(([id]) => id);
+      const namedIn = (text = "") => [...effects.keys()].filter((id) => text.includes(id));
+      const preview = await retryInBulk(parent, { fromStart: true, dryRun: true });
+      expect([preview?.ok, namedIn(preview?.message)]).toEqual([repeated.length === 0, repeated]);
+      const { warnings = [] } = await retry(parent, { fromStart: true });
+      expect(namedIn(warnings.filter((one) => one.includes("`once`")).join())).toEqual(repeated);
+    },
+  );
+
+  const moves = fc.constantFrom("submit", "fail", "lose", "acknowledge");
+
+  test.for(fc.sample(fc.array(moves, { minLength: 8, maxLength: 14 }), 20).map((all) => ({ all })))(
+    "a bulk retry refuses exactly the jobs that an acknowledgement did not list: %j",
+    async ({ all }) => {
+      const [unfinished, ended, unlisted] = [[] as string[], [] as string[], new Set<string>()];
+      /** By batch, the jobs that existed at each loss that awaits its acknowledgement. */
+      const losses = new Map<number, string[]>();
+      for (const [i, move] of all.entries()) {
+        world.clock.pass(10);
+        if (move === "submit") unfinished.push(await submit("post"));
+        if (move === "fail") ended.push(await failed(unfinished.shift() ?? (await submit("post"))));
+        if (move === "lose") {
+          await lose(String(i + 1));
+          losses.set(i + 1, [...unfinished, ...ended]);
+        }
+        for (const [batch, exposed] of move === "acknowledge" ? [...losses].slice(0, 1) : []) {
+          await propose(world.master, { kind: "acknowledgeLoss", batch });
+          losses.delete(batch);
+          for (const id of exposed) if (ended.includes(id)) unlisted.add(id);
+        }
+      }
+      for (const id of ended)
+        expect((await retryInBulk(id, { dryRun: true }))?.ok, id).toBe(!unlisted.has(id));
+    },
+  );
 });
