@@ -7,7 +7,7 @@ import { errorKinds, isErrorCode, type ErrorCode } from "../protocol/errors.ts";
 import type { PhaseCounts } from "../protocol/model.ts";
 import type { JobView, TaskView, WorkerView } from "../protocol/views.ts";
 import type { DoctorIo } from "./doctor/examine.ts";
-import { wellMachine } from "./doctor/machine.fixture.ts";
+import { healthyMachine } from "./doctor/machine.fixture.ts";
 import type { MachineProbe } from "./doctor/machine.ts";
 import type { Sink } from "./process/io.ts";
 import { runCli } from "./program.ts";
@@ -36,7 +36,7 @@ export interface FakeIo extends DoctorIo {
 }
 
 export function fakeIo(options: FakeOptions = {}): FakeIo {
-  const { env = {}, columns, stdin = "", machine = wellMachine } = options;
+  const { env = {}, columns, stdin = "", machine = healthyMachine } = options;
   const text = { stdout: "", stderr: "" };
   const pieces: Piece[] = [];
   const listeners = new Set<() => void>();

@@ -10,7 +10,7 @@ import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "./cluster.fixt
 import { newestBackup } from "./backups.ts";
 import { worstOf, type Finding, type Level } from "./finding.ts";
 import * as local from "./local-checks.ts";
-import { wellMachine } from "./machine.fixture.ts";
+import { healthyMachine } from "./machine.fixture.ts";
 import * as machine from "./machine.ts";
 import * as reported from "./reported-checks.ts";
 
@@ -372,7 +372,7 @@ describe("this machine", () => {
   });
 
   test("is all that is looked at while no cluster is known", async () => {
-    const { measureFsyncMs } = wellMachine;
+    const { measureFsyncMs } = healthyMachine;
     const here = { env: { SKEIN_DATA: dir }, machine: { ...machine, measureFsyncMs } };
     const ran = await run("doctor", here);
     expect(ran).toMatchObject({ code: 0, stderr: "" });

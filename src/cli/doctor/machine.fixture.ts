@@ -1,7 +1,7 @@
 import type { MachineProbe } from "./machine.ts";
 
-/** A machine without problems. The real one has a slow disk or a taken port whenever other tests run. */
-export const wellMachine: MachineProbe = {
+/** A real probe can see a slow disk or a port in use while other tests run. */
+export const healthyMachine: MachineProbe = {
   placeOf: async (dir) => {
     const size = { freeBytes: 50 * 2 ** 30, totalBytes: 100 * 2 ** 30 };
     const fileSystem = { kind: "disk" } as const;

@@ -24,7 +24,7 @@ import { encodeRecord } from "../../protocol/outcome-stream.ts";
 import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "../doctor/cluster.fixture.ts";
 import { counts, fakeJob, fakeTask, fakeWorker, noon, page, problem } from "../fakes.fixture.ts";
 import { work, type FakeRoutes } from "../fakes.fixture.ts";
-import { wellMachine } from "../doctor/machine.fixture.ts";
+import { healthyMachine } from "../doctor/machine.fixture.ts";
 import type { MachineProbe } from "../doctor/machine.ts";
 import { recoveryRound, type RecoveryRequest } from "./recovery.fixture.ts";
 import { streamOf } from "./stream.fixture.ts";
@@ -486,7 +486,7 @@ export function worldRoutes(url: () => string): FakeRoutes {
 }
 
 /** A machine with exactly one problem. */
-export const machine: MachineProbe = { ...wellMachine, openFilesLimit: () => 1_024 };
+export const machine: MachineProbe = { ...healthyMachine, openFilesLimit: () => 1_024 };
 
 const heldBack = {
   id: "4f2a91c07be3d816",

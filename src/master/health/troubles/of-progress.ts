@@ -37,12 +37,12 @@ export function ofProgress(state: State, time: number, watch: ProgressWatch): Pr
   ];
 }
 
-/** `most` does not count the stalls that an earlier leader has found. */
+/** The limit does not apply to the stalls that an earlier leader has found. */
 function ofStalledQueues(
   state: State,
   time: number,
   watch: ProgressWatch,
-  most: number,
+  limit: number,
 ): Problem[] {
   const byQueue = new Map<string, { readonly worst: WorkStall; waiting: number }>();
   for (const stall of watch.found) {
@@ -60,7 +60,7 @@ function ofStalledQueues(
   return [
     ...inherited.map(([, problem]) => problem),
     ...[...byQueue]
-      .slice(0, most)
+      .slice(0, limit)
       .map(([queue, { worst, waiting }]) => blocking(state, time, queue, { ...worst, waiting })),
   ];
 }
