@@ -8,7 +8,21 @@ import { bashCommand } from "../../src/cli/inputs/bash-line.ts";
 import { submitterOf } from "../../src/cli/submit/submitter.ts";
 import { folderWith } from "../../src/files/folder.fixture.ts";
 
-const uses = ['echo "<$NAME>"', "echo $((NAME + 1))", "awk -f read.awk"];
+const uses = [
+  'echo "<$NAME>"',
+  "echo $((NAME + 1))",
+  "awk -f read.awk",
+  'source .env; echo "$COPY"',
+];
+/** These only look like assignments. */
+const decoys = [
+  ": # export NAME=1\n:",
+  ': "To override it: export NAME=1;"',
+  ": we read 'NAME'",
+  ": <<END\nNAME=1\nEND\n:",
+  "export NAME=1 | cat",
+  "g() { return; }",
+];
 const settings = [
   "NAME=1",
   "export NAME=1",
@@ -29,6 +43,9 @@ const calls = [
   "NAME=$(echo 1) bash FILE",
   "env NAME=1 bash FILE",
   "bash FILE NAME=1",
+  'OPTIONS="-v NAME=1" bash FILE',
+  "source FILE | cat",
+  'source "$(dirname "$0")/FILE"',
   "bash -c 'NAME=1 bash FILE'",
   'echo "$(bash FILE)"',
   "chmod +x FILE && NAME=1 bash FILE",
@@ -45,14 +62,15 @@ const branches = [
   "for i in 1; do BODY; done",
   "(BODY)",
   "f() { BODY; }",
+  "true && return 2> /dev/null; BODY",
 ];
 
-/** A script runs only later ones, so that it ends. */
+/** Scripts call only later ones, which prevents recursion. */
 const scriptNames = ["a.sh", "b.sh", "c.sh"];
 
 function textOf(callees: readonly string[], wrappers: readonly string[]): fc.Arbitrary<string> {
   const runs = callees.flatMap((file) => calls.map((call) => call.replaceAll("FILE", file)));
-  const kinds = [uses, settings, settings, runs, runs].filter((kind) => kind.length > 0);
+  const kinds = [uses, decoys, settings, settings, runs, runs].filter((kind) => kind.length > 0);
   const statement = fc
     .tuple(fc.oneof(...kinds.map((kind) => fc.constantFrom(...kind))), fc.constantFrom(...wrappers))
     .map(([body, wrapper]) => wrapper.replace("BODY", () => body));
@@ -63,7 +81,8 @@ function textOf(callees: readonly string[], wrappers: readonly string[]): fc.Arb
 
 function programsWith(wrappers: readonly string[]): fc.Arbitrary<string[]> {
   return fc.tuple(
-    textOf(scriptNames, wrappers),
+    // A line has no directory of its own.
+    textOf(scriptNames, wrappers).map((line) => line.replaceAll('$(dirname "$0")', ".")),
     ...scriptNames.map((_, i) => textOf(scriptNames.slice(i + 1), wrappers)),
   );
 }
@@ -72,6 +91,7 @@ async function judge(program: readonly string[], name: string) {
   const [line = "", ...texts] = program.map((text) => text.replaceAll("NAME", name));
   const at = await folderWith({
     ...Object.fromEntries(scriptNames.map((file, i) => [file, texts[i] ?? ""])),
+    ".env": `COPY=$${name}`,
     "settings.env": `${name}=1`,
     "read.awk": `BEGIN { print "<" ENVIRON["${name}"] ">" }`,
   });
@@ -100,12 +120,15 @@ describe.skipIf(process.platform === "win32").each(["LIMIT", "SLURM_JOB_ID"])("%
   const runs = { numRuns: 200 };
 
   test("stops every line whose output depends on it", async () => {
+    let needed = 0;
     const wrappers = [...branches, ...branches.map(() => "BODY")];
     const property = fc.asyncProperty(programsWith(wrappers), async (program) => {
       const { isNeeded, isRefused } = await judge(program, name);
       if (isNeeded) expect(isRefused).toBe(true);
+      needed += Number(isNeeded);
     });
     await fc.assert(property, runs);
+    expect(needed).toBeGreaterThan(runs.numRuns / 10);
   });
 
   test("stops a line without branches only if its output depends on it", async () => {
@@ -117,4 +140,22 @@ describe.skipIf(process.platform === "win32").each(["LIMIT", "SLURM_JOB_ID"])("%
     });
     await fc.assert(property, runs);
   });
+});
+
+test.for([
+  ["X=1 python3 -m pkg.run | cat", false],
+  ["python3 -m pkg.run; X=1 true", true],
+  ["source a/env.sh; echo $X; bash b/env.sh", true],
+  ["source b/env.sh; echo $X; bash a/env.sh", false],
+  ["bash a/start.sh", true],
+] as const)("the scripts of %j are found: X is needed: %s", async ([line, isNeeded]) => {
+  const at = await folderWith({
+    "pkg/run.py": 'os.environ["X"]',
+    "a/env.sh": "Y=1",
+    "b/env.sh": "X=1",
+    "a/start.sh": 'cd "$(dirname "$0")"\n./job.sh',
+    "a/job.sh": "echo $X",
+  });
+  const command = bashCommand(line, [], submitterOf(line, { cwd: at() }, { X: "7" }));
+  expect(command.join().includes("uses $X")).toBe(isNeeded);
 });

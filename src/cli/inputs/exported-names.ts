@@ -2,7 +2,7 @@
 
 import { commandStart, innerShell, literalPattern, scanLine } from "./bash-syntax.ts";
 import { inheritedUses, type Script } from "./script-variables.ts";
-import { passes } from "./variable-uses.ts";
+import { reachesChild, upTo } from "./variable-uses.ts";
 
 /** What a line of --bash is checked against. */
 export interface Submitter {
@@ -19,7 +19,7 @@ const implicit = ["LC_ALL", "LC_COLLATE", "TZ"];
 /** They describe a login, not the work. A script that mentions one can usually do without it. */
 const ofSession = /^(?:PS\d|DISPLAY|COLORTERM|COLUMNS|LINES|TMPDIR|(?:SSH|XDG|LS)_\w+)$/;
 /** A file such as .bashrc sets up an environment, and does not depend on one. */
-const isProfile = /(?:^|\/)\.[^/]+$/;
+const isProfile = /(?:^|\/)\.(?:\w*shrc|\w*profile|bash_\w+)$/;
 
 /** Maps each exported variable that the command needs, and that --env does not pass, to the subject of a message. */
 export function neededVariables(
@@ -36,12 +36,15 @@ export function neededVariables(
       needed.set(name, `${script.name} uses`);
   }
   for (const name of isHere ? implicit.filter(isExported) : [])
-    if (!needed.has(name) && !passesToAny(line, name)) needed.set(name, "Programs may use");
+    if (!needed.has(name) && !reachesAnyCommand(line, name)) needed.set(name, "Programs may use");
   return needed;
 }
 
-function passesToAny(line: string, name: string): boolean {
-  return [...line.matchAll(/[;&|\n]|$/g)].some(({ index }) => passes(line.slice(0, index), name));
+function reachesAnyCommand(line: string, name: string): boolean {
+  const code = { text: line, outline: scanLine(line, []).outline };
+  return [...line.matchAll(/[\s;&|]|$/g)].some(({ index }) =>
+    reachesChild(upTo(code, index), name),
+  );
 }
 
 export function exportedFunctions(line: string, env: NodeJS.ProcessEnv): string[] {
