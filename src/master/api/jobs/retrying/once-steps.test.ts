@@ -71,6 +71,14 @@ async function childOf(parent: string, task: string, how: string, attempt = 1): 
   return String((await asAttempt(parent, path, { spec, inputs: [null] }, attempt))["id"]);
 }
 
+/** Unlike `childOf`, it also records the call in the parent. */
+async function invoke(parent: string, task: string, step: string): Promise<string> {
+  const spec = { task, code, labels: { [stepLabel]: step } };
+  const id = String((await asAttempt(parent, "/v1/jobs", { spec, inputs: [null] }))["id"]);
+  await record(parent, { type: "child", name: step, value: id, call });
+  return id;
+}
+
 async function failed(id: string, ...add: StepAsk[]): Promise<string> {
   if (add.length > 0) await record(id, ...add);
   await fail(world, id);
@@ -205,9 +213,7 @@ describe("a job's own step", () => {
     const parent = await submit("campaign");
     const children: string[] = [];
     for (const step of ["a", "b", "c"]) {
-      const spec = { task: "post", code, labels: { [stepLabel]: step } };
-      const id = String((await asAttempt(parent, "/v1/jobs", { spec, inputs: [null] }))["id"]);
-      await record(parent, { type: "child", name: step, value: id, call });
+      const id = await invoke(parent, "post", step);
       await record(id, start, value("publish"));
       await succeed(world, id);
       children.push(id.slice(0, 8));
@@ -736,13 +742,8 @@ describe("in generated histories", () => {
   // Otherwise the task is not known to use `once`, which is the known fault above.
   beforeEach(async () => void (await record(await submit("post"), start)));
 
-  async function addChild(parent: string, task: string, step: string | undefined) {
-    if (step === undefined) return childOf(parent, task, "submitted");
-    const spec = { task, code, labels: { [stepLabel]: step } };
-    const id = String((await asAttempt(parent, "/v1/jobs", { spec, inputs: [null] }))["id"]);
-    await record(parent, { type: "child", name: step, value: id, call });
-    return id;
-  }
+  const addChild = (parent: string, task: string, step: string | undefined) =>
+    step === undefined ? childOf(parent, task, "submitted") : invoke(parent, task, step);
 
   test.for(fc.sample(families, 30))(
     "a restart names exactly the children that it would repeat: %j",
