@@ -5,6 +5,7 @@ import { execFileSync } from "node:child_process";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { bashCommand } from "../../src/cli/inputs/bash-line.ts";
+import { neededVariables } from "../../src/cli/inputs/exported-names.ts";
 import { submitterOf } from "../../src/cli/submit/submitter.ts";
 import { folderWith } from "../../src/files/folder.fixture.ts";
 
@@ -158,4 +159,28 @@ test.for([
   });
   const command = bashCommand(line, [], submitterOf(line, { cwd: at() }, { X: "7" }));
   expect(command.join().includes("uses $X")).toBe(isNeeded);
+});
+
+test.for([
+  "TZ=UTC0 printenv",
+  "TZ=UTC0 A='x y' printenv",
+  "env TZ=UTC0 printenv",
+  "export TZ=UTC0;printenv",
+  'export TZ=UTC0; all=$(printenv); echo "$all"',
+  'all=$(TZ=UTC0 printenv); echo "$all"',
+  "bash -c 'TZ=UTC0 printenv'",
+  "bash -c 'export TZ=UTC0; printenv'",
+  'bash -c "cd .; TZ=UTC0 printenv"',
+  'all=$(TZ=UTC0; printenv); echo "$all"',
+  "TZ=UTC0; printenv",
+  "TZ=UTC0 ; printenv",
+  "TZ=UTC0 A=1; printenv",
+  "TZ=UTC0 A='x y'; printenv",
+  "TZ=UTC0 2>/dev/null; printenv",
+  "bash -c 'TZ=UTC0 A=1; printenv'",
+])("with --here, %j needs the submitter's time zone unless its program gets another", (line) => {
+  const env = { PATH: process.env["PATH"] };
+  const isSet = execFileSync("bash", ["-c", line], { env, encoding: "utf8" }).includes("TZ=UTC0");
+  const needed = neededVariables(line, [], { exported: { TZ: "UTC-9" }, isHere: true });
+  expect(needed.has("TZ")).toBe(!isSet);
 });

@@ -40,9 +40,14 @@ export function neededVariables(
   return needed;
 }
 
+/** Matches where a command or a program's name may begin. Assignments alone run no program. */
+const programStarts = /(?<=[;&|\n])|(?<=\s)(?!\w+=|\d*[<>])(?=[^\s;&|#)])/g;
+
 function reachesAnyCommand(line: string, name: string): boolean {
   const code = { text: line, outline: scanLine(line, []).outline };
-  return [...line.matchAll(/[\s;&|]|$/g)].some(({ index }) =>
+  // The outline masks quoted values, whose words are no programs, but also the code of an inner shell.
+  const words = code.outline.includes(`${name}=`) ? code.outline : line;
+  return [...words.matchAll(programStarts)].some(({ index }) =>
     reachesChild(upTo(code, index), name),
   );
 }

@@ -113,13 +113,21 @@ export function reachesChild(before: Code, name: string): boolean {
   const start = lastCommandStart(outline);
   const isPrefixed = [...text.slice(start).matchAll(new RegExp(`(?<![\\w-])${name}=`, "g"))]
     .map(({ index }) => start + index)
-    .some((at) => isCode(before, name, at) && !isInValue(outline, name, at));
+    .filter((at) => isCode(before, name, at))
+    .some((at) =>
+      // The program of `X=$(program)` runs before the assignment.
+      outline.startsWith(name, at)
+        ? /\s/.test(outline.slice(at))
+        : reachesChild(innerCode(text, at), name),
+    );
   return isPrefixed || (assigns(before, name) && marksForExport(before, name));
 }
 
-/** The program of `X=$(program)` runs before the assignment. */
-function isInValue(outline: string, name: string, at: number): boolean {
-  return outline.startsWith(name, at) && !/\s/.test(outline.slice(at));
+/** Returns the code of the inner shell or substitution that contains this position, as far as the text goes. */
+function innerCode(text: string, at: number): Code {
+  const opening = new RegExp(`^[^]*(?:${innerShell}["']?|\\$\\(|\`)`).exec(text.slice(0, at));
+  const inner = opening ? text.slice(opening[0].length) : "";
+  return { text: inner, outline: scanLine(inner, []).outline };
 }
 
 /** A comment or a string sets nothing. The code of an inner shell or a substitution counts until it ends. */
