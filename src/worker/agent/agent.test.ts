@@ -541,6 +541,26 @@ describe("drain", () => {
     expect(world.agent.draining).toBe(true);
   });
 
+  test("an idle worker that leaves returns what the leader assigned before it confirmed the drain", () => {
+    const world = led();
+    world.agent.leave("a signal", 10_000);
+    world.turn();
+    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)), drain(1, { exit: true }));
+    world.turn();
+    expect(world.reports().flatMap(({ returned }) => namesIn(returned))).toEqual(["1/0#1"]);
+    world.tell(1, recorded(1, 99));
+    expect(world.exit).toBe("a signal");
+  });
+
+  test("an idle worker that leaves waits one second for a leader that does not confirm", () => {
+    const world = led();
+    world.agent.leave("a signal", 0);
+    world.clock.pass(999);
+    expect(world.exit).toBeUndefined();
+    world.clock.pass(1);
+    expect(world.exit).toBe("a signal");
+  });
+
   test("a drain that a leader ordered is not said back to it", () => {
     const world = led();
     world.tell(1, drain(1), { kind: "lead", term: 2 });

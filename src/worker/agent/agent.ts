@@ -326,6 +326,7 @@ export class Agent {
   /** Kills running attempts and leaves. They are reported as drained and restart elsewhere. */
   stop(): void {
     this.leave("stopped", 0);
+    this.#leaving.stopAwaitingConfirmation();
     this.#attempts.cancelRunning(true);
   }
 

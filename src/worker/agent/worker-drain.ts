@@ -58,6 +58,8 @@ const leaveMs = 5_000;
 const waitsMax = 6;
 /** A slot answers at once unless a task blocks it. Without its answer, the leader wakes the suspended tasks later. */
 const followUpsMs = 3_000;
+/** A leader confirms a drain within one commit. Without that, attempts that are still in transit count as lost. */
+const confirmationMs = 1_000;
 
 export class WorkerDrain {
   readonly #o: LeavingOptions;
@@ -67,6 +69,8 @@ export class WorkerDrain {
   #waiting: CancelTimer | undefined;
   #alone: CancelTimer | undefined;
   #followUpTimer: CancelTimer | undefined;
+  /** Set while the leader may not know of the worker's own drain, and so may still assign attempts. */
+  #confirmationTimer: CancelTimer | undefined;
   #waits = 0;
   #ended = false;
   #ails = false;
@@ -109,12 +113,18 @@ export class WorkerDrain {
   }
 
   begin(wish: DrainRequest): void {
+    const { clock } = this.#o;
+    if (!wish.own) this.stopAwaitingConfirmation();
+    else if (!this.#wish)
+      this.#confirmationTimer = clock.after(confirmationMs, () => {
+        this.stopAwaitingConfirmation();
+        this.check();
+      });
     const own = this.#wish?.own === true ? this.#wish : undefined;
     // The leader repeats a cordon at each registration, which must not lift the deadline of a shutdown.
     if (own && !wish.exit && wish.deadlineMs === 0) return;
     this.#wish = own ? { ...wish, exit: true, own: true, reason: own.reason } : wish;
     this.#deadline?.();
-    const { clock } = this.#o;
     this.#isOverdue = false;
     this.#until = clock.now() + wish.deadlineMs;
     this.#deadline =
@@ -123,6 +133,11 @@ export class WorkerDrain {
     this.#o.handOver(this.handsOver);
     if (this.#o.leftovers().owesFollowUps)
       this.#followUpTimer ??= clock.after(followUpsMs, () => this.#stopAwaitingFollowUps());
+  }
+
+  stopAwaitingConfirmation(): void {
+    this.#confirmationTimer?.();
+    this.#confirmationTimer = undefined;
   }
 
   #stopAwaitingFollowUps(): void {
@@ -186,7 +201,8 @@ export class WorkerDrain {
 
   get #done(): boolean {
     if (this.#wish?.exit !== true || this.#ended) return false;
-    const { held, pending, keepsBlobs, owesFollowUps } = this.#o.leftovers();
+    const { held, pending, keepsBlobs, owesFollowUps, hasLeader } = this.#o.leftovers();
+    if (hasLeader && this.#confirmationTimer) return false;
     if (owesFollowUps && this.#followUpTimer) return false;
     // After a signal the worker does not wait for copies, because each blob has another one (B11).
     if (keepsBlobs && !this.#wish.own && !this.#isOverdue) return false;
@@ -201,6 +217,7 @@ export class WorkerDrain {
     this.#waiting?.();
     this.#alone?.();
     this.#followUpTimer?.();
+    this.#confirmationTimer?.();
     const { unrecorded } = this.#o.leftovers();
     const left = unrecorded === 0 ? "" : `; ${unrecorded} reports remain in the spool`;
     this.#o.end(`${this.#wish?.reason ?? "ended"}${left}`);
