@@ -238,6 +238,6 @@ export const mutants: readonly Mutant[] = [
     "src/core/masters/elections.ts",
     "  if (position.index > index || position.term > state.term) return false;\n",
     "  if (position.index > 0) return true;\n",
-    58,
+    22,
   ),
 ];

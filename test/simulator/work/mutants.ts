@@ -57,7 +57,7 @@ export const workMutants: readonly Mutant[] = [
     "src/core/gangs/ends.ts",
     `effects.push({ kind: "cancel", worker, first: task, count: 1, ...order });`,
     "",
-    3_000_017,
+    3_000_004,
   ),
   one(
     "a new leader does not look at the schedules",
