@@ -179,8 +179,24 @@ test.for([
   "TZ=UTC0 2>/dev/null; printenv",
   "bash -c 'TZ=UTC0 A=1; printenv'",
 ])("with --here, %j needs the submitter's time zone unless its program gets another", (line) => {
-  const env = { PATH: process.env["PATH"] };
-  const isSet = execFileSync("bash", ["-c", line], { env, encoding: "utf8" }).includes("TZ=UTC0");
-  const needed = neededVariables(line, [], { exported: { TZ: "UTC-9" }, isHere: true });
-  expect(needed.has("TZ")).toBe(!isSet);
+  expect(needsTimeZone(line)).toBe(!setsTimeZone(line));
 });
+
+describe.for([
+  `bash -c 'cd "$(pwd)"; TZ=UTC0 printenv'`,
+  "MYTZ=1; bash -c 'TZ=UTC0 printenv'",
+  "TZ=UTC0 2> /dev/null; printenv",
+])("the assignment in %j", (line) => {
+  test.fails("reaches the same programs as in bash", () => {
+    expect(needsTimeZone(line)).toBe(!setsTimeZone(line));
+  });
+});
+
+function needsTimeZone(line: string): boolean {
+  return neededVariables(line, [], { exported: { TZ: "UTC-9" }, isHere: true }).has("TZ");
+}
+
+function setsTimeZone(line: string): boolean {
+  const env = { PATH: process.env["PATH"] };
+  return execFileSync("bash", ["-c", line], { env, encoding: "utf8" }).includes("TZ=UTC0");
+}
