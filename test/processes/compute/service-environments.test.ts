@@ -49,8 +49,12 @@ test("a version keeps its environment, and serves on when the build of the next 
   );
   expect(await page()).toBe("built given");
   expect(await why()).toContain("no such package");
-  const log = await terminal.ok("skein logs web --version 3");
-  expect(log.stdout + log.stderr).toContain("giving up");
+  const log = async () => {
+    const { stdout, stderr } = await terminal.ok("skein logs web --version 3");
+    return stdout + stderr;
+  };
+  // The worker pushes output in the background, so the last lines can arrive after the failure.
+  await expect.poll(log).toContain("giving up");
 });
 
 test("--npm needs a package.json, and a .venv gets a hint", async () => {
