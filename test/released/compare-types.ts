@@ -38,6 +38,7 @@ const known: Record<Release, readonly string[]> = {
   "0.8.0": [],
   "0.9.0": [],
   "0.10.0": [],
+  "0.11.0": [],
 };
 
 /** The arguments of the generic types, unless they are one object. */

@@ -27,6 +27,7 @@ const stories: Record<Release, (cluster: ProcessCluster) => Promise<void>> = {
   "0.8.0": (cluster) => expectAppToContinue({ release: "0.8.0", file: "app.cjs" }, cluster),
   "0.9.0": (cluster) => expectAppToContinue({ release: "0.9.0", file: "app.cjs" }, cluster),
   "0.10.0": (cluster) => expectAppToContinue({ release: "0.10.0", file: "app.cjs" }, cluster),
+  "0.11.0": (cluster) => expectAppToContinue({ release: "0.11.0", file: "app.cjs" }, cluster),
 };
 
 test.for(releases)(

@@ -15,11 +15,11 @@ import { dirname, join, relative } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 import { openJournal, type StoredBatch } from "skein/journal";
 
-export const releases = ["0.1.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0"] as const;
+export const releases = ["0.1.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0"] as const;
 export type Release = (typeof releases)[number];
 
 /** The release to which a cluster that caps its feature level can be rolled back. */
-export const previousRelease: Release = "0.10.0";
+export const previousRelease: Release = "0.11.0";
 
 export const earlierReleases = releases.filter((release) => release !== previousRelease);
 

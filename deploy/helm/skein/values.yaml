@@ -30,7 +30,7 @@ masters:
   database: false
   # The cluster's name, such as production. Give each environment its own, so that a copy of the database runs no jobs.
   cluster: ""
-  # Holds the feature level, so that `helm rollback` can undo an upgrade: 10 for Skein 0.10.0. Clear it to raise the level.
+  # Holds the feature level, so that `helm rollback` can undo an upgrade: 11 for Skein 0.11.0. Clear it to raise the level.
   featureLevel: ""
   # The memory limit determines how large a backlog the masters accept. Without one, a request of 500Mi or more does.
   resources:

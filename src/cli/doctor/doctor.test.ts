@@ -431,7 +431,7 @@ describe("a cluster", () => {
       ok    leader              m1 is the leader in term 1
       ok    standbys            Nothing is lost when it dies.
       ok    masters' clocks     only one clock is known
-      ok    versions            all are 0.11.0
+      ok    versions            all are 0.12.0
       ok    workers             1 active
       ok    worker connections  reachable in both directions
       ok    archive             2 batches behind

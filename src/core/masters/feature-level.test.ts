@@ -11,8 +11,8 @@ function raised(known: Readonly<Record<string, number>>, featureLevel = 1): numb
 }
 
 test("a lone master raises the level once, also if its earlier life ran an old version", () => {
-  expect([raised({}), raised({ m1: 1 }), raised({ m1: 11 }, 11)]).toEqual([[11], [11], []]);
-  expect(raised({ m1: 10 }, 10)).toEqual([11]);
+  expect([raised({}), raised({ m1: 1 }), raised({ m1: 12 }, 12)]).toEqual([[12], [12], []]);
+  expect(raised({ m1: 11 }, 11)).toEqual([12]);
 });
 
 test("an election raises the level only if no other master is old", () => {

@@ -35,7 +35,7 @@ export const proxiedHeader = "skein-proxied";
 export class InvalidRequest extends Error {}
 
 /** Common firewalls block a request without one. A bundle cannot read package.json, so a test compares the versions. */
-const userAgent = "skein/0.11.0";
+const userAgent = "skein/0.12.0";
 const word = /^[!#$%&'*+.^_`|~\w-]+$/;
 const target = /^\/[\x21-\xff]*$/;
 const fieldValue = /^[\t\x20-\x7e\x80-\xff]*$/;

@@ -77,7 +77,7 @@ export function parseClientKey(text: string): ClientKey | undefined {
  * Common firewalls block a request without a User-Agent. A producer cannot read package.json, so a test compares this
  * version with it.
  */
-export const userAgent = "skein/0.11.0";
+export const userAgent = "skein/0.12.0";
 
 /** A browser sends its own, and would ask another master for permission to replace it. */
 export function withUserAgent(
