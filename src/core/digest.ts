@@ -5,7 +5,7 @@ import { describeLoans } from "./flows/loans.ts";
 import { endStates } from "../protocol/model.ts";
 import { byText } from "./classes.ts";
 import { isLean } from "./columns.ts";
-import { appsLevel } from "./masters/feature-level.ts";
+import { digestsKeySums } from "./masters/old-rules.ts";
 import { storedPaces } from "./rates/rates.ts";
 import type { Job, KeptValue, PackedJob, State, Token, Worker } from "./state.ts";
 import { describeGang } from "./gangs/gang.ts";
@@ -340,7 +340,7 @@ function describeRest(state: State): string {
     state.finished.size,
     state.finishedTasks,
     queues.toSorted(([x], [y]) => byText(String(x), String(y))),
-    state.featureLevel >= appsLevel
+    digestsKeySums(state)
       ? [state.sums.keysA, state.sums.keysB, state.kinds.next, state.kinds.unused.size]
       : [...state.concurrency].toSorted(([x], [y]) => byText(x, y)),
     state.clients.size,

@@ -6,7 +6,7 @@
 
 import { limits } from "../protocol/limits.ts";
 import { offsetBytesPerTask, runBytesPerTask, stateBytesPerTask } from "./columns.ts";
-import { stepsLevel } from "./masters/feature-level.ts";
+import { countsPackedRows } from "./masters/old-rules.ts";
 import { isPacked } from "./packing/scanned.ts";
 import type { ClientKeys, Footprint, Part, ScannedJob, State } from "./state.ts";
 
@@ -100,9 +100,9 @@ export function bytesOfState(state: State): number {
   return bytesAsObjects(state) - packedJobs(state) * bytesSavedPerRow;
 }
 
-/** The packed jobs, once all masters and their snapshots keep them as rows. Older masters hold them as objects. */
-export function packedJobs({ jobs, featureLevel }: State): number {
-  return featureLevel >= stepsLevel ? jobs.packedCount : 0;
+/** The jobs that count as rows. */
+export function packedJobs(state: State): number {
+  return countsPackedRows(state) ? state.jobs.packedCount : 0;
 }
 
 function bytesAsObjects(state: State): number {

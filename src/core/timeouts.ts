@@ -27,7 +27,7 @@ import type { Job, Part, ScannedJob } from "./state.ts";
 import { addTimer, nextTimerAt, takeTimer, timerIn } from "./timers.ts";
 import type { QueuedTimer, Timer } from "./timers.ts";
 import { emit, type Turn } from "./turn.ts";
-import { delayEndWall, hasWallWaits } from "./wall-waits.ts";
+import { delayEndWall } from "./wall-waits.ts";
 import { wholeIfGang } from "./gangs/gang.ts";
 import { finishDeletions } from "./deletion/delete.ts";
 import { fireHooks } from "./hooks/fire.ts";
@@ -117,7 +117,6 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
 /** Ends the waits that are over by the wall clock but not by cluster time. Returns true if more are left. */
 function endWaitsByWall(turn: Turn): boolean {
   const { jobs, wallTimers } = turn.state;
-  if (!hasWallWaits(turn.state)) return false;
   for (let left = timersPerTurn; left > 0; left--) {
     const timer = timerIn(wallTimers, 0);
     if (timer?.kind === "step") {

@@ -3,14 +3,9 @@
 // clock. The leader decides in timeouts.ts whether it believes that clock.
 
 import { limits } from "../protocol/limits.ts";
-import { mayWrite } from "./masters/level-table.ts";
+import { hasWallWaits } from "./masters/old-rules.ts";
 import type { Job, ScannedJob, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
-
-/** Waits go by the wall clock once every master can read the entry that ends them (L11). */
-export function hasWallWaits(state: State): boolean {
-  return mayWrite(state, "delayEnded");
-}
 
 /**
  * Called before the state advances to a batch. A clock that has been set back may be set forward again, and the

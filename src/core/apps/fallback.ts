@@ -4,7 +4,7 @@
 import { undoneName } from "../../protocol/apps/undos.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Effect } from "../effect.ts";
-import { ninthLevel } from "../masters/feature-level.ts";
+import { notesServedTime } from "../masters/old-rules.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { hasOlderVersion, isOlderThanJob, ownVersionText } from "./ranks.ts";
 import { rankOn, versionOf, versionsRanked, versionsWith } from "./ranks.ts";
@@ -62,7 +62,7 @@ function isServing({ state, drainDeadline }: Worker): boolean {
 
 /** Called before an entry changes the worker's state or version. */
 export function noteServing(state: State, worker: Worker): void {
-  const version = state.featureLevel >= ninthLevel && isServing(worker) && versionOf(state, worker);
+  const version = notesServedTime(state) && isServing(worker) && versionOf(state, worker);
   if (version) version.servedTime = state.time;
 }
 

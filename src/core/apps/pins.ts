@@ -7,7 +7,7 @@ import { regroup } from "../classes.ts";
 import { workerOf } from "../columns.ts";
 import { parentOf } from "../flows/families.ts";
 import { frontOf, jobsIn } from "../job-line.ts";
-import { ninthLevel } from "../masters/feature-level.ts";
+import { pinsToVersions } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type StepsAdded } from "../steps/steps.ts";
 import { sumVersionRank } from "../sums.ts";
@@ -70,8 +70,8 @@ function noteUseOfSteps(state: State, { spec, tasks }: Job, task: number): void 
   version.tasksWithSteps = [...(version.tasksWithSteps ?? []), spec.task];
 }
 
-function mayPin({ featureLevel }: State, { spec, gang }: Job): boolean {
-  return spec.code.kind === "app" && !gang && featureLevel >= ninthLevel;
+function mayPin(state: State, { spec, gang }: Job): boolean {
+  return spec.code.kind === "app" && !gang && pinsToVersions(state);
 }
 
 function rankOfAttempt(state: State, job: Job, task: number): number {

@@ -4,7 +4,8 @@ import { limits } from "../../protocol/limits.ts";
 import { taskState } from "../../protocol/model.ts";
 import { sinceOf, stateOf } from "../columns.ts";
 import type { Job, State } from "../state.ts";
-import { delayEndWall, hasWallWaits } from "../wall-waits.ts";
+import { hasWallWaits } from "../masters/old-rules.ts";
+import { delayEndWall } from "../wall-waits.ts";
 
 /** Milliseconds, or "unconfirmed" if the wait is over by a wall clock that the leader does not believe yet. */
 export type WaitLeft = number | "unconfirmed";

@@ -1,13 +1,13 @@
 // Places a task's children between its checkpoints (F16). An interval is the number of checkpoints that the family has seen.
 
-import { eleventhLevel } from "../masters/feature-level.ts";
+import { beginsIntervalsAtFirstChild, countsCheckpoints } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
 import type { AttemptName, Family } from "./flow.ts";
 
 /** Call this before the checkpoint is stored. */
 export function countCheckpoint(state: State, job: Job, { task, attempt }: AttemptName): void {
   const family = job.flow?.families.get(task);
-  if (!family || state.featureLevel < eleventhLevel || lacksIntervals(job, family)) return;
+  if (!family || !countsCheckpoints(state) || lacksIntervals(job, family)) return;
   const count = (family.checkpoints?.count ?? 0) + 1;
   family.checkpoints = { count, attempt, resumed: resumedInterval(family, attempt) };
 }
@@ -15,7 +15,7 @@ export function countCheckpoint(state: State, job: Job, { task, attempt }: Attem
 /** Call this before a child is added. Checkpoints that precede the first child separate nothing. */
 export function beginIntervals(state: State, job: Job, family: Family): void {
   const isFirst = family.children.size === 0 && !family.inherited;
-  if (isFirst && state.featureLevel >= eleventhLevel && lacksIntervals(job, family))
+  if (isFirst && beginsIntervalsAtFirstChild(state) && lacksIntervals(job, family))
     family.checkpoints = { count: 0, attempt: 0, resumed: 0 };
 }
 

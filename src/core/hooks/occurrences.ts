@@ -8,7 +8,7 @@ import { webhookTask } from "../../protocol/model/hooks.ts";
 import type { EndState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { parentOf } from "../flows/families.ts";
-import { eleventhLevel, ninthLevel } from "../masters/feature-level.ts";
+import { mutesTaskDownOfHooks, mutesUndoTroublesOfHooks } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
 import { causeOf } from "../steps/causes.ts";
 import type { TroubleSet } from "../troubles/trouble.ts";
@@ -54,10 +54,9 @@ function isLeftToParent(state: State, job: Job): boolean {
 
 export function noteTroubleForHooks(state: State, entry: TroubleSet): void {
   const { name, about, level, text, hint, since, until } = entry;
-  // An older master does not know these troubles, and must reach the same state.
   const isAboutUndo =
-    (name === "UndoFailed" || name === "UndoFailing") && state.featureLevel >= ninthLevel;
-  const isDown = name === "TaskDown" && state.featureLevel >= eleventhLevel;
+    (name === "UndoFailed" || name === "UndoFailing") && mutesUndoTroublesOfHooks(state);
+  const isDown = name === "TaskDown" && mutesTaskDownOfHooks(state);
   const isAboutTask = name === "TaskFailing" || name === "NothingFits" || isAboutUndo || isDown;
   if (isAboutTask && isTaskOfHooks(state, about)) return;
   const type = until === null ? "trouble.began" : "trouble.ended";

@@ -3,7 +3,7 @@
 import { endReasons, taskState } from "../../protocol/model.ts";
 import type { AttemptFailed } from "../entry.ts";
 import { present } from "../invariants.ts";
-import { mayWrite } from "../masters/level-table.ts";
+import { remembersFailedWorkers } from "../masters/old-rules.ts";
 import { pairs } from "../plain.ts";
 import type { Job, State } from "../state.ts";
 import { sumRetry } from "../sums.ts";
@@ -25,7 +25,7 @@ export function noteAttemptEnd(state: State, job: Job, entry: AttemptFailed): vo
   if (!entry.charged && isMovableLoadError(state, job, reason))
     return noteLoadError(state, job, entry);
   if (!entry.charged || !blamesWorker(reason) || job.gang || job.spec.serves) return;
-  if (!mayWrite(state, "workerProbed")) return;
+  if (!remembersFailedWorkers(state)) return;
   // Each step has its own attempts, and so its own history.
   const isFirst = job.tasks.run?.failures[task] === 1;
   const before = isFirst ? undefined : retryOf(job, task);

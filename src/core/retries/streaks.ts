@@ -5,7 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import { endReason, endReasons, isFailedBuild } from "../../protocol/model.ts";
 import { workerOf } from "../columns.ts";
 import { jobNumbered } from "../invariants.ts";
-import { mayWrite } from "../masters/level-table.ts";
+import { movesLoadErrors } from "../masters/old-rules.ts";
 import { pairs, type Loose } from "../plain.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { retryOf } from "./groups.ts";
@@ -23,7 +23,7 @@ export function blamesWorker(code: number): boolean {
 /** Whether load-errors.ts applies to an attempt that ended with this code. Gangs and services have their own rules. */
 export function isMovableLoadError(state: State, job: Job, code: number): boolean {
   if (code !== endReasons.load.code || job.gang || job.spec.serves) return false;
-  return mayWrite(state, "workerProbed");
+  return movesLoadErrors(state);
 }
 
 /** Whether the job's outcomes can change a streak. */

@@ -8,7 +8,7 @@ import { pastLimits } from "../../protocol/limits/past.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
 import { namesakesOf } from "../flows/unique.ts";
 import { howEnded } from "../jobs/own-ends.ts";
-import { eleventhLevel, ninthLevel } from "../masters/feature-level.ts";
+import { countsDueTimes, countsRunTimeouts, notesRunEnds } from "../masters/old-rules.ts";
 import type { Job, ScannedJob, State } from "../state.ts";
 import type { Outstanding, Schedule, ScheduleFired } from "./schedule.ts";
 
@@ -51,7 +51,7 @@ export function oldestUnfinishedRun(state: State, schedule: Schedule): ScannedJo
 /** Counts a time that has come due. A refused run is reported for its own reason. */
 export function withTimeDue(state: State, schedule: Schedule, run: ScheduleFired["run"]): Schedule {
   const hasJob = typeof run === "string";
-  if (state.featureLevel < ninthLevel || (!hasJob && run.kind === "refused")) return schedule;
+  if (!countsDueTimes(state) || (!hasJob && run.kind === "refused")) return schedule;
   const { outstanding } = schedule;
   // If none of the counted times has created a job, whatever prevented that is now over.
   if (!outstanding || (hasJob && outstanding.job === null)) {
@@ -67,10 +67,10 @@ export function withRunEnded(
   job: Job,
   lastOutcomes?: Uint8Array,
 ): Schedule {
-  if (state.featureLevel < ninthLevel || !isProgress(schedule, job)) return schedule;
+  if (!notesRunEnds(state) || !isProgress(schedule, job)) return schedule;
   const { outstanding, ...caughtUp } = schedule;
   if (job.ended === "cancelled") return caughtUp;
-  if (state.featureLevel >= eleventhLevel && hasTimedOut(job, lastOutcomes)) {
+  if (countsRunTimeouts(state) && hasTimedOut(job, lastOutcomes)) {
     const timeouts = (outstanding?.timeouts ?? 0) + 1;
     return outstanding ? { ...schedule, outstanding: { ...outstanding, timeouts } } : schedule;
   }

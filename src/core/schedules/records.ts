@@ -8,7 +8,7 @@ import { unuse, usePayload } from "../data/payload-uses.ts";
 import type { Effect } from "../effect.ts";
 import type { RequestKey } from "../entry.ts";
 import { present, unreachable } from "../invariants.ts";
-import { ninthLevel } from "../masters/feature-level.ts";
+import { countsRewinds } from "../masters/old-rules.ts";
 import { isSamePlan } from "./bounds.ts";
 import { withTimeDue } from "./progress.ts";
 import { putSchedule } from "./runs.ts";
@@ -77,7 +77,7 @@ function alter(
     case "resumed":
     case "replanned": {
       const { nextWall } = change;
-      const isRewound = nextWall <= schedule.dueWall && state.featureLevel >= ninthLevel;
+      const isRewound = nextWall <= schedule.dueWall && countsRewinds(state);
       const count = isRewound && { rewinds: (schedule.rewinds ?? 0) + 1 };
       return put({ paused: null, nextWall, plannedWall: state.wall, ...count });
     }

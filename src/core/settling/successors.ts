@@ -6,8 +6,7 @@
 
 import { areOfSeparateApps, stoppingNamesakesOf, uniqueKeyOf } from "../flows/unique.ts";
 import { setMember } from "../lean.ts";
-import { ninthLevel } from "../masters/feature-level.ts";
-import { mayWrite } from "../masters/level-table.ts";
+import { overtakesPredecessors, separatesPredecessorsByApp } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
 import { nothing } from "../steps/steps.ts";
 import { lineNameOf } from "./ordered-keys.ts";
@@ -57,7 +56,7 @@ export function replaces({ spec }: Job, upstream: Job): boolean {
  * job's work. The mark is on the earlier job, because this one may be deleted long before that retry.
  */
 export function overtakePredecessors(state: State, job: Job): void {
-  if (state.predecessors.size === 0 || !mayWrite(state, "jobBlocked")) return;
+  if (state.predecessors.size === 0 || !overtakesPredecessors(state)) return;
   for (const earlier of predecessorsNamed(state, job, namesAndKeyOf(state, job))) {
     if (earlier.number >= job.number || earlier.overtakenBy !== undefined) continue;
     earlier.overtakenBy = job.id;
@@ -87,7 +86,7 @@ export function isPredecessor({ predecessors }: State, job: Job): boolean {
 function predecessorsNamed(state: State, { spec }: Named, names: readonly string[]): Set<Job> {
   const found = new Set<Job>();
   for (const name of names) {
-    const isPerApp = state.featureLevel >= ninthLevel && name.startsWith(uniquePrefix);
+    const isPerApp = separatesPredecessorsByApp(state) && name.startsWith(uniquePrefix);
     for (const job of state.predecessors.get(name) ?? nothing) {
       if (!isPerApp || !areOfSeparateApps(spec, job.spec)) found.add(job);
     }

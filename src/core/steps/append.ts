@@ -35,7 +35,7 @@ import {
   type StepsAdded,
   type TaskSteps,
 } from "./steps.ts";
-import { mayWrite } from "../masters/level-table.ts";
+import { resetsFailuresAfterWait } from "../masters/old-rules.ts";
 import { pinByRecords } from "../apps/pins.ts";
 import { noteUndoProgress } from "../undos/failing.ts";
 import { foldWithheld } from "../losses/apply.ts";
@@ -108,7 +108,7 @@ function append(
   if (isWakeable && ((stepsOf(job, task)?.lastEnd ?? 0) >= first || records.some(isOfBackoff)))
     wake(state, job, task, 1);
   // This follows the wake, because a suspended task may share its columns.
-  if (hasEndedWait && mayWrite(state, "stepsAdded", 2)) setFailures(state, job, task, 0);
+  if (hasEndedWait && resetsFailuresAfterWait(state)) setFailures(state, job, task, 0);
 }
 
 const endsBackoff: readonly StepRecord["type"][] = ["value", "exhausted", "backoff"];

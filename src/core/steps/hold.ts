@@ -11,7 +11,7 @@ import type { Job, State } from "../state.ts";
 import { sumSteps } from "../sums.ts";
 import { bytesOfSteps, nothing, stepsOf } from "./steps.ts";
 import type { ManySteps, TaskSteps, UndoStatus } from "./steps.ts";
-import { mayWrite } from "../masters/level-table.ts";
+import { keepsStepsWhileRunning } from "../masters/old-rules.ts";
 import { withheldKey } from "../losses/loss.ts";
 
 /** Calls `change` with the task's steps, which are created on first use. Only `apply` may call this. */
@@ -78,7 +78,7 @@ export function endSteps(state: State, job: Job, task: number, isRunning: boolea
   const { withheld } = state.losses;
   if (withheld.size > 0) withheld.delete(withheldKey(job.number, task));
   leaveSuspension(state, job, task);
-  if (!isRunning || !mayWrite(state, "stepsAdded", 2)) dropSteps(state, job, task);
+  if (!isRunning || !keepsStepsWhileRunning(state)) dropSteps(state, job, task);
   if (stepsOf(job, task)) changeSteps(state, job, task, (steps) => void (steps.waits = nothing));
 }
 

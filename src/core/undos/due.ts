@@ -9,7 +9,7 @@ import type { Job, State } from "../state.ts";
 import { changeSteps, dropSteps, setUndo } from "../steps/hold.ts";
 import { stepsOf, type UndoStatus } from "../steps/steps.ts";
 import { hasUndo, owesUndo } from "./status.ts";
-import { ninthLevel } from "../masters/feature-level.ts";
+import { countsEventsAsEffects } from "../masters/old-rules.ts";
 
 const due: UndoStatus = { kind: "due" };
 
@@ -32,7 +32,7 @@ export function needsUndoIfCancelled(state: State, job: Job): boolean {
 /** Inherited steps, and an accepted event such as a payment, are effects even before the first attempt. */
 function mayHaveEffects(state: State, job: Job, task: number): boolean {
   const { unstarted = 0, used = 0, events = [] } = stepsOf(job, task) ?? {};
-  if (events.length > 0 && state.featureLevel >= ninthLevel) return true;
+  if (events.length > 0 && countsEventsAsEffects(state)) return true;
   return attemptOf(job.tasks, task) > unstarted || used > 0;
 }
 

@@ -10,14 +10,14 @@ import type { AttemptFailed } from "../entry.ts";
 import { parentOf } from "../flows/families.ts";
 import { clearHostLosses } from "../hosted/suspects.ts";
 import { noDeaths } from "../lean.ts";
-import { tenthLevel } from "../masters/feature-level.ts";
+import { tracksFailingUndos } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
 import { stepBackoffsOf } from "../steps/backoffs.ts";
 import { stepsOf } from "../steps/steps.ts";
 
 /** Called when an attempt has ended without an outcome, while its task is still assigned. */
 export function noteUndoAttempt(state: State, job: Job, entry: AttemptFailed): void {
-  if (state.featureLevel < tenthLevel) return;
+  if (!tracksFailingUndos(state)) return;
   if (entry.reason === endReasons.suspended.code) {
     // A sleep or a wait for an event is deliberate, but a child or a step beside it may be failing.
     if (!waitsForChild(job, entry.task) && stepBackoffsOf(job, entry.task).length === 0)

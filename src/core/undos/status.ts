@@ -4,7 +4,7 @@
 import { parentOf } from "../flows/families.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, undosIn } from "../steps/steps.ts";
-import { ninthLevel } from "../masters/feature-level.ts";
+import { keepsRemovedUndo } from "../masters/old-rules.ts";
 import { hasOverlappedUndo } from "./removed.ts";
 
 /** Whether a task of this job gets an undo if it ends now. A named job follows the deploys of its app. */
@@ -17,7 +17,7 @@ export function hasUndo(state: State, job: Job): boolean {
 /** A deploy that removes an undo may be a rollback, so it does not cancel what the earlier code may owe. */
 function isUndoDefined(state: State, job: Job): boolean {
   if ((state.definitions.get(job.spec.task)?.task ?? job.spec).undo) return true;
-  return state.featureLevel >= ninthLevel && hasOverlappedUndo(state, job);
+  return keepsRemovedUndo(state) && hasOverlappedUndo(state, job);
 }
 
 /** Whether one of its tasks has an undo that has not succeeded. */
