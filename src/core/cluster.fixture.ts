@@ -14,6 +14,7 @@ import type { Entry, RequestKey } from "./entry.ts";
 import { explain } from "./explain/explain.ts";
 import type { MasterMemory } from "./footprint.ts";
 import { decide, openTurn, type AnswerOf, type Request } from "./machine.ts";
+import { featureLevels } from "./masters/feature-level.ts";
 import type { AttemptWaits } from "./placement/attempt-waits.ts";
 import { place } from "./placement/place.ts";
 import type { Recall } from "./placement/recall.ts";
@@ -54,7 +55,7 @@ export class Cluster {
   /** The number in the id of the last job. */
   ids = 0;
 
-  constructor(state: State = createState("test")) {
+  constructor(state: State = newestState()) {
     this.state = state;
     state.term = 1;
   }
@@ -195,6 +196,11 @@ export class Cluster {
       .map((byte) => (byte & 0x80 ? "X" : ("wrbaSFC"[byte] ?? "?")))
       .join("");
   }
+}
+
+/** An empty state as it is after the first election. */
+export function newestState(journalId = "test"): State {
+  return Object.assign(createState(journalId), { featureLevel: featureLevels[1] });
 }
 
 /** A master that accepts new work until the state has this size. */
