@@ -4,7 +4,6 @@ import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import { Cluster } from "../cluster.fixture.ts";
 import { attemptOf, workerOf } from "../columns.ts";
-import { dataLevel } from "../masters/feature-level.ts";
 import type { KeepRequest } from "./names.ts";
 import type { ReportRequest } from "../jobs/report.ts";
 import type { Job } from "../state.ts";
@@ -31,7 +30,6 @@ export function dataCluster(workers = 1, cpu = 1) {
   const cluster = new Cluster();
   const holders = new Map<string, readonly number[]>();
   const awaySince = new Map<string, number>();
-  cluster.state.featureLevel = dataLevel;
   cluster.blobs = {
     holders: (hash) => holders.get(hash) ?? [],
     size: () => blobBytes,

@@ -4,7 +4,6 @@ import { flowsProtocol, type JobSpec } from "../../protocol/model.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { Cluster, lines, plainSpec, type Submitted } from "../cluster.fixture.ts";
 import { attemptOf, workerOf } from "../columns.ts";
-import { workLevel } from "../masters/feature-level.ts";
 import type { Job } from "../state.ts";
 import type { Parent } from "./flow.ts";
 
@@ -12,11 +11,6 @@ export type ChildSubmit = Submitted & Partial<Parent>;
 
 export class FlowCluster extends Cluster {
   #children = 0;
-
-  constructor() {
-    super();
-    this.state.featureLevel = workLevel;
-  }
 
   join(id: string, amounts: WorkerInfo["amounts"] = { cpu: 1_000 }): number {
     return this.worker(id, amounts, { protocol: flowsProtocol });

@@ -5,7 +5,6 @@ import type { ServedFunction } from "../../protocol/model/services.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { Cluster } from "../cluster.fixture.ts";
-import { servicesLevel } from "../masters/feature-level.ts";
 import type { RequestKey } from "../entry.ts";
 import { present } from "../invariants.ts";
 import type { Service } from "./service.ts";
@@ -22,11 +21,6 @@ export function command(word: string): NonNullable<Change["code"]> {
 
 export class ServiceCluster extends Cluster {
   #deploys = 0;
-
-  constructor() {
-    super();
-    this.state.featureLevel = servicesLevel;
-  }
 
   /** A worker with room for `replicas` replicas of the default size. */
   host(id: string, replicas = 16, more: Partial<WorkerInfo> = {}): number {

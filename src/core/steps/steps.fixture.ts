@@ -5,18 +5,12 @@ import { stepLabel, type StepAsk } from "../../protocol/model/steps.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { attemptOf, workerOf } from "../columns.ts";
 import { FlowCluster } from "../flows/flows.fixture.ts";
-import { featureLevels } from "../masters/feature-level.ts";
 import type { Job } from "../state.ts";
 import type { RecordStepsRequest } from "./record.ts";
 import { stepsOf } from "./steps.ts";
 
 export class StepCluster extends FlowCluster {
   #requests = 0;
-
-  constructor() {
-    super();
-    this.state.featureLevel = featureLevels[1];
-  }
 
   /** By default, the current attempt of task 0 asks. */
   record(job: Job, ask: StepAsk, more: Partial<RecordStepsRequest> = {}) {

@@ -3,7 +3,7 @@
 
 import { apply } from "../../../core/apply.ts";
 import { plainSpec, lines } from "../../../core/cluster.fixture.ts";
-import { workLevel } from "../../../core/masters/feature-level.ts";
+import { featureLevels } from "../../../core/masters/feature-level.ts";
 import type { Effect } from "../../../core/effect.ts";
 import { present } from "../../../core/invariants.ts";
 import { decide, openTurn, type AnswerOf, type Request } from "../../../core/machine.ts";
@@ -29,7 +29,7 @@ export const ana = { by: "ana", anyOwner: false, key: null };
 export const owner = { by: "token", anyOwner: true, key: null };
 
 export class Leader {
-  state: State = emptyState(workLevel);
+  state: State = emptyState(featureLevels[1]);
   readonly #level: number;
   readonly clock: HandClock;
   /** How far the wall clock has stepped. */
@@ -45,7 +45,7 @@ export class Leader {
   #waiting: { readonly request: Request; readonly done: (answer: never) => void }[] = [];
   #ids = 0;
 
-  constructor(start: string, level: number = workLevel) {
+  constructor(start: string, level: number = featureLevels[1]) {
     this.#level = level;
     this.clock = new HandClock(Date.parse(start));
     this.elect();

@@ -5,7 +5,6 @@ import { Cluster } from "../../../core/cluster.fixture.ts";
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import type { SetServiceRequest } from "../../../core/services/change.ts";
 import { replicasOf, type Replica } from "../../../core/services/replicas.ts";
-import { servicesLevel } from "../../../core/masters/feature-level.ts";
 import { present } from "../../../core/invariants.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { createLog } from "../../../lib/log.ts";
@@ -53,7 +52,6 @@ export class Leader {
 
   constructor() {
     const { cluster } = this;
-    cluster.state.featureLevel = servicesLevel;
     cluster.state.index = 100;
     this.services = new Services({
       clock: this.clock,

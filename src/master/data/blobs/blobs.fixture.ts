@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { Cluster } from "../../../core/cluster.fixture.ts";
-import { dataLevel } from "../../../core/masters/feature-level.ts";
+import { featureLevels } from "../../../core/masters/feature-level.ts";
 import type { Request } from "../../../core/machine.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
@@ -38,7 +38,7 @@ export class World {
   readonly blobs: Blobs;
   term = 0;
 
-  constructor(level: number = dataLevel, store?: BlobPorts["store"]) {
+  constructor(level: number = featureLevels[1], store?: BlobPorts["store"]) {
     this.blobs = new Blobs({ ...this.#ports(), store });
     this.core.state.featureLevel = level;
     this.elect();

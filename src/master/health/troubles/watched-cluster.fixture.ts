@@ -2,7 +2,7 @@
 // says how. A test also supplies what only a running master knows.
 
 import { Cluster, type Submitted } from "../../../core/cluster.fixture.ts";
-import { pastLevel } from "../../../core/masters/feature-level.ts";
+import { featureLevels } from "../../../core/masters/feature-level.ts";
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import { refuse } from "../../../core/refusal.ts";
 import type { Job, State } from "../../../core/state.ts";
@@ -69,7 +69,6 @@ export class WatchedCluster extends Cluster {
 
   constructor() {
     super();
-    this.state.featureLevel = pastLevel;
     this.#elect();
     this.evidence = new Evidence(this.clock, this.state);
     this.watch = this.#newWatch();
@@ -142,10 +141,10 @@ export class WatchedCluster extends Cluster {
   /** Makes another master known. It stands by once a test puts it into `live`. */
   standby(id: string, more: Partial<Standby> = {}): Standby {
     const { incarnation = "1" } = more;
-    const master = { id, incarnation, addresses: [], levels: [1, pastLevel] } as const;
+    const master = { id, incarnation, addresses: [], levels: featureLevels } as const;
     this.ask({ kind: "joinMaster", ...master });
     const progress = { applied: 0, watermark: 0, snapshot: 0, doubts: 0, clockMs: 0 };
-    return { ...master, version: "0.6.0", ...progress, ...more };
+    return { ...master, version: "0.12.0", ...progress, ...more };
   }
 
   problems(state: State = this.state): Problem[] {
