@@ -147,7 +147,6 @@ function tokenCallsOf(client: Client) {
     leave: () => client.leave(),
     tokens: () => client.tokens(),
     makeToken: () => client.makeToken({ hash, name: "ci", role: "submitter" }),
-    endTokens: () => client.endTokens("ci"),
     revokeTokens: () => client.revokeTokens("ci"),
     createToken: () => client.createToken({ name: "ci", role: "submitter" }),
   };

@@ -96,11 +96,28 @@ test.each(["worker", "incident"])("options between %s and its subcommand apply",
   expect(JSON.parse(stdout)).toMatchObject({ items: [] });
 });
 
-test("an option that the subcommand lacks is reported, and the subcommand still runs", async () => {
-  await using cluster = await fakeCluster({ "GET /v1/workers": () => page([]) });
-  const { code, stderr } = await cluster.run("worker --cpus 2 list");
-  expect(stderr).toContain("--cpus has no effect on `skein worker list`.");
-  expect(code).toBe(0);
+test.each([
+  ["worker --cpus 2 list", "--cpus is not an option of `skein worker list`."],
+  ["run --silence 2m -- ls", "Did you mean --idle-timeout?"],
+  ["run --silence=2m ls", "Did you mean --idle-timeout?"],
+  ["enqueue order --silence 2m", "Did you mean --idle-timeout?"],
+  ["run --on-failure ask -- ls", "It must be one of continue, stop, hold."],
+  ["map --input 1..3 --stop -- echo", "Did you mean --on-failure stop?"],
+  ["job retry 4f2a --failed", "Unknown option '--failed'."],
+  ["worker drain w1 --undo", "Did you mean worker uncordon?"],
+  ["token end ana", "Did you mean token revoke?"],
+  ["data remove model", "Did you mean data rm?"],
+  ["incident", "Use `skein incident list`"],
+  ["incident --list --since 2h", "Did you mean incident list?"],
+  ["incident 4711", "`skein incident get ID`"],
+  ["incident 4711 --since 2h", "`skein incident get ID`"],
+  ["incident get 4711 4712", "Too many arguments"],
+])("`skein %s` is a usage error, and sends nothing", async (line, advice) => {
+  await using cluster = await fakeCluster({});
+  const { code, stderr } = await cluster.run(line);
+  expect(stderr).toContain(advice);
+  expect(code).toBe(2);
+  expect(cluster.requests).toEqual([]);
 });
 
 test("job retry does not claim to retry a job whose dependency has cancelled it again", async () => {

@@ -6,13 +6,7 @@ import { Cli, type CliFlags } from "./invocation/cli.ts";
 import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";
-import {
-  currentArguments,
-  described,
-  passOptionsDown,
-  showOptions,
-  subcommand,
-} from "./invocation/options.ts";
+import { described, passOptionsDown, showOptions, subcommand } from "./invocation/options.ts";
 
 type Define = (command: Command, cli: Cli) => void;
 
@@ -350,9 +344,7 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
       },
       // Omit "[options]", which every command would show.
       subcommandTerm: (command) =>
-        [command.name(), ...currentArguments(command).map(argumentTerm)].join(" "),
-      commandUsage: (command) =>
-        Help.prototype.commandUsage(command).replace(`|${command.alias()} `, " "),
+        [command.name(), ...command.registeredArguments.map(argumentTerm)].join(" "),
     })
     .addHelpText("after", "\nFor more, see `skein help COMMAND` and `skein help exit-codes`.")
     .hook("preAction", (_, command) => checkPaths(command))
@@ -361,7 +353,7 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
     for (const { name, summary, load } of entries) {
       const command = program.command(name).summary(summary).helpGroup(heading);
       command.helpCommand(false);
-      command.hook("preSubcommand", (_, child) => passOptionsDown(command, child, cli));
+      command.hook("preSubcommand", (_, child) => passOptionsDown(command, child));
       if (wanted.has(name)) (await load())(command, cli);
     }
   }
@@ -446,15 +438,18 @@ const suggestions: Readonly<Record<string, string>> = {
   top: "watch",
   wait: "job get JOB --wait",
   workers: "worker list",
+  "data remove": "data rm",
   "events list": "events",
   "explain list": "explain",
   "gateway list": "service list",
+  "incident --list": "incident list",
   "job show": "job get",
   "job wait": "job get JOB --wait",
   "map --array": "--input 1..100",
   "map --dependency": "--after JOB or --after-end JOB",
   "map --device": "--needs gpu=1",
   "map --mem": "--needs memory=8GiB",
+  "map --stop": "--on-failure stop",
   "map --time": "--timeout",
   "master get": "master list",
   "restore --database": "--journal URL",
@@ -467,8 +462,10 @@ const suggestions: Readonly<Record<string, string>> = {
   "schedule set --tz": "--timezone",
   "schedule show": "schedule get",
   "secrets list": "token list",
+  "token end": "token revoke",
   "token get": "token list",
   "up --database": "skein master --database",
+  "worker drain --undo": "worker uncordon",
 };
 
 /** A command without subcommands would only complain about its arguments. */
@@ -519,6 +516,8 @@ async function fromCommander({ code, message }: CommanderError, called: string):
   const typed = `${called} ${word}`.slice("skein ".length);
   if (Object.hasOwn(suggestions, typed))
     return usageError(`Unknown ${kind} '${word}'.`, `Did you mean ${suggestions[typed]}?`);
+  if (word === "--silence")
+    return usageError(`Unknown option '${word}'.`, "Did you mean --idle-timeout?");
   if (called === "skein run" && word === "--shell")
     return usageError(`Unknown option '${word}'.`, "Use skein run --bash 'LINE'.");
   if (called === "skein map" && kind === "option") {

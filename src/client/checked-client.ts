@@ -75,7 +75,6 @@ const signatures: AnySignatures = {
   demand: [query("pool", "max", "cpus", "memory", "amounts", "labels"), call],
   drainWorker: ["scalar", "json", call],
   endDrill: ["scalar", call],
-  endTokens: ["scalar", call],
   enqueue: ["json", call],
   errors: ["scalar", call],
   eventList: [{ ...page, ...names("topics", "after", "journal") }, call],

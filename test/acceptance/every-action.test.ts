@@ -320,7 +320,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   "skein ui --no-open",
   "skein token create ci",
   "skein token list",
-  "skein token end ci",
+  "skein token revoke ci",
 ];
 
 /** Collects the operations that `skein watch` calls. */

@@ -111,7 +111,7 @@ describe.skipIf(chromiumFound === undefined)(
     test("a page says who ended its token, also after a reload, and takes another", async () => {
       const page = await dashboard.pageOf(await dashboard.token("leaver", "operator"));
       const token = await dashboard.token("boss", "admin");
-      await createClient({ masters: dashboard.cluster.urls, token }).endTokens("leaver");
+      await createClient({ masters: dashboard.cluster.urls, token }).revokeTokens("leaver");
       await page.getByText("boss revoked this token").waitFor();
       expect(await page.getByRole("navigation").count()).toBe(0);
       await page.reload();

@@ -131,7 +131,7 @@ describe.skipIf(!mayRun)(
       await ui.says(new RegExp(`is now connected to ${new URL(await leaderNow()).host}`));
       expect([...asked]).toEqual([link.origin]);
 
-      for (const name of ["ana", "bo"]) await client.endTokens(name);
+      for (const name of ["ana", "bo"]) await client.revokeTokens(name);
       for (const page of pages)
         await page.getByText(/revoked this token|token was revoked/).waitFor();
     });

@@ -80,7 +80,7 @@ describe.skipIf(!mayNetwork)("skein doctor (needs root and namespaces)", () => {
   });
 
   test("names a revoked token", async () => {
-    await master.client().endTokens("borealis");
+    await master.client().revokeTokens("borealis");
     expect((await doctor(worker))["token"]).toMatch(/^bad.*revoked.*skein invite/);
   });
 });

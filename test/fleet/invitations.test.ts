@@ -283,7 +283,7 @@ describe("a program's token", () => {
 
   test.each([
     "status --url $",
-    "token end $",
+    "token revoke $",
     "invite $",
     "leave $",
     "$",

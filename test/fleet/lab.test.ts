@@ -70,7 +70,7 @@ describe.skipIf(!mayRunLab)("a lab with one home directory (needs root, sshd and
   test("allocations need no invitation, and share nodes", async () => {
     await lab.startSlurm();
     const { items } = await lab.head.client().tokens();
-    for (const { name } of items) await lab.head.client().endTokens(name);
+    for (const { name } of items) await lab.head.client().revokeTokens(name);
     lab.sh(createToken);
     write("worker.sh", script);
     write("starts", "");

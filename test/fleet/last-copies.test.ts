@@ -9,7 +9,7 @@ import { dialerFor } from "../../src/sdk/locate.ts";
 import { Desk, listeningCluster } from "./desk.ts";
 import { eventually } from "./fleet.ts";
 
-test("`leave` refuses a last copy, `token end` names it, and a new invitation brings it back", async () => {
+test("`leave` refuses a last copy, `token revoke` names it, and a new invitation brings it back", async () => {
   const [cluster, b, c] = [await listeningCluster(), new Desk(), new Desk()];
   const line = async (id: string) => `${await cluster.invite()} --id ${id} --cpus 1 --port 0`;
   const workers = [await b.work(await line("b")), await c.work(await line("c"))];
@@ -21,7 +21,7 @@ test("`leave` refuses a last copy, `token end` names it, and a new invitation br
   await b.says("leave", 5, /Worker b may have the last copy[^]*--force/);
   expect(existsSync(join(b.dataDir, "joined"))).toBe(true);
   await b.says("leave --force", 0, "The token is revoked");
-  await cluster.desk.says("token end c", 0, "Worker c may have the last copy");
+  await cluster.desk.says("token revoke c", 0, "Worker c may have the last copy");
   await c.work(await line("c"));
   await cluster.desk.says(`data get model ${join(c.home, "model")}`, 0);
 });

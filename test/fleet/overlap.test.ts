@@ -46,7 +46,7 @@ async function expectAlone(master: Container, term: number): Promise<void> {
   await eventually(() => probe(master, "leaderz"));
   await eventually(async () => (await mastersAt(master)).states.length === 1);
   expect(await mastersAt(master)).toEqual({ term, states: ["leading"] });
-  expect(JSON.parse(await master.exec("incident --json")).items).toEqual([]);
+  expect(JSON.parse(await master.exec("incident list --json")).items).toEqual([]);
 }
 
 const pair = ["leading", "standing by, apart"];

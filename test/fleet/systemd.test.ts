@@ -103,7 +103,7 @@ describe.skipIf(!mayNetwork)("under systemd's rules (needs root and namespaces)"
   });
 
   test("a worker whose token has ended stays down, also at the next boot", async () => {
-    await a.skein(["token", "end", "borealis"]);
+    await a.skein(["token", "revoke", "borealis"]);
     expect(await worker.ended()).toBe(4);
     expect(await units.worker.restarts(units.worker.start())).toBe(false);
   });

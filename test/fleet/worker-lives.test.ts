@@ -80,7 +80,7 @@ describe.skipIf(!mayNetwork).concurrent("a worker elsewhere (needs root and name
     const second = await joinAsWorker(copy, [...line, "--id", "copy"]);
     expect(await task.finish()).toEqual(["borealis"]);
 
-    await a.client().endTokens("copy");
+    await a.client().revokeTokens("copy");
     expect(await second.ended()).toBe(4);
     expect(original.child.exitCode).toBeNull();
   });

@@ -116,6 +116,10 @@ async function readReports({ world, expected }: Scene, since: Date, { keep }: Ro
   for (const incident of ids) reports.push(await reportOf(world, { incident }));
   const isNameless = expected.length > 0 && expected.every(({ cause }) => cause.length === 0);
   const span = isNameless && { span: await reportOf(world, { since: since.toISOString() }) };
-  const asks = ids.length > 0 ? ids.map((id) => [id]) : [["--since", since.toISOString()]];
-  return { reports, ...span, ...(keep && { transcript: await transcript(world, [[], ...asks]) }) };
+  const asks = ids.length > 0 ? ids.map((id) => ["get", id]) : [["--since", since.toISOString()]];
+  return {
+    reports,
+    ...span,
+    ...(keep && { transcript: await transcript(world, [["list"], ...asks]) }),
+  };
 }

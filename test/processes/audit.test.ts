@@ -93,7 +93,7 @@ test("tokens and their ends survive a restart from a snapshot", async () => {
   {
     await using first = await startMaster(options);
     [kept, ended] = [await newUser(first, "kept"), await newUser(first, "ended")];
-    await skein(first, "token end ended");
+    await skein(first, "token revoke ended");
     // Each snapshot is folded from the one before it.
     const snapshots = async () => {
       await newUser(first, "filler");
@@ -123,7 +123,7 @@ test("a standby lists each change that a person asked for, once, under her name"
   for (const line of ["queue resume film", "worker cordon w1", "worker uncordon w1"])
     await twice(line);
   await skein(ana, "worker drain w1");
-  await twice("token end ci");
+  await twice("token revoke ci");
   await expect.poll(() => skein(admin, "master list"), patience).toContain("standing by");
   await skein(ana, "master step-down");
 

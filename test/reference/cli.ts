@@ -3,7 +3,6 @@
 import { Help, type Command, type Option } from "commander";
 import { fakeIo, run } from "../../src/cli/fakes.fixture.ts";
 import { Cli } from "../../src/cli/invocation/cli.ts";
-import { isDeprecated } from "../../src/cli/invocation/options.ts";
 import { wholeProgram } from "../../src/cli/program.ts";
 import { blocks, code, fenced, link, page, prose, table } from "./markdown.ts";
 
@@ -74,7 +73,6 @@ function commandSection(command: Command): string {
   const shared = sharedGroups
     .filter((title) => groups.some(([other]) => other === title))
     .map((title) => link(titleOf(title).toLowerCase(), title));
-  const older = deprecatedIn(command).map(code).join(", ");
   return blocks(
     `${command.parent?.parent ? "####" : "###"} ${pathOf(command)}`,
     ...`${pathOf(command)} ${command.usage()}`.split("\n").map((line) => code(line.trim())),
@@ -89,20 +87,7 @@ function commandSection(command: Command): string {
       .toSorted(([a], [b]) => Number(a !== "") - Number(b !== ""))
       .flatMap(([title, some]) => [prose(title), optionTable(some)]),
     shared.length === 0 ? "" : `It takes the ${shared.join(" and the ")}.`,
-    older && `[Deprecated](../stability.md#deprecated-names): ${older}.`,
   );
-}
-
-/** The command's older names, and its deprecated arguments and flags. */
-export function deprecatedIn(command: Command): string[] {
-  const { parent, registeredArguments, options } = command;
-  return [
-    ...command.aliases().map((alias) => `${parent ? pathOf(parent) : ""} ${alias}`),
-    ...registeredArguments
-      .filter(isDeprecated)
-      .map((argument) => `${pathOf(command)} ${argument.name().toUpperCase()}`),
-    ...options.filter(isDeprecated).map((option) => `--${option.name()}`),
-  ];
 }
 
 /** Help texts indent their examples and lists. Those keep their layout. */

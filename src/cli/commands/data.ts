@@ -33,7 +33,7 @@ export function defineData(data: Command, cli: Cli): void {
   definePut(data.command("put"), cli);
   defineGet(data.command("get"), cli);
   defineList(data.command("list"), cli);
-  defineRemove(data.command("rm").alias("remove"), cli);
+  defineRemove(data.command("rm"), cli);
 }
 
 interface PutOptions extends ClusterOptions {

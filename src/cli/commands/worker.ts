@@ -26,7 +26,6 @@ import type { FilterOptions } from "../invocation/lists.ts";
 import {
   clusterOptions,
   collected,
-  deprecated,
   described,
   dryRunOption,
   jsonOption,
@@ -198,7 +197,6 @@ function placesCell({ places }: WorkerItem): string {
 interface DrainOptions extends ClusterOptions {
   readonly deadline: string;
   readonly exit: boolean;
-  readonly undo?: boolean;
   readonly reason?: string;
   readonly wait?: boolean;
   readonly dryRun?: boolean;
@@ -221,7 +219,6 @@ function defineDrain(drain: Command, cli: Cli): void {
             "1h",
           )
           .option("--no-exit", "keep the worker running once it is drained")
-          .addOption(deprecated(new Option("--undo")))
           .option("--reason <text>", "shown on the worker and in events")
           .option("--wait", "wait until the worker is drained"),
       ),
@@ -232,7 +229,6 @@ function defineDrain(drain: Command, cli: Cli): void {
     const body = {
       deadlineMs: parseDuration(options.deadline, "--deadline"),
       exit: options.exit,
-      undo: options.undo ?? false,
       ...(options.reason !== undefined && { reason: options.reason }),
     };
     const find = async (id: string) => {
@@ -247,7 +243,7 @@ function defineDrain(drain: Command, cli: Cli): void {
       const overdueAt = performance.now() + (body.deadlineMs || Infinity);
       const worker = await client.drainWorker(id, body, { signal });
       if (!options.json) sayDrained(worker, options, cli);
-      if (!options.wait || body.undo) return worker;
+      if (!options.wait) return worker;
       return waitDrained(worker, overdueAt, find, cli);
     });
     if (options.json) cli.json({ dryRun: options.dryRun ?? false, items: workers });
@@ -257,21 +253,19 @@ function defineDrain(drain: Command, cli: Cli): void {
 function planned(
   id: string,
   worker: WorkerItem | undefined,
-  { json, undo }: DrainOptions,
+  { json }: DrainOptions,
   cli: Cli,
 ): WorkerItem | undefined {
   if (json) return worker;
   if (!worker) {
     cli.exitCode = exitCodes.notFound;
     cli.say(`There is no worker ${id}.`);
-  } else if (undo) cli.say(`Would let worker ${id} accept tasks again.`);
-  else cli.say(`Would drain worker ${id}: ${plural(worker.running, "task")} running on it.`);
+  } else cli.say(`Would drain worker ${id}: ${plural(worker.running, "task")} running on it.`);
   return worker;
 }
 
 function sayDrained(worker: WorkerItem, options: DrainOptions, cli: Cli): void {
   const { ok } = cli.err.symbols;
-  if (options.undo) return cli.say(`${ok} Worker ${worker.id} is accepting tasks again.`);
   const limit = duration(parseDuration(options.deadline));
   const end = options.exit ? "It will then exit" : "It will then stay up";
   const running = `${plural(worker.running, "task")} running, at most ${limit}`;

@@ -1,7 +1,7 @@
 // Finds completion candidates by walking Commander's command tree along the words before the cursor.
 
 import type { Argument, Command, Option } from "commander";
-import { currentArguments, subcommand } from "../invocation/options.ts";
+import { subcommand } from "../invocation/options.ts";
 
 export interface Candidate {
   readonly value: string;
@@ -120,7 +120,7 @@ function wordsAt(
   }
   const children = args > 0 ? [] : command.commands.filter((one) => !isHidden(one));
   const items = children.map((one) => ({ value: one.name(), text: one.summary() }));
-  const known = currentArguments(command);
+  const known = command.registeredArguments;
   const last = known.at(-1);
   const argument = known[args] ?? (last?.variadic ? last : undefined);
   if (!argument) return { items };

@@ -26,7 +26,6 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("run --out . --detach -- ls"),
     line("run --overlap skip -- ls"),
     line("run --on-failure retry -- ls"),
-    line("run --idle-timeout 1m --silence 2m -- ls"),
     line("run --unique ci/main --overlap skip --detach -- make"),
     line("run --concurrency 4 -- ls"),
     line("run --rate 100/1m -- ls"),
@@ -35,7 +34,6 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   map: [
     line("map square.ts --input 1..3"),
     line("map square.ts --input 1..3 --detach", { json: true }),
-    line("map square.ts --input 1..3 --stop --on-failure hold"),
     line("map none.ts --input 1..3"),
   ],
   enqueue: [
@@ -321,14 +319,16 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("watch", { endsAt: /Healthy|overview/ }),
   ],
   incident: [
+    line("incident --since 2h"),
     line("incident"),
-    line("incident 4711"),
-    line("incident", { real: true }),
-    line("incident 7", { real: true }),
     line("incident 4711 --since 2h"),
     line("incident --since soon"),
   ],
-  "incident list": [line("incident list"), line("incident list --since 2h", { real: true })],
+  "incident list": [
+    line("incident list"),
+    line("incident list", { real: true }),
+    line("incident list --since 2h", { real: true }),
+  ],
   "incident get": [line("incident get 4711"), line("incident get 7", { real: true })],
   events: [
     line("events"),
@@ -399,7 +399,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("token create ci --via http://skein.example.com"),
   ],
   "token list": [line("token list")],
-  "token revoke": [line("token revoke ana"), line("token end nobody", { real: true })],
+  "token revoke": [line("token revoke ana"), line("token revoke nobody", { real: true })],
   // A unit names this machine's paths, so systemd/systemd.test.ts checks it instead.
   systemd: [line("systemd master --lisen"), line("systemd master --listen --new-key")],
   // A drill starts processes and prints times, so test/processes/drill.test.ts runs it instead.

@@ -128,7 +128,16 @@ test("users' text steers no terminal and forges no row, in any command", async (
     "events",
     "watch",
   ];
-  const others = ["status", "doctor", "incident", "what-if", "queue list", "schedule get"];
+  const others = [
+    "status",
+    "doctor",
+    "incident",
+    "incident list",
+    "incident get",
+    "what-if",
+    "queue list",
+    "schedule get",
+  ];
   const all = [...jobs, ...others, "worker list", "worker get", "service get"];
   expect(all.filter((command) => !showing.has(command))).toEqual([]);
 }, 120_000);

@@ -1,8 +1,7 @@
-// Options that many commands share, the parsers of their values, and the mark of deprecated ones.
+// Options that many commands share, and the parsers of their values.
 
-import { InvalidArgumentError, Option, type Argument, type Command } from "commander";
+import { InvalidArgumentError, Option, type Command } from "commander";
 import { usageError } from "../text/errors.ts";
-import type { Cli } from "./cli.ts";
 
 const placeGroup = "Cluster options:";
 const showGroup = "Global options:";
@@ -105,32 +104,23 @@ export function oneOf(...words: readonly string[]): WordParser {
   return Object.assign(parse, { words });
 }
 
-/** Also accepts the older name of a word, which errors and completion leave out. */
-export function orOlder(parse: WordParser, older: string): WordParser {
-  return Object.assign((text: string) => (text === older ? text : parse(text)), {
-    words: parse.words,
-  });
-}
-
-/** Finds a subcommand by its name or by an older one. */
 export function subcommand(parent: Command, word: string): Command | undefined {
-  return parent.commands.find((one) => one.name() === word || one.aliases().includes(word));
+  return parent.commands.find((one) => one.name() === word);
 }
 
 /**
  * A command such as `master` has both options and subcommands. Commander accepts its options before a subcommand, as in
  * `master --data DIR stop`, but the subcommand would ignore them and act on another cluster.
  */
-export function passOptionsDown(parent: Command, child: Command, cli: Pick<Cli, "say">): void {
+export function passOptionsDown(parent: Command, child: Command): void {
   for (const option of parent.options) {
     const name = option.attributeName();
     if (parent.getOptionValueSource(name) !== "cli") continue;
-    if (child.options.some(({ flags }) => flags === option.flags)) {
-      child.setOptionValueWithSource(name, parent.getOptionValue(name), "cli");
-    } else {
-      // Released versions accept such a command line, so it is not an error.
-      cli.say(`${option.long} has no effect on \`skein ${parent.name()} ${child.name()}\`.`);
+    if (!child.options.some(({ flags }) => flags === option.flags)) {
+      const called = `skein ${parent.name()} ${child.name()}`;
+      throw usageError(`${option.long} is not an option of \`${called}\`.`, "Omit it.");
     }
+    child.setOptionValueWithSource(name, parent.getOptionValue(name), "cli");
   }
 }
 
@@ -185,24 +175,4 @@ export function outputFlags(command: Command): Command {
   return command
     .option("--tag", "begin each line of output with the task's input and a tab")
     .option("--joblog <file>", "write a table of each task's input, worker, times and exit code");
-}
-
-const deprecatedParts = new WeakSet<Option | Argument>();
-
-/**
- * Marks a flag or an argument that docs/stability.md lists as deprecated. It keeps working without a warning, but
- * help and completion leave it out. The alias of a command is always deprecated.
- */
-export function deprecated<Part extends Option | Argument>(part: Part): Part {
-  deprecatedParts.add(part);
-  if (part instanceof Option) part.hideHelp();
-  return part;
-}
-
-export function isDeprecated(part: Option | Argument): boolean {
-  return deprecatedParts.has(part);
-}
-
-export function currentArguments(command: Command): Argument[] {
-  return command.registeredArguments.filter((argument) => !isDeprecated(argument));
 }

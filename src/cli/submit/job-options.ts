@@ -5,23 +5,15 @@ import { msOfWords } from "../../protocol/data/duration.ts";
 import { parseRate } from "../../protocol/data/rate.ts";
 import { limits } from "../../protocol/limits.ts";
 import { overlaps, uniqueScopes } from "../../protocol/model.ts";
-import { eitherName } from "../../protocol/policy/older-names.ts";
 import { jobFields } from "../../protocol/model/job-fields.ts";
 import { enqueueOptions, namesOf, type OptionRow } from "../../protocol/model/job-options.ts";
 import type { TaskConcurrency, TaskNeeds } from "../../protocol/policy/policy.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
-import { amountOf, parseDuration, type Cores } from "../../protocol/policy/units.ts";
+import { amountOf, type Cores } from "../../protocol/policy/units.ts";
 import { meantAmount, ownPrefix } from "./amount-names.ts";
 import { environmentOf, type EnvironmentFlags } from "./environment-options.ts";
 import { usageError } from "../text/errors.ts";
-import {
-  collected,
-  deprecated,
-  oneOf,
-  orOlder,
-  pairs,
-  wholeNumber,
-} from "../invocation/options.ts";
+import { collected, oneOf, pairs, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { ms } from "../../protocol/policy/policy-spec.ts";
 
@@ -50,7 +42,6 @@ export interface JobOptions extends DirectOptions, EnvironmentFlags {
   readonly memoryMax?: string;
   readonly timeout?: string;
   readonly idleTimeout?: string;
-  readonly silence?: string;
   readonly queuedTimeout?: string;
   readonly cache?: boolean;
   readonly cacheAge?: string;
@@ -71,7 +62,7 @@ const parsers = {
   "--attempts <n>": wholeNumber(1, 1_000),
   "--concurrency <key=n>": keyAndLimit,
   "--rate <key=n/time>": keyAndRate,
-  "--on-failure <what>": orOlder(oneOf("continue", "stop", "hold"), "ask"),
+  "--on-failure <what>": oneOf("continue", "stop", "hold"),
   "--per-slot <n>": wholeNumber(1, limits.perSlotMax),
   "--label <k=v...>": pairs,
   "--after <job>": collected,
@@ -88,7 +79,7 @@ export function jobOptions(command: Command, { manyTasks = false } = {}): Comman
   );
   for (const option of [...enqueueOptions.flatMap(flagsOf), key]) {
     option.helpGroup("Job options:").hideHelp(manyTasks && option.long === "--hold-key");
-    command.addOption(option.long === "--silence" ? deprecated(option) : option);
+    command.addOption(option);
   }
   return command;
 }
@@ -137,7 +128,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
     needs: needsOf(options),
     timeouts: set({
       run: options.timeout,
-      idle: idleMs(options),
+      idle: ms(options.idleTimeout, "--idle-timeout"),
       queued: options.queuedTimeout,
     }),
     retry: set({
@@ -156,12 +147,6 @@ function backoffOf(text: string | undefined): string | string[] | undefined {
   const units = (text.match(/(?<=\d *)[a-zµμ]+/gi) ?? []).map((unit) => msOfWords(`1${unit}`) ?? 0);
   const doUnitsShrink = units.every((unit, at) => unit < (units[at - 1] ?? Infinity));
   return doUnitsShrink && msOfWords(text.trim()) !== undefined ? text : parts;
-}
-
-function idleMs({ idleTimeout, silence }: JobOptions): number | undefined {
-  const parsed = (flag: string, text: string | undefined) =>
-    [flag, text === undefined ? undefined : parseDuration(text, flag)] as const;
-  return eitherName(parsed("--idle-timeout", idleTimeout), parsed("--silence", silence));
 }
 
 interface KeyLimit {

@@ -29,7 +29,6 @@ import { stepsText, type Suggestion } from "../text/wrap.ts";
 
 export interface MapRunOptions extends SubmitFlags, CommandFlags, OutputFlags {
   readonly detach?: boolean;
-  readonly stop?: boolean;
   readonly json?: boolean | undefined;
 }
 
@@ -141,11 +140,9 @@ export class MapRun {
   }
 
   async #submit(onJob: (job: JobHandle<unknown>) => void): Promise<JobHandle<unknown>> {
-    const { stop } = this.#options;
     const job = await this.#submitMap({
       ...toSubmitOptions(this.#options),
       ...detachedOption(this.#options, this.#skein.client),
-      ...(stop ? { onFailure: "stop" } : {}),
       signal: AbortSignal.any([this.#feeding.signal, this.#cli.io.signal]),
       onJob: (handle) => {
         this.#job = handle;

@@ -91,7 +91,7 @@ test("a command waits for several children at once, and a detached job outlives 
 test.each(["run", "map --input 1..1"])(
   "%s says once that its task is held, and continues after the command that it names",
   async (how) => {
-    const waiting = start(`${how} --on-failure ask`, "[ $SKEIN_ATTEMPT = 2 ] && echo mended");
+    const waiting = start(`${how} --on-failure hold`, "[ $SKEIN_ATTEMPT = 2 ] && echo mended");
     const named = () => /retry: skein (\w+ retry \S+)/.exec(waiting.said.stderr)?.[1];
     await expect.poll(named).toBeDefined();
     expect(await start(named() ?? "").code).toBe(0);
@@ -102,7 +102,7 @@ test.each(["run", "map --input 1..1"])(
 );
 
 test("a map says that a child of its task is held", async () => {
-  const waiting = start("map --input 1..1", "skein run --name step --on-failure ask -- false");
+  const waiting = start("map --input 1..1", "skein run --name step --on-failure hold -- false");
   await expect.poll(() => waiting.said.stderr).toContain("(step) needs attention");
   const [step] = await jobs("task:step");
   await start(`task cancel ${step?.id}`).code;

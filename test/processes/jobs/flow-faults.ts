@@ -92,7 +92,7 @@ async function revokeToken({ client, front, random, boundMs }: FlowTarget): Prom
   const parked = await jobs.enqueue(taskOf(2), 2, { delay: "1d" });
   const wait = codeOf(jobs.job(taskOf(2), parked.id).result({ timeout: boundMs }));
   await sleep(random.between(0, 500));
-  await client.endTokens(name);
+  await client.revokeTokens(name);
   const refusals = [await repeats, await wait, await refusalOf(name)];
   await client.deleteJob(parked.jobId);
   if (refusals.some((code) => code !== "unauthorized"))

@@ -33,7 +33,7 @@ export function defineToken(token: Command, cli: Cli): void {
   ]);
   defineCreate(token.command("create"), cli);
   defineList(token.command("list"), cli);
-  defineRevoke(token.command("revoke").alias("end"), cli);
+  defineRevoke(token.command("revoke"), cli);
 }
 
 const roles = [...tokenRoles, "gateway", "producer", "app"];

@@ -1,13 +1,13 @@
-// skein incident [list|get] [ID]: lists the incidents, or prints the report on one of them or on a span.
+// skein incident [list|get]: lists the incidents, or prints the report on one of them or on a span.
 
-import { Argument, Option, type Command } from "commander";
+import type { Command } from "commander";
 import { byTime } from "../../../protocol/past/by-time.ts";
 import type { IncidentView, ReportView } from "../../../client/index.ts";
 import { withLocalTimes } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli } from "../../invocation/cli.ts";
-import { clusterOptions, deprecated, described, jsonOption } from "../../invocation/options.ts";
+import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";
 import { parseMoment } from "../../past/moment-flag.ts";
 import { usageError } from "../../text/errors.ts";
 import { between, plural } from "../../../protocol/text.ts";
@@ -17,7 +17,6 @@ import { linesOf, wrapped } from "../../text/wrap.ts";
 interface IncidentOptions extends ClusterOptions {
   readonly since?: string;
   readonly until?: string;
-  readonly list?: boolean;
 }
 
 type Finding = ReportView["findings"][number];
@@ -32,25 +31,23 @@ export function defineIncident(incident: Command, cli: Cli): void {
     "skein incident --since 2h",
     'skein incident --since "yesterday 22:00" --until 06:00',
   ]);
-  incident
-    .usage("[options] [command]")
-    .addArgument(deprecated(new Argument("[id]")))
-    .addOption(deprecated(new Option("--list")));
-  clusterOptions(spanOptions(jsonOption(incident))).action(
-    (id: string | undefined, options: IncidentOptions) => {
-      const hasSpan = options.since !== undefined || options.until !== undefined;
-      if (id !== undefined && (hasSpan || options.list)) {
-        throw usageError(
-          "An incident id cannot be combined with a time range.",
-          "Specify either its id, or --since, --until and --list.",
-        );
-      }
-      const isReport = id !== undefined || (hasSpan && !options.list);
-      return isReport ? showReport(id, options, cli) : showList(options, cli);
-    },
-  );
   defineList(incident.command("list"), cli);
   defineGet(incident.command("get"), cli);
+  // `checkSpan` gives better advice than Commander. Subcommands that are added later would inherit the setting.
+  clusterOptions(spanOptions(jsonOption(incident.allowExcessArguments()))).action(
+    (options: IncidentOptions) => {
+      checkSpan(incident.args, options);
+      return showReport(undefined, options, cli);
+    },
+  );
+}
+
+function checkSpan([word]: readonly string[], { since, until }: IncidentOptions): void {
+  if (word === undefined && (since ?? until) !== undefined) return;
+  throw usageError(
+    word === undefined ? "A subcommand or a time range is required." : "Unknown subcommand.",
+    "Use `skein incident list`, `skein incident get ID` or `skein incident --since 2h`.",
+  );
 }
 
 function defineList(list: Command, cli: Cli): void {
