@@ -29,7 +29,7 @@ function runOn(records: StepRecord[], problems: string[]): StepRun {
     results: async () => [],
   };
   const codec = { encode: JSON.stringify, decode: JSON.parse, code: "v1" };
-  const tries = { finalErrors: [], attemptsMax: 1, isLast: () => true, hasOptions: true };
+  const tries = { finalErrors: [], attemptsMax: 1, isLast: () => true };
   const times = { quietMs: 60_000, overdueMs: 1, lingerMs: () => 60_000 };
   const warn = (text: string) => void problems.push(text);
   const hooks = { onProgress() {}, warn, onLate() {}, onFail() {}, onHalt() {} };

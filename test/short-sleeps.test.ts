@@ -29,7 +29,7 @@ function attemptOn(leader: () => Promise<ApiWorld>) {
   };
   const unused = () => Promise.reject(new Error("the test has no large values or children"));
   const port = { exchange, store: unused, load: unused, submit: unused, results: unused };
-  const codec = { encode: JSON.stringify, decode: JSON.parse, code: undefined };
+  const codec = { encode: JSON.stringify, decode: JSON.parse, code: "v1" };
   const tries = { finalErrors: [], attemptsMax: 3, isLast: () => false, onProgress() {} };
   const rest = { lingerMs: () => 0, quietMs: 60_000, warn() {}, onLate() {}, onFail() {} };
   const onHalt = ({ code }: { code: number }) => void seen.halts.push(code);

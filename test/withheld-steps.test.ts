@@ -41,8 +41,8 @@ class Payout extends StepCluster {
       submit: never,
       results: never,
     };
-    const codec = { encode: JSON.stringify, decode: JSON.parse, code: "v1", hasLevel11: true };
-    const tries = { finalErrors: [], attemptsMax: 1, isLast: () => true, hasOptions: true };
+    const codec = { encode: JSON.stringify, decode: JSON.parse, code: "v1" };
+    const tries = { finalErrors: [], attemptsMax: 1, isLast: () => true };
     const times = { quietMs: 60_000, overdueMs: 1, lingerMs: () => 60_000 };
     const warn = (text: string) => void this.problems.push(text);
     const hooks = { onProgress() {}, warn, onLate() {}, onFail() {} };

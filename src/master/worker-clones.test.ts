@@ -44,7 +44,8 @@ async function dial(id: string, life: number, { answers = true, leaves = false }
     const [, , messages] = decode(data) as [number, number, MasterMessage[]];
     told.push(...messages);
     const lead = messages.find((message) => message.kind === "lead");
-    if (lead) say({ kind: "register", term: lead.term, info, ...holds, ...leaving });
+    if (lead)
+      say({ kind: "register", term: lead.term, position: null, info, ...holds, ...leaving });
     // Frames that were under way prove nothing, so even a session that does not answer sends them.
     else if (messages.length === 0) say();
   });
@@ -52,7 +53,7 @@ async function dial(id: string, life: number, { answers = true, leaves = false }
   socket.on("upgrade", (response) => (tcp = response.socket));
   await once(socket, "open");
   const address = `127.0.0.1:${tcp?.localPort}`;
-  say({ kind: "hello", protocol: [1, 1], journalId: null, ...who });
+  say({ kind: "hello", protocol: [8, 8], journalId: null, position: null, term: 0, ...who });
   const kinds = () => told.map(({ kind }) => kind).filter((kind) => kind !== "masters");
   const closed = () => vi.waitUntil(() => socket.readyState === WebSocket.CLOSED, patiently);
   await vi.waitUntil(

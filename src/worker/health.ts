@@ -7,7 +7,7 @@
 
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
-import type { JobDescriptor } from "../protocol/messages.ts";
+import { orderLevelMin, type JobDescriptor } from "../protocol/messages.ts";
 import { lacksOpenFiles } from "./open-files.ts";
 import type { Executor, Slot, SlotHandlers } from "./slots/executor.ts";
 
@@ -34,6 +34,10 @@ export const trialJob: JobDescriptor = {
   labels: {},
   attemptsMax: 1,
   finalErrors: [],
+  queue: "default",
+  createdWall: 0,
+  callerId: "",
+  featureLevel: orderLevelMin,
 };
 
 const input = new TextEncoder().encode("null");

@@ -3,7 +3,7 @@
 
 import { delay } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
-import type { MasterMessage, MasterWelcome } from "../protocol/messages.ts";
+import type { MasterMessage } from "../protocol/messages.ts";
 import { Agent, type AgentOptions, type AgentPorts } from "./agent/agent.ts";
 import { LogPush } from "./logs/log-push.ts";
 import { LogRequests, type LogRequestsOptions } from "./logs/log-requests.ts";
@@ -20,7 +20,7 @@ export interface LeaderLinkOptions
   /** Delays the events of all sessions, in order, while the worker cannot register yet. */
   readonly whenReady?: (act: () => void) => void;
   /** Called each time a leader has accepted the worker's registration. */
-  readonly onRegistered: (url: string, welcome: MasterWelcome | undefined) => void;
+  readonly onRegistered: (url: string) => void;
   /** The cluster was restored from an older copy, so this incarnation must end. */
   readonly onOlderCopy: (reason: string) => void;
 }
@@ -115,7 +115,7 @@ export class LeaderLink implements AsyncDisposable {
       this.sessions.close(session, "it assigned tasks, but this worker follows another leader");
     if (session !== agent.leader || !messages.some(({ kind }) => kind === "verdict")) return;
     const url = this.sessions.urlOf(session);
-    if (url !== undefined) this.#o.onRegistered(url, this.sessions.welcomeOf(session));
+    if (url !== undefined) this.#o.onRegistered(url);
   }
 
   /** Tells the leader that nothing runs here anymore, and closes the sessions after `ms`. */

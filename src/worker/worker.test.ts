@@ -88,6 +88,10 @@ const jobNamed = (number: number, task: string): JobDescriptor => ({
   task,
   code: { kind: "function", bundle: hash },
   killGraceMs: 100,
+  queue: "default",
+  createdWall: 0,
+  callerId: "",
+  featureLevel: 11,
 });
 
 function tell(message: MasterMessage): void {

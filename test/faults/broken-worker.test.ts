@@ -63,7 +63,15 @@ function worker(script: Script): Promise<Heard> {
 
 function helloOf(id: string): Message {
   const versions = { protocol: [1, 1], version: "0.1.0" };
-  return { kind: "hello", ...versions, id, incarnation: "feed", journalId: null };
+  return {
+    kind: "hello",
+    ...versions,
+    id,
+    incarnation: "feed",
+    journalId: null,
+    position: null,
+    term: 0,
+  };
 }
 
 function registerOf(id: string, term: unknown): Message & { readonly info: Message } {
@@ -72,7 +80,16 @@ function registerOf(id: string, term: unknown): Message & { readonly info: Messa
   const by = { namespace: "default", by: "worker" };
   const software = { version: "0.1.0", protocol: 1, address: "127.0.0.1:1" };
   const info = { id, incarnation: "feed", ...software, ...machine, ...offers, ...by };
-  return { kind: "register", term, info, held: [], started: [], recorded: 0, reports: [] };
+  return {
+    kind: "register",
+    term,
+    position: null,
+    info,
+    held: [],
+    started: [],
+    recorded: 0,
+    reports: [],
+  };
 }
 
 function report(more: Message): Message {

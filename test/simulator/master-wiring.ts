@@ -71,6 +71,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     identity,
     headTerm,
     dial: ({ address }, done) => world.dialWorker({ node: master.id, process }, address, done),
+    forPort: () => ({ key: "", wall: 0, listens: false }),
     onLogChunk: () => {},
     onWorkerGone: () => {},
     ...withBlobs,

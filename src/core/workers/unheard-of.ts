@@ -1,5 +1,5 @@
 // Detects a worker that comes from a different fork of this journal. Normally a worker names the newest batch
-// it has seen (see elections.ts). An older worker, or one that found an older version's spool, names none. It
+// it has seen (see elections.ts). One that found an older version's spool names none. It
 // is recognized by a job, attempt, or recorded report that does not exist here.
 
 import { decodeOutcomes } from "../../protocol/outcome-block.ts";

@@ -78,7 +78,7 @@ async function readFrom(database: Database, { givenToken }: Source): Promise<Pub
   const found = await readAddresses(database);
   if (!found) {
     throw new SkeinError("unreachable", `No master has published its address in ${place}.`, {
-      hint: "A master that is starting publishes it once it leads. If this persists, check the master's log and version: 0.8.0 and older publish nothing.",
+      hint: "A master that is starting publishes it once it leads. If this persists, check the master's log, and that it runs Skein 0.11.0 or later.",
     });
   }
   const isPublic = found.publicUrl !== undefined;

@@ -58,7 +58,14 @@ async function session(at: string, headers: Headers) {
     send();
   });
   const closed = once(socket, "close");
-  send({ kind: "hello", protocol: [1, protocolVersion], journalId: null, ...worker });
+  send({
+    kind: "hello",
+    protocol: [1, protocolVersion],
+    journalId: null,
+    position: null,
+    term: 0,
+    ...worker,
+  });
   await expect.poll(() => received.map(({ kind }) => kind), patient).toContain("lead");
   return { send, received, closed };
 }
@@ -115,7 +122,16 @@ test("an app's session learns no address, and cannot register a general worker",
     labels: {},
   };
   const { term } = received.find((message) => message.kind === "lead") ?? {};
-  send({ kind: "register", term, info, held: [], started: [], recorded: 0, reports: [] });
+  send({
+    kind: "register",
+    term,
+    position: null,
+    info,
+    held: [],
+    started: [],
+    recorded: 0,
+    reports: [],
+  });
   await closed;
   expect(received.at(-1)).toMatchObject({ kind: "refuse", code: "forbidden" });
 });

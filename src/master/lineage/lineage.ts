@@ -56,8 +56,6 @@ interface Findings {
   isClaimed?: boolean;
   /** It is the running manual retry of a child that the planned retry would continue. */
   isContested?: boolean;
-  /** The tasks in or below this job whose invoked children would start over, because their workers are too old. */
-  restarts?: readonly { readonly task: string; readonly repeatsSuccess: boolean }[];
   /** The retry of its parent cannot find it, and may submit it again. */
   isForgotten?: boolean;
   /** It is a command, and this retry of it is no longer retained. */

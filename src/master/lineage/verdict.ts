@@ -7,7 +7,7 @@
 
 import { refuse, type Refusal } from "../../core/refusal.ts";
 import { refuseOvertaken } from "../../core/settling/retried-undos.ts";
-import { listed, shortId } from "../../protocol/text.ts";
+import { shortId } from "../../protocol/text.ts";
 import { standingClaims, type StandingClaim } from "./claims.ts";
 import {
   ancestorsOf,
@@ -71,11 +71,10 @@ function verdictOnRetry(lineage: Lineage, { startsOver, isBulk, askedBy }: Retry
   const cancelled = checkCancelled(lineage);
   const superseded = checkSuccessors(lineage);
   const repeated = startsOver ? undefined : checkSuccesses(lineage);
-  const restarted = checkRestarts(lineage);
   const rival = checkParentRetries(lineage, askedBy);
   const refusal =
     checkReversed(lineage) ??
-    (isBulk ? (cancelled ?? superseded ?? repeated ?? restarted.refusal) : undefined) ??
+    (isBulk ? (cancelled ?? superseded ?? repeated) : undefined) ??
     rival.refusal ??
     (startsOver ? undefined : checkChildRetries(lineage));
   const owed = refusal ? undefined : checkOwedUndos(lineage);
@@ -83,7 +82,6 @@ function verdictOnRetry(lineage: Lineage, { startsOver, isBulk, askedBy }: Retry
     cancelled?.message,
     superseded?.message,
     repeated?.message,
-    restarted.warning,
     rival.warning ?? checkHandled(lineage),
   ];
   return {
@@ -170,14 +168,6 @@ function checkSuccesses(lineage: Lineage): Refusal | undefined {
   if (!child) return undefined;
   const message = `A retry of job ${id} cannot reuse its child ${child.id}. Unless a recorded step contains the submit, that child repeats its successful tasks with new step keys.`;
   return refuseInBulk(id, message);
-}
-
-function checkRestarts({ job: { id, restarts = [] } }: Lineage): Objection {
-  if (restarts.length === 0) return {};
-  const tasks = listed([...new Set(restarts.map(({ task }) => task))]);
-  const warning = `Only workers older than 0.8.0 serve ${tasks}, so its unfinished invocations start over and repeat their steps.`;
-  const repeats = restarts.some(({ repeatsSuccess }) => repeatsSuccess);
-  return { warning, refusal: repeats ? refuseInBulk(id, warning) : undefined };
 }
 
 function refuseInBulk(id: string, message: string): Refusal {

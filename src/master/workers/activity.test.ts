@@ -17,7 +17,7 @@ beforeEach(() => {
   const loop = { peek: <T>(look: (state: Cluster["state"]) => T) => look(cluster.state) };
   activity = new Activity({ clock: { now: () => now }, loop });
   worker = cluster.worker("w", { cpu: 8_000 });
-  activity.registered(worker, { reportsActivity: true });
+  activity.registered(worker);
 });
 
 const active = (job: Job, count = 1, from = worker) =>
@@ -35,14 +35,6 @@ describe("the last progress of an attempt", () => {
     expect([0, 1, 2].map((task) => lastAt(job, task))).toEqual([9_000, 1_000, undefined]);
   });
 
-  it("is not its output, even in a shared slot of a 0.10.0 worker", () => {
-    const [own, shared] = [cluster.submit(), cluster.submit({ spec: { perSlot: 4 } })];
-    const range = { job: own.number, first: 0, count: 1, attempt: 1 };
-    activity.take(worker, { tasks: [], active: [range], advanced: [] });
-    active(shared);
-    expect([own, shared].map(signs)).toEqual([{ printedAt: 1_000 }, { printedAt: 1_000 }]);
-  });
-
   it("is its highest percentage", () => {
     const job = cluster.submit();
     const advances = [0, 10, 10, 5, 10, 10.5].filter((percent) => {
@@ -56,7 +48,7 @@ describe("the last progress of an attempt", () => {
   it("survives a reconnect", () => {
     const job = cluster.submit();
     active(job);
-    activity.registered(worker, { reportsActivity: true });
+    activity.registered(worker);
     expect(lastAt(job)).toBe(1_000);
   });
 
@@ -74,7 +66,7 @@ describe("the last progress of an attempt", () => {
   it("is not taken from another worker", () => {
     const job = cluster.submit();
     const other = cluster.worker("other");
-    activity.registered(other, { reportsActivity: true });
+    activity.registered(other);
     active(job, 1, other);
     expect([lastAt(job), activity.size]).toEqual([undefined, 0]);
   });
@@ -88,27 +80,5 @@ describe("the last progress of an attempt", () => {
     expect(activity.size).toBe(1);
     activity.forget(worker);
     expect(activity.size).toBe(0);
-  });
-});
-
-describe("on a worker that is too old to report activity", () => {
-  beforeEach(() => activity.registered(worker, {}));
-
-  it("an attempt in its own process always counts as progressing", () => {
-    const job = cluster.submit();
-    now = 90_000;
-    expect(lastAt(job)).toBe(90_000);
-  });
-
-  it("an attempt in a shared slot progresses with ctx.progress, and prints with its pushed logs", () => {
-    const job = cluster.submit({ spec: { perSlot: 4 } });
-    expect([cluster.letters(job), lastAt(job)]).toEqual(["a", undefined]);
-    activity.take(worker, { tasks: [{ job: job.number, task: 0, attempt: 1, percent: 5 }] });
-    now = 90_000;
-    expect(lastAt(job)).toBe(1_000);
-    activity.takeOutput([{ job: job.id, task: 0, attempt: 2 }]);
-    expect(signs(job).printedAt).toBeUndefined();
-    activity.takeOutput([{ job: job.id, task: 0, attempt: 1 }]);
-    expect(signs(job)).toEqual({ advancedAt: 1_000, printedAt: 90_000 });
   });
 });

@@ -3,7 +3,7 @@
 
 import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
-import { protocolVersion, protocolVersionMin } from "../../protocol/messages.ts";
+import { protocolVersion, protocolVersionMin, releaseMin } from "../../protocol/messages.ts";
 import type { MasterRefuse, MasterWelcome, WorkerHello } from "../../protocol/messages.ts";
 import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
 import type { SessionsPorts } from "./session-ports.ts";
@@ -12,9 +12,11 @@ import type { SessionsPorts } from "./session-ports.ts";
 export function checkHello(hello: WorkerHello, journalId: string): MasterRefuse | undefined {
   const [min, max] = hello.protocol;
   if (max < protocolVersionMin || min > protocolVersion) {
-    const own = `${protocolVersionMin} to ${protocolVersion}`;
-    const what = `Worker ${hello.id} (${hello.version}) supports protocol versions ${min} to ${max}, but this master supports ${own}.`;
-    const message = `${what} Upgrade the older one.`;
+    const worker = `Worker ${hello.id} runs Skein ${hello.version}`;
+    const message =
+      max < protocolVersionMin
+        ? `${worker}, which is too old for this master. Upgrade the worker to ${releaseMin} or later.`
+        : `${worker}, which is too new for this master. Upgrade the masters first.`;
     return { kind: "refuse", code: "protocol_version", message };
   }
   if (hello.journalId !== null && hello.journalId !== journalId) {
@@ -36,7 +38,11 @@ export interface GreetingContext {
   readonly disposable?: boolean;
 }
 
-export function welcome(hello: WorkerHello, greeter: GreetingContext): MasterWelcome {
+export function welcome(
+  hello: WorkerHello,
+  greeter: GreetingContext,
+  port: ReturnType<SessionsPorts["forPort"]>,
+): MasterWelcome {
   const { identity, version, journalId, masters, lostAfterMs = limits.lostAfterMs } = greeter;
   return {
     kind: "welcome",
@@ -47,6 +53,7 @@ export function welcome(hello: WorkerHello, greeter: GreetingContext): MasterWel
     masters: [...new Set([...identity.addresses, ...masters])],
     suspectAfterMs: limits.suspectAfterMs,
     lostAfterMs,
+    ...port,
     ...(greeter.disposable && { disposable: true }),
   };
 }

@@ -1,7 +1,7 @@
 // Relays the logs of attempts from the worker that has them, over its session. Each request serves one
 // reader, and nothing is stored here.
 
-import type { LogChunk, LogRequest, MasterMessage } from "../../protocol/messages.ts";
+import type { LogChunk, LogRequest, SentMessage } from "../../protocol/messages.ts";
 
 export interface LogAsk {
   readonly worker: number;
@@ -28,9 +28,9 @@ interface LogSubscription {
 export class LogRelay {
   #next = 1;
   readonly #following = new Map<number, LogSubscription>();
-  readonly #send: (worker: number, message: MasterMessage) => boolean;
+  readonly #send: (worker: number, message: SentMessage) => boolean;
 
-  constructor(send: (worker: number, message: MasterMessage) => boolean) {
+  constructor(send: (worker: number, message: SentMessage) => boolean) {
     this.#send = send;
   }
 

@@ -3,10 +3,7 @@
 
 import type { SentMessage, WorkerMessage } from "../../protocol/messages.ts";
 
-/**
- * The public port gives its sessions this path, and a standby forwards them under it. So a leader before 0.9.0, which
- * would treat one as a direct session, does not accept it.
- */
+/** The public port gives its sessions this path, and a standby forwards them under it. */
 export const publicSessionPath = "/v1/session/public";
 
 /** The worker would dial the private addresses, and write the pin into its passes. */

@@ -9,12 +9,28 @@ function connect(world: ApiWorld, id: string) {
   const connection = { remote: "127.0.0.1:1", send() {}, close() {} };
   const say = (message: WorkerMessage) => sessions.received(connection, message);
   sessions.opened(connection);
-  say({ ...info, kind: "hello", protocol: [1, protocolVersion], journalId: null });
+  say({
+    ...info,
+    kind: "hello",
+    protocol: [1, protocolVersion],
+    journalId: null,
+    position: null,
+    term: 0,
+  });
   const term = loop.peek((state) => state.term);
   return {
     connection,
     register: () =>
-      say({ kind: "register", term, info, held: [], started: [], recorded: 0, reports: [] }),
+      say({
+        kind: "register",
+        term,
+        position: null,
+        info,
+        held: [],
+        started: [],
+        recorded: 0,
+        reports: [],
+      }),
     async pingFor(seconds: number) {
       for (let second = 0; second < seconds; second++) {
         await world.pass(1_000);

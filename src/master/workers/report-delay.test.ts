@@ -34,9 +34,26 @@ beforeEach(async () => {
   [reports, recordedWaits, fresh] = [0, [], []];
   const { sessions, loop } = world.master;
   sessions.opened(connection);
-  say({ ...info, kind: "hello", protocol: [1, protocolVersion], journalId: null });
+  say({
+    ...info,
+    kind: "hello",
+    protocol: [1, protocolVersion],
+    journalId: null,
+    position: null,
+    term: 0,
+  });
   const [term, manifest] = [loop.peek((state) => state.term), manifestOf(["mail"])];
-  say({ kind: "register", term, info, manifest, held: [], started: [], recorded: 0, reports: [] });
+  say({
+    kind: "register",
+    term,
+    position: null,
+    info,
+    manifest,
+    held: [],
+    started: [],
+    recorded: 0,
+    reports: [],
+  });
   await settled(20);
 });
 afterEach(async () => {
@@ -219,7 +236,17 @@ test("a step that has succeeded costs one turn", async () => {
 test("a first order is fresh, unless it is resent", async () => {
   await enqueue();
   const [term, manifest] = [world.master.loop.peek((state) => state.term), manifestOf(["mail"])];
-  say({ kind: "register", term, info, manifest, held: [], started: [], recorded: 0, reports: [] });
+  say({
+    kind: "register",
+    term,
+    position: null,
+    info,
+    manifest,
+    held: [],
+    started: [],
+    recorded: 0,
+    reports: [],
+  });
   await expect.poll(() => fresh).toEqual([true, false]);
 });
 

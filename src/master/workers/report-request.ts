@@ -27,7 +27,7 @@ export function reportRequest(
   };
 }
 
-/** A worker of 0.7.0 reports a suspension only in the JSON of its outcome, and the core reads no values. */
+/** A spool of 0.7.0 has a suspension only in the JSON of its outcome, and the core reads no values. */
 export function withSuspensions(block: OutcomeBlock): OutcomeBlock {
   if (block.suspensions || hasOnlyInlineSuccesses(block.bytes)) return block;
   const columns = decodeOutcomes(block.bytes);

@@ -3,14 +3,14 @@ import { GangCluster } from "../../core/gangs/gangs.fixture.ts";
 import { decodeState, encodeState } from "../../core/snapshot.ts";
 import type { SentMessage } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
-import { startMessages } from "./orders.ts";
+import { startMessages } from "./orders.fixture.ts";
 import { reachableHost } from "./rounds.ts";
 import { verdictMessages } from "./verdict.ts";
 
 const roundsIn = (messages: readonly SentMessage[]) =>
   messages.flatMap((one) => (one.kind === "start" ? one.ranges.map(({ round }) => round) : []));
 const ordered = (cluster: GangCluster, token = "token") =>
-  roundsIn(startMessages(cluster.state, cluster.seen("start"), undefined, token));
+  roundsIn(startMessages(cluster.state, cluster.seen("start"), { token }));
 
 describe("the start orders of a gang", () => {
   test("carry one round for all members, also from a new leader after a member has ended", () => {

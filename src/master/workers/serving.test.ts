@@ -7,7 +7,8 @@ import { ApiWorld } from "../api/api-world.fixture.ts";
 import { addWorker, end, patch, replicas, server } from "../api/services/service-world.fixture.ts";
 import type { Endpoint } from "../data/blobs/blob-ports.ts";
 import type { ReplicaWork } from "./busy-replicas.ts";
-import { describeKind, startMessages } from "./orders.ts";
+import { startMessages } from "./orders.fixture.ts";
+import { describeKind } from "./orders.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
 

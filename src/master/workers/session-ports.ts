@@ -45,7 +45,7 @@ export interface SessionsPorts extends OrderSecrets {
   /** Without it, no worker keeps blobs. */
   readonly blobs?: Blobs;
   /** What a worker needs to serve blobs on its port. */
-  forPort?(
+  forPort(
     hello: WorkerHello,
     appToken?: string,
   ): Pick<MasterWelcome, "key" | "wall" | "listens" | "pin">;

@@ -206,7 +206,7 @@ function storedBy(message: WorkerMessage, { isBlob }: SessionServerOptions): rea
 }
 
 function weight(message: SentMessage): number {
-  if (message.kind === "run" || message.kind === "start") return orderBytes(message);
+  if (message.kind === "run") return orderBytes(message);
   if (message.kind === "free") return 256 + message.hashes.length;
   if (message.kind === "fetch") return 512 * (message.peers.length + 1);
   return message.kind === "verdict" ? 64 * (message.kill.length + 1) : 256;

@@ -12,9 +12,25 @@ function register({ master: { sessions, loop } }: ApiWorld) {
   const connection = { remote: "127.0.0.1:1", send() {}, close() {} };
   const say = (message: WorkerMessage) => sessions.received(connection, message);
   sessions.opened(connection);
-  say({ ...info, kind: "hello", protocol: [1, protocolVersion], journalId: null });
+  say({
+    ...info,
+    kind: "hello",
+    protocol: [1, protocolVersion],
+    journalId: null,
+    position: null,
+    term: 0,
+  });
   const term = loop.peek((state) => state.term);
-  say({ kind: "register", term, info, held: [], started: [], recorded: 0, reports: [] });
+  say({
+    kind: "register",
+    term,
+    position: null,
+    info,
+    held: [],
+    started: [],
+    recorded: 0,
+    reports: [],
+  });
   return { connection, say };
 }
 

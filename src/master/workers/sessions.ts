@@ -18,7 +18,6 @@ import type { State } from "../../core/state.ts";
 import { isBlobNews } from "../../protocol/data/blob-messages.ts";
 import { limits } from "../../protocol/limits.ts";
 import type {
-  MasterMessage,
   SentMessage,
   WorkerHello,
   WorkerMessage,
@@ -121,7 +120,7 @@ export class WorkerSessions {
   }
 
   /** False when the worker has no session. */
-  sendTo(worker: number, message: MasterMessage, waitMs?: number): boolean {
+  sendTo(worker: number, message: SentMessage, waitMs?: number): boolean {
     const session = this.#bound.get(worker);
     if (session?.phase !== "active") return false;
     session.connection.send([message], waitMs);
@@ -216,8 +215,7 @@ export class WorkerSessions {
         this.sendTo(effect.worker, { ...cancelMessage(this.#term, effect), index: state.index });
       } else if (effect.kind === "lend") {
         this.#flush(state, starts);
-        const order = lendMessage(state, effect);
-        if (order) this.sendTo(effect.worker, order);
+        this.sendTo(effect.worker, lendMessage(state, effect));
       } else if (effect.kind === "drain") this.#drain(state, effect.worker);
       else if (effect.kind === "recorded") {
         const { worker, n } = effect;
@@ -349,8 +347,9 @@ export class WorkerSessions {
     session.hello = hello;
     session.incarnation = hello.incarnation;
     session.phase = "greeted";
-    const greeting = welcome(hello, { ...this.#ports, masters: announcedBy(this.#ports) });
-    session.connection.send([{ ...greeting, ...this.#ports.forPort?.(hello, session.appToken) }]);
+    const greeter = { ...this.#ports, masters: announcedBy(this.#ports) };
+    const port = this.#ports.forPort(hello, session.appToken);
+    session.connection.send([welcome(hello, greeter, port)]);
     if (!loop.leads) return;
     const term = this.#term;
     const holder = this.#bound.get(loop.peek((state) => state.workerNumbers.get(hello.id) ?? 0));
@@ -412,7 +411,7 @@ export class WorkerSessions {
         return;
       }
       this.#bind(session, answer.worker, info.incarnation);
-      this.activity.registered(answer.worker, message);
+      this.activity.registered(answer.worker);
       enrolment?.bound(session.connection, answer.worker);
       for (const report of reports) this.#report(session, report);
       this.#settle(session, message);

@@ -1,7 +1,7 @@
 // Tells hosted workers about the stalls that concern their app. An application has no operator who reads `skein status`.
 //
 // A warning has the id of its trouble, and a worker emits each id once. So the leader simply repeats it, which covers
-// a lost connection and a failover. A worker before 0.10.0 would emit every copy, and gets one from each leader.
+// a lost connection and a failover.
 
 import { versionOf } from "../../core/apps/ranks.ts";
 import type { State, Worker } from "../../core/state.ts";
@@ -28,9 +28,7 @@ export class StallWarnings {
       const warning = warningOf(trouble);
       for (const worker of state.workers.values()) {
         if (!worker.hosted || !concerns(state, trouble, worker)) continue;
-        const emitsCopies = /^0\.\d\./.test(worker.info.version);
-        const times = { now, firstMs: 0, repeatMs: emitsCopies ? Infinity : repeatMs };
-        this.#schedule.offer(worker, warning.id, warning, times);
+        this.#schedule.offer(worker, warning.id, warning, { now, firstMs: 0, repeatMs });
       }
     }
   }

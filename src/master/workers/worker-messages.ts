@@ -20,7 +20,12 @@ import {
   type WorkerId,
 } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import { unstoredMax, type WorkerLoad, type WorkerMessage } from "../../protocol/messages.ts";
+import {
+  protocolVersionMin,
+  unstoredMax,
+  type WorkerLoad,
+  type WorkerMessage,
+} from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
 import {
@@ -108,9 +113,11 @@ export class WorkerMessages {
     if (!isWhole(min) || !isWhole(max)) throw wrong("protocol", hello["protocol"], "[min, max]");
     checkText(hello, "version");
     if (hello["journalId"] !== null) checkText(hello, "journalId");
-    checkPosition(hello);
-    if (hello["term"] !== undefined) checkWhole(hello, "term");
     this.#life = lifeOf(hello);
+    // An outdated worker may send no more than this, and must learn why it is refused.
+    if (max < protocolVersionMin) return;
+    checkPosition(hello);
+    checkWhole(hello, "term");
   }
 
   #register(message: Fields): void {
@@ -127,7 +134,6 @@ export class WorkerMessages {
     checkRanges(list(message, "held"), "held");
     checkRanges(list(message, "started"), "started");
     for (const report of list(message, "reports")) checkReport(asFields(report, "reports"));
-    checkFlag(message, "reportsActivity");
     if (message["processesMax"] !== undefined) checkWhole(message, "processesMax");
     const { leaving, data } = message;
     if (data !== undefined) checkOffer(asFields(data, "data"));
@@ -136,9 +142,9 @@ export class WorkerMessages {
   }
 }
 
-/** Older versions omit the position, and a fresh worker sends null. */
+/** A fresh worker sends null. */
 function checkPosition({ position }: Fields): void {
-  if (position === undefined || position === null) return;
+  if (position === null) return;
   const said = asFields(position, "position");
   checkWhole(said, "term");
   checkWhole(said, "index");

@@ -4,8 +4,7 @@
 // - The journal must first confirm that this master is still the leader, because workers are also ahead of a leader
 //   that was deposed without noticing.
 // - The loss is recorded before the worker is rejected, because the worker then forgets its position (X30).
-// - A rejected worker starts a new incarnation automatically. A worker of an older version cannot, so it gets a
-//   refusal that makes it exit with a message for its operator.
+// - A rejected worker starts a new incarnation automatically.
 
 import { containsPosition } from "../../core/masters/elections.ts";
 import { isUnknownToJournal } from "../../core/workers/unheard-of.ts";
@@ -65,11 +64,8 @@ export class WorkersAhead {
     const worker = hello?.id ?? "";
     const what = "This cluster was restored from an older copy of its data";
     this.#ports.log.warn(`${what}; resetting a worker that has seen newer data`, { worker });
-    const isOld = hello?.position === undefined;
-    const code = isOld ? "worker_id_in_use" : "older_copy";
-    const rest = isOld ? "restart this worker" : "its work since then is unknown to the cluster";
-    const message = `${what}, and worker ${worker} has seen newer data: ${rest}.`;
-    connection.send([{ kind: "refuse", code, message }]);
+    const message = `${what}, and worker ${worker} has seen newer data: its work since then is unknown to the cluster.`;
+    connection.send([{ kind: "refuse", code: "older_copy", message }]);
     connection.close(message);
   }
 }

@@ -22,7 +22,7 @@ export interface Progress {
   readonly message?: string;
 }
 
-/** The last progress that the attempt has reported. Workers before 0.10.0 send none. */
+/** The last progress that the attempt has reported. */
 export function progressIn(value: Uint8Array): Progress | undefined {
   try {
     // Both fields are checked below.

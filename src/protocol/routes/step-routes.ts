@@ -137,7 +137,7 @@ export const stepRoutes = {
       /** Counts the attempt's requests that have `add`, from 1. A repeat changes nothing. */
       request: z.int().min(0).default(0),
       add: z.array(askSchema).max(limits.stepsMax).default([]),
-      /** Without it, the attempt gets only the types of records that version 0.7.0 knows. */
+      /** It is ignored here, but a master of 0.11.0 withholds the newer types of records without it. */
       version: z.literal(2).optional(),
       /** The attempt is ending. Without `add`, the request then returns `mismatches` instead of records. */
       review: z

@@ -52,16 +52,6 @@ test("a task that lends its cpu keeps its device", () => {
   expect(world.alive.map(namesOf)).toEqual([["a"], ["b"]]);
 });
 
-test("a fraction from an older leader takes a whole device", () => {
-  const world = worldWith("a");
-  start(world, task(1, 0.5));
-  start(world, command(2, 0.5));
-  expect(world.alive).toHaveLength(1);
-  world.alive[0]?.finish();
-  world.turn();
-  expect(world.alive.map((slot) => [slot.job.number, namesOf(slot)])).toEqual([[2, ["a"]]]);
-});
-
 test("a member finds its device kept when its order is late, or its slot dies before it runs", () => {
   const world = worldWith("a", "b", "c");
   start(world, task(1), member(1, 2));

@@ -61,13 +61,12 @@ export class DevicePool {
   }
 
   #choose({ needs }: WorkerJob, { task, round }: FirstAttempt, stopIdle: StopIdle) {
-    const places: readonly unknown[] | undefined = round?.workers ?? round?.hosts;
+    const places = round?.workers;
     const ranks = places?.flatMap((place, rank) => (place === places[task] ? rank : [])) ?? [task];
     const shares = new Map<number, Device[]>(ranks.map((rank) => [rank, []]));
     for (const [kind, amount] of needs) {
       if (!this.#all.some((one) => one.kind === kind)) continue;
-      // Only an older leader sends a fraction.
-      const each = Math.ceil(amount / 1_000);
+      const each = amount / 1_000;
       const freeSoon = () => this.#free(kind, ({ isEnding }) => !isEnding);
       while (freeSoon().length < each * ranks.length && stopIdle(kind));
       const free = this.#free(kind, () => true);

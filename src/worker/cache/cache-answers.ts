@@ -10,7 +10,7 @@ import { limits } from "../../protocol/limits.ts";
 import { isReferenceLine } from "../../protocol/lines.ts";
 import type { AttemptsView } from "../data/early-fetches.ts";
 import type { MasterHttp } from "../payloads/master-http.ts";
-import { type KeyOf, questionOf } from "./cache-key.ts";
+import { questionOf } from "./cache-key.ts";
 
 const freshMs = 1_000;
 /** A response must arrive within `cacheAnswerMs` on a slow link too, and one answer can have 90 KB. */
@@ -35,11 +35,11 @@ export class CacheAnswers {
     this.#o = options;
   }
 
-  /** Returns the answers in order. `keyOf` has made the keys of the questions. */
-  async find(questions: readonly CacheQuestion[], keyOf: KeyOf, signal: AbortSignal) {
+  /** Returns the answers in order. */
+  async find(questions: readonly CacheQuestion[], signal: AbortSignal) {
     const early = questions.map((question) => this.#takeEarly(question));
     const open = questions.filter((_, i) => early[i] === undefined);
-    const asked = open.length > 0 ? await this.#ask(open, keyOf, signal) : [];
+    const asked = open.length > 0 ? await this.#ask(open, signal) : [];
     let next = 0;
     const answers = await Promise.all(early.map(async (answer) => answer ?? asked[next++]));
     // An earlier request may fail, or reach its time limit, just after an attempt has begun to wait for it.
@@ -56,7 +56,7 @@ export class CacheAnswers {
     return answer;
   }
 
-  #ask(own: readonly CacheQuestion[], keyOf: KeyOf, signal: AbortSignal) {
+  #ask(own: readonly CacheQuestion[], signal: AbortSignal) {
     const { job: known, bytes } = this.#largest;
     const ahead = known === own[0]?.job ? Math.floor(responseBytes / bytes) : firstAhead;
     const more = this.#o
@@ -64,7 +64,7 @@ export class CacheAnswers {
       .upcoming(Math.min(ahead, limits.cacheQuestionsMax - own.length))
       // The key of a reference is that of the input which it stands for.
       .filter(({ job, input }) => job.number === own[0]?.job && !isReferenceLine(input))
-      .map((one) => questionOf(one, keyOf))
+      .map((one) => questionOf(one))
       .filter((question) => !this.#early.has(JSON.stringify(question)));
     const answers = this.#request([...own, ...more], signal);
     const orNone = answers.catch(() => []);

@@ -20,27 +20,15 @@ import type { SlotAttempt } from "../slots/executor.ts";
 const versions = { function: 2, command: 3 };
 
 type Keyed = Pick<SlotAttempt, "job" | "task" | "attempt" | "input">;
-export type KeyOf = (given: Keyed) => CacheKey;
 
-export function questionOf(given: Keyed, keyOf: KeyOf): CacheQuestion {
-  return { job: given.job.number, task: given.task, attempt: given.attempt, key: keyOf(given) };
+export function questionOf(given: Keyed): CacheQuestion {
+  return { job: given.job.number, task: given.task, attempt: given.attempt, key: cacheKey(given) };
 }
 
 export function cacheKey(given: Keyed): CacheKey {
-  return keyAt(given.job.code.kind === "command" ? versions.command : versions.function, given);
-}
-
-/**
- * The key under which a 0.8.0 worker cached a command, even if it had killed processes that were still writing the
- * output. Nearly all such results are complete, and may have taken hours, so they are reused with a warning.
- */
-export function legacyKey(given: Keyed): CacheKey {
-  return keyAt(2, given);
-}
-
-function keyAt(version: number, given: Keyed): CacheKey {
   const { job, task, input } = given;
   const { code, needs, scratch } = job;
+  const version = code.kind === "command" ? versions.command : versions.function;
   const unkeyed = unkeyedVariables(given);
   const runs = code.kind === "command" ? { ...code, env: sorted(code.env, unkeyed) } : code;
   // A scratch result has too few copies for a lasting job.

@@ -7,23 +7,20 @@ import { limits } from "../../protocol/limits.ts";
 import { storedBit, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
 import { unstartedItem } from "../slots/parent/outcome-items.ts";
-import { cacheKey, type KeyOf, legacyKey, questionOf } from "./cache-key.ts";
+import { questionOf } from "./cache-key.ts";
 
 /** `take` prints a hit's output and holds its files, so its outcome must then be reported. */
 export type CacheLookup =
   | { readonly miss: CacheMiss }
   | {
       readonly origin: CacheOrigin;
-      readonly take: (given: SlotAttempt, isLegacy: boolean) => OutcomeItem;
+      readonly take: (given: SlotAttempt) => OutcomeItem;
     };
 
 export interface CacheMeans {
   readonly start: (handlers: SlotHandlers) => Slot;
   /** Resolves with nothing if the leader does not answer. Never rejects. */
-  readonly find: (
-    questions: readonly CacheQuestion[],
-    keyOf: KeyOf,
-  ) => Promise<readonly CacheLookup[]>;
+  readonly find: (questions: readonly CacheQuestion[]) => Promise<readonly CacheLookup[]>;
 }
 
 type CacheFacts = NonNullable<AttemptFacts["cache"]>;
@@ -77,36 +74,24 @@ export class CacheSlot implements Slot {
       void this.#ask(attempts.slice(at, at + limits.cacheQuestionsMax));
   }
 
-  /** A legacy hit is reported under the legacy key, so that reuse never removes its warning. */
-  async #ask(attempts: readonly SlotAttempt[], isLegacy = false): Promise<void> {
-    const keyOf = isLegacy ? legacyKey : cacheKey;
-    const keyed = attempts.map((given) => [given, questionOf(given, keyOf)] as const);
-    const answers = await this.#find(
-      keyed.map(([, question]) => question),
-      keyOf,
-    );
+  async #ask(attempts: readonly SlotAttempt[]): Promise<void> {
+    const keyed = attempts.map((given) => [given, questionOf(given)] as const);
+    const answers = await this.#find(keyed.map(([, question]) => question));
     const hits: SlotOutcome[] = [];
     const misses: SlotAttempt[] = [];
-    const again: SlotAttempt[] = [];
     for (const [i, [given, { key }]] of keyed.entries()) {
-      if (!this.#asking.has(given)) continue;
+      if (!this.#asking.delete(given)) continue;
       const found = answers[i] ?? { miss: { why: "unanswered" } };
-      if (!isLegacy && mayHaveLegacyResult(given, found)) {
-        again.push(given);
-        continue;
-      }
-      this.#asking.delete(given);
       if ("miss" in found) {
-        this.#missed.set(given, { key: isLegacy ? cacheKey(given) : key, miss: found.miss });
+        this.#missed.set(given, { key, miss: found.miss });
         misses.push(given);
       } else {
         const facts = { cache: { key, origin: found.origin } };
-        hits.push({ ...found.take(given, isLegacy), given, facts });
+        hits.push({ ...found.take(given), given, facts });
       }
     }
     if (misses.length > 0) this.#real.give(misses);
     if (hits.length > 0) this.#handlers.onOutcomes(hits);
-    if (again.length > 0) await this.#ask(again, true);
   }
 
   #keepOut(given: SlotAttempt, why: UnstoredReason): void {
@@ -143,9 +128,4 @@ export class CacheSlot implements Slot {
   stop(force: boolean): void {
     this.#real.stop(force);
   }
-}
-
-/** The two keys differ only in `code`. After any other miss, a legacy result is absent, unwanted or superseded. */
-function mayHaveLegacyResult({ job }: SlotAttempt, found: CacheLookup): boolean {
-  return job.code.kind === "command" && "miss" in found && found.miss.why === "code";
 }

@@ -31,8 +31,7 @@ export function withCache(executor: Executor, parts: CacheParts): Executor {
       job.cache
         ? new CacheSlot(handlers, {
             start: (inner) => executor.start(job, id, inner),
-            find: (questions, keyOf) =>
-              find(parts, job, (signal) => answers.find(questions, keyOf, signal)),
+            find: (questions) => find(parts, job, (signal) => answers.find(questions, signal)),
           })
         : executor.start(job, id, handlers),
   };
@@ -70,7 +69,7 @@ async function prepare(
   const stored = code === storedBit ? decodeStored(value) : undefined;
   const json = kind === "command" && (stored ? await data.inputs.payload(stored, signal) : value);
   const result: Partial<CommandResult> = json ? JSON.parse(Buffer.from(json).toString()) : {};
-  const take = (given: SlotAttempt, isLegacy: boolean) => {
+  const take = (given: SlotAttempt) => {
     const { task, attempt } = given;
     const job = given.job.id;
     let logBytes = 0;
@@ -78,8 +77,8 @@ async function prepare(
       logBytes += logs.appendTo({ job, task, attempt }, { stream, bytes, unmasked });
     };
     for (const hash of payloads.concat(stored?.hash ?? [])) data.results.refer(hash);
-    const warnings = [isLegacy ? legacyWarning(given.job) : "", variableWarning(given, origin)];
-    if (warnings.some(Boolean)) print("stderr", Buffer.from(warnings.join("")));
+    const warning = variableWarning(given, origin);
+    if (warning !== undefined) print("stderr", Buffer.from(warning));
     if (result.stdout)
       new CommandStdout(maskOf(given.job), print).push(Buffer.from(result.stdout), true);
     logs.ended(job, task, attempt);
@@ -96,11 +95,6 @@ function maskOf(job: JobDescriptor): SecretMask {
   const mask = masks.get(job) ?? new SecretMask([...secretsIn(process.env), ...secretsIn(own)]);
   masks.set(job, mask);
   return mask;
-}
-
-function legacyWarning(job: JobDescriptor): string | undefined {
-  if (!isFirstWarning(job, "legacy")) return undefined;
-  return `${reuseWarningMark}from a 0.8.0 worker, which did not check that they were complete. Output that was written in the background, as with > >(gzip), may be truncated, and tools such as find may have skipped an input directory. To recompute them, upgrade all workers and run once with --cache-age 0.\n`;
 }
 
 /** Any program may read a variable unnoticed, so the first hit of a job that had another value says so. */

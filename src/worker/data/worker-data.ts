@@ -132,8 +132,7 @@ export class WorkerData {
   }
 
   welcomed(welcome: MasterWelcome): void {
-    const { key, wall = clock.wall() } = welcome;
-    if (key === undefined) return;
+    const { key, wall } = welcome;
     this.passes.welcomed(welcome);
     this.#thread.calls.send("trust", [key, wall]);
     if (this.#keepsBlobs) this.port.welcomed(welcome);

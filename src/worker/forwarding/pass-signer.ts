@@ -19,10 +19,10 @@ export class PassSigner {
   }
 
   welcomed({ key, pin }: MasterWelcome): void {
-    if (key !== undefined) this.#signing = { key, pin: pin ?? this.#signing?.pin };
+    this.#signing = { key, pin: pin ?? this.#signing?.pin };
   }
 
-  /** Returns `SKEIN_URL` and `SKEIN_TOKEN`, or nothing if the masters gave this worker no key. */
+  /** Returns `SKEIN_URL` and `SKEIN_TOKEN`, or nothing before the first welcome. */
   readonly issue = async (attempt: PassAttempt): Promise<Labels> => {
     const passes = await this.open();
     return passes ? { SKEIN_URL: passes.url, SKEIN_TOKEN: passes.sign(attempt) } : {};

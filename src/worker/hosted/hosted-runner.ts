@@ -130,8 +130,7 @@ export class HostedRunner {
         if (runner.abandoned.size === 0) return runner.abandoned.confirmCollected();
         // This pauses the application, but every unconfirmed task would be replayed.
         return collectHostGarbage(() => runner.abandoned.confirmCollected());
-      // Only a process gets these.
-      case "drop":
+      // Only a process gets this.
       case "stop":
         return;
       default:

@@ -18,8 +18,6 @@ export type Pushed =
 export const pushRetry = { firstMs: 200, maxMs: 5_000 };
 const copies = 2;
 const answerMs = 5_000;
-/** The retry delay for an older master that does not have this route. */
-const unknownMs = 60_000;
 
 export class LogPush implements AsyncDisposable {
   readonly #token: () => string | undefined;
@@ -49,7 +47,6 @@ export class LogPush implements AsyncDisposable {
       const [head, text] = [headOf(response), await response.body.excerpt(errorCharsMax)];
       if (isSuccess(head)) return { kind: "stored", afterMs: afterMsOf(text) };
       const { message, hint, details } = refusalIn(head, text);
-      if (head.status === 404) return { kind: "later", afterMs: unknownMs };
       if ([400, 413, 422].includes(head.status))
         return { kind: "refused", message: `${message} ${hint}` };
       return { kind: "later", afterMs: (details.retryAfter ?? 0) * 1_000 };

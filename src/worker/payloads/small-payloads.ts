@@ -1,4 +1,4 @@
-// Uploads and downloads small payloads in shared requests. Masters before version 0.7.0 lack these routes.
+// Uploads and downloads small payloads in shared requests.
 
 import { sharedDownloads, type SmallDownloads } from "../../files/small-downloads.ts";
 import { type Gathering, SharedRequests } from "../../lib/shared-requests.ts";
@@ -38,7 +38,7 @@ async function askLeader<Body>(
   request: MasterRequest & { readonly signal: AbortSignal },
 ): Promise<Body | undefined> {
   request.signal.throwIfAborted();
-  // A master that is too old may also answer with a status that is retried forever.
+  // A proxy that blocks this route may answer with a status that is retried forever.
   const late = new AbortController();
   const giveUp = () => late.abort();
   const timer = setTimeout(giveUp, limits.heldMs);

@@ -7,16 +7,15 @@ import { ExactDecoder, QuickEncoder } from "../../lib/msgpack.ts";
 import { isHashBlock } from "../../protocol/data/hash-block.ts";
 import { hashPattern, jobIdPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import type {
-  AttemptRange,
-  Frame,
-  JobDescriptor,
-  JobKind,
-  MasterMessage,
-  MasterRun,
-  SentMessage,
-  StartRange,
-  WorkerMessage,
+import {
+  orderLevelMin,
+  type AttemptRange,
+  type Frame,
+  type JobKind,
+  type MasterMessage,
+  type MasterRun,
+  type SentMessage,
+  type WorkerMessage,
 } from "../../protocol/messages.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { expandRun, type RunTexts } from "../../protocol/run-message.ts";
@@ -25,6 +24,11 @@ import { withResults } from "./splice.ts";
 /** The bytes are not a valid frame. */
 export class FrameError extends Error {
   override readonly name = "FrameError";
+}
+
+/** The order comes from a cluster whose feature level is too low for this worker. */
+export class LevelError extends Error {
+  override readonly name = "LevelError";
 }
 
 const encoder = new QuickEncoder({ ignoreUndefined: true });
@@ -59,6 +63,7 @@ function expand(run: MasterRun, arrivedWall: number | undefined): MasterMessage 
   try {
     return expandRun(run, runTexts, arrivedWall);
   } catch (error) {
+    if (error instanceof LevelError) throw error;
     throw new FrameError("a malformed run", { cause: error });
   }
 }
@@ -83,6 +88,7 @@ const runTexts: RunTexts = {
     const known = parsedKinds.get(text);
     if (known) return known;
     const kind = { ...laterFields, ...(parse(text, jobKind) as JobKind) };
+    if (!(kind.featureLevel >= orderLevelMin)) throw new LevelError();
     if (kindChars > kindCharsMax) {
       parsedKinds.clear();
       kindChars = 0;
@@ -175,7 +181,6 @@ function fields(checks: Readonly<Record<string, Check>>): Check {
   return (value) => isFields(value) && all.every(({ name, check }) => check(value[name]));
 }
 
-/** A field that older masters do not send. */
 const maybe =
   (check: Check): Check =>
   (value) =>
@@ -191,7 +196,7 @@ const round = fields({
   secret: isString,
   hosts: listOf(isString),
   port: isCount,
-  workers: maybe(listOf(isCount)),
+  workers: listOf(isCount),
 });
 const isPositive: Check = (value) => isCount(value) && value > 0;
 const generation: Check = (value) =>
@@ -211,12 +216,6 @@ const rangeExtras = {
     }),
   ),
 };
-const startRange = fields({
-  ...rangeChecks,
-  fence: isCount,
-  inputs: isBytes,
-  ...rangeExtras,
-}) as (value: unknown) => value is StartRange;
 
 // A hash becomes a path, and so does a job's id.
 const hash: Check = (value) => typeof value === "string" && hashPattern.test(value);
@@ -231,7 +230,12 @@ const commandCode = fields({
   stdin: (value) => value === "none" || value === "input",
 });
 
-const kindChecks: Readonly<Record<string, Check>> = {
+/** A kind must not replace what was checked in the record. */
+const isAbsent: Check = (value) => value === undefined;
+const jobKind = fields({
+  number: isAbsent,
+  id: isAbsent,
+  labels: isAbsent,
   task: isString,
   code: (value) =>
     functionCode(value) || appCode(value) || commandCode(value) || webhookCode(value),
@@ -240,31 +244,14 @@ const kindChecks: Readonly<Record<string, Check>> = {
   killGraceMs: isCount,
   attemptsMax: isCount,
   finalErrors: listOf(isString),
-  passes: maybe(isBoolean),
   isHook: maybe(isBoolean),
-  queue: maybe(isString),
-  stepsVersion: maybe(isPositive),
-  splitsValues: maybe(isBoolean),
-  hasStepOptions: maybe(isBoolean),
+  queue: isString,
+  // A master of 0.11.0 omits it below level 11, which is a refusal and not a malformed frame.
   featureLevel: maybe(isPositive),
   isResultOptional: maybe(isBoolean),
   perSlot: maybe(isPositive),
   depth: maybe(isCount),
-};
-const createdWall = maybe((value) => typeof value === "number");
-const callerId = maybe(isString);
-const descriptor = fields({
-  ...kindChecks,
-  number: isCount,
-  id: jobId,
-  labels,
-  createdWall,
-  callerId,
-}) as (value: unknown) => value is JobDescriptor;
-
-/** A kind must not replace what was checked in the record. */
-const isAbsent: Check = (value) => value === undefined;
-const jobKind = fields({ ...kindChecks, number: isAbsent, id: isAbsent, labels: isAbsent });
+});
 const results = listOf(
   (value) => Array.isArray(value) && jobId(value[0]) && listOf(isBytes)(value[1]),
 );
@@ -274,7 +261,7 @@ const runRecord: Check = (value) => {
   const [kind, job, id, own, first, count, attempt, fence, inputs, more] = value as unknown[];
   const isJob = isCount(kind) && isCount(job) && jobId(id) && isString(own);
   const isRange = task(first) && task(count) && isCount(attempt) && isCount(fence);
-  const isDescribed = createdWall(value[10]) && callerId(value[11]);
+  const isDescribed = typeof value[10] === "number" && isString(value[11]);
   return isJob && isRange && isDescribed && isBytes(inputs) && (more === null || extras(more));
 };
 
@@ -287,21 +274,23 @@ const peer = fields({
   partial: maybe(isBoolean),
 });
 
+const welcome = fields({
+  protocol: isCount,
+  version: isString,
+  journalId: isString,
+  master: fields({ id: isString, incarnation: isString }),
+  masters: listOf(isString),
+  suspectAfterMs: isCount,
+  lostAfterMs: isCount,
+  key: isString,
+  wall: isCount,
+  listens: isBoolean,
+  disposable: maybe(isBoolean),
+  pin: maybe(isString),
+});
+
 const checks: { readonly [kind in SentMessage["kind"]]: Check } = {
-  welcome: fields({
-    protocol: isCount,
-    version: isString,
-    journalId: isString,
-    master: fields({ id: isString, incarnation: isString }),
-    masters: listOf(isString),
-    suspectAfterMs: isCount,
-    lostAfterMs: isCount,
-    key: maybe(isString),
-    wall: maybe(isCount),
-    listens: maybe(isBoolean),
-    disposable: maybe(isBoolean),
-    pin: maybe(isString),
-  }),
+  welcome,
   masters: fields({ masters: listOf(isString) }),
   lead: fields({ term: isCount }),
   verdict: fields({
@@ -312,12 +301,11 @@ const checks: { readonly [kind in SentMessage["kind"]]: Check } = {
     data: maybe(isBoolean),
     lent: maybe(listOf(range)),
   }),
-  start: fields({ term: isCount, jobs: listOf(descriptor), ranges: listOf(startRange) }),
   run: fields({ term: isCount, kinds: listOf(isString), records: listOf(runRecord) }),
   recall: fields({ term: isCount, job: isCount, count: isCount }),
-  cancel: fields({ term: isCount, ranges: listOf(range), reason: isCount, index: maybe(isCount) }),
+  cancel: fields({ term: isCount, ranges: listOf(range), reason: isCount, index: isCount }),
   lend: fields({ term: isCount, ranges: listOf(range), on: isBoolean }),
-  recorded: fields({ term: isCount, n: isCount, index: maybe(isCount) }),
+  recorded: fields({ term: isCount, n: isCount, index: isCount }),
   drain: fields({ term: isCount, on: isBoolean, exit: isBoolean, deadlineMs: isCount }),
   logRequest: fields({
     request: isCount,

@@ -5,11 +5,14 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { decode, encode } from "@msgpack/msgpack";
 import { type WebSocket, WebSocketServer } from "ws";
-import type {
-  Frame,
-  MasterMessage,
-  MasterWelcome,
-  WorkerMessage,
+import {
+  protocolVersion,
+  type Frame,
+  type MasterMessage,
+  type MasterWelcome,
+  type RunRecord,
+  type SentMessage,
+  type WorkerMessage,
 } from "../../protocol/messages.ts";
 import { problemText } from "../../protocol/responses.fixture.ts";
 
@@ -62,13 +65,16 @@ export class FakeMaster implements AsyncDisposable {
   welcome(more: Partial<MasterWelcome> = {}): MasterWelcome {
     return {
       kind: "welcome",
-      protocol: 1,
+      protocol: protocolVersion,
       version: "0.0.0",
       journalId: "journal-1",
       master: { id: `m${this.port}`, incarnation: "00000000000000bb" },
       masters: [this.url],
       suspectAfterMs: 3_000,
       lostAfterMs: 15_000,
+      key: "key",
+      wall: Date.now(),
+      listens: false,
       ...more,
     };
   }
@@ -76,7 +82,7 @@ export class FakeMaster implements AsyncDisposable {
   send(socket: WebSocket, ...messages: MasterMessage[]): void {
     const n = (this.#numbers.get(socket) ?? 0) + 1;
     this.#numbers.set(socket, n);
-    socket.send(encode([n, 0, messages]));
+    socket.send(encode([n, 0, messages.map(asSent)], { ignoreUndefined: true }));
   }
 
   /** Resolves once `is` returns true. It is checked after every frame and connection. */
@@ -117,4 +123,33 @@ export class FakeMaster implements AsyncDisposable {
     this.server.close();
     await once(this.server, "close");
   }
+}
+
+/** Turns a `start`, which is easier to write in a test, into the `run` that stands for it. */
+function asSent(message: MasterMessage): SentMessage {
+  if (message.kind !== "start") return message;
+  const kinds: string[] = [];
+  const records = message.ranges.map((range): RunRecord => {
+    const { job, first, count, attempt, fence, inputs, ...extras } = range;
+    const described = message.jobs.find(({ number }) => number === job);
+    if (!described) throw new Error(`job ${job} is not described`);
+    const { number: _, id, labels, createdWall, callerId, ...kind } = described;
+    const index = kinds.push(JSON.stringify(kind)) - 1;
+    const own = JSON.stringify(labels);
+    return [
+      index,
+      job,
+      id,
+      own,
+      first,
+      count,
+      attempt,
+      fence,
+      inputs,
+      extras,
+      createdWall,
+      callerId,
+    ];
+  });
+  return { kind: "run", term: message.term, kinds, records };
 }

@@ -27,10 +27,3 @@ test("orders of another term are not obeyed, and so not seen", () => {
   seen.follow(4, [verdict, { kind: "recorded", term: 2, n: 1, index: 99 }]);
   expect(seen.position).toEqual(position(5));
 });
-
-test("a master of an older version does not say where it stands: then nothing is known", () => {
-  const seen = new SeenPosition(position(5));
-  const { position: _, ...older } = verdict;
-  seen.follow(3, [older, { kind: "recorded", term: 3, n: 1, index: 12 }]);
-  expect(seen.position).toBeNull();
-});

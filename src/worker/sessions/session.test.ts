@@ -95,6 +95,10 @@ test("an order stays fresh only if it acknowledges a recent frame", async () => 
     needs: { amounts: {}, required: {}, preferred: {} },
     timeouts: { queuedMs: 0, runMs: 0, silenceMs: 0 },
     killGraceMs: 0,
+    queue: "default",
+    createdWall: 0,
+    callerId: "",
+    featureLevel: 11,
     attemptsMax: 1,
     finalErrors: [],
   });

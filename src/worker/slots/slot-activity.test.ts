@@ -17,7 +17,7 @@ test.for([undefined, 4])("output is activity, with perSlot %s", async (perSlot) 
   for (const how of ["print", "log", "emit"]) {
     await using trial = new Trial({
       module,
-      job: { stepsVersion: 2, ...(perSlot && { perSlot }) },
+      job: perSlot ? { perSlot } : {},
     });
     await trial.until(() => trial.ready);
     trial.give(how);

@@ -17,7 +17,8 @@ const worker = (code: object, dataDir: string) => `
     storeResult: async () => { throw new Error("no"); }, log: silentLog });
   const job = { number: 1, id: "0123456789abcdef", task: "t", code: ${JSON.stringify(code)},
     needs: { amounts: {}, required: {}, preferred: {} }, labels: {}, attemptsMax: 1, finalErrors: [],
-    timeouts: { queuedMs: 0, runMs: 0, silenceMs: 0 }, killGraceMs: 1000 };
+    timeouts: { queuedMs: 0, runMs: 0, silenceMs: 0 }, killGraceMs: 1000,
+    queue: "default", createdWall: 0, callerId: "", featureLevel: 11 };
   const nothing = () => {};
   const slot = executor.start(job, 1, { onReady: nothing, onOutcomes: nothing, onDropped: nothing,
     onStarted: nothing, onProgress: nothing, onExit: nothing });

@@ -13,6 +13,7 @@ import { Worker } from "node:worker_threads";
 import { immediateWriter } from "../../lib/platform/pipes.ts";
 import { isInstance, orElse } from "../../lib/untrusted.ts";
 import { isAttemptOver, SkeinError } from "../../protocol/errors.ts";
+import { orderLevelMin, releaseMin } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { cleanUp, hasCleanUp, withholdSignals } from "./child/app-clean-up.ts";
 import { AppProducer } from "./child/app-producer.ts";
@@ -88,8 +89,7 @@ confineChdir({
   caller: () => (runner.isInSetup || isLoading() ? undefined : runner.running),
   onLost: (reason) => (isShared ? outbox.send({ kind: "unfit", reason }) : leave(reason)),
 });
-// A worker that has been running since before 0.8.0 sends no `codeHash`, and has no pass for the app.
-if (app?.announced?.codeHash) offerToApp(producer, () => !isLeaving && runningSkein());
+if (app?.announced) offerToApp(producer, () => !isLeaving && runningSkein());
 else offerConnect(() => runningSkein() ?? outsideRun());
 socket.on("data", (chunk) => {
   for (const message of reader.push(chunk)) take(message as ToSlot);
@@ -123,8 +123,6 @@ function take(message: ToSlot): void {
     case "give":
       checkInspector();
       return runner.give(message);
-    case "drop":
-      return runner instanceof Runner ? runner.drop(message.count) : undefined;
     case "ping":
       return outbox.send({ kind: "pong" });
     case "abort":
@@ -143,6 +141,7 @@ function take(message: ToSlot): void {
 
 function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
   const { code } = job;
+  if (isOutdated(job)) return refuser(of);
   if (code.kind === "function") return new FunctionPerformer(job, code.file, of, prepared);
   const onGroup = (pid: number) => {
     Atomics.store(rows.cells, cell.group, pid);
@@ -150,6 +149,18 @@ function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
     else outbox.send({ kind: "group", pid });
   };
   return new CommandPerformer(job, code, of, { print, pipes, census, onGroup, onBroken: leave });
+}
+
+/** Whether the package was upgraded under a worker, or in a cluster, that lacks what this slot relies on. */
+function isOutdated({ code, answers, featureLevel = 0 }: SlotJob): boolean {
+  return code.kind === "command" ? !answers : featureLevel < orderLevelMin;
+}
+
+/** After a load error, the leader tries other workers first. */
+function refuser(of: Runner): AttemptPerformer {
+  const message = `Skein was upgraded under this worker, but the worker's process is older than ${releaseMin}, or its cluster is below feature level ${orderLevelMin}. Upgrade the masters, and restart the worker.`;
+  const error = errorJson({ name: "SkeinError", message });
+  return { perform: (attempt) => of.end(attempt, endReasons.load.code, error) };
 }
 
 function isLoading(): boolean {

@@ -63,7 +63,7 @@ async function started(job: Partial<JobDescriptor>, clock = systemClock) {
   const said = { why: undefined as string | undefined, warnings: [] as string[] };
   const trial = filesTrial(new FakeStore(), {
     ...evaluating(),
-    job: { passes: true, stepsVersion: 2, hasStepOptions: true, ...job },
+    job,
     executor: {
       clock,
       log: { ...silentLog, warn: (message) => said.warnings.push(message) },

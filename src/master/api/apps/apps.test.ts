@@ -8,7 +8,7 @@ import { appActivitySchema } from "../../../protocol/apps/task-activity.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { Manifest } from "../../../protocol/model/apps.ts";
 import { propose } from "../../deciding/loop/propose.ts";
-import { startMessages } from "../../workers/orders.ts";
+import { startMessages } from "../../workers/orders.fixture.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
 import { fail, running, succeed, viewOf } from "../jobs/flow-world.fixture.ts";
 import { bearing, endName, holder, said, sessionOf, submitAs } from "../tokens/holders.fixture.ts";
@@ -29,7 +29,14 @@ async function refusalOf(id: string, manifest: Manifest) {
   const session = await sessionOf(world, own, id);
   const term = world.master.loop.peek((state) => state.term);
   const idle = { held: [], started: [], recorded: 0, reports: [] };
-  session.say({ kind: "register", term, info: workerInfo(id, { cpu: 1_000 }), manifest, ...idle });
+  session.say({
+    kind: "register",
+    term,
+    position: null,
+    info: workerInfo(id, { cpu: 1_000 }),
+    manifest,
+    ...idle,
+  });
   await session.closed;
   return session.told.find(({ kind }) => kind === "refuse");
 }

@@ -31,7 +31,13 @@ async function refusalOf(change: object) {
   const session = await sessionOf(world, own, "shop-1");
   const term = world.master.loop.peek((state) => state.term);
   const idle = { held: [], started: [], recorded: 0, reports: [] };
-  const usual: WorkerRegister = { kind: "register", term, info: infoOf("shop-1"), ...idle };
+  const usual: WorkerRegister = {
+    kind: "register",
+    term,
+    position: null,
+    info: infoOf("shop-1"),
+    ...idle,
+  };
   session.say({ ...usual, manifest: shop, ...change });
   await session.closed;
   return session.told.find(({ kind }) => kind === "refuse");

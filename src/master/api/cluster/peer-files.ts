@@ -39,7 +39,6 @@ export function bindPeerRoutes(router: Router, context: ApiContext): void {
   router.get(peerFilePaths.archive, backup, async (request, reply) => {
     return send(context, await copyArchive(context, request, reply), request, reply);
   });
-  // Snapshots have a field of their own, because earlier versions refuse a list with unknown names.
   router.get(peerFilePaths.history, backup, async () => ({
     files: await files.history(),
     snapshots: await files.keptSnapshots(),
@@ -133,7 +132,7 @@ async function send(
   return reply;
 }
 
-/** Released versions wait ten minutes for a response. */
+/** A reader waits ten minutes for a response. */
 const processingMs = 4 * 60_000;
 /** After this long the disk is assumed to hang, and the reader is left to time out. */
 const copyMsMax = 12 * 3_600_000;

@@ -134,7 +134,7 @@ export async function checkWithKin(context: ApiContext, asked: number, filtered?
   return { job, lineage, removed, cleanup };
 }
 
-/** GET /v1/jobs/:job. The preview is part of a read, because an older master would ignore a dry-run flag on a DELETE. */
+/** GET /v1/jobs/:job. The preview is part of a read, so that no mistake in a flag can delete anything. */
 export async function handleJobWithPreview(
   context: ApiContext,
   call: Call<"job">,

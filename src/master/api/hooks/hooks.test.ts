@@ -6,7 +6,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { endReasons, sharingLabel } from "../../../protocol/model.ts";
 import { sealWebhook } from "../../access/webhook-secrets.ts";
 import { propose } from "../../deciding/loop/propose.ts";
-import { startMessages } from "../../workers/orders.ts";
+import { startMessages } from "../../workers/orders.fixture.ts";
 import { ApiWorld, commandSpec, workerInfo } from "../api-world.fixture.ts";
 import { fail, jobsThat, running, succeed, viewOf, w1 } from "../jobs/flow-world.fixture.ts";
 import { endName, holder, said, type Holder } from "../tokens/holders.fixture.ts";

@@ -196,7 +196,7 @@ export class Login {
   }
 
   #sign(purpose: string, body: string): string {
-    // Version 0.1.0 takes every session for an admin's, so it must fail to verify one that names a token.
+    // Browsers keep sessions across upgrades, so the prefix of one that names a token must not change.
     const prefix = body.split(".").length > 2 ? "named " : "";
     return this.#mac(`${prefix}${purpose} ${body}`).toString("base64url");
   }

@@ -214,8 +214,7 @@ const stampHeaders: Json = Object.fromEntries(
 
 const momentHeaders: Json = {
   "Skein-At": {
-    description:
-      "With at: the point in time. Reject a response without it, because older masters ignore at",
+    description: "With at: the point in time",
     schema: { type: "string" },
   },
 };

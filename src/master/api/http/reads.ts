@@ -173,7 +173,7 @@ function clientEvidence(state: State, { headers, raw }: BareRequest) {
   const { position: seen, journalId, wall } = witness;
   // A position cannot be verified, so a caller that may change nothing cannot raise an alarm with one.
   if (["viewer", "invitation"].includes(bearerOf(raw).party)) return undefined;
-  // Releases up to 0.9.0 do not name the journal, so only an election can show that it is this one.
+  // `Skein-Seen` alone does not name the journal, so only an election can show that it is this one.
   const isOwn = journalId
     ? journalId === state.journalId
     : state.elections.some((one) => one.incarnation === seen.incarnation && !one.isInherited);

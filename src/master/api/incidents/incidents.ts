@@ -1,7 +1,6 @@
 // GET /v1/incidents and /v1/report. The findings come from this master's timeline, and the counts from its
 // process of the past. Neither waits for the journal, because people ask most urgently when it does not answer.
 
-import { pastLevel } from "../../../core/masters/feature-level.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseWhen } from "../../../protocol/past/as-of.ts";
 import type { ReportView } from "../../../protocol/past/incident-routes.ts";
@@ -95,7 +94,6 @@ function incidentsAt({ master }: ApiContext): Promise<IncidentList> {
     elected: new Map(state.elections.map(({ index, incarnation }) => [index, incarnation])),
     ...mastersNow(master, state),
     now: state.wall,
-    hasTroubles: state.featureLevel >= pastLevel,
   }));
   const arrivals = (indexes: readonly number[]) => arrivalsOf(master, indexes);
   const stoppedAt: StoppedAt = (trouble) => master.troubles.watch.stoppedAt(trouble);

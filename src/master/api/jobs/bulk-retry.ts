@@ -38,7 +38,7 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
   const { fitting, refused, note, upTo, next, after } = await select(context, call, thisTry);
   const oldestFirst = fitting.toSorted((a, b) => a.number - b.number);
   if (body.dryRun) {
-    // A client learns from this that it may send `after`, which masters before 0.9.0 reject.
+    // A client of 0.11.0 sends `after` only once a response has had it.
     const start = body.limit !== undefined && body.after === undefined ? 0 : after;
     const items = await changeAll(oldestFirst, checksAtOnce, (job) =>
       withFindings(context, job, body, async (how) => {

@@ -91,11 +91,11 @@ export async function handleCancelJobs(
   if (body.dryRun)
     return { ...planned(fitting.map(({ id }) => ({ id, ok: true }))), note, upTo, next };
   const cancelOne = async ({ number: job }: Match) => {
-    const warnings = await cancel(context, job, actor, body.reason).catch((error: unknown) => {
+    await cancel(context, job, actor, body.reason).catch((error: unknown) => {
       // The job has ended, and has left the state or was deleted.
       if (!isNotFound(error)) throw error;
     });
-    return warnings ? { warnings } : {};
+    return {};
   };
   const view = await thisTry.changeOnce(fitting, next, (jobs) =>
     changeAll(jobs, atOnce, cancelOne),

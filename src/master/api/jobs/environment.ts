@@ -37,7 +37,7 @@ export function hashLayers(sent: z.output<typeof environmentSchema>): JobEnviron
   return { ...sent, layers };
 }
 
-/** Adds the hidden label that these options need. An older worker would silently ignore them. */
+/** Adds the hidden label that these options need. Stored specs have it, and the cache key includes it. */
 export function computeNeeds(
   needs: Needs,
   { environment, cache, retry }: Partial<Pick<JobSpec, "environment" | "cache" | "retry">>,

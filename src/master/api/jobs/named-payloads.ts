@@ -113,7 +113,7 @@ export function isReadable({ loop, copies, blobs }: Master, hash: string): boole
   return copies.has(hash) || blobs.isStored(hash) || blobs.readers(hash).length > 0;
 }
 
-/** An older SDK does not mark the upload of a bundle, so a large one has gone to the workers. */
+/** A caller need not mark the upload of a bundle, and a large one has then gone to the workers. */
 async function takeBundle({ payloads, blobs, relay }: Master, hash: string): Promise<void> {
   const size = blobs.sizeOf(hash);
   if (payloads.has(hash) || size === undefined || size > limits.payloadBytesMax) return;

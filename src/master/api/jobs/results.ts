@@ -202,7 +202,7 @@ class ResultLines {
     this.#lines.push(newline);
   }
 
-  /** Older readers know only `gone`, so an unusable result has that too. */
+  /** An unusable result has `gone` too, so a reader needs only one check for a missing value. */
   #gone(task: number, message: string, unusable?: string): void {
     const reason = "payload_gone";
     this.#note({

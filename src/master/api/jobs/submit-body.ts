@@ -227,7 +227,7 @@ export function piecesOf(spec: Pick<JobSpec, "code" | "environment">): readonly 
   return [...new Set(pieces.map(({ hash }) => hash))];
 }
 
-/** Requires a newer worker for an undo, and for a command's optional fields. An older one would silently ignore them. */
+/** Adds the hidden labels of an undo and of a command's optional fields. Stored specs have them, and the cache key includes them. */
 function needsOf(
   spec: Pick<JobSpec, "code" | "needs" | "gang" | "perSlot" | "undo">,
 ): JobSpec["needs"] {

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { createState } from "../../../core/state.ts";
 import { createDigestCheck, foldBatch } from "../../deciding/state-machine/replay.ts";
 import { decodeWhole, encodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
-import { startMessages } from "../../workers/orders.ts";
+import { startMessages } from "../../workers/orders.fixture.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 
 const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";

@@ -23,7 +23,7 @@ export interface StreamCursor {
 /** Every item carries a cursor, so it cannot name all steps. */
 const stepsMax = 8;
 
-/** These take the place of a name. No name has such an encoding, and an older master reads them as no step. */
+/** These take the place of a name. No name has such an encoding. */
 const marks = { omitsSteps: "-", hasUnknownSteps: "_" };
 
 /** Follows the cursor in the id of the event `end`. A tick may have the same position, but its reader still needs that event. */

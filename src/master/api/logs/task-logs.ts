@@ -65,7 +65,7 @@ export async function handleLogs(
   const headers = {
     "skein-attempt": ran.attempt,
     "x-accel-buffering": "no",
-    // An older master ignores `step`, and would pass off the entire log as that of the step.
+    // A client of 0.11.0 rejects the log of a step without this header.
     ...(step !== undefined && { "skein-log-step": "1" }),
     ...(lacks !== undefined && { "skein-log-missing": lacks }),
   };

@@ -169,8 +169,27 @@ export async function sessionOf(
   const { incarnation, version } = info;
   const { loop } = world.master;
   const term = loop.peek((state) => state.term);
-  say({ kind: "hello", protocol, version, id, incarnation, journalId: null });
-  say({ kind: "register", term, held: [], started: [], recorded: 0, reports: [], ...more, info });
+  say({
+    kind: "hello",
+    protocol,
+    version,
+    id,
+    incarnation,
+    journalId: null,
+    position: null,
+    term: 0,
+  });
+  say({
+    kind: "register",
+    term,
+    position: null,
+    held: [],
+    started: [],
+    recorded: 0,
+    reports: [],
+    ...more,
+    info,
+  });
   const last = ["refuse", loop.leads ? "verdict" : "welcome"];
   await vi.waitUntil(() => told.some(({ kind }) => last.includes(kind)), waiting);
   return { socket, told, say, closed, fallSilent: () => clearInterval(pings) };

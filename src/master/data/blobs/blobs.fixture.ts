@@ -156,7 +156,14 @@ export class Speaker implements BlobLink {
     const data = { port: 1, room: { ...room, bytes: roomBytes }, declined };
     const idle = { held: [], started: [], recorded: 0, reports: [] };
     const enrolment = world.blobs.term?.enrolment;
-    enrolment?.registers(this, { kind: "register", term: world.term, info, data, ...idle });
+    enrolment?.registers(this, {
+      kind: "register",
+      term: world.term,
+      position: null,
+      info,
+      data,
+      ...idle,
+    });
     for (const block of inBlocks(has)) this.have(block);
     this.have(made, { last: true });
     enrolment?.bound(this, this.number);

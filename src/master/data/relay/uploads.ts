@@ -77,7 +77,7 @@ export class Uploads {
       await this.secure(passed.hash);
       return passed;
     }
-    // Older programs and workers send bundles and results by hash, and full workers must not stop them.
+    // An upload by hash may be a bundle or a result, and full workers must not stop it.
     if (hash === undefined || body.isBegun || (size ?? 0) > limits.payloadBytesMax) throw passed;
     return this.#keepHere(body, { hash, size });
   }

@@ -17,10 +17,7 @@ import {
 import { lostWorkersIn } from "./lost-workers.ts";
 import { troublesIn, type StoppedAt } from "./trouble-findings.ts";
 
-export interface ListSources extends Pick<
-  LeaderEvidence,
-  "elected" | "running" | "down" | "hasTroubles" | "now"
-> {
+export interface ListSources extends Pick<LeaderEvidence, "elected" | "running" | "down" | "now"> {
   readonly archive: Pick<ArchiveReads, "timeline">;
   readonly stoppedAt: StoppedAt;
   readonly arrivals: (indexes: readonly number[]) => Promise<ReadonlyMap<number, Arrival>>;

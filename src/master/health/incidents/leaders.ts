@@ -37,8 +37,6 @@ export interface LeaderEvidence {
   readonly down: ReadonlySet<string>;
   /** The `MasterAway` troubles, oldest first. */
   readonly absences: readonly Finding[];
-  /** The feature level allows troubles. */
-  readonly hasTroubles: boolean;
   /** When the newest batch was made. What a stalled journal has not recorded proves nothing. */
   readonly now: number;
 }
@@ -208,8 +206,7 @@ function cameBackAlive(takeover: Takeover, evidence: LeaderEvidence): boolean {
   const isStillDown =
     !oldAfter && evidence.down.has(old.master) && restarted - next.wall < 3 * missedMs;
   if (wasForgotten || isStillDown) return false;
-  const recordsTroubles =
-    evidence.hasTroubles && evidence.arrivals.get(next.index)?.followsOld === false;
+  const recordsTroubles = evidence.arrivals.get(next.index)?.followsOld === false;
   return restarted - next.wall > (recordsTroubles ? missedMs : forgottenMs);
 }
 

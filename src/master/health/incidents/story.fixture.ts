@@ -113,7 +113,6 @@ export class Story {
         const second = this.stopped[name];
         return second === undefined ? undefined : noon + second * 1_000;
       },
-      hasTroubles: true,
       now: this.#wall,
     });
     return incidents;

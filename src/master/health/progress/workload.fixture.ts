@@ -194,7 +194,7 @@ export class Workload extends HostedCluster {
   }
 
   #work(worker: Worker, acted: Set<string>): void {
-    this.#activity.registered(worker.number, { reportsActivity: true });
+    this.#activity.registered(worker.number);
     const held = [...tasksOn(this.state, worker)].flatMap(({ job: number, first, count }) =>
       Array.from({ length: count }, (_, at) => {
         const [job, task] = [this.job(number), first + at];

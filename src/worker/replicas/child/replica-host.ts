@@ -76,7 +76,6 @@ export class ReplicaHost {
       isInSetup: true,
       spoil: () => {},
     });
-    this.#files.isOffered = true;
     return this.#files;
   }
 

@@ -61,8 +61,6 @@ interface Pending {
 const noAttempt: AskingAttempt = { seq: 0, abort: undefined };
 
 export class SlotFiles implements FileAccess, Asker {
-  /** False if the package was upgraded under a worker that still runs, and that knows no questions. */
-  isOffered = false;
   readonly #host: FilesHost;
   readonly #pending = new Map<number, Pending>();
   /** The hashes of the files that each attempt has put. */
@@ -138,9 +136,6 @@ export class SlotFiles implements FileAccess, Asker {
     outlastsAbort = false,
   ): Promise<Answers[Q["kind"]]> {
     return new Promise((resolve, reject) => {
-      if (!this.isOffered) {
-        throw new Error("This worker was started before Skein was upgraded: restart it");
-      }
       if (!by || !this.#host.isRunning(by)) {
         // It gets no answer, so that it cannot make the slot retire.
         const asker = by ?? this.#host.halted;

@@ -135,7 +135,6 @@ export class Runner implements AttemptHost {
 
   serve(job: SlotJob): void {
     this.#told = job;
-    this.files.isOffered = job.answers === true;
     this.#runsCommands = this.#meter.runsCommands = job.code.kind === "command";
     Atomics.store(this.#cells, cell.measured, this.#runsCommands ? 0 : process.pid);
   }
@@ -143,12 +142,6 @@ export class Runner implements AttemptHost {
   give(message: SlotGive): void {
     for (const attempt of attemptsIn(message, this.#told)) this.#queue.push(attempt);
     this.#turn();
-  }
-
-  drop(count: number): void {
-    const keep = Math.max(this.#head, this.#queue.length - count);
-    const dropped = this.#queue.splice(keep);
-    this.outbox.send({ kind: "dropped", seqs: dropped.map((attempt) => attempt.seq) });
   }
 
   setDrain(drain: Drain | undefined): void {

@@ -185,7 +185,7 @@ async function copy(files: SlotFiles, wanted: RequestedFile, path: string): Prom
 async function writeCopy(files: SlotFiles, file: FileRef, path: string): Promise<void> {
   const whole = { file, from: 0, to: file.size };
   if (file.size <= limits.blobBytesAbove) {
-    // A worker that has been running since before 0.10.0 refuses this. Any other refusal is repeated below.
+    // A refusal is repeated below.
     const bytes = await files.ask({ kind: "bytes", ...whole }).catch(() => undefined);
     if (bytes) return writeFileSync(path, bytes, { flag: "wx", mode: 0o600 });
   }

@@ -376,19 +376,17 @@ class CommandRun {
     const runner = this.#runner;
     const attempt = this.#attempt;
     const micros = (performance.now() - attempt.startedAt) * 1_000;
-    const outputs = { stdout, micros, folder: this.#folder, ...left };
+    const outputs = { stdout, micros, ...left };
     // The command is gone, and its pid may be reused.
     attempt.onAbort = undefined;
     runner.outbox.flush();
-    if (runner.files.isOffered) {
-      runner.enter(phase.files);
-      try {
-        outputs.files = handOver(left.files, attempt.seq);
-      } catch (error) {
-        return this.fail(endReasons.error, `the result could not be stored: ${String(error)}`);
-      }
-      this.#cleanUp();
+    runner.enter(phase.files);
+    try {
+      outputs.files = handOver(left.files, attempt.seq);
+    } catch (error) {
+      return this.fail(endReasons.error, `the result could not be stored: ${String(error)}`);
     }
+    this.#cleanUp();
     runner.endWithOutputs(attempt, outputs);
   }
 

@@ -63,8 +63,8 @@ export interface AppOrder {
   readonly announced?: {
     readonly app: string;
     readonly namesHash: string;
-    /** The hash of its files and settings. A worker before 0.8.0 omits it. */
-    readonly codeHash?: string;
+    /** The hash of its files and settings. */
+    readonly codeHash: string;
   };
 }
 

@@ -29,7 +29,7 @@ export interface Questions {
   readonly uncacheable: { readonly why: UnstoredReason };
   /**
    * With `bytes`, the disk has no room for them, and the answer comes after a pause. With `stall`, nobody waits for
-   * the answer. A worker of 0.7.0 reads either as a few seconds in which the attempt does not count as silent.
+   * the answer.
    */
   readonly wait: { readonly bytes?: number; readonly stall?: Stall | null };
   /** The attempt continues after a sleep, so its timeouts start again. Nobody waits for the answer. */

@@ -68,7 +68,7 @@ export function reportSecrets(send: (message: SlotSecrets) => void): void {
   readSecrets();
 }
 
-/** It replaces the previous message. A worker before 0.10.0 ignores it. */
+/** It replaces the previous message. */
 export interface SlotSecrets {
   readonly kind: "secrets";
   readonly secrets: readonly Secret[];

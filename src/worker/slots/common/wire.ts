@@ -1,6 +1,9 @@
 // The messages between a worker and a slot on fd 3. A frame is a 4-byte big-endian length and a MessagePack
 // array of messages. Attempts are identified by a per-slot sequence number, so neither side looks up tasks.
 // Inputs and outcomes are sent as blocks of bytes (W11).
+//
+// A running worker starts its slots from the files on disk, so either side may be of the previous release. No field
+// may move or disappear while that release reads it.
 
 import type { LayoutEntry } from "../../../protocol/data/layout.ts";
 import type { Round } from "../../../protocol/messages.ts";
@@ -34,32 +37,25 @@ export interface SlotJob {
   readonly code: SlotCode;
   readonly labels: Labels;
   readonly finalErrors: readonly string[];
-  /** A worker that has kept running through an upgrade does not send it. */
   readonly attemptsMax?: number | undefined;
   readonly worker: string;
   /** W3C trace context of the job's submit, if it had one. */
   readonly traceparent?: string | undefined;
-  /** The worker answers questions about files. One that has kept running through an upgrade may not. */
+  /** The worker answers questions about files. Every supported release says so. */
   readonly answers?: true;
   /** Those of the job's environment. The process does not start with them, or they would reach its sandbox's programs. */
   readonly variables?: Labels;
-  /** The full CPUs that a command reserves. A worker that has kept running through an upgrade does not send it. */
+  /** The full CPUs that a command reserves. */
   readonly cpus?: number;
   /** It holds for all jobs of a slot, or for none. */
   readonly isCached?: boolean | undefined;
-  /** Whether a hook made the job. It is unknown if the master or the worker's own process is older than 0.8.0. */
+  /** Whether a hook made the job. Like `attemptsMax` and the fields below, it comes with a function's `GivenJob`. */
   readonly isHook?: boolean | undefined;
-  /** It is 2 if the masters and the worker's own process all know the steps of 0.8.0. */
-  readonly stepsVersion?: number | undefined;
-  /** Whether they all support emitted values that take several log records. */
-  readonly splitsValues?: boolean | undefined;
-  /** Whether they all support the options of steps. */
-  readonly hasStepOptions?: boolean | undefined;
-  /** The cluster's feature level. It is absent or 0 below 11, and if the worker's own process is older than 0.11.0. */
+  /** The cluster's feature level. */
   readonly featureLevel?: number | undefined;
   /** The run timeout of a function, or 0 for none. The worker enforces it. */
   readonly runMs?: number | undefined;
-  /** These three are unknown under the same condition as `isHook`. They are as in `JobDescriptor`. */
+  /** These three are as in `JobDescriptor`. A command has only `queue`. */
   readonly queue?: string | undefined;
   readonly createdWall?: number | undefined;
   readonly callerId?: string | undefined;
@@ -94,16 +90,16 @@ export type GivenJob = readonly [
   labels: Labels,
   finalErrors: readonly string[],
   traceparent: string | null,
-  attemptsMax?: number,
-  isHook?: boolean | null,
-  stepsVersion?: number,
-  queue?: string | null,
-  createdWall?: number | null,
-  callerId?: string | null,
-  splitsValues?: boolean,
-  runMs?: number,
-  hasStepOptions?: boolean,
-  featureLevel?: number,
+  attemptsMax: number,
+  isHook: boolean | null,
+  stepsVersion: 2,
+  queue: string,
+  createdWall: number,
+  callerId: string,
+  splitsValues: true,
+  runMs: number,
+  hasStepOptions: true,
+  featureLevel: number,
 ];
 
 /** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
@@ -113,7 +109,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
   const all: [SlotJob, number][] = [];
   // The worker wrote this text.
   for (const given of JSON.parse(jobs) as GivenJob[]) {
-    const [count, id, name, labels, finalErrors, trace, attemptsMax, isHook, stepsVersion] = given;
+    const [count, id, name, labels, finalErrors, trace, attemptsMax, isHook] = given;
     const traceparent = trace ?? undefined;
     const job = {
       kind: "job",
@@ -127,13 +123,10 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
       traceparent,
       isCached,
       isHook: isHook ?? undefined,
-      stepsVersion,
-      queue: given[9] ?? undefined,
-      createdWall: given[10] ?? undefined,
-      callerId: given[11] ?? undefined,
-      splitsValues: given[12],
+      queue: given[9],
+      createdWall: given[10],
+      callerId: given[11],
       runMs: given[13],
-      hasStepOptions: given[14],
       featureLevel: given[15],
     } as const;
     all.push([job, count]);
@@ -143,16 +136,10 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
 
 export interface SlotRound extends Round {
   /** How long another member's worker may take to prepare the environment. */
-  readonly prepareMs?: number;
+  readonly prepareMs: number;
   /** What each member needs. */
   readonly amounts: Amounts;
-  readonly attemptsMax?: number;
-}
-
-/** Drops up to `count` unstarted attempts, newest first. Only workers before 0.7.0 send this. */
-export interface SlotDrop {
-  readonly kind: "drop";
-  readonly count: number;
+  readonly attemptsMax: number;
 }
 
 /**
@@ -196,15 +183,7 @@ export interface SlotPing {
   readonly kind: "ping";
 }
 
-export type ToSlot =
-  | SlotPing
-  | SlotJob
-  | SlotGive
-  | SlotDrop
-  | SlotAbort
-  | SlotDrain
-  | SlotStop
-  | SlotAnswer;
+export type ToSlot = SlotPing | SlotJob | SlotGive | SlotAbort | SlotDrain | SlotStop | SlotAnswer;
 
 // ── slot to worker ───────────────────────────────────────────────────────────────────────
 
@@ -253,8 +232,6 @@ export interface SlotOutputs {
   readonly seq: number;
   readonly micros: number;
   readonly stdout: string;
-  /** A worker without `answers` finds the files below this folder instead, and removes it. */
-  readonly folder: string;
   readonly files: readonly {
     readonly name: string;
     readonly file: string;

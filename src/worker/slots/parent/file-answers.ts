@@ -100,8 +100,7 @@ export class FileAnswers {
   passesAhead(sent: readonly SentAttempt[]): Answers["pass"][] | undefined {
     const passes = this.#support.openedPasses?.();
     // The question is also what keeps a result out of the cache.
-    const willAsk = ({ job }: SentAttempt) =>
-      this.#passUsers.has(job.task) && job.passes && !job.cache;
+    const willAsk = ({ job }: SentAttempt) => this.#passUsers.has(job.task) && !job.cache;
     if (!passes || !sent.every(willAsk)) return undefined;
     return sent.map((entry) => {
       entry.hasPass = true;
@@ -247,14 +246,10 @@ export class FileAnswers {
     entry.hasPass = true;
     if (job.code.kind === "app") this.#passUsers.add(job.task);
     const { task, attempt } = given;
-    const isAccepted = job.passes === true || job.serves !== undefined;
-    const issued =
-      isAccepted && (await this.#support.issuePass({ job: job.number, task, attempt }));
-    const { SKEIN_URL: url, SKEIN_TOKEN: token } = issued || {};
+    const issued = await this.#support.issuePass({ job: job.number, task, attempt });
+    const { SKEIN_URL: url, SKEIN_TOKEN: token } = issued;
     if (url !== undefined && token !== undefined) return passAnswer(entry, url, token);
-    throw new SkeinError("not_yet", "This cluster's masters do not support calls from tasks.", {
-      hint: "Upgrade all masters to Skein 0.5.0 or later.",
-    });
+    throw new SkeinError("unreachable", "This worker has not reached a master yet.");
   }
 
   /** A bundle or a command is a submitter's code, and must not act as the app. */

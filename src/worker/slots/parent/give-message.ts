@@ -7,6 +7,14 @@ import type { GivenJob, SlotCode, SlotGive, SlotJob } from "../common/wire.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import type { Passes, SlotSupport } from "./slot-support.ts";
 
+/** After a rollback, a running worker starts slots of 0.11.0, which use these features only if told to. */
+const slotFlags = {
+  answers: true,
+  stepsVersion: 2,
+  splitsValues: true,
+  hasStepOptions: true,
+} as const;
+
 /** Up to this size, a loop copies an input faster than the native calls do. */
 const shortInputBytes = 64;
 
@@ -27,7 +35,7 @@ export function jobMessage(
     labels,
     finalErrors,
     worker,
-    answers: true,
+    answers: slotFlags.answers,
     ...trace,
     ...(code.kind === "command" && { cpus: fullCpus(job.needs.amounts), queue: job.queue }),
     ...(job.cache && { isCached: true }),
@@ -48,12 +56,14 @@ export function giveMessage(
     attempts: sent.map(({ given }) => given.attempt),
     fences: sent.map(({ given }) => given.fence),
     inputs: inputsOf(sent),
-    ...(sent.some(({ given }) => given.attempt > 1) && { failures: sent.map(failuresOf) }),
+    ...(sent.some(({ given }) => given.attempt > 1) && {
+      failures: sent.map(({ given }) => given.failures ?? 0),
+    }),
     ...(sent.some(({ given }) => given.origin) && {
       origins: sent.map(({ given }) => given.origin ?? null),
     }),
     ...(job.code.kind !== "command" && { jobs: JSON.stringify(jobsAmong(sent)) }),
-    ...(passes && job.passes && { passes: sent.map((entry) => passOf(entry, passes)) }),
+    ...(passes && { passes: sent.map((entry) => passOf(entry, passes)) }),
     ...(round && {
       round: {
         ...round,
@@ -68,11 +78,6 @@ export function giveMessage(
 function prepareMsOf({ environment }: JobDescriptor): number {
   const layers = environment?.layers ?? [];
   return layers.reduce((sum, { timeoutMs = limits.prepareMs }) => sum + timeoutMs, 0);
-}
-
-/** An older master does not say. Then every earlier attempt is taken for a failure. */
-function failuresOf({ given }: SentAttempt): number {
-  return given.failures ?? given.attempt - 1;
 }
 
 function inputsOf(sent: readonly SentAttempt[]): Uint8Array {
@@ -108,8 +113,6 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
     const { id, task, labels, finalErrors, traceparent = null, attemptsMax, isHook = null } = job;
     const from = at;
     while (sent[at]?.job.id === id) at++;
-    const { stepsVersion = 1, queue = null, createdWall = null, callerId = null } = job;
-    const later = [attemptsMax, isHook, stepsVersion, queue, createdWall, callerId] as const;
     jobs.push([
       at - from,
       id,
@@ -117,11 +120,16 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
       labels,
       finalErrors,
       traceparent,
-      ...later,
-      job.splitsValues === true,
+      attemptsMax,
+      isHook,
+      slotFlags.stepsVersion,
+      job.queue,
+      job.createdWall,
+      job.callerId,
+      slotFlags.splitsValues,
       job.timeouts.runMs,
-      job.hasStepOptions === true,
-      job.featureLevel ?? 0,
+      slotFlags.hasStepOptions,
+      job.featureLevel,
     ]);
   }
   return jobs;

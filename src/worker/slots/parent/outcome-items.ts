@@ -110,11 +110,10 @@ export function rowItem(entry: SentAttempt, row: Row): SlotOutcome {
   return errorItem(entry, verdict.code, verdictError(entry, row), row.micros);
 }
 
-/** An older master would serve an unusable result as if it were JSON, and its readers would retry forever. */
+/** Only a named job or an undo may succeed without a usable result (Y1). */
 function badResultItem(entry: SentAttempt, why: string, micros: number): SlotOutcome {
   const message = `the result cannot be stored: ${why}`;
-  const hint = "Such a job succeeds once all masters run Skein 0.9.0 or later.";
-  return errorItem(entry, endReasons.badResult.code, { name: "BadResult", message, hint }, micros);
+  return errorItem(entry, endReasons.badResult.code, { name: "BadResult", message }, micros);
 }
 
 /** The verdict as an error. A command's exit status and last output are preserved. */

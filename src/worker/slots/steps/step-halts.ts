@@ -28,7 +28,6 @@ export function suspended(calls: readonly string[], { seen, isProvisional }: Sus
   const more = waits.length > namesMax ? ` and ${waits.length - namesMax} more` : "";
   const { name, code } = endReasons.suspended;
   const message = `it waited for ${names.join(", ")}${more}`;
-  // A master of 0.7.0 finds `seen` only if it comes first.
   const value = JSON.stringify({ seen, name, message, ...(isProvisional && { isProvisional }) });
   return new Halt(code, value, isProvisional);
 }

@@ -43,7 +43,6 @@ const pollMs = 20_000;
 
 export class StepLog {
   readonly #port: StepPort;
-  readonly #version: Pick<StepRequest, "version">;
   readonly #known = new Map<string, NumberedRecord>();
   /** How often each step has thrown since the task was last retried by hand. */
   readonly #tries = new Map<string, number>();
@@ -67,9 +66,8 @@ export class StepLog {
   /** The leader's latest advice: a sleep ends soon, and nothing waits for what the attempt holds. */
   mayLinger = false;
 
-  constructor(port: StepPort, isCurrent: boolean) {
+  constructor(port: StepPort) {
     this.#port = port;
-    this.#version = isCurrent ? { version: 2 } : {};
   }
 
   get records(): readonly NumberedRecord[] {
@@ -130,7 +128,7 @@ export class StepLog {
     const end = this.endOf(type, name);
     if (type !== "wait" || end?.type === "received" || !end) return end !== undefined;
     // Version 0.7.0 recorded no wait whose event was there. If it ran afterward, it may have used the event's position.
-    return !this.#version.version || this.#records.slice(end.n).some(isOfOldWorker);
+    return this.#records.slice(end.n).some(isOfOldWorker);
   }
 
   get hasOpenWait(): boolean {
@@ -200,7 +198,7 @@ export class StepLog {
 
   async #exchange(request: Omit<StepRequest, "after">): Promise<StepAnswer> {
     const after = this.count;
-    const answer = await this.#port.exchange({ after, ...request, ...this.#version });
+    const answer = await this.#port.exchange({ after, ...request, version: 2 });
     // A poll and a write may both bring a record.
     for (const record of answer.records.slice(this.count - after)) this.#learn(record);
     if (after + answer.records.length >= this.count) this.mayLinger = answer.mayLinger === true;

@@ -30,8 +30,6 @@ interface Run {
 interface Draft {
   readonly source: Run;
   readonly tasks: Uint32Array;
-  /** The `invoked` records of the children that start over although the retry inherits these records. */
-  readonly restarted: readonly StepRecord[];
   /** Returns undefined at once for a task without records. */
   recordsOf(task: number): Promise<readonly StepRecord[]> | undefined;
 }
@@ -113,7 +111,6 @@ export async function onceStepsIn(master: Master, source: Run, tasks: readonly n
   const draft = {
     source,
     tasks: Uint32Array.from(tasks),
-    restarted: [],
     recordsOf: () => undefined,
   };
   const scope = { mode: { kind: "invoked" }, withRivals: false } as const;
@@ -131,11 +128,7 @@ export async function discardedCalls({ archive }: Master, draft: Draft): Promise
 }
 
 async function keptCalls(draft: Draft, task: number): Promise<TaskCalls> {
-  const restarted = new Set(draft.restarted.map(({ value }) => value));
-  const kept = (await draft.recordsOf(task)) ?? [];
-  return TaskCalls.of(
-    kept.filter(({ type, value }) => type !== "invoked" || !restarted.has(value)),
-  );
+  return TaskCalls.of((await draft.recordsOf(task)) ?? []);
 }
 
 /** The operator verifies exactly what is named, so no job or task may go uncounted. */

@@ -5,7 +5,7 @@ import { saysCancelled } from "../../../../core/explain/stopped.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { isOfSubmit, stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
 import { readState } from "../../../deciding/loop/propose.ts";
-import { withDescendants, type Lineage } from "../../../lineage/lineage.ts";
+import type { Lineage } from "../../../lineage/lineage.ts";
 import { failedTasks, jobWithId } from "../../../lineage/load.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";
@@ -82,11 +82,6 @@ export async function checkChildren(
   lineage: Lineage,
   found: ContinuedChildren = { replayed: new Set(), cancelled: new Set() },
 ): Promise<ContinuedChildren> {
-  if (plan.restarted.length > 0) {
-    const repeatsSuccess = await hasProgress(master, lineage, plan.restarted);
-    const { job } = lineage;
-    job.restarts = [...(job.restarts ?? []), { task: plan.source.spec.task, repeatsSuccess }];
-  }
   for (const record of [...plan.invokes, ...plan.submits]) {
     const runs = await runsOf(master, record);
     const kind = isOfSubmit(record) ? "submitted" : "invoked";
@@ -137,20 +132,6 @@ async function isRunningManualRetry(master: Master, { number, ended, spec }: Run
     const job = jobs.get(number);
     return job?.ended === "" && job.stopping === null;
   });
-}
-
-/** Whether a task or a step has succeeded in or below these children, and has not been undone. */
-async function hasProgress({ archive }: Master, lineage: Lineage, records: readonly StepRecord[]) {
-  const children = records.flatMap(({ value }) => lineage.members.get(value) ?? []);
-  const jobs = withDescendants(lineage, children, ({ isUndo }) => !isUndo);
-  for (const { number, hasSuccess } of jobs) {
-    if (hasSuccess) return true;
-    for (const task of await archive.steppedTasks(number)) {
-      const types = new Set((await archive.steps(number, task, 0)).map(({ type }) => type));
-      if (types.has("value") && !types.has("undo")) return true;
-    }
-  }
-  return false;
 }
 
 /** This also holds for the manual retry of such a child. */

@@ -2,7 +2,7 @@
 //
 // As for an invoked child, the new run is a retry of the last one. But its parent reads it through an ordinary handle,
 // by task numbers and references. So it has all of the child's tasks, and those that have succeeded get their results
-// before any starts. Below feature level 10, a new job replaces a failed child instead.
+// before any starts.
 
 import { awaitsInputs } from "../../../../core/flows/children.ts";
 import type { AttemptName } from "../../../../core/flows/flow.ts";
