@@ -6,6 +6,7 @@ import { digestOf, renewDigestMemory } from "../../../src/core/digest.ts";
 import type { Effect } from "../../../src/core/effect.ts";
 import { bytesOfState } from "../../../src/core/footprint.ts";
 import { present } from "../../../src/core/invariants.ts";
+import * as oldRules from "../../../src/core/masters/old-rules.ts";
 import { packPages } from "../../../src/core/packing/pack.ts";
 import { decodeState, encodeJobs, encodeState } from "../../../src/core/snapshot.ts";
 import { createState, type Job, type State } from "../../../src/core/state.ts";
@@ -32,6 +33,16 @@ function fold(journal: string, next = (state: State) => state) {
   return { state, effects };
 }
 
+/** Returns what `look` sees after each batch. */
+function afterEachBatch<T>(journal: string, look: (state: State) => T): T[] {
+  const seen: T[] = [];
+  fold(journal, (state) => {
+    seen.push(look(state));
+    return state;
+  });
+  return seen;
+}
+
 function failOnDifference(index: number, own: string, recorded: string): void {
   throw new Error(`before batch ${index} the state's digest is ${own}, recorded is ${recorded}`);
 }
@@ -49,6 +60,23 @@ describe.each(journals)("the journal %s", (journal) => {
     expect(digestOf(fold(journal, reloaded).state)).toBe(digestOf(fold(journal).state));
   });
 });
+
+/** No journal below level 9 can reach these rules. README.md says why. */
+const unreachable = ["movesLoadErrors", "separatesPredecessorsByApp"];
+
+it.for(Object.entries(oldRules).filter(([name]) => !unreachable.includes(name)))(
+  "the rule %s has a journal from the last level without it",
+  ([name, isInForce]) => {
+    const journal = name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+    expect(journals).toContain(journal);
+    const level = present(
+      afterEachBatch(journal, (state) => state.featureLevel)[0],
+      "the first level",
+    );
+    const answers = [level, level + 1].map((featureLevel) => isInForce({ featureLevel }));
+    expect(answers).toEqual([false, true]);
+  },
+);
 
 describe("what the digest does not cover", () => {
   it("has-wall-waits: a backoff and a delay of level 6 know nothing of the wall clock", () => {
