@@ -21,6 +21,7 @@ import { getFromPeer } from "../src/master/masters/peers/peer-http.ts";
 import { peerDial } from "../src/master/masters/peers/peer-link.ts";
 import { PeerClient } from "../src/payloads/transfer/peer-client.ts";
 import { createProducer } from "../src/producer/index.ts";
+import { masterHeaders, problemText, served } from "../src/protocol/responses.fixture.ts";
 import { ForeignResponse } from "../src/protocol/responses.ts";
 
 let world: ApiWorld;
@@ -150,62 +151,68 @@ test("a page that stays is reported with its title, also for a read of the past"
 });
 
 test.for([
-  ["a page", 200, { "content-type": "text/html" }, transports],
-  ["a login gate", 403, { "content-type": "text/html" }, transports],
-  ["a redirect", 302, { location: "/login" }, transports],
-  ["a JSON page on Skein's own connection", 200, json, [httpTransport]],
-] as const)("%s fails although its router adds no header", async ([, status, headers, all]) => {
+  ["a page", 200, { "content-type": "text/html" }],
+  ["a login gate", 403, { "content-type": "text/html" }],
+  ["a redirect", 302, { location: "/login" }],
+  ["a JSON page", 200, json],
+  ["a JSON error", 404, json],
+] as const)("%s fails although its router adds no header", async ([, status, headers]) => {
   const url = await router((_, response) => {
     response.removeHeader("date");
     response.removeHeader("connection");
     response.writeHead(status, { ...headers, "content-length": 2 }).end("{}");
   });
-  for (const transport of all) {
+  for (const transport of transports) {
     const client = createClient({ masters: [url], token, retryMs: 0, transport });
-    await expect(client.version()).rejects.toMatchObject({ code: "unreachable" });
+    await expect(client.cancelJob("j1")).rejects.toMatchObject({ code: "unreachable" });
   }
+  const job = createProducer({ url, token, callTimeout: 200 }).job("echo", "a");
+  await expect(job.cancel()).rejects.toThrow("a proxy or another program sent");
 });
 
 const mockedUrl = "http://localhost:7420";
 
+type Mock = (status: number, body: string, own: Record<string, string>) => Transport | undefined;
+
 /** Each makes all requests get this response, and returns the client's transport. */
-const mocks: Record<string, (status: number, body: string) => Transport | undefined> = {
-  "a fake transport": (status, body) => transportOver(async () => new Response(body, { status })),
-  "a mocked fetch"(status, body) {
-    const headers = { ...json, "content-length": String(body.length) };
+const mocks: Record<string, Mock> = {
+  "a fake transport": (status, body, headers) =>
+    transportOver(async () => new Response(body, { status, headers })),
+  "a mocked fetch"(status, body, headers) {
     vi.stubGlobal("fetch", async () => new Response(body, { status, headers }));
     onTestFinished(() => void vi.unstubAllGlobals());
   },
-  "undici's MockAgent"(status, body) {
+  "undici's MockAgent"(status, body, headers) {
     const [before, agent] = [getGlobalDispatcher(), new MockAgent()];
     agent.disableNetConnect();
     const any = { path: /./, method: /./ };
-    agent.get(mockedUrl).intercept(any).reply(status, body, { headers: json }).persist();
+    agent.get(mockedUrl).intercept(any).reply(status, body, { headers }).persist();
     setGlobalDispatcher(agent);
     onTestFinished(() => setGlobalDispatcher(before));
   },
 };
 
-test.for(Object.entries(mocks))("%s needs none of a master's marks", async ([, mock]) => {
-  const call = (status: number, body: string) =>
-    createClient({ masters: [mockedUrl], token, retryMs: 0, transport: mock(status, body) })
+test.for(Object.entries(mocks))("%s needs a master's marks", async ([, mock]) => {
+  const call = (status: number, body: string, marks = {}) => {
+    const transport = mock(status, body, { ...json, ...marks });
+    return createClient({ masters: [mockedUrl], token, retryMs: 0, transport })
       .job("j1")
       .catch(({ code }) => code);
-  expect(await call(200, '{"id":"j1"}')).toEqual({ id: "j1" });
-  expect(await call(409, '{"code":"conflict"}')).toBe("conflict");
-  const codes = [];
-  for (const status of [400, 401, 404, 429, 500, 503]) codes.push(await call(status, "{}"));
-  expect(codes.join()).toBe("bad_request,unauthorized,not_found,overloaded,internal,unreachable");
+  };
+  expect(await call(200, '{"id":"j1"}')).toBe("unreachable");
+  expect(await call(409, '{"code":"conflict"}')).toBe("unreachable");
+  expect(await call(200, '{"id":"j1"}', masterHeaders)).toEqual({ id: "j1" });
+  expect(await call(409, problemText("conflict"))).toBe("conflict");
 });
 
-test("a producer's mocked fetch needs none of a master's marks", async () => {
-  vi.stubGlobal("fetch", async () => Response.json({ items: [{ id: "a", created: true }] }));
+test("a producer accepts a mocked fetch that has a master's marks", async () => {
+  vi.stubGlobal("fetch", async () => served({ items: [{ id: "a", created: true }] }));
   onTestFinished(() => void vi.unstubAllGlobals());
   const enqueued = await createProducer({ url: mockedUrl, token }).enqueue("echo");
   expect(enqueued).toMatchObject({ id: "a", created: true });
 });
 
-test("a proxy that decodes %2F is not mistaken for an older master", async () => {
+test("a proxy that decodes %2F is named as the cause", async () => {
   const url = await router((request, response) => {
     request.url = request.url?.replaceAll("%2F", "/");
     toMaster(request, response);
@@ -238,4 +245,15 @@ test("every transport sends the package's version, and only fetch accepts gzip",
   const own = { "user-agent": `skein/${version}`, "accept-encoding": "identity" };
   const fetched = { ...own, "accept-encoding": expect.stringContaining("gzip") };
   expect(seen).toMatchObject([fetched, fetched, own, own]);
+});
+
+test("a master names its version, so that no caller has to ask for it", async () => {
+  const paths: (string | undefined)[] = [];
+  const url = await router((request, response) => {
+    paths.push(request.url);
+    toMaster(request, response);
+  });
+  await createClient({ masters: [url], token }).status();
+  await createProducer({ url, token }).enqueue("echo");
+  expect(paths).toEqual(["/v1/status", "/v1/enqueue"]);
 });

@@ -335,14 +335,14 @@ test("a wait shows that the client of an open job is alive", async () => {
 });
 
 test.each([
-  ["0.1.0", "not_found"],
-  ["0.6.0", "invalid"],
+  ["blocks them", "not_found"],
+  ["limits their size", "too_large"],
 ] as const)(
-  "a master of %s is asked once, and then gets the calls that it knows",
+  "behind a proxy that %s, groups are tried once, and then each job gets its own request",
   async (_, code) => {
     const skein = program(({ url }) => {
       if (url.includes(":wait")) return refusing(new SkeinError("not_found", "No such route."));
-      return url.includes(":submit?") ? refusing(new SkeinError(code, "Too new.")) : undefined;
+      return url.includes(":submit?") ? refusing(new SkeinError(code, "Refused.")) : undefined;
     });
     const round = () => Promise.all(upTo(3).map((i) => skein.submit(echo, i)));
     const handles = [...(await round()), ...(await round())];

@@ -189,16 +189,9 @@ test("behind a proxy that buffers responses, a slow job does not hold up a fast 
   expect([await results[0], longPolls()]).toEqual(["Error: enough", []]);
 });
 
-const refusal = (code: "forbidden" | "invalid") =>
-  Response.json(toProblem(new SkeinError(code, "No.")), { status: 400 });
-
-test.each([
-  ["a master of 0.7.0 rejects a producer's wait", () => refusal("forbidden")],
-  ["a master of 0.7.0 rejects a wait by name", () => refusal("invalid")],
-  ["a proxy blocks the route", () => new Response("<html>", { status: 403 })],
-])("if %s, the calls use long polls", async (_, reject) => {
+test("if a proxy blocks the route, the calls use long polls", async () => {
   let rejected = 0;
-  proxyWaits(async () => (rejected++, reject()));
+  proxyWaits(async () => (rejected++, new Response("<html>", { status: 403 })));
   const jobs = createProducer(place);
   for (const [i, { id, jobId }] of (await enqueue(jobs, 2)).entries()) {
     const result = jobs.job("echo", id).result();

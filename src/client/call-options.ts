@@ -7,9 +7,9 @@ export interface SubmitOptions extends CallOptions {
   readonly waitMs?: number | undefined;
   /** On abort, cancel the job that may have been created, and then reject. */
   readonly cancelOnAbort?: boolean | undefined;
-  /** Overrides the field of the spec, without changing the body that a key compares. Masters before 0.9.0 ignore it. */
+  /** Overrides the field of the spec, without changing the body that a key compares. */
   readonly ifClientGone?: "close" | "cancel" | undefined;
-  /** With a pass: the step that submits, or "." outside of steps. Masters before 0.10.0 ignore it. */
+  /** With a pass: the step that submits, or "." outside of steps. */
   readonly step?: string | undefined;
   /** The idempotency key, for a caller that repeats the submit itself. */
   readonly requestKey?: string | undefined;

@@ -26,7 +26,7 @@ export interface CallRequest {
   readonly order?: RequestOrder | undefined;
   /** The response is a stream, so the master is watched for as long as the stream is read. */
   readonly streams?: boolean;
-  /** Sees each response of a master first, whatever its status. A SkeinError that it throws ends the call. */
+  /** Sees each response of a master first, whatever its status. */
   readonly inspect?: (master: string, response: TransportResponse) => void;
 }
 
@@ -67,11 +67,9 @@ export function overdueMs({ silenceMs, waitMs = 0 }: CallRequest): number {
 }
 
 /** Whether a duplicate could take effect beside a first try that is still in progress. */
-export function repeats({ path, key, order }: CallRequest): "never" | "withoutReceipts" | "always" {
-  // The successor has no receipt, and would step down too.
-  if (path === addresses.stepDown[1]) return "always";
-  // A request without a key only reads, or is identified by its body. So is an enqueue.
-  return key === undefined || order ? "never" : "withoutReceipts";
+export function mayRepeat({ path }: CallRequest): boolean {
+  // Masters keep receipts of changes (K16). But a leader's successor has none, and would step down too.
+  return path === addresses.stepDown[1];
 }
 
 function workingMs(request: CallRequest, silenceMs: number): number {
@@ -101,7 +99,7 @@ export function isLongPoll({ path }: CallRequest): boolean {
   return /[?&]wait=[1-9]/.test(path);
 }
 
-/** After `not_found`, the callers of these routes use older ones. */
+/** If a proxy blocks one of these routes, its caller falls back to a request per job. */
 export function hasFallback({ path }: CallRequest): boolean {
   return [addresses.waitJobs, addresses.submitJobs].some(([, route]) => path.startsWith(route));
 }

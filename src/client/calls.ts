@@ -5,6 +5,7 @@
 //   `stalled` moves on to the next master immediately. After a full round, and on any other retryable error,
 //   the call waits for Retry-After or a jittered backoff.
 // - A response that is not a master's counts as a failed connection (protocol/responses.ts).
+// - A master that is too old fails the call immediately (master-version.ts).
 // - An address that must not get the token is skipped. The call fails immediately only if that is true of all.
 // - No try starts after `retryMs`. The last error is then thrown, with the time spent. The time starts again
 //   when a master has held a long poll, so separate outages do not add up.
@@ -28,7 +29,7 @@ import {
   isBulk,
   isLongPoll,
   overdueMs,
-  repeats,
+  mayRepeat,
   resumes,
   silenceMsDefault,
   timingOf,
@@ -36,15 +37,16 @@ import {
   type CallRequest,
 } from "./call-request.ts";
 import { isForProxy, MasterList } from "./master-list.ts";
+import { MasterVersions } from "./master-version.ts";
 import { addresses } from "./paths.ts";
 import { tokenTraits } from "../protocol/access/token.ts";
 import { asWaiting, isFull, isOutage, SkeinError, waitsRetryMs } from "../protocol/errors.ts";
 import type { ErrorCode } from "../protocol/errors.ts";
 import { idleMs, positionHeader, seenHeader } from "../protocol/headers/own-headers.ts";
 import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
-import { pulseHeader, receiptsHeader } from "../protocol/headers/own-headers.ts";
+import { pulseHeader } from "../protocol/headers/own-headers.ts";
 import { asBlockedRoute, ForeignResponse, foreignResponseHint } from "../protocol/responses.ts";
-import { isSuccess, mockedRefusal, refusalIn } from "../protocol/responses.ts";
+import { isSuccess, refusalIn } from "../protocol/responses.ts";
 import {
   asRefusal,
   isSilence,
@@ -105,20 +107,19 @@ export class Caller {
   readonly #patience: OutageTolerance | undefined;
   readonly #waitsForRoom: boolean;
   readonly #onRefused: CallerOptions["onRefused"];
-  readonly #isForProxy: boolean;
   readonly #masters: MasterList;
   readonly #transport: Transport;
   readonly #headers: Readonly<Record<string, string>>;
   readonly #retryMs: number;
   readonly #liveness: LivenessMonitor | undefined;
+  /** A pass needs no check, because its worker has a session only with a supported master. */
+  readonly #versions: MasterVersions | undefined;
   /** The highest journal index seen in a response. */
   #seen = 0;
   /** The position header of that response, which lets a master detect restored data. */
   #position: string | undefined;
   #witness = "";
   #isOlderCopy = false;
-  /** Whether the master at an address keeps receipts, if that is known. */
-  readonly #hasReceipts = new Map<string, boolean>();
   #silent = { master: "", at: -Infinity };
 
   constructor(options: CallerOptions) {
@@ -128,16 +129,20 @@ export class Caller {
     this.#lifetime = lifetime;
     this.#patience = options.patience;
     this.#onRefused = onRefused;
-    this.#isForProxy = isForProxy(token, masters);
-    this.#masters = new MasterList(masters, this.#isForProxy ? () => false : accepts);
+    this.#masters = new MasterList(masters, isForProxy(token, masters) ? () => false : accepts);
     this.#transport = transport;
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     this.#retryMs = retryMs ?? retryMsDefault;
     const { aside } = transport;
+    // All other connections may be busy with responses that wait for the version.
+    const get = (url: string) => this.#get(aside ?? transport, url);
+    this.#versions = this.hasPass ? undefined : new MasterVersions(get);
     this.#liveness =
       aside &&
       new LivenessMonitor(
-        (master, signal) => this.#probe(aside, master, signal),
+        async (master, signal) => {
+          await (await this.#get(aside, master + addresses.version[1], signal)).text();
+        },
         () => this.#masters.all,
       );
   }
@@ -252,6 +257,8 @@ export class Caller {
       return { ok: true, value };
     } catch (error) {
       for (const one of signals) if (one?.aborted) throw abortReason(one);
+      // The response of a master that is too old is unread, and would keep its connection busy.
+      race.abort();
       return this.#failed(master, error);
     } finally {
       watch?.end();
@@ -279,7 +286,9 @@ export class Caller {
     ) => {
       try {
         const isEarly = !alarm && !isGivenUp(master);
-        if (isEarly && (await this.#mayRepeat(master, request, signal))) return stillWorking();
+        if (isEarly && mayRepeat(request)) return stillWorking();
+        const recheck = this.#versions?.beforeRequest(master, request);
+        if (recheck) await recheck;
         const url = master + this.#pathOf(request, options);
         const [headers, stream] = [this.#headersOf(request), request.open?.()];
         const sent = { method, url, headers, body, stream, signal, silenceMs, order, alarm, fresh };
@@ -294,21 +303,17 @@ export class Caller {
     return new Race({ origin, origins, expectedMs, quietMs, callMs, order: request.order, send });
   }
 
-  async #mayRepeat(master: string, request: CallRequest, signal: AbortSignal): Promise<boolean> {
-    const when = repeats(request);
-    if (when !== "withoutReceipts") return when === "always";
-    if (!this.#hasReceipts.has(master)) await this.#probe(this.#transport, master, signal);
-    return !this.#hasReceipts.get(master);
-  }
-
   async #receive(
     from: string,
     request: CallRequest,
     response: TransportResponse,
   ): Promise<Tried<Begun>> {
-    const refusal = isSuccess(response) ? undefined : await this.#refusalIn(response, request);
+    const refusal = isSuccess(response)
+      ? undefined
+      : refusalIn(response, await response.text(), request.path);
+    const check = this.#versions?.afterResponse(from, request, response);
+    if (check) await check;
     this.#see(response);
-    if (response.header(receiptsHeader)) this.#hasReceipts.set(from, true);
     request.inspect?.(from, response);
     if (refusal) return this.#refused(from, refusal);
     if (!request.isText || Number(response.header("content-length")) > duplicateBytesMax)
@@ -317,13 +322,6 @@ export class Caller {
     const text = await response.text();
     const complete = { ...response, text: async () => text };
     return { ok: true, value: { from, response: complete, isRead: true } };
-  }
-
-  async #refusalIn(response: TransportResponse, { path }: CallRequest): Promise<SkeinError> {
-    const text = await response.text();
-    // Some routers respond with 404 while they have no instance.
-    const mayBeRouter = this.#masters.size > 1 || (this.#isForProxy && response.status === 404);
-    return mockedRefusal(response, text, mayBeRouter) ?? refusalIn(response, text, path);
   }
 
   #failed(master: string, error: unknown): Tried<never> {
@@ -361,13 +359,9 @@ export class Caller {
     this.#witness = witnessText((name) => response.header(name)) ?? "";
   }
 
-  async #probe(aside: Transport, master: string, signal: AbortSignal): Promise<void> {
-    const url = master + addresses.version[1];
+  #get(transport: Transport, url: string, signal?: AbortSignal): Promise<TransportResponse> {
     const request = { method: "GET", url, headers: this.#headers, body: undefined, fresh: true };
-    const response = await aside({ ...request, signal, silenceMs: silenceMsDefault });
-    if (isSuccess(response))
-      this.#hasReceipts.set(master, response.header(receiptsHeader) !== undefined);
-    await response.text();
+    return transport({ ...request, signal, silenceMs: silenceMsDefault });
   }
 
   /** Returns undefined if there is no other master to fail over to. */

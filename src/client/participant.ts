@@ -24,26 +24,23 @@ export function onGone(
   };
 }
 
-/** Masters may be upgraded while a program runs, so it tries the request again after this long. */
-const olderMs = 60_000;
+/** A proxy may be reconfigured while a program runs, so it tries the route again after this long. */
+const blockedMs = 60_000;
 
-/** Remembers that the masters are too old for a request. */
-export class OlderMasters {
-  readonly #codes: readonly ErrorCode[];
+/** A proxy does not pass the route, or a request of this size. */
+const blockingCodes: readonly ErrorCode[] = ["not_found", "too_large"];
+
+/** Remembers that a route for many jobs cannot be used, so that its callers send a request per job. */
+export class BlockedRoute {
   #until = 0;
 
-  /** An older master lacks the route, rejects its newer fields, or responds with one of `codes`. */
-  constructor(...codes: ErrorCode[]) {
-    this.#codes = ["not_found", "invalid", "too_large", ...codes];
-  }
-
-  get areKnown(): boolean {
+  get isBlocked(): boolean {
     return this.#until > 0 && performance.now() < this.#until;
   }
 
   note(error: unknown): void {
-    if (error instanceof SkeinError && this.#codes.includes(error.code))
-      this.#until = performance.now() + olderMs;
+    if (error instanceof SkeinError && blockingCodes.includes(error.code))
+      this.#until = performance.now() + blockedMs;
   }
 }
 

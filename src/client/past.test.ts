@@ -12,22 +12,17 @@ const token = "secret";
 const at = "2026-11-17T14:03:00.000Z";
 const asOf: AsOf = { time: at, batch: 7, recorded: at };
 
-/** "old" ignores what it does not know. An error code refuses as a new master does. */
-async function start(kind: "new" | "old" | ErrorCode, oldRefuses?: ErrorCode): Promise<FakeMaster> {
+/** With an error code, the master refuses every request. */
+async function start(kind: "responds" | ErrorCode): Promise<FakeMaster> {
   const master = await new FakeMaster().start();
   masters.push(master);
-  master.hooks.push(({ path }, response) => {
-    response.setHeader("skein-index", "7");
-    const isPast = kind !== "old" && /[?&]at=/.test(path);
-    if (isPast) response.setHeader("skein-at", at);
-    if (oldRefuses ?? (kind !== "new" && kind !== "old")) return false;
-    const waited = kind === "new" &&
-      path.includes("waited=true") && { waited: { ms: 0, reasons: [] } };
-    response.end(JSON.stringify({ ...(isPast && { asOf }), ...waited }));
-    return true;
-  });
-  const code = kind === "new" || kind === "old" ? oldRefuses : kind;
-  if (code) master.refuse(/./, new SkeinError(code, `Refused: ${code}.`), 100);
+  if (kind !== "responds") master.refuse(/./, new SkeinError(kind, `Refused: ${kind}.`), 100);
+  else {
+    master.hooks.push(({ path }, response) => {
+      response.end(JSON.stringify(/[?&]at=/.test(path) ? { asOf } : {}));
+      return true;
+    });
+  }
   return master;
 }
 
@@ -35,7 +30,7 @@ const clientOf = (...all: FakeMaster[]) =>
   createClient({ masters: all.map(({ url }) => url), token });
 
 test("a moment is a Date, a time or the id of an event, and anything else is refused unsent", async () => {
-  const master = await start("new");
+  const master = await start("responds");
   const client = clientOf(master);
   expect(await client.status({ at: new Date(at) })).toEqual({ asOf });
   await client.jobs({ limit: 5 }, { at: "2026-11-17T15:03+01:00" });
@@ -54,7 +49,7 @@ test("a moment is a Date, a time or the id of an event, and anything else is ref
 });
 
 test("a client's own moment applies to the reads that have one, unless a call gives another", async () => {
-  const master = await start("new");
+  const master = await start("responds");
   const told: AsOf[] = [];
   const client = createClient({
     masters: [master.url],
@@ -75,46 +70,27 @@ test("a client's own moment applies to the reads that have one, unless a call gi
   expect(told).toEqual([asOf, asOf]);
 });
 
-test.each([undefined, "bad_request", "not_found"] as const)(
-  "an old master's answer about now is never passed on: %s",
-  async (code) => {
-    const client = clientOf(await start("old", code));
-    await expect(client.job("4f2a", { at })).rejects.toMatchObject({ code: "not_yet" });
-  },
-);
-
-test("an old master's why without the wait is refused, and a new one is asked", async () => {
-  const old = await start("old");
-  await expect(clientOf(old).why("4f2a", 0, { waited: true })).rejects.toMatchObject({
-    code: "not_yet",
-  });
-  expect(await clientOf(old).why("4f2a", 0, { waited: false })).toEqual({});
-  const answer = await clientOf(old, await start("new")).why("4f2a", 0, { waited: true });
-  expect(answer.waited).toEqual({ ms: 0, reasons: [] });
-});
-
 test("the client asks each master once, until one has the moment", async () => {
-  const all = [
-    await start("history_gone"),
-    await start("old"),
-    await start("too_large"),
-    await start("new"),
-  ];
+  const all = [await start("history_gone"), await start("too_large"), await start("responds")];
   expect(await clientOf(...all).status({ at })).toEqual({ asOf });
-  expect(all.map(({ seen }) => seen.length)).toEqual([1, 1, 1, 1]);
+  expect(all.map(({ seen }) => seen.length)).toEqual([1, 1, 1]);
 });
 
-test("if no master has it, the error is that of one that can look back, and a dead one is not awaited", async () => {
-  const [gone, dead, old] = [await start("history_gone"), await start("new"), await start("old")];
+test("if no master has it, the most telling error is thrown, and a dead one is not awaited", async () => {
+  const [gone, dead, large] = [
+    await start("history_gone"),
+    await start("responds"),
+    await start("too_large"),
+  ];
   await dead[Symbol.asyncDispose]();
-  await expect(clientOf(gone, dead, old).status({ at })).rejects.toThrow(
-    /^Refused: history_gone\.$/,
+  await expect(clientOf(gone, dead, large).status({ at })).rejects.toThrow(
+    /^Refused: too_large\.$/,
   );
-  expect(old.seen).toHaveLength(1);
+  expect(large.seen).toHaveLength(1);
 });
 
-test("what a new master says about the moment itself is final", async () => {
-  const [first, second] = [await start("not_found"), await start("new")];
+test("what a master says about the moment itself is final", async () => {
+  const [first, second] = [await start("not_found"), await start("responds")];
   await expect(clientOf(first, second).job("4f2a", { at })).rejects.toMatchObject({
     code: "not_found",
   });
@@ -122,7 +98,7 @@ test("what a new master says about the moment itself is final", async () => {
 });
 
 test("a read has the type of the past only with a moment", async () => {
-  const { url } = await start("new");
+  const { url } = await start("responds");
   const client = createClient({ masters: [url], token });
   expectTypeOf(await client.status()).toEqualTypeOf<StatusView>();
   expectTypeOf(await client.status({ strong: true })).toEqualTypeOf<StatusView>();

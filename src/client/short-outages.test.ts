@@ -2,6 +2,7 @@
 // not part of an outage.
 
 import { expect, test, vi } from "vitest";
+import { served } from "../protocol/responses.fixture.ts";
 import { createClient } from "./client.ts";
 import { pause } from "./wait.ts";
 
@@ -51,10 +52,10 @@ function restartingMaster(outages: number) {
   const began = performance.now();
   return async (url: string, { signal }: { signal: AbortSignal }): Promise<Response> => {
     const elapsedMs = performance.now() - began;
-    if (elapsedMs >= outages * (upMs + downMs)) return Response.json({ id: "j1" });
+    if (elapsedMs >= outages * (upMs + downMs)) return served({ id: "j1" });
     const untilKillMs = upMs - (elapsedMs % (upMs + downMs));
     if (untilKillMs <= 0) throw fetchError("ECONNREFUSED", "connection refused");
-    if (!/[?&]wait=[1-9]/.test(url)) return Response.json({ id: "j1" });
+    if (!/[?&]wait=[1-9]/.test(url)) return served({ id: "j1" });
     await pause(untilKillMs, signal);
     throw fetchError("UND_ERR_SOCKET", "other side closed");
   };

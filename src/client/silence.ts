@@ -155,7 +155,7 @@ export class Race<T extends Outcome> implements Alarm {
       if (outcome?.error) plan.order?.onDuplicateFailed?.(outcome.error);
       return outcome?.error;
     }
-    // A slow master responds to both at about the same time. Before 0.9.0, only the first response is accurate.
+    // A slow master responds to both at about the same time. The first try gets a head start.
     if (origin === plan.origin) await pause(plan.quietMs / 8, over);
     over.throwIfAborted();
     unlink();

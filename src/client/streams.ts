@@ -1,6 +1,5 @@
 // Resumable streams of outcomes, results, logs and events. Each tracks its position and reconnects from there.
 
-import { SkeinError } from "../protocol/errors.ts";
 import type { FoundRecord } from "../protocol/log-record.ts";
 import type * as OutcomeStream from "../protocol/outcome-stream.ts";
 import type { OverviewBrief } from "../protocol/picture-views.ts";
@@ -93,7 +92,6 @@ export async function* logRecords(
     readonly from?: number | undefined;
     readonly stream?: "stdout" | "stderr" | "both" | undefined;
     readonly tail?: number | undefined;
-    readonly step?: string | undefined;
     readonly unmasked?: boolean | undefined;
   },
 ): AsyncGenerator<FoundRecord, void, undefined> {
@@ -112,14 +110,11 @@ export async function* logRecords(
       return response;
     },
     signal: options.signal,
-    reader: (response) => {
+    reader: () => {
       const records = new LogRecordReader(from);
-      // A master before 0.11.0 sends those bytes unasked.
       records.unmasks = options.unmasked === true;
-      const ignoresStep = options.step !== undefined && !response.header("skein-log-step");
       return {
         *push(chunk) {
-          if (ignoresStep) throw noStepFilter();
           for (const record of records.push(chunk)) {
             from = record.end;
             tail = undefined;
@@ -131,11 +126,6 @@ export async function* logRecords(
       };
     },
   });
-}
-
-function noStepFilter(): SkeinError {
-  const message = "A master is older than 0.8.0, so it cannot filter a log by step.";
-  return new SkeinError("not_yet", message, { hint: "Upgrade it, or read the entire log." });
 }
 
 /** The data of each kind of event. */

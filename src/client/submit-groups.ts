@@ -1,5 +1,5 @@
 // Encodes and sends the small submits of a busy client in groups. A few concurrent submits are not batched. The
-// response has complete job views, and masters of 0.6.0 support it. The SDK's encoding is in sdk/multiplexing.
+// response has complete job views. The SDK's encoding is in sdk/multiplexing.
 //
 // A group is tried only once. A submit that it does not confirm is resent individually, with the same key and the
 // same bytes, so it creates no second job (K8). Retries, redirects and errors thus remain those of a single submit.

@@ -1,5 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { newToken } from "../protocol/access/token.ts";
+import { masterHeaders, problemText, served } from "../protocol/responses.fixture.ts";
 import { createClient, type Transport } from "./index.ts";
 
 afterEach(() => {
@@ -19,10 +20,10 @@ function clientOf(hosts: readonly string[], token = pinned) {
     if (host.startsWith("stranger")) {
       throw Object.assign(new Error("another key"), { code: "other_cluster", hint: "Check it." });
     }
-    const text = JSON.stringify({ code: "not_leading", leader: "https://hidden" });
+    const text = problemText("not_leading", { leader: "https://hidden" });
     return {
       status: host === "leader" ? 200 : 503,
-      header: () => undefined,
+      header: (name) => masterHeaders[name],
       text: async () => text,
       bytes: async () => new Uint8Array(),
       body: (async function* () {})(),
@@ -70,7 +71,7 @@ test.each([
   ["sends a token", "http://[::1]", "own", "", 1],
   ["sends a proxy's token", "https://atlas", newToken(undefined), "", 1],
 ])("fetch %s to %s", async (_, url, token, allowed, calls) => {
-  const fetch = vi.fn(async () => new Response("{}"));
+  const fetch = vi.fn(async () => served({}));
   vi.stubGlobal("fetch", fetch);
   vi.stubEnv("SKEIN_ALLOW_PLAIN_HTTP", allowed);
   const answer = await createClient({ masters: [url], token })

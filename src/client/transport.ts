@@ -54,8 +54,6 @@ export interface RequestOrder {
 export interface TransportResponse {
   readonly status: number;
   header(name: string): string | undefined;
-  /** Set this if no mock can have produced the response. It then always needs a master's headers. */
-  readonly isReceived?: boolean | undefined;
   /** Read only one of `body`, `text`, and `bytes`, once. Ending the iteration early closes the connection. */
   readonly body: AsyncIterable<Uint8Array>;
   text(): Promise<string>;

@@ -13,7 +13,7 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 import type { EndedLine, WaitLine, NamedWait, ResultLine } from "../protocol/job-lines.ts";
-import { hasGivenUp, OlderMasters, onGone, type Participant } from "./participant.ts";
+import { BlockedRoute, hasGivenUp, onGone, type Participant } from "./participant.ts";
 import { backoffMs, retryDelayMs } from "./retry.ts";
 import type { OpenWait, WaitBody } from "./wait-stream.ts";
 import { abortReason, pause, timerMsMax } from "./wait.ts";
@@ -67,11 +67,9 @@ interface Stream {
   isTakenOver?: boolean;
 }
 
-/** Use one instance for job ids and another for names, because masters of 0.7.0 support only the former. */
 export class WaitMultiplexer {
   readonly #schedule: (send: () => void) => unknown;
-  /** Masters of 0.7.0 forbid the route to producers. */
-  readonly #older = new OlderMasters("forbidden");
+  readonly #route = new BlockedRoute();
   readonly #byKey = new Map<string, Set<Waiter>>();
   readonly #unsent = new Set<Waiter>();
   readonly #streams = new Set<Stream>();
@@ -103,7 +101,7 @@ export class WaitMultiplexer {
   ): Promise<Waited<EndedLine | ResultLine>> {
     if (signal?.aborted) throw abortReason(signal);
     const key = keyOf(job);
-    if (this.#older.areKnown || participant.over?.aborted || key.length > keyCharsMax) return;
+    if (this.#route.isBlocked || participant.over?.aborted || key.length > keyCharsMax) return;
     let forget: (() => void) | undefined;
     let timer: ReturnType<typeof setTimeout> | undefined;
     try {
@@ -291,7 +289,7 @@ export class WaitMultiplexer {
    * waits of other attempts for job ids stay pending and are sent again.
    */
   #fail({ waiters, began }: Stream, carrier: WaitParticipant, error: unknown): void {
-    this.#older.note(error);
+    this.#route.note(error);
     this.#carrier = undefined;
     const now = performance.now();
     const failingSince = (this.#failingSince ??= now);
@@ -299,7 +297,7 @@ export class WaitMultiplexer {
     for (const waiter of [...waiters, ...this.#unsent]) {
       const { participant, job, since, retryMs } = waiter;
       // An attempt that waits for a named job is not sleeping, so its own client must account for the outage.
-      if (participant !== carrier && typeof job === "string" && !this.#older.areKnown) continue;
+      if (participant !== carrier && typeof job === "string" && !this.#route.isBlocked) continue;
       // Keep a waiter that arrived after this request began, or whose own retry period has not elapsed.
       if (isDown && (since > began || now < Math.max(since, failingSince) + retryMs)) continue;
       this.#hasLeftovers = true;

@@ -19,7 +19,7 @@ export async function announceWait(
   try {
     await put(pathOf("waits", { job: decodeURIComponent(job) }));
   } catch (error) {
-    // An older master lacks the route. If the job is missing instead, the read reports that.
+    // The read reports a missing job.
     if (!(error instanceof SkeinError && error.code === "not_found")) throw error;
   }
 }

@@ -22,7 +22,7 @@ export interface Connect {
 
 export interface Upgraded {
   readonly socket: Socket;
-  /** A `LinkWay`, unless the master is older. */
+  /** A `LinkWay`, unless a router has removed the header. */
   readonly way: string | undefined;
 }
 

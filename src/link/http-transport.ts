@@ -30,11 +30,10 @@ export function httpTransportBy(dialer: Dialer, connectionsMax?: number): HttpTr
 export const httpTransport: Transport = httpTransportBy(new Dialer());
 
 export function transportResponse(response: HttpResponse): TransportResponse {
-  const [{ status, header, isReceived }, { body }] = [headOf(response), response];
+  const [{ status, header }, { body }] = [headOf(response), response];
   return {
     status,
     header,
-    isReceived,
     body,
     text: () => body.text(),
     bytes: () => body.bytes().then(ownBytes),

@@ -9,7 +9,7 @@ import type { Socket } from "node:net";
 import type { Sending } from "../client/silence.ts";
 import { abortReason, onAbort } from "../client/wait.ts";
 import { idleMs, pulseMs } from "../protocol/headers/own-headers.ts";
-import { isWaitPath, linkedRouteOf, linkMessage } from "../protocol/routes/link.ts";
+import { isWaitPath, linkMessage } from "../protocol/routes/link.ts";
 import { unusedMsMax, type ResponseHead } from "../protocol/routes/link.ts";
 import {
   binaryFrame,
@@ -72,9 +72,6 @@ const retryableStatuses = [401, 503];
 /** A longer response closes the link, and the request is then resent over HTTP. */
 const responseBytesMax = 16 * 1024 * 1024;
 
-/** A master of 0.9.0 stops reading a link with too many open requests, so waits must leave room for the others. */
-const olderWaitsMax = 64;
-
 /** No two links share an id, so an `after` cannot be mistaken for a request of another link. */
 let lastId = 0;
 
@@ -99,8 +96,6 @@ export class Link {
   #dialed: Socket | undefined;
   #socket: Socket | undefined;
   #waiting = new Map<number, Waiting>();
-  #isLasting = false;
-  #servesWaits = false;
   /** These three are by the wall clock, which also advances while a serverless function is frozen. */
   readonly #createdAt = Date.now();
   #usedAt = this.#createdAt;
@@ -151,12 +146,6 @@ export class Link {
   /** Whether it can send a request that must not overtake the one with this id. */
   takes(after: number | undefined): boolean {
     return this.state === "open" && (after === undefined || this.#waiting.has(after));
-  }
-
-  serves(path: string): boolean {
-    if (this.#isLasting || !isWaitPath(path)) return true;
-    const hasRoom = this.#waiting.size < olderWaitsMax;
-    return this.#servesWaits && hasRoom && linkedRouteOf(path) === "waitJobs";
   }
 
   /** Whether it carries the request that this one duplicates. */
@@ -232,7 +221,6 @@ export class Link {
   #listen({ socket, way }: Upgraded): void {
     if (this.state === "closed") return void socket.destroy();
     this.#socket = socket;
-    this.#isLasting = way !== undefined;
     this.isDirect = way === "direct";
     const read = frameReader(responseBytesMax, (...frame) => this.#take(...frame));
     socket.on("data", (chunk: Buffer) => {
@@ -274,16 +262,15 @@ export class Link {
 
   #respond(message: string): void {
     const end = message.indexOf("\n");
-    const { id, status, headers, more, streams, retire }: Partial<ResponseHead> = JSON.parse(
+    const { id, status, headers, more, retire }: Partial<ResponseHead> = JSON.parse(
       message.slice(0, end),
     );
     if (end < 0 || typeof id !== "number" || typeof status !== "number" || !headers)
       throw new TypeError("a message has no valid head");
     this.hasWorked ||= status < 300;
-    // A router chooses another master only for a new connection. An older master does not say whether it still leads.
-    if (retire || (status >= 500 && !this.#isLasting)) this.#retire();
+    // A router chooses another master only for a new connection.
+    if (retire) this.#retire();
     const text = message.slice(end + 1);
-    if (streams) this.#servesWaits = true;
     const waiting = more ? this.#waiting.get(id) : this.#settle(id);
     if (!waiting) return;
     const { resolve } = waiting;

@@ -1,8 +1,8 @@
 // Decides for each request whether it travels on a link or over HTTP, and opens and replaces the links (I12).
 //
 // - The first link opens to an address whose master has offered it in a successful HTTP response. After a failed dial,
-//   the next needs a new offer. So HTTP alone finds the leader, reports a wrong token or certificate, and serves older
-//   masters and routers that reject the upgrade.
+//   the next needs a new offer. So HTTP alone finds the leader, reports a wrong token or certificate, and serves
+//   routers that reject the upgrade.
 // - Requests wait for a link that is opening, and stay on one that is slow. A duplicate (I15) is held back while the
 //   link carries its first try.
 // - A silent link costs one dial. It stays in use until that works, and the dial is dropped if it responds first.
@@ -119,7 +119,6 @@ export class Links {
     const isDuplicate = request.fresh !== undefined;
     const link = this.#current;
     if (link) {
-      if (!link.serves(request.path)) return undefined;
       if (link.isSilent) this.#replace(request);
       if (!isDuplicate) return link;
       if (link.isSilent && (this.#isBypassed || this.#isDialStuck)) return undefined;

@@ -7,6 +7,7 @@
 // - No redirect is followed.
 // - Each request names the batch of the last change, so that the leader can report it if that was lost (X30).
 
+import { MasterVersions } from "../client/master-version.ts";
 import type { NamedRequest } from "../client/named/tries.ts";
 import { producerPaths } from "../client/paths.ts";
 import { failsOver, namedRetries, quietMsOf, sendingMs } from "../client/retry.ts";
@@ -77,7 +78,7 @@ const lastChanges = new Map<string, string>();
 
 export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
   const { origins, token } = place;
-  const exchange = withWitness(origins.join(), plain);
+  const exchange = withWitness(origins.join(), withVersionCheck(token, plain));
   let turn = 0;
   /** One of `origins`, or a leader on this machine that a standby has named. */
   let current = origins[0] ?? "";
@@ -136,11 +137,33 @@ export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
       race.release();
       return tried.value;
     } catch (thrown) {
+      // The response of a master that is too old is unread, and would keep its connection busy.
+      abort();
       throw signal.aborted || thrown instanceof SkeinError ? thrown : failed(origin, thrown);
     } finally {
       forget();
     }
   };
+}
+
+function withVersionCheck(token: string, exchange: Exchange): Exchange {
+  const versions = new MasterVersions(async (url) => {
+    const headers = withUserAgent({ authorization: `Bearer ${token}` });
+    const signal = AbortSignal.timeout(overdueMsMax);
+    const response = await fetch(url, { headers, signal, ...always });
+    return { ...headOf(response), text: () => response.text() };
+  });
+  return async (origin, request, ...rest) => {
+    const recheck = versions.beforeRequest(origin, request);
+    if (recheck) await recheck;
+    const response = await exchange(origin, request, ...rest);
+    await versions.afterResponse(origin, request, headOf(response));
+    return response;
+  };
+}
+
+function headOf({ status, headers }: Received) {
+  return { status, header: (name: string) => headers.get(name) ?? undefined };
 }
 
 function withWitness(cluster: string, exchange: Exchange): Exchange {
@@ -174,7 +197,7 @@ function headersOf(token: string, { body, key }: NamedRequest) {
 }
 
 async function read(origin: string, path: string, response: Received): Promise<Tried> {
-  const head = { status: response.status, header: (name: string) => response.headers.get(name) };
+  const head = headOf(response);
   if (!isSuccess(head)) {
     const error = refusalIn(head, await response.text(), path);
     const { code, message, details } = error;

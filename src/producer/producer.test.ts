@@ -34,8 +34,8 @@ const silent: Answer = ({ signal }) =>
   new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
 const broken: Answer = () =>
   Promise.reject(new TypeError("fetch failed", { cause: new Error("reset") }));
-/** Masters of 0.7.0 reject a wait by name, so that `result` falls back to long polls. */
-const older = refusing("forbidden");
+/** A proxy blocks the stream of waits, so that `result` falls back to long polls. */
+const blocked: Answer = () => new Response("<html>", { status: 403 });
 const json = (value: unknown) => () => served(value);
 
 /** The last answer repeats. */
@@ -376,9 +376,9 @@ describe("a job", () => {
       };
     const running = json({ jobId: "j", state: "running" });
     const done = json({ jobId: "j", state: "succeeded", result: 4 });
-    const answers = [older, after(20_000, running), after(19_990, broken), broken, running, done];
+    const answers = [blocked, after(20_000, running), after(19_990, broken), broken, running, done];
     expect(await ended(producer(answers, { callTimeout: "1s" }).job("t", "1").result())).toBe(4);
-    const late = producer([older, after(300, running)])
+    const late = producer([blocked, after(300, running)])
       .job("t", "1")
       .result({ timeout: 300 });
     sent = [];
@@ -391,13 +391,13 @@ describe("a job", () => {
       state: "failed",
       error: { name: "Declined", message: "no" },
     });
-    const error = await ended(producer([older, failed]).job("t", "1").result());
+    const error = await ended(producer([blocked, failed]).job("t", "1").result());
     expect(error).toMatchObject({ code: "task_failed", cause: { name: "Declined" } });
   });
 
   test("that was cancelled says so once", async () => {
     const error = { name: "cancelled", message: "it was cancelled" };
-    const job = producer([older, json({ jobId: "j", state: "cancelled", error })]).job("t", "1");
+    const job = producer([blocked, json({ jobId: "j", state: "cancelled", error })]).job("t", "1");
     expect(await ended(job.result())).toMatchObject({ message: "Job j ended: it was cancelled" });
   });
 

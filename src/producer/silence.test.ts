@@ -7,7 +7,7 @@ import { fetchTransport } from "../client/transport.ts";
 import { pause } from "../client/wait.ts";
 import { newToken } from "../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../protocol/errors.ts";
-import { pulseHeader, pulseMs, receiptsHeader } from "../protocol/headers/own-headers.ts";
+import { pulseHeader, pulseMs } from "../protocol/headers/own-headers.ts";
 import { createProducer, type Producer } from "./index.ts";
 import { masterHeaders, served } from "../protocol/responses.fixture.ts";
 
@@ -118,7 +118,7 @@ describe.each<[string, (masters: string[]) => Pick<Producer, "enqueue" | "job">]
   ] as const)("reading a %s", (call, type, first) => {
     test.each([
       ["reopens it when its heartbeats stop", { [pulseHeader]: "1500" }, 2],
-      ["expects no heartbeats from an older master", {}, 1],
+      ["expects no heartbeats unless they are announced", {}, 1],
     ])("%s", async (_name, headers, requests) => {
       const opened: ReadableStreamDefaultController[] = [];
       vi.stubGlobal("fetch", async (_url: string, { signal }: { signal: AbortSignal }) => {
@@ -176,18 +176,17 @@ type Call = (client: ReturnType<typeof clientOf>) => Promise<unknown>;
 const change: Call = (client) => client.setQueue("mail", { paused: true });
 const bulk: Call = (client) => client.deleteJobs({ filter: "queue:mail" });
 
-test.each<[string, number, Call, firstMs: number, hasReceipts: boolean]>([
-  ["a slow change", 2, change, 10_000, true],
-  ["a slow change at an older master", 1, change, 10_000, false],
-  ["a lost change at an older master", 2, change, never, false],
-  ["a long bulk change at an older master", 1, bulk, 100_000, false],
-  ["a slow step-down", 1, (client) => client.stepDown({}), 10_000, true],
-  ["a long report", 1, (client) => client.report({}), 100_000, true],
-])("%s takes %i requests", async (_, expected, call, firstMs, hasReceipts) => {
+test.each<[string, number, Call, firstMs: number]>([
+  ["a slow change", 2, change, 10_000],
+  ["a lost change", 2, change, never],
+  ["a bulk change that is not yet slow", 1, bulk, 9_000],
+  ["a slow step-down", 1, (client) => client.stepDown({}), 10_000],
+  ["a long report", 1, (client) => client.report({}), 100_000],
+])("%s takes %i requests", async (_, expected, call, firstMs) => {
   let requests = 0;
-  vi.stubGlobal("fetch", async (url: string, { signal }: { signal: AbortSignal }) => {
-    if (!url.endsWith("/v1/version") && ++requests === 1) await pause(firstMs, signal);
-    return served({}, hasReceipts ? { [receiptsHeader]: "1" } : {});
+  vi.stubGlobal("fetch", async (_url: string, { signal }: { signal: AbortSignal }) => {
+    if (++requests === 1) await pause(firstMs, signal);
+    return served({});
   });
   await ended(call(clientOf([a])));
   expect(requests).toBe(expected);

@@ -64,7 +64,7 @@ async function uses(skein: Skein) {
   expectTypeOf(skein.job<number>("4f2a")).toEqualTypeOf<JobHandle<number>>();
 }
 
-test("tasks with different names still have one type, as programs of earlier releases assume", () => {
+test("tasks with different names still have one type, so that an array can hold them", () => {
   const tasks = [defineTask({ name: "a", run: (n: number) => n })];
   tasks.push(defineTask({ name: "b", run: (n: number) => -n }));
   expectTypeOf(tasks).toEqualTypeOf<Task<number, number>[]>();

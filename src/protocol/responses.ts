@@ -1,36 +1,18 @@
 // Decides whether an HTTP response is a master's, for every caller (I22).
 //
 // A router can respond with any status: a redirect to its maintenance page, that page with 200, or a 404 while it has
-// no instance. So the status proves nothing. Masters of every release add Skein-Index to the responses of all routes,
+// no instance. So the status proves nothing. Masters add Skein-Index to the responses of all routes,
 // and describe every error, even one from before routing, in a problem document whose type is Skein's.
-//
-// An application's mock sends neither, and was written when a status was enough. It differs from a router in that its
-// responses have not passed through an HTTP server. Only the headers can show that, because a custom transport that
-// wraps `fetch` passes on nothing else.
-// So a router's JSON or plain text without any of those headers passes for a mock's, and with status 200 a call such as
-// a cancel seems to have succeeded. An enqueue checks the body too.
 //
 // The tunnel's probe and the ports of workers have no Skein-Index, so their callers check a success by its text or hash.
 
-import { fromProblem, isErrorCode, SkeinError, type ErrorCode, type Problem } from "./errors.ts";
+import { fromProblem, SkeinError, type Problem } from "./errors.ts";
 import { wasPathDecoded } from "./old-messages.ts";
 
 export interface Head {
   readonly status: number;
   header(name: string): string | null | undefined;
-  /** Skein has read it from a socket, so it is not a mock's. */
-  readonly isReceived?: boolean | undefined;
 }
-
-/** Servers and proxies add these automatically. Content-Length is not among them, because mock libraries add it too. */
-const serverHeaders = ["date", "server", "via", "connection"];
-const mockedCodes: Readonly<Record<number, ErrorCode>> = {
-  401: "unauthorized",
-  404: "not_found",
-  421: "wrong_host",
-  500: "internal",
-  501: "internal",
-};
 
 /** To its caller, this is a failed connection. The request may have taken effect. */
 export class ForeignResponse extends Error {
@@ -53,33 +35,7 @@ export function isSuccess(head: Head): boolean {
 /** The one route that needs no token reveals no index, and signs its response instead (D22). */
 export function isFromMaster(head: Head, body = ""): boolean {
   if (head.status >= 300) return problemIn(body) !== undefined;
-  return Boolean(head.header("skein-index") ?? head.header("skein-signature")) || isMocked(head);
-}
-
-/** Some routers add no header of their own, so a redirect or an HTML page never counts as a mock's response. */
-function isMocked(head: Head): boolean {
-  if (head.isReceived || head.status < 200 || (head.status >= 300 && head.status < 400))
-    return false;
-  if (/html/i.test(head.header("content-type") ?? "")) return false;
-  return !serverHeaders.some((name) => head.header(name));
-}
-
-/**
- * Returns the error that a mock means by a `code` without a `type`, or by a status alone. With `mayBeRouter`, a bare
- * status is left to `refusalIn`, because the mock may be imitating a router.
- */
-export function mockedRefusal(
-  head: Head,
-  body: string,
-  mayBeRouter: boolean,
-): SkeinError | undefined {
-  if (!isMocked(head) || problemIn(body)) return undefined;
-  const { status } = head;
-  const fields = fieldsIn(body);
-  if (isErrorCode(String(fields.code))) return fromProblem(fields, retryAfterOf(head));
-  if (mayBeRouter || status === 413 || status === 429 || status >= 502) return undefined;
-  const code = mockedCodes[status] ?? "bad_request";
-  return fromProblem({ code, detail: describeResponse(head, body) });
+  return Boolean(head.header("skein-index") ?? head.header("skein-signature"));
 }
 
 /**
@@ -105,7 +61,7 @@ export function errorIn(head: Head, body: string): SkeinError | undefined {
   return problem && fromProblem(problem, retryAfterOf(head));
 }
 
-/** A proxy may pass only the routes that it knows. The caller of a route that has an older substitute then uses that. */
+/** A proxy may pass only the routes that it knows. The caller of a route that has a simpler substitute then uses that. */
 export function asBlockedRoute(error: unknown): SkeinError | undefined {
   if (!(error instanceof ForeignResponse) || ![403, 404, 405].includes(error.status))
     return undefined;
@@ -145,15 +101,11 @@ function retryAfterOf(head: Head): number | undefined {
 
 /** A router's error may be a problem document too, even with one of Skein's codes. */
 function problemIn(body: string): Partial<Problem> | undefined {
-  const problem = fieldsIn(body);
-  return String(problem.type).startsWith("urn:skein:") ? problem : undefined;
-}
-
-/** The fields are checked where they are used: an unknown code becomes "internal". */
-function fieldsIn(body: string): Partial<Problem> {
   try {
-    return Object(JSON.parse(body));
+    // The other fields are checked where they are used: an unknown code becomes "internal".
+    const problem: Partial<Problem> = Object(JSON.parse(body));
+    return String(problem.type).startsWith("urn:skein:") ? problem : undefined;
   } catch {
-    return {}; // It is a page, or was truncated.
+    return undefined; // It is a page, or was truncated.
   }
 }

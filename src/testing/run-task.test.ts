@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { SkeinError } from "../protocol/errors.ts";
 import { z } from "zod";
 import { limits } from "../protocol/limits.ts";
+import { served } from "../protocol/responses.fixture.ts";
 import { connect, defineTask, type TaskContext } from "../sdk/index.ts";
 import { fakeTaskContext } from "./fakes.ts";
 import { runTask } from "./run-task.ts";
@@ -256,7 +257,7 @@ test("a job that reuses its id is noted as it was given", async () => {
 });
 
 test("a producer that was used before sends nothing out of the task", async () => {
-  const fetch = vi.fn(async () => Response.json({ items: [{ id: "1", created: true }] }));
+  const fetch = vi.fn(async () => served({ items: [{ id: "1", created: true }] }));
   vi.stubGlobal("fetch", fetch).stubEnv("SKEIN_URL", "https://a.test");
   onTestFinished(() => void vi.unstubAllGlobals().unstubAllEnvs());
   const jobs = createProducer({ token: "secret" });

@@ -1,7 +1,7 @@
 // Who is logged in, and what that role allows (D10). The page only hides actions: masters decide.
 
 import { useQuery } from "@tanstack/react-query";
-import { SkeinError, type JobView } from "../../../src/client/index.ts";
+import type { JobView } from "../../../src/client/index.ts";
 import { may } from "../../../src/protocol/access/may.ts";
 import { client } from "./client.ts";
 import { useIsPast } from "./moment.ts";
@@ -18,19 +18,13 @@ export interface Access {
   readonly mayChange: (owned: Pick<JobView, "by" | "app">) => boolean;
 }
 
-/** A master of version 0.1.0 lacks the route. It knows only the cluster's own token. */
-const atOldMaster = { name: "", role: "admin", own: true, pin: null };
 const askAgainMs = 2_000;
 
 export function useAccess(): Access {
   const { data } = useQuery({
     queryKey: ["whoami"],
     enabled: !isMounted,
-    queryFn: ({ signal }) =>
-      client.whoami({ signal }).catch((error: unknown) => {
-        if (error instanceof SkeinError && error.code === "not_yet") return atOldMaster;
-        throw error;
-      }),
+    queryFn: ({ signal }) => client.whoami({ signal }),
     // A token's name and role never change.
     staleTime: Infinity,
     refetchInterval: ({ state }) => (state.data ? false : askAgainMs),

@@ -24,7 +24,7 @@ export function useFolding(filter: string): Folding {
   });
   const scope = `${withoutState(filter)}${folds ? " child:false" : ""}`.trim();
   if (folds && isPending && errorUpdateCount === 0) return { shown: undefined, folded: 0, scope };
-  // The list itself reports an error. An older master refuses the term, and has no children.
+  // The list itself reports an error.
   const folded = folds ? (data?.total ?? 0) : 0;
   return { shown: folded > 0 ? `${filter} child:false`.trim() : filter, folded, scope };
 }

@@ -147,7 +147,6 @@ export function defineRestore(restore: Command, cli: Cli): void {
     }
     if (made.loss) {
       cli.say("  Steps with `once` may have run since the backup, so they and their undos wait.");
-      cli.say("  They do not wait if you hold the feature level at 10.");
       cli.say(
         `  To list their jobs, run \`skein journal acknowledge ${made.loss} --dry-run${flag}\`.`,
       );

@@ -131,8 +131,7 @@ const asked: Readonly<
     return items.map(({ name, on }) => ({ value: name, text: `hook on ${on.join(", ")}` }));
   },
   jobsAndServices: async (...call) =>
-    // An older master has no services.
-    (await Promise.all([asked.jobs(...call), asked.services(...call).catch(() => [])])).flat(),
+    (await Promise.all([asked.jobs(...call), asked.services(...call)])).flat(),
   callables: async (client, signal) => {
     const { items } = await client.services({ signal });
     return items.flatMap(({ name, functions }) => [

@@ -159,10 +159,7 @@ async function run(words: readonly string[], options: ClusterOptions & BulkOptio
     const job = await client.job(ref, { signal, deletion: true });
     if (dryRun) {
       const what = `job ${shortId(job.id)} (${job.task}, ${shownState(job)})`;
-      // Masters before 0.9.0 send no preview.
-      const others = job.deletion
-        ? othersText(job.deletion.jobs)
-        : " with its children and retries";
+      const others = othersText(job.deletion?.jobs ?? 1);
       if (!json) cli.say(`Would delete ${what}${others}.${takenAlongText(job)}`);
       return job;
     }

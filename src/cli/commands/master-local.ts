@@ -139,8 +139,14 @@ async function stopIn(dataDir: string, cli: Cli): Promise<readonly string[] | un
 /** Stops the launched master for a move. No application can start another until the result is disposed. */
 export async function stopUnusedMaster(dataDir: string, cli: Cli): Promise<Disposable | undefined> {
   const { launchedId, runningLaunched } = await import("../launcher/launched.ts");
-  // A master that hangs is stopped too.
-  const apps = runningLaunched(dataDir) ? await connectedApps(dataDir, cli).catch(() => []) : [];
+  const unlessTooOld = (error: unknown) => {
+    // A master that hangs is stopped too. One that is too old to be asked may well be in use.
+    if (error instanceof SkeinError && error.code === "not_yet") throw error;
+    return [];
+  };
+  const apps = runningLaunched(dataDir)
+    ? await connectedApps(dataDir, cli).catch(unlessTooOld)
+    : [];
   if (apps.length === 0)
     return takeOver(dataDir, launchedId, () => cli.progress("stopping the master"));
   throw new SkeinError(

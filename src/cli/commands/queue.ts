@@ -3,7 +3,6 @@
 import type { Command } from "commander";
 import type { QueueView } from "../../client/index.ts";
 import { parseRate, rateText } from "../../protocol/data/rate.ts";
-import { SkeinError } from "../../protocol/errors.ts";
 import type { Rate } from "../../protocol/model.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -121,15 +120,9 @@ function defineGet(get: Command, cli: Cli): void {
     const client = await cli.reader(options);
     const { signal } = cli.io;
     const queue = await client.queue(name, { signal });
-    const ask = () =>
-      client
-        .queueActivity({ queues: name, span: options.span }, { signal })
-        .catch((error: unknown) => {
-          if (!(error instanceof SkeinError && error.code === "not_yet")) throw error;
-          cli.say(cli.err.dim(error.message));
-        });
+    const ask = () => client.queueActivity({ queues: name, span: options.span }, { signal });
     // The activity comes from the archive, which has no past.
-    const activity = options.at === undefined ? (await ask())?.items[0] : undefined;
+    const activity = options.at === undefined ? (await ask()).items[0] : undefined;
     if (options.json) return cli.json({ ...queue, activity });
     const jobs: Suggestion = ["jobs", `skein job list --queue ${name}`];
     const errors: Suggestion = ["errors", `skein job errors --queue ${name}`];

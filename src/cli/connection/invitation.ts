@@ -12,7 +12,7 @@ import { shortAddress } from "../../sdk/address.ts";
 type Terms = Omit<Parameters<Client["makeToken"]>[0], "hash" | "invitation">;
 
 export interface Invitation extends TokenView {
-  /** Installs Skein from the master. It has no secret, and is null if the master is older than 0.7.0. */
+  /** Installs Skein from the master. It has no secret, and is null if the master does not serve its package. */
   readonly install: string | null;
   /** `skein join ADDRESS TOKEN`. */
   readonly line: string;

@@ -49,8 +49,9 @@ export async function lookUpForApp({ url, app, token }: AppLookUp, env: Environm
   const read = () => readPublished({ url, env, awaitsPromotion: true });
   const visit = await Visit.begin(read, app, env);
   const { pin, derivation, databaseId } = visit.published;
-  if (held) await visit.confirm();
-  const secret = held ?? derivation.secret(app, await visit.register(await visit.read()));
+  // This also shows that the masters are those of this database.
+  const generations = await visit.read();
+  const secret = held ?? derivation.secret(app, await visit.register(generations));
   return { masters: visit.published.masters, token: formatToken({ secret, pin }), databaseId };
 }
 
@@ -119,14 +120,6 @@ class Visit {
 
   read(generation?: string): Promise<Generations> {
     return this.#send("GET", generation).catch(explaining(this.published));
-  }
-
-  /** Checks that the masters are those of this database. After a rollback to 0.8.0, only the pin can show that. */
-  async confirm(): Promise<void> {
-    await this.#send("GET", undefined).catch((error: unknown) => {
-      const isOld = error instanceof SkeinError && error.code === "unauthorized";
-      if (!isOld || this.published.pin === undefined) explaining(this.published)(error);
-    });
   }
 
   /** Returns a valid generation, after registering the one that is due. */
@@ -213,11 +206,12 @@ function reasonAndRemedy(
       "Give the router a certificate for that name, or add its CA to NODE_EXTRA_CA_CERTS. NODE_TLS_REJECT_UNAUTHORIZED has no effect.",
     ];
   }
+  // The pin has shown that they are this cluster's masters, but they do not know the route.
   if (code === "unauthorized" && pin !== undefined)
-    return ["They run version 0.8.0 or older.", "Upgrade the masters."];
+    return ["They run a version older than 0.11.0.", "Upgrade the masters."];
   if (code === "unauthorized")
     return [
-      "Another cluster or program responds there, or a master of 0.8.0.",
+      "Another cluster or program responds there, or a master older than 0.11.0.",
       isPublic ? route : `${start}.`,
     ];
   const isFromMaster = kind.retryable || code === "not_yet" || code === "journal_full";

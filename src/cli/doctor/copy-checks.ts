@@ -6,7 +6,6 @@ import { versionsAdvice } from "../../lib/objects/object-store.ts";
 import { duration, listed } from "../../protocol/text.ts";
 import { ok, unknown, warn, type Finding } from "./finding.ts";
 
-/** A leader of an older version reports none of these facts, and gets no findings. */
 export function checkCopies({
   database,
   store,

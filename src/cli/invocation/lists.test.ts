@@ -1,7 +1,6 @@
 // Tests list commands and bulk changes.
 
 import { expect, test } from "vitest";
-import { noRouteText } from "../../protocol/old-messages.ts";
 import { fakeCluster, fakeJob, fakeWorker, page, problem, run } from "../fakes.fixture.ts";
 import { widthOf } from "../text/style.ts";
 import { variable } from "./options.ts";
@@ -39,19 +38,6 @@ test("a document that holds a part only says so, where no program takes it for t
   const { stdout, stderr } = await cluster.run("job list --json --limit 1");
   expect(JSON.parse(stdout)).toMatchObject({ total: 228, items: [{ id: items[0]?.id }] });
   expect(stderr).toBe("1 of 228 jobs are shown; --limit 10 shows more.\n");
-});
-
-test("a master that has no previews still lists, and does not claim that a value is unknown", async () => {
-  const noRoute = () => problem("not_found", `${noRouteText} GET /v1/jobs:errors.`);
-  await using old = await fakeCluster({
-    "GET /v1/jobs": ({ query }) =>
-      query.has("preview") ? problem("bad_request", "Unknown parameter.") : page([fakeJob()]),
-    "GET /v1/jobs:errors": noRoute,
-  });
-  const stdout = expect.stringContaining("4f2a91c0");
-  expect(await old.run("job list")).toMatchObject({ code: 0, stdout, stderr: "" });
-  expect((await old.run("job list A-1207")).stderr).toContain("--label NAME=VALUE");
-  expect((await old.run("job errors")).stderr).toContain("older than 0.7.0");
 });
 
 test("a value finds ids and tenants too, but the JSON that scripts pipe into changes has only labels", async () => {

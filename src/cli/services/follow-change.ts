@@ -3,7 +3,6 @@
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { keptEnding } from "../../protocol/old-messages.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
 import type { ServiceChangedView } from "../../protocol/services/service-views.ts";
 import { exposureText } from "../../protocol/services/service-words.ts";
@@ -131,7 +130,7 @@ function withFolderHint(error: unknown, { code }: ServiceChangeInput): unknown {
   if (!(error instanceof SkeinError) || error.code !== "start_failed") return error;
   if (code?.kind !== "command" || code.files?.length) return error;
   // A program that runs, but is not ready, has found its files.
-  if (!keptEnding(error)) return error;
+  if (error.details.failure !== "ended") return error;
   const hint = `The command ran in an empty directory. To send your files, add \`--dir .\`\n${error.hint}`;
   return new SkeinError(error.code, error.message, { ...error.details, hint });
 }

@@ -5,7 +5,7 @@ import { submitsChildren } from "../../sdk/submit/parent.ts";
 import { shortId } from "../../protocol/text.ts";
 import type { JobOptions } from "./job-options.ts";
 
-/** `--detach` means `detached` inside a task. Elsewhere the option is left out, since older masters reject it. */
+/** `--detach` means `detached` inside a task. Elsewhere the job has no parent to be detached from. */
 export function detachedOption(
   { detach }: { readonly detach?: boolean },
   client: Client,

@@ -1,15 +1,13 @@
 import { expect, test } from "vitest";
 import type { Client } from "../../client/index.ts";
-import { SkeinError } from "../../protocol/errors.ts";
 import { fakeTask, page } from "../fakes.fixture.ts";
 import { TaskRows } from "./task-rows.ts";
 
-test("an older master is asked for a single task only if the list has cut its input", async () => {
+test("a single task is read only if the page has had no room for its input", async () => {
   const inputs = ["short", "x".repeat(300)];
   const asked: number[] = [];
   const client = {
-    async tasks(_: string, query: { inputs?: boolean }) {
-      if (query.inputs) throw new SkeinError("bad_request", "unknown parameter inputs");
+    async tasks() {
       const start = (input: string) => JSON.stringify(input).slice(0, 200);
       return page(inputs.map((input, task) => fakeTask({ task, inputText: start(input) })));
     },

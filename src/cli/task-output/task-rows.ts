@@ -1,7 +1,6 @@
 // Reads the inputs, workers and times of a job's ended tasks for `--tag` and `--joblog`, a page at a time.
 
 import type { Client, TaskView } from "../../client/index.ts";
-import { SkeinError } from "../../protocol/errors.ts";
 import { isEndState } from "../../protocol/model.ts";
 import { labelOf, previewCharsMax } from "../../protocol/summary-text.ts";
 import type { TaskAddress } from "./follow-task.ts";
@@ -16,7 +15,6 @@ export class TaskRows {
   readonly #client: Client;
   readonly #job: string;
   #page = new Map<number, TaskView>();
-  #sendsInputs = true;
 
   constructor(client: Client, job: string) {
     this.#client = client;
@@ -26,29 +24,17 @@ export class TaskRows {
   /** Call this in task order. At most `wanted` tasks, including this one, are worth reading now. */
   async get(task: number, wanted: number, signal: AbortSignal): Promise<TaskRow> {
     if (!this.#page.has(task)) {
-      const items = await this.#list(task, Math.min(pageTasksMax, wanted), signal);
+      const query = { from: task, limit: Math.min(pageTasksMax, wanted), inputs: "true" as const };
+      const { items } = await this.#client.tasks(this.#job, query, { signal });
       const ended = items.filter((item) => item.task === task || isEndState(item.state));
       this.#page = new Map(ended.map((item) => [item.task, item]));
     }
     const listed = this.#page.get(task);
     const inputJson = listed?.inputJson ?? wholeJson(listed?.inputText);
     if (listed && inputJson !== undefined) return { ...listed, inputJson };
-    // A page has limited room for inputs, and an older master sends only their beginnings.
+    // A page has limited room for inputs.
     const view = await this.#client.task(this.#job, task, { signal });
     return { ...view, ...listed, inputJson: JSON.stringify(view.input ?? null) };
-  }
-
-  async #list(from: number, limit: number, signal: AbortSignal): Promise<readonly TaskView[]> {
-    const query = { from, limit, ...(this.#sendsInputs && { inputs: "true" as const }) };
-    try {
-      return (await this.#client.tasks(this.#job, query, { signal })).items;
-    } catch (error) {
-      // Masters up to version 0.9.0 refuse the parameter.
-      const isRefused = error instanceof SkeinError && error.kind.status === 400;
-      if (!isRefused || !this.#sendsInputs) throw error;
-      this.#sendsInputs = false;
-      return this.#list(from, limit, signal);
-    }
   }
 }
 

@@ -341,7 +341,7 @@ function isResent(member: Member, item: Item | undefined): boolean {
     else settle(member, error);
     return member.done !== undefined;
   }
-  // A master before 0.9.0 does not recognize a resend.
+  // Only an earlier try can have created a job with this random id.
   const wasCreated = member.job.isOwn && !item.created && !item.skipped;
   settle(member, wasCreated ? { ...item, created: true } : item);
   return false;

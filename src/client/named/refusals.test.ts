@@ -28,7 +28,7 @@ const codeOf = (call: Promise<unknown>) => call.catch(({ code }: SkeinError) => 
 
 const refusals = [
   ["a full queue", full(5), false],
-  ["a full queue of an older master", full(), false],
+  ["a full queue without Retry-After", full(), false],
   ["full memory", busy(5), true],
   ["a full inbox", busy(1), true],
   ["a router's limit", busy(), true],

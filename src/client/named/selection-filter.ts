@@ -17,7 +17,7 @@ export const allStates: readonly string[] = [...phases, ...endStates];
 
 const fields = Object.keys(selectionNames);
 
-/** The fields that released callers may leave undefined. */
+/** The fields that may be undefined. */
 type Optional = "task" | "state" | "queue" | "olderThan";
 export type Selection = Omit<JobSelection, Optional> & {
   readonly [Field in Optional]?: JobSelection[Field] | undefined;

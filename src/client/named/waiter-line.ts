@@ -1,9 +1,9 @@
 // Tells the leader which attempt is waiting for a job. The leader can then run the job in that attempt's place (F15),
 // and refuse a wait that would never end (F14).
 //
-// A stream of waits cannot say that: many attempts share it, and masters of 0.8.0 reject unknown members. So a wait
-// that lasts is reported on the route for one job. Older masters ignore the parameters, and other clusters do not know
-// the id. The report is repeated for as long as the wait lasts, which informs the next leader, and more often if the
+// A stream of waits cannot say that, because many attempts share it. So a wait that lasts is reported on the route for
+// one job. Other clusters do not know the id.
+// The report is repeated for as long as the wait lasts, which informs the next leader, and more often if the
 // leader responds that it watches the wait for a deadlock. A wait that is abandoned is withdrawn.
 
 import { SkeinError } from "../../protocol/errors.ts";
@@ -182,7 +182,7 @@ function inTurn({ connection }: Waiter, pace: Pace, send: () => Promise<void>): 
 
 type Waiting = "result" | "progress" | "over";
 
-/** Makes the shortest possible wait. Older masters refuse only a request with `wait`. */
+/** Makes the shortest possible wait. */
 async function reportOnce(
   send: Send,
   job: NamedWait | string,

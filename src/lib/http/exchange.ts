@@ -234,7 +234,7 @@ export function headOf({ statusCode, headers }: HttpResponse) {
     const value = headers[name];
     return Array.isArray(value) ? value[0] : value;
   };
-  return { status: statusCode, header, isReceived: true };
+  return { status: statusCode, header };
 }
 
 /** No error of Skein is longer, and a router's page need not be read to its end. */

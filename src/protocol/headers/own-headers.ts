@@ -7,13 +7,15 @@ import type { JournalPosition } from "../model/cluster.ts";
 export const positionHeader = "skein-position";
 /** The newest position that the client has received. */
 export const seenHeader = "skein-seen";
-/** The journal's id and the time of the election, which complete the position: "ID.WALL". Since 0.10.0. */
+/** The journal's id and the time of the election, which complete the position: "ID.WALL". */
 export const electionHeader = "skein-election";
 /** "POSITION.ELECTION" of an earlier response. It lets the leader report a loss, and never fails a request (X30). */
 export const witnessHeader = "skein-witness";
 /** The step of a value that a task has saved. */
 export const stepHeader = "skein-step";
-/** This master gives all tries of a request the outcome of the first (K16). Those before 0.9.0 do not. */
+/** The version of the master. Those of 0.11.0 omit it. */
+export const versionHeader = "skein-version";
+/** Tells clients of 0.11.0 that all tries of a request get the outcome of the first (K16). */
 export const receiptsHeader = "skein-receipts";
 /** Names a query parameter that the route has ignored (Y8). */
 export const warningHeader = "skein-warning";

@@ -4,16 +4,15 @@
 // HTTP would carry. Responses may arrive in any order.
 //
 // The response to a wait is a stream of lines, and so may take several messages. A client abandons it with a
-// `CancelHead`. Masters of 0.8.0 close the link at either, so a client sends them only after a head with `streams`, or on
-// a lasting link.
+// `CancelHead`.
 
 export const linkPath = "/v1/link";
 /** A master sets this header on the HTTP responses of the routes that it also serves on a link. */
 export const linkHeader = "skein-link";
 
 /**
- * The value of `linkHeader` in the response to an upgrade, since 0.10.0. Such a link is lasting: its master keeps it while
- * it gets pings, serves any number of waits and long polls on it, and says when to retire it.
+ * The value of `linkHeader` in the response to an upgrade. A master keeps a link while it gets pings, serves any
+ * number of waits and long polls on it, and says when to retire it.
  */
 export type LinkWay = "direct" | "proxied";
 /** Both sides close a link that has carried no request for this long. */
@@ -54,7 +53,7 @@ export interface ResponseHead {
   readonly headers: Readonly<Record<string, string>>;
   /** Further messages of this response follow. */
   readonly more?: true;
-  /** This master serves waits on links. */
+  /** A client of 0.11.0 needs this to send waits, if a router has removed `linkHeader` from the upgrade. */
   readonly streams?: true;
   /** This master may no longer lead, so further requests need another connection. */
   readonly retire?: true | undefined;

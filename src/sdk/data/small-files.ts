@@ -1,4 +1,4 @@
-// Uploads and downloads small files in shared requests. Masters before version 0.7.0 lack these routes.
+// Uploads and downloads small files in shared requests.
 
 import type { Client } from "../../client/index.ts";
 import { sharedDownloads, type SmallDownloads } from "../../files/small-downloads.ts";
@@ -11,10 +11,10 @@ export type SmallUploads = SharedRequests<Buffer, readonly string[]>;
 export function smallUploads(client: Client, signal: AbortSignal | undefined): SmallUploads {
   return new SharedRequests(limits.smallPayloadsMax, async (files) => {
     const payloads = files.map((bytes) => bytes.toString("base64"));
-    return (await client.putSmallPayloads?.(payloads, { signal, retryMs: 0 }))?.hashes;
+    return (await client.putSmallPayloads(payloads, { signal, retryMs: 0 })).hashes;
   });
 }
 
 export function smallDownloads(client: Client, signal: AbortSignal | undefined): SmallDownloads {
-  return sharedDownloads(async (hashes) => client.smallPayloads?.(hashes, { signal, retryMs: 0 }));
+  return sharedDownloads((hashes) => client.smallPayloads(hashes, { signal, retryMs: 0 }));
 }

@@ -8,7 +8,6 @@ import { usageError } from "../../text/errors.ts";
 import { table, type Column } from "../../text/render.ts";
 import type { Client } from "../../../client/index.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { lacksRoute } from "../../../protocol/old-messages.ts";
 import type { LossView } from "../../../protocol/past/incident-routes.ts";
 import { endedJobsNote, heldBackText, partOfText } from "../../../protocol/past/loss-words.ts";
 import { plural } from "../../../protocol/text.ts";
@@ -44,7 +43,7 @@ export function defineAcknowledge(acknowledge: Command, cli: Cli): void {
     const { dryRun, json } = options;
     const client = await cli.client(options);
     const jobs = await jobsOf(client, batch, cli).catch((error: unknown) => {
-      // Only the acknowledgement decides whether an unknown batch is an error, as it did before there was a list.
+      // Only the acknowledgement decides whether an unknown batch is an error.
       if (!dryRun && error instanceof SkeinError && error.code === "not_found") return [];
       throw error;
     });
@@ -60,15 +59,10 @@ export function defineAcknowledge(acknowledge: Command, cli: Cli): void {
 
 async function jobsOf(client: Client, batch: number, { io: { signal } }: Cli): Promise<Jobs> {
   const jobs: Jobs = [];
-  try {
-    for (let after: number | null = 0; after !== null;) {
-      const page: LossView = await client.loss(batch, { after }, { signal, strong: true });
-      jobs.push(...page.items);
-      after = page.next;
-    }
-  } catch (error) {
-    // A master of 0.10.0 holds nothing back.
-    if (!lacksRoute(error)) throw error;
+  for (let after: number | null = 0; after !== null;) {
+    const page: LossView = await client.loss(batch, { after }, { signal, strong: true });
+    jobs.push(...page.items);
+    after = page.next;
   }
   return jobs;
 }

@@ -4,6 +4,7 @@
 //     Skein-Age-Ms              how stale its state may be; on a leader, the time since its last append
 //     Skein-Position            the full position of that batch
 //     Skein-Election            the journal's id, and the time of that batch's election
+//     Skein-Version             this master's version, by which a client knows that it is supported
 //     ?atLeast=INDEX            wait until that batch is applied here, so a client reads its own writes
 //     ?strong=true              only the leader responds, after the journal confirms that it still leads
 //     ?at=MOMENT                the state of a past moment; a route that has none refuses, and never ignores it (X9)
@@ -26,6 +27,7 @@ import {
   positionHeader,
   positionText,
   seenHeader,
+  versionHeader,
   witnessHeader,
 } from "../../../protocol/headers/own-headers.ts";
 import { atHeader, isMomentRoute, parseWhen } from "../../../protocol/past/as-of.ts";
@@ -60,7 +62,7 @@ export class Reads {
   }
 
   headers(): Record<string, string> {
-    const { loop, leadership, journal } = this.#master;
+    const { loop, leadership, journal, version } = this.#master;
     const age = leadership.newsAgeMs();
     const index = loop.durableIndex;
     const headers: Record<string, string> = {};
@@ -75,6 +77,7 @@ export class Reads {
     });
     headers["skein-index"] = String(index);
     headers["skein-age-ms"] = String(age);
+    headers[versionHeader] = version;
     return headers;
   }
 

@@ -1,0 +1,72 @@
+// Refuses a master that is older than this client supports. It could ignore a parameter, or omit a required field.
+//
+// Masters since 0.12.0 name their version in every response, so they cost nothing here. One that does not is either
+// 0.11.0 or too old, and is asked once, before its response is used. Asking before the first request would add a round
+// trip to every short program, so that one request does reach an old master. No further one is sent to it.
+
+import { SkeinError } from "../protocol/errors.ts";
+import { versionHeader } from "../protocol/headers/own-headers.ts";
+import { isSuccess, type Head } from "../protocol/responses.ts";
+import type { TransportResponse } from "./transport.ts";
+
+const versionMin = "0.11.0";
+/** A copy, to keep the table of routes out of the producer. */
+const versionPath = "/v1/version";
+
+type Get = (url: string) => Promise<Pick<TransportResponse, "status" | "header" | "text">>;
+
+interface Request {
+  readonly method: string;
+  readonly path: string;
+}
+
+export class MasterVersions {
+  readonly #get: Get;
+  /** The questions that are open, or have found nothing wrong. Each resolves to the version if that is too old. */
+  readonly #asked = new Map<string, Promise<string | undefined>>();
+  readonly #tooOld = new Set<string>();
+
+  constructor(get: Get) {
+    this.#get = get;
+  }
+
+  /** Asks a master that was too old again, because it may have been upgraded. Otherwise it returns no promise. */
+  beforeRequest(origin: string, { path }: Request): Promise<void> | undefined {
+    return this.#tooOld.has(origin) ? this.#check(origin, path, false) : undefined;
+  }
+
+  /** Returns a promise only if the response names no version. */
+  afterResponse(origin: string, { method, path }: Request, head: Head): Promise<void> | undefined {
+    // Every master sends its age. A mock does not, and neither it nor a mounted dashboard has a version to ask for.
+    if (head.header(versionHeader) || !head.header("skein-age-ms")) return undefined;
+    return this.#check(origin, path, method !== "GET" && head.status < 300);
+  }
+
+  async #check(origin: string, path: string, wasAccepted: boolean): Promise<void> {
+    if (path.startsWith(versionPath)) return;
+    const asked = this.#asked.get(origin) ?? this.#ask(origin);
+    this.#asked.set(origin, asked);
+    const version = await asked.catch((error: unknown) => {
+      this.#asked.delete(origin);
+      throw error;
+    });
+    if (version === undefined) return void this.#tooOld.delete(origin);
+    this.#asked.delete(origin);
+    this.#tooOld.add(origin);
+    const effect = wasAccepted ? " The request may have taken effect." : "";
+    const message = `The master at ${origin} runs Skein ${version}, but this client needs ${versionMin} or later.`;
+    throw new SkeinError("not_yet", message + effect, {
+      hint: "Upgrade the masters first. Until then, use the client or CLI of their version.",
+    });
+  }
+
+  async #ask(origin: string): Promise<string | undefined> {
+    const response = await this.#get(origin + versionPath);
+    const text = await response.text();
+    if (response.status >= 500) this.#asked.delete(origin);
+    // A proxy may block the route, and a token may lack the right to it. Neither shows that the master is too old.
+    if (!isSuccess(response)) return undefined;
+    const { version }: { version: string } = JSON.parse(text);
+    return version.localeCompare(versionMin, "en", { numeric: true }) < 0 ? version : undefined;
+  }
+}
