@@ -289,13 +289,6 @@ describe("a task that is submitted with its code", () => {
     );
     expect(jobs().map(({ id }) => id)).toEqual(sent.map(({ id }) => id));
   });
-
-  test("is refused below feature level 10, like a worker that has it", async () => {
-    world.master.loop.peek((state) => (state.featureLevel = 9));
-    const { code, ...spec } = toSpec(command, { kind: "command", argv: ["cat"] }, {});
-    expect(said(await submit([input], { ...spec, code }))).toContain("keys from their input");
-    await expect(deploy(post)).rejects.toMatchObject({ code: "not_yet" });
-  });
 });
 
 test("both kinds of worker and a bundled function pass the declaration on", () => {

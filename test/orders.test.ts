@@ -4,11 +4,9 @@ import { encode } from "@msgpack/msgpack";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { Cluster } from "../src/core/cluster.fixture.ts";
-import { eleventhLevel } from "../src/core/masters/feature-level.ts";
 import { originOfRetry, taskOrigin } from "../src/core/steps/origin.ts";
 import { limits } from "../src/protocol/limits.ts";
 import type { MasterRun } from "../src/protocol/messages.ts";
-import { runProtocol } from "../src/protocol/run-message.ts";
 import { decodeFrame, FrameError } from "../src/worker/sessions/frames.ts";
 import { orderBytes, orderMessages } from "../src/master/workers/orders.ts";
 
@@ -16,10 +14,10 @@ const code = { kind: "function", bundle: "a".repeat(64) } as const;
 const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 const read = (messages: readonly object[]) => decodeFrame(encode([1, 0, messages]))[2];
 
-/** The orders for four jobs of two names, to a worker of this version. */
-function ordersFor(protocol: number) {
+/** The orders for four jobs of two names. */
+function ordersFor() {
   const cluster = new Cluster();
-  cluster.worker("w1", { cpu: 4_000 }, { protocol });
+  cluster.worker("w1", { cpu: 4_000 });
   for (const [order, task] of ["mail", "bill", "mail", "bill"].entries()) {
     const trace = order === 2 && { traceparent };
     cluster.submit({ spec: { task, code, labels: { order: String(order) }, ...trace } });
@@ -28,12 +26,10 @@ function ordersFor(protocol: number) {
   return orderMessages(cluster.state, cluster.workerOf(1), starts, {});
 }
 
-test("a message describes each kind once, and means what an older worker is told", () => {
-  const [short, long] = [ordersFor(runProtocol), ordersFor(runProtocol - 1)];
-  expect(short).toMatchObject([{ kind: "run", kinds: { length: 2 }, records: { length: 4 } }]);
-  expect(long).toMatchObject([{ kind: "start" }]);
-  expect(read(short)).toEqual(read(long));
-  expect(read(short)[0]).toMatchObject({
+test("a message describes each kind once", () => {
+  const orders = ordersFor();
+  expect(orders).toMatchObject([{ kind: "run", kinds: { length: 2 }, records: { length: 4 } }]);
+  expect(read(orders)[0]).toMatchObject({
     jobs: [
       { number: 1, task: "mail", labels: { order: "0" } },
       { number: 2, task: "bill", labels: { order: "1" } },
@@ -43,48 +39,46 @@ test("a message describes each kind once, and means what an older worker is told
   });
 });
 
-test.each([runProtocol - 1, runProtocol])(
-  "a worker gets the original number of a retried task, wherever the retry places it, in protocol %i",
-  (protocol) => {
-    const number = fc.nat(3);
-    fc.assert(
-      fc.property(number, number, fc.boolean(), (task, place, isUndone) => {
-        const undone = new Set(isUndone ? [task] : []);
-        const source = { id: "first", spec: {} };
-        const origin = originOfRetry(source, [task], [], undone, Uint32Array.of(place));
-        const cluster = new Cluster();
-        cluster.state.featureLevel = eleventhLevel;
-        cluster.worker("w1", { cpu: 4_000 }, { protocol });
-        const job = cluster.submit({ spec: { code, origin }, tasks: 4 });
-        const starts = [{ job: job.number, first: place, count: 1, attempt: 1, fence: 9 }];
-        const offset = taskOrigin(job, place).task - place;
-        expect(read(orderMessages(cluster.state, cluster.workerOf(1), starts, {}))).toMatchObject([
-          { ranges: [{ origin: { seed: "first", offset } }] },
-        ]);
-      }),
-    );
-  },
-);
+test("a worker gets the original number of a retried task, wherever the retry places it", () => {
+  const number = fc.nat(3);
+  fc.assert(
+    fc.property(number, number, fc.boolean(), (task, place, isUndone) => {
+      const undone = new Set(isUndone ? [task] : []);
+      const source = { id: "first", spec: {} };
+      const origin = originOfRetry(source, [task], [], undone, Uint32Array.of(place));
+      const cluster = new Cluster();
+      cluster.worker("w1", { cpu: 4_000 });
+      const job = cluster.submit({ spec: { code, origin }, tasks: 4 });
+      const starts = [{ job: job.number, first: place, count: 1, attempt: 1, fence: 9 }];
+      const offset = taskOrigin(job, place).task - place;
+      expect(read(orderMessages(cluster.state, cluster.workerOf(1), starts, {}))).toMatchObject([
+        { ranges: [{ origin: { seed: "first", offset } }] },
+      ]);
+    }),
+  );
+});
 
-test.each([runProtocol - 1, runProtocol])(
-  "long commands are cut and weighed by their size in protocol %i",
-  (protocol) => {
-    const cluster = new Cluster();
-    cluster.worker("w1", { cpu: 4_000 }, { protocol });
-    const argv = ["echo", "語".repeat(3_000)];
+test("long commands are cut and weighed by their size", () => {
+  const cluster = new Cluster();
+  cluster.worker("w1", { cpu: 4_000 });
+  const starts = Array.from({ length: 300 }, (_, n) => {
+    const argv = ["echo", "語".repeat(3_000), String(n)];
     const spec = { code: { kind: "command", argv, env: {}, stdin: "none" } } as const;
-    const starts = Array.from({ length: 300 }, () => {
-      return { job: cluster.submit({ spec }).number, first: 0, count: 1, attempt: 1, fence: 9 };
-    });
-    const messages = orderMessages(cluster.state, cluster.workerOf(1), starts, {});
-    expect(messages).toHaveLength(protocol === runProtocol ? 1 : 3);
-    for (const message of messages) {
-      const { length } = encode(message);
-      expect(length).toBeLessThan(1.1 * limits.batchBytesMax);
-      expect(length).toBeLessThan(1.1 * orderBytes(message));
-    }
-  },
-);
+    return { job: cluster.submit({ spec }).number, first: 0, count: 1, attempt: 1, fence: 9 };
+  });
+  const messages = orderMessages(cluster.state, cluster.workerOf(1), starts, {});
+  expect(messages).toHaveLength(3);
+  for (const message of messages) {
+    const { length } = encode(message);
+    expect(length).toBeLessThan(1.1 * limits.batchBytesMax);
+    expect(length).toBeLessThan(1.1 * orderBytes(message));
+  }
+});
+
+test("an order has the flags that a worker of 0.11.0 reads", () => {
+  const flags = { passes: true, stepsVersion: 2, splitsValues: true, hasStepOptions: true };
+  expect(JSON.parse(ordersFor()[0]?.kinds[0] ?? "")).toMatchObject(flags);
+});
 
 test.each<[string, (run: MasterRun) => object]>([
   ["a missing kind", () => ({ kinds: [] })],
@@ -97,6 +91,6 @@ test.each<[string, (run: MasterRun) => object]>([
   ],
   ["a short record", ({ records }) => ({ records: records.map((one) => one.slice(0, 8)) })],
 ])("a worker refuses a frame with %s", (_what, damage) => {
-  const runs = ordersFor(runProtocol).filter((message) => message.kind === "run");
+  const runs = ordersFor();
   expect(() => read(runs.map((run) => ({ ...run, ...damage(run) })))).toThrow(FrameError);
 });

@@ -57,7 +57,7 @@ async function orderedInSilence(world: ApiWorld, stallsNew: boolean) {
         if (message.kind === "verdict" || message.kind === "start")
           told.push(`${message.kind} ${session}`);
         if (message.kind !== "lead") continue;
-        const nothing = { held: [], started: [], recorded: 0, reports: [] };
+        const nothing = { position: null, held: [], started: [], recorded: 0, reports: [] };
         sessions.send(session, [{ kind: "register", term: message.term, info, ...nothing }]);
       }
     },

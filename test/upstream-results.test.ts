@@ -11,13 +11,12 @@ interface Case {
   /** The results of the job before, in blocks of one, as `[task, JSON, code]`. */
   results?: [number, string, number?][];
   refs?: (job: string) => object[];
-  protocol?: number;
 }
 
 /** Returns the input of a job that comes after one of two tasks, as its worker reads it from the order. */
-function inputOf({ results, refs = (job) => [{ job }, { job, task: 1 }], protocol = 5 }: Case) {
+function inputOf({ results, refs = (job) => [{ job }, { job, task: 1 }] }: Case) {
   const cluster = new Cluster();
-  const worker = cluster.worker("w", { cpu: 2_000 }, { protocol });
+  const worker = cluster.worker("w", { cpu: 2_000 });
   const before = cluster.submit({ tasks: 2 });
   const after = [{ job: before.id, mode: "all" as const }];
   const job = cluster.submit({ open: true, spec: { after } });
@@ -80,7 +79,6 @@ describe("an input that refers to the results of a small job", () => {
     ["it also names another job", { refs: (job) => [{ job }, { job: "f".repeat(16) }] }],
     ["it names a task that does not exist", { refs: (job) => [{ job }, { job, task: 2 }] }],
     ["it lacks a reference", { refs: (job) => [{ job }] }],
-    ["the worker is older", { protocol: 4 }],
   ])("stays a reference if %s", ([, given]) => {
     expect(inputOf(given)).toMatch(/^@\{"value"/);
   });

@@ -7,8 +7,9 @@ import { decode, encode } from "@msgpack/msgpack";
 import { afterAll, beforeAll, test, vi, expect } from "vitest";
 import { WebSocket } from "ws";
 import { silentLog } from "../lib/log.ts";
-import type { MasterMessage } from "../protocol/messages.ts";
+import type { SentMessage } from "../protocol/messages.ts";
 import { commandsLabel } from "../protocol/model.ts";
+import { expandRun } from "../protocol/run-message.ts";
 import { sessionPath } from "../protocol/messages.ts";
 import { startMaster } from "./master.ts";
 import type { RunningMaster } from "./running-master.ts";
@@ -34,14 +35,14 @@ async function dial(id: string, life: number, { answers = true, leaves = false }
   const labels = { [commandsLabel.name]: commandsLabel.value, id };
   const amounts = { cpu: 1_000, memory: 4_096_000 };
   const offer = { amounts, labels, pool: "default", namespace: "default", by: "worker" };
-  const info = { ...who, ...where, ...offer, protocol: 1 };
+  const info = { ...who, ...where, ...offer, protocol: 8 };
   const holds = { held: [], started: [], recorded: 0, reports: [] };
   const leaving = leaves && { leaving: { deadlineMs: 0 } };
-  const told: MasterMessage[] = [];
+  const told: SentMessage[] = [];
   let sent = 0;
   const say = (...messages: object[]) => socket.send(encode([++sent, 0, messages]));
   socket.on("message", (data: Buffer) => {
-    const [, , messages] = decode(data) as [number, number, MasterMessage[]];
+    const [, , messages] = decode(data) as [number, number, SentMessage[]];
     told.push(...messages);
     const lead = messages.find((message) => message.kind === "lead");
     if (lead)
@@ -99,14 +100,16 @@ test("one life that registers again keeps its task, and no log reader waits for 
   });
   const job = (await submitted.json()) as { id: string };
   expect(job).toHaveProperty("id");
-  await vi.waitUntil(() => first.kinds().includes("start"), patiently);
+  await vi.waitUntil(() => first.kinds().includes("run"), patiently);
   const reading = fetch(`${master.url}/v1/jobs/${job.id}/tasks/0/logs`, { headers });
   await vi.waitUntil(() => first.kinds().includes("logRequest"), patiently);
 
   const second = await dial("moved", 1);
   expect(await (await reading).text()).toContain("session was lost");
-  const start = second.told.find(({ kind }) => kind === "start");
-  expect(start).toMatchObject({ ranges: [{ attempt: 1 }] });
+  const run = second.told.find((message) => message.kind === "run");
+  expect(run && expandRun(run, { kind: JSON.parse, labels: JSON.parse })).toMatchObject({
+    ranges: [{ attempt: 1 }],
+  });
   expect(second.kinds()).not.toContain("refuse");
 });
 

@@ -37,7 +37,7 @@ export const logHeadBytes = 5;
 const tags = { step: 1, emitted: 2, emittedPart: 3, unmasked: 4 } as const;
 const timeBytes = logHeadBytes + 8;
 export const emittedHeadBytes = timeBytes + 1;
-/** The JSON of a value up to this size takes one record, and masters before 0.9.0 can read no other. */
+/** The JSON of a value up to this size takes one record. */
 export const unsplitJsonBytesMax = 64 * 1024;
 /** This leaves room for the longest name of a step, and keeps a record below 65 KiB. */
 const partBytesMax = unsplitJsonBytesMax + 1_000;

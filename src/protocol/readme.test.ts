@@ -50,10 +50,12 @@ const made: Readonly<Record<string, Uint8Array>> = {
       {
         kind: "hello",
         protocol: [protocolVersionMin, protocolVersion],
-        version: "0.1.0",
+        version: "1.0.0",
         id: "w1",
         incarnation: "0011223344556677",
         journalId: null,
+        position: null,
+        term: 0,
       },
     ],
   ]),
@@ -105,7 +107,8 @@ describe("protocol/README.md", () => {
     const kinds = [...beside("messages.ts").matchAll(/readonly kind: "(\w+)"/g)];
     const names = (matches: readonly RegExpExecArray[]) =>
       matches.map(([, name]) => name).toSorted();
-    expect(names(rows)).toEqual(names(kinds));
+    // A `start` is a `run` that the worker has expanded.
+    expect(names(rows)).toEqual(names(kinds).filter((name) => name !== "start"));
   });
 
   it("its table of end reasons is that of model.ts", () => {

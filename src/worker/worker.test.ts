@@ -101,7 +101,12 @@ function tell(message: MasterMessage): void {
 
 const ends = (): string[] => endsIn(master.ofKind("report"));
 const recordAll = (): void =>
-  tell({ kind: "recorded", term, n: Math.max(...master.ofKind("report").map(({ n }) => n)) });
+  tell({
+    kind: "recorded",
+    term,
+    index: 1,
+    n: Math.max(...master.ofKind("report").map(({ n }) => n)),
+  });
 
 test("a worker starts anew at once if an older copy has replaced its silent leader", async () => {
   master.greet = () => [master.welcome({ suspectAfterMs: 1_000 }), { kind: "lead", term }];
@@ -240,7 +245,7 @@ test("outcomes that no master took are told by the next run of the worker", asyn
   const again = master.ofKind("register")[1];
   expect(again?.info.incarnation).not.toBe(incarnation);
   expect(endsIn(again?.reports ?? ([] as WorkerReport[]))).toEqual(["1/0#1 0"]);
-  tell({ kind: "recorded", term, n: 1 });
+  tell({ kind: "recorded", term, index: 1, n: 1 });
   await master.until(() => second.agent.unrecorded.length === 0);
 });
 

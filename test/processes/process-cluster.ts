@@ -85,7 +85,7 @@ export class ProcessCluster implements AsyncDisposable {
     try {
       await cluster.startMasters();
       for (let n = 1; n <= options.workers; n++) cluster.startWorker(`w${n}`);
-      await cluster.workersActive(options.workers);
+      if (options.workers > 0) await cluster.workersActive(options.workers);
       return cluster;
     } catch (error) {
       await cluster[Symbol.asyncDispose]();

@@ -13,15 +13,9 @@ export const counterexamples: [seed: number, symptom: string, known: string[]][]
   [102_254, doubtedSwitch, [wrongResult, extraRun("n won by 1")]],
   [187_806, doubtedSwitch, [wrongResult, extraRun("nb won by 1")]],
   [541_902, doubtedSwitch, [wrongResult, extraRun("na won by 1")]],
-  [4_230, warnedSwitch, [warning("naa won by 0"), extraRun("naa won by 1")]],
   [104_238, warnedSwitch, [warning("nc won by 0"), wrongResult, extraRun("nc won by 1")]],
-  [292_430, warnedSwitch, [warning("nba won by 1"), extraRun("nba won by 1")]],
-  [123_624_018_414, warnedSwitch, [warning("nc won by 1"), extraRun("nc won by 1")]],
-  [
-    237_127_616_342,
-    warnedSwitch,
-    [warning("na won by 1"), warning("na won by 0"), extraRun("na won by 1")],
-  ],
+  [292_430, doubtedSwitch, [extraRun("nba won by 1")]],
+  [123_624_018_414, doubtedSwitch, [wrongResult, extraRun("nc won by 1")]],
   [501_390, warnedSwitch, [warning("n won by 0"), wrongResult, extraRun("n won by 1")]],
   [
     512_606,

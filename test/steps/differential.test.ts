@@ -13,10 +13,11 @@ test("the first 250 programs with backoffs of their own run as the reference doe
   await expectBlockToPass(firstBackoffSeed / seedsPerBlock);
 });
 
-test.each([104_982, 109_494, 111_086, 147_238, 257_894, 366_310])(
+test.each([4_230, 104_982, 109_494, 111_086, 147_238, 257_894, 366_310, 237_127_616_342])(
   "a race with a read keeps its winner across the deploys of seed %i",
   async (seed) => {
-    expect((await checkSeed(seed)).differences).toEqual([]);
+    // These seeds were recorded before programs had backoffs.
+    expect((await checkSeed(seed, undefined, false)).differences).toEqual([]);
   },
 );
 

@@ -73,8 +73,8 @@ export const stepMutants: readonly Mutant[] = [
   one(
     "an early event keeps its own place",
     "src/worker/slots/steps/step-log.ts",
-    "return !this.#version.version ||",
-    "return true ||",
+    "this.#records.slice(end.n).some(isOfOldWorker)",
+    "true",
     2,
   ),
   one("an abort dooms nothing", run, "this.#isAborted = true;\n    this.#condemn(error);", "", 33),

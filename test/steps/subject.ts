@@ -12,7 +12,7 @@ export type Fault = "drain" | "deploy" | "crash" | "timeout" | "cancel";
 
 export interface Plan extends Pick<
   Stage,
-  "makeRun" | "change" | "declaresErrors" | "losses" | "isShortLived" | "hasBackoffs"
+  "makeRun" | "change" | "declaresErrors" | "losses" | "isShortLived"
 > {
   readonly program: Program;
   /** Each strikes at most once, shortly after some attempt has begun. */
@@ -36,7 +36,6 @@ export class Subject implements Stage, Run {
   readonly makeRun: Stage["makeRun"];
   readonly change: Stage["change"];
   readonly declaresErrors: boolean;
-  readonly hasBackoffs: Stage["hasBackoffs"];
   readonly losses: number;
   readonly isShortLived: boolean;
   readonly unrecorded: string[] = [];
@@ -58,7 +57,6 @@ export class Subject implements Stage, Run {
     ({ makeRun: this.makeRun, change: this.change } = plan);
     ({
       declaresErrors: this.declaresErrors,
-      hasBackoffs: this.hasBackoffs,
       losses: this.losses,
       isShortLived: this.isShortLived,
     } = plan);

@@ -97,6 +97,13 @@ test("a start that another retry inherits after its release is not a new claim",
   expect(standing(job, [jobNumbered(1, { claims: copy(1) }), job, other])).toEqual([]);
 });
 
+test("a start stays released for the later retries of one from before level 11", () => {
+  const claim = { ...claimOf(jobNumbered(1), 1), wall: 1 };
+  const old = jobNumbered(2, { retryOf: "1", seed: "1", createdWall: 2 });
+  const job = jobNumbered(3, { retryOf: "2", releases: { batch: 0, steps: [] } });
+  expect(standing(job, [jobNumbered(1, { claims: [claim] }), old, job])).toEqual([]);
+});
+
 test("a plain retry from before level 11 releases no child for a later one that starts over", () => {
   const child = jobNumbered(2, { abandonedBy: "a", claims: [claimOf(jobNumbered(2), 2)] });
   const old = jobNumbered(3, { retryOf: "1", seed: "1" });

@@ -70,7 +70,7 @@ export class TaskCalls {
     const submit = call?.submit;
     const step = submit ? (submit.step ?? outsideSteps) : name;
     if (this.children.get(id)?.step === step) return;
-    // The record of an older release does not name the step, and without it the numbers of different runs do not correspond.
+    // An old record does not name the step, and without it the numbers of different runs do not correspond.
     let key = submit ? `${submit.step ?? id}\n${submit.work}` : name;
     if (submit) {
       const ordinal = this.#equalSubmits.get(key) ?? 0;

@@ -1,6 +1,5 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { Cluster } from "../../core/cluster.fixture.ts";
-import { appsLevel } from "../../core/masters/feature-level.ts";
 import type { Job } from "../../core/state.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { Activity } from "./activity.ts";
@@ -12,7 +11,6 @@ let now: number;
 
 beforeEach(() => {
   cluster = new Cluster();
-  cluster.state.featureLevel = appsLevel;
   now = 1_000;
   const loop = { peek: <T>(look: (state: Cluster["state"]) => T) => look(cluster.state) };
   activity = new Activity({ clock: { now: () => now }, loop });
@@ -20,8 +18,10 @@ beforeEach(() => {
   activity.registered(worker);
 });
 
-const active = (job: Job, count = 1, from = worker) =>
-  activity.take(from, { tasks: [], active: [{ job: job.number, first: 0, count, attempt: 1 }] });
+const active = (job: Job, count = 1, from = worker) => {
+  const ranges = [{ job: job.number, first: 0, count, attempt: 1 }];
+  activity.take(from, { tasks: [], active: ranges, advanced: ranges });
+};
 const lastAt = (job: Job, task = 0) => activity.signsOf(worker, job.number, task).advancedAt;
 const signs = (job: Job) => activity.signsOf(worker, job.number, 0);
 
@@ -33,6 +33,13 @@ describe("the last progress of an attempt", () => {
     active(job, 1);
     now = 90_000;
     expect([0, 1, 2].map((task) => lastAt(job, task))).toEqual([9_000, 1_000, undefined]);
+  });
+
+  it("is not its output", () => {
+    const job = cluster.submit();
+    const range = { job: job.number, first: 0, count: 1, attempt: 1 };
+    activity.take(worker, { tasks: [], active: [range], advanced: [] });
+    expect(signs(job)).toEqual({ printedAt: 1_000 });
   });
 
   it("is its highest percentage", () => {

@@ -1,14 +1,17 @@
 import { describe, expect, test } from "vitest";
 import { GangCluster } from "../../core/gangs/gangs.fixture.ts";
 import { decodeState, encodeState } from "../../core/snapshot.ts";
-import type { SentMessage } from "../../protocol/messages.ts";
+import type { MasterStart, SentMessage } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { startMessages } from "./orders.fixture.ts";
 import { reachableHost } from "./rounds.ts";
 import { verdictMessages } from "./verdict.ts";
 
-const roundsIn = (messages: readonly SentMessage[]) =>
-  messages.flatMap((one) => (one.kind === "start" ? one.ranges.map(({ round }) => round) : []));
+const roundsIn = (messages: readonly (MasterStart | SentMessage)[]) =>
+  messages.flatMap((one) => {
+    if (one.kind === "run") return one.records.map((record) => record[9]?.round);
+    return one.kind === "start" ? one.ranges.map(({ round }) => round) : [];
+  });
 const ordered = (cluster: GangCluster, token = "token") =>
   roundsIn(startMessages(cluster.state, cluster.seen("start"), { token }));
 

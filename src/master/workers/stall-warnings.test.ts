@@ -11,7 +11,6 @@ function world() {
   const warnings = new StallWarnings(send);
   const join = (app: string, queue: string, version = "0.10.0") =>
     appWorker(cluster, app, manifestOf([{ name: app, queue }], "v1", app), {
-      protocol: 6,
       amounts: {},
       hosted: { queues: {}, tasks: {} },
       version,
@@ -63,12 +62,4 @@ test("a worker that starts after a stall is not told, although its trouble is st
   stall("shop", "shop");
   join("shop", "mail");
   expect(toldAt(0, [])).toEqual([]);
-});
-
-test("a worker that would emit every copy gets one", () => {
-  const { send, join, stall, toldAt } = world();
-  join("shop", "mail", "0.9.0");
-  stall("shop", "shop");
-  send.mockReturnValueOnce(false);
-  expect([0, 1, 2, 600].map((second) => toldAt(second))).toEqual([["shop"], ["shop"], [], []]);
 });

@@ -5,7 +5,7 @@ import { StrandedJobs } from "./stranded-jobs.ts";
 
 test("a hosted worker is warned once about a renamed task's jobs, after their last worker has gone", () => {
   const cluster = new Cluster();
-  const hosted = { protocol: 6, amounts: {}, hosted: { queues: {}, tasks: {} } };
+  const hosted = { amounts: {}, hosted: { queues: {}, tasks: {} } };
   const send = vi.fn(() => true);
   const stranded = new StrandedJobs(send);
   const warningsAt = (...seconds: number[]) => {

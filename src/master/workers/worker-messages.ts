@@ -370,13 +370,13 @@ function checkBlobNews(kind: BlobNews["kind"], message: Fields): void {
       checkHash(message);
       checkWhole(message, "seen");
       checkWhole(message, "size");
-      if (message["n"] !== undefined) checkWhole(message, "n");
+      checkWhole(message, "n");
       return checkFlag(message, "scratch");
     case "seek":
       checkHash(message);
       return checkFlag(message, "slice");
     case "spare":
-      if (message["bytes"] !== undefined) checkWhole(message, "bytes");
+      checkWhole(message, "bytes");
       return void countHashes(message, "hashes");
     case "release":
       return void countHashes(message, "hashes");

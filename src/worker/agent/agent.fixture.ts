@@ -383,7 +383,7 @@ export function infoOf(amounts: Amounts): WorkerInfo {
     id: "w",
     incarnation: "00000000000000aa",
     version: "0.0.0",
-    protocol: 1,
+    protocol: 8,
     hostname: "host",
     pid: 1,
     node: "v20",

@@ -73,7 +73,7 @@ describe("a replica", () => {
     expect([lists(world, 2), world.slots.length]).toEqual([["0 ready"], 1]);
   });
 
-  test("is never mentioned by a worker that has none, because an older master would refuse it", () => {
+  test("is never mentioned by a worker that has none", () => {
     const world = tell(led(), startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     world.agent.portChanged();
     expect(lists(world)).toEqual([]);

@@ -99,28 +99,16 @@ test("a hit never reaches the slot that would build and fetch", async () => {
 
 /** What 0.8.0 computes for `given`. */
 const releasedCode = "20768902353ae93a5c21e6c0ccd383d3bc590008d6959bea74f205386c61d149";
-const releasedOnly = (why: string) => (question: string) =>
-  question.includes(releasedCode) ? found : { miss: { why } };
 
-test("a command's result from 0.8.0 is reused with one warning, and keeps its old key", async () => {
-  const { slot, onOutcomes, printed } = asking(releasedOnly("code"));
-  slot.give([{ ...given, job: { ...job }, attempt: 2 }]);
+test("a command's result from 0.8.0, which may be truncated, is not reused", async () => {
+  const { real } = asking((question) =>
+    question.includes(releasedCode) ? found : { miss: { why: "code" } },
+  );
   await nextTurn();
-  const outcome = { facts: { cache: { key: { code: releasedCode } } } };
-  expect(onOutcomes.mock.calls).toMatchObject([[[outcome]], [[outcome]]]);
-  expect(printed).toEqual([expect.stringMatching(/0\.8\.0.*--cache-age 0/)]);
+  expect(real.give.mock.calls).toEqual([[[given]]]);
 });
 
-test.each(["age", "files"])(
-  "a newer result that is unusable (%s) still hides that of 0.8.0",
-  async (why) => {
-    const { real } = asking(releasedOnly(why));
-    await nextTurn();
-    expect(real.give.mock.calls).toEqual([[[given]]]);
-  },
-);
-
-test("a command that misses under both keys is cached under the current one", async () => {
+test("a command that misses is cached under its key", async () => {
   const { inner, onOutcomes } = asking(() => ({ miss: { why: "code" } }));
   await nextTurn();
   inner?.onOutcomes([{ ...given, given, code: 0, value: given.input, micros: 0, logBytes: 0 }]);

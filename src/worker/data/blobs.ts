@@ -213,7 +213,7 @@ export class Blobs {
     this.#send({ kind: "made", term: this.#term, seen: this.#seen, n, hash, size, scratch });
   }
 
-  #secured({ hashes, n = Infinity }: MasterSecured): void {
+  #secured({ hashes, n }: MasterSecured): void {
     const claims = unpackHashes(hashes).flatMap((hash) => [...(this.#claims.get(hash) ?? [])]);
     for (const claim of claims) if (claim.n <= n) settle(claim, "secured");
   }

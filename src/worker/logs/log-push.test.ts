@@ -11,7 +11,6 @@ const later = (afterMs: number) => ({ kind: "later", afterMs });
 const refused = (text: string) => ({ kind: "refused", message: expect.stringContaining(text) });
 
 test.for([
-  ["an older master's 404 delays logs by a minute", 404, ofMaster, later(60_000)],
   ["a router's 404 does not delay logs", 404, ofRouter, later(0)],
   ["a master's Retry-After delays logs", 503, ofMaster, later(7_000)],
   ["a router's Retry-After does not delay logs", 503, ofRouter, later(0)],

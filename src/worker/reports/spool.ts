@@ -34,7 +34,7 @@ interface Header {
   readonly position?: JournalPosition | null;
 }
 
-/** Precedes reports written after the worker's journal position advanced. Older versions skip it. */
+/** Precedes reports written after the worker's journal position advanced. */
 interface Reached {
   readonly skein: "position";
   readonly position: JournalPosition;

@@ -327,7 +327,7 @@ const checks: { readonly [kind in SentMessage["kind"]]: Check } = {
     peers: listOf(peer),
     copy: maybe(isBoolean),
   }),
-  secured: fields({ term: isCount, hashes: isHashBlock }),
+  secured: fields({ term: isCount, n: isCount, hashes: isHashBlock }),
   free: fields({ term: isCount, n: isCount, hashes: isHashBlock }),
   dataOn: fields({ term: isCount }),
   relieved: fields({ term: isCount }),

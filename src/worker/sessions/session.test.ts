@@ -96,13 +96,11 @@ test("an order stays fresh only if it acknowledges a recent frame", async () => 
     timeouts: { queuedMs: 0, runMs: 0, silenceMs: 0 },
     killGraceMs: 0,
     queue: "default",
-    createdWall: 0,
-    callerId: "",
     featureLevel: 11,
     attemptsMax: 1,
     finalErrors: [],
   });
-  const records = [[0, 1, "a".repeat(16), "{}", 0, 1, 1, 7, Buffer.from("1\n"), null]];
+  const records = [[0, 1, "a".repeat(16), "{}", 0, 1, 1, 7, Buffer.from("1\n"), null, 0, ""]];
   const freshAfter = async (ack: number, isFresh = true) => {
     const n = side.messages.length + 1;
     const run = { kind: "run", term: 1, kinds: [kind], records, isFresh };
@@ -342,7 +340,8 @@ test("a refusal is final when no other master is left", async () => {
   master.greet = () => [{ kind: "refuse", code: "protocol_version", message: "too old" }];
   using side = new Side([master.url]);
   await master.until(() => side.refusals.length > 0);
-  expect(side.refusals).toEqual([{ code: "protocol_version", message: "too old" }]);
+  const hint = expect.stringContaining("needs masters of 0.11.0 or later");
+  expect(side.refusals).toEqual([{ code: "protocol_version", message: "too old", hint }]);
 });
 
 test("one master that refuses does not end a worker that others welcome", async () => {

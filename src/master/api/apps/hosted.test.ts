@@ -56,14 +56,6 @@ test.each<[string, object]>([
   expect(await refusalOf(change)).toMatchObject({ message: expect.stringContaining(field) });
 });
 
-test("below level 8, a hosted worker is told not_yet instead of dialling forever", async () => {
-  world.master.loop.peek((state) => (state.featureLevel = 7));
-  expect(await refusalOf({})).toMatchObject({
-    code: "not_yet",
-    message: expect.stringContaining("hosted workers"),
-  });
-});
-
 test("the status, the overview, the worker and the metrics count places", async () => {
   await start("shop-1");
   await submitAs(world, own, send);

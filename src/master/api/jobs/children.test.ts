@@ -6,7 +6,7 @@ import { MemoryStore } from "../../../journal/memory.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
 import { jobGraphSchema } from "../../../protocol/picture-views.ts";
-import { lendMessage, verdictMessages } from "../../workers/verdict.ts";
+import { verdictMessages } from "../../workers/verdict.ts";
 import { ApiWorld, commandSpec, token, workerInfo } from "../api-world.fixture.ts";
 import { checkMs } from "../http/token-requests.ts";
 import { bearing, said, sessionOf, submitAs } from "../tokens/holders.fixture.ts";
@@ -156,21 +156,18 @@ test("a worker is told that a task has a pass, falls asleep and wakes", async ()
       { ranges, on: true },
       { ranges, on: false },
     ]);
-  expect(told.find(({ kind }) => kind === "start")).toMatchObject({ jobs: [{ passes: true }] });
+  const order = told.find(({ kind }) => kind === "run");
+  expect(order).toMatchObject({ kinds: [expect.stringContaining('"passes":true')] });
 });
 
-test("another master's verdict names what is lent, but not to a worker that is too old to lend", async () => {
+test("another master's verdict names what is lent", async () => {
   const { pass } = await parent();
   await waits(await submitAs(world, pass), pass);
   await using next = await ApiWorld.open({}, "m2", store);
-  const lend = { kind: "lend", worker: w1, job: 1, task: 0, attempt: 1, on: true } as const;
   next.master.loop.peek((state) => {
     const worker = present(state.workers.get(w1), "w1");
     const lent = [{ job: 1, first: 0, count: 1, attempt: 1 }];
     expect(verdictMessages(state, worker, [])[0]).toMatchObject({ lent });
-    const old = { ...worker, info: { ...worker.info, protocol: 3 } };
-    expect(verdictMessages(state, old, [])[0]).not.toHaveProperty("lent");
-    expect(lendMessage({ ...state, workers: new Map([[w1, old]]) }, lend)).toBeUndefined();
   });
 });
 

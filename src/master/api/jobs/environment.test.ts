@@ -103,7 +103,6 @@ test("a schedule keeps the files of its layers, and a run keeps them after the s
 
 test("a pool grows neither by the time of a build nor while its builds fail, which status reports", () => {
   const cluster = new Cluster();
-  cluster.state.featureLevel = 7;
   const worker = cluster.workerOf(cluster.worker("w"));
   const spec = { environment: hashLayers(environment), retry: { ...plainSpec.retry, attempts: 2 } };
   const job = cluster.submit({ tasks: 100, spec });

@@ -7,7 +7,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { SubmitHead } from "./submit-body.ts";
 import { notLeading } from "../http/not-leading.ts";
 
-/** Any other head is returned as it is. @throws SkeinError `unknown_task`, `invalid`, `not_yet` */
+/** Any other head is returned as it is. @throws SkeinError `unknown_task`, `invalid` */
 export function resolveHead(master: Master, head: SubmitHead): SubmitHead {
   const { given, inherits } = head;
   if (!given) return head;

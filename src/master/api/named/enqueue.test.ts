@@ -466,13 +466,11 @@ test("a resent cancel or event spares the job that has reused the id", async () 
   expect(await send("/events/paid", "e2")).toEqual({ outcome: "accepted" });
 });
 
-test("reuseId is refused if it is malformed, or if a master cannot read it", async () => {
+test("reuseId is refused if it is malformed", async () => {
   const wrong = [{ reuseId: "7" }, { callKey: "a" }, { reuseId: true, callKey: "a b" }];
   const items = await enqueue(...wrong.map((more) => ({ task: "order", id: "7", ...more })));
   expect(items.map(({ problem }) => problem?.code)).toEqual(["invalid", "invalid", "invalid"]);
-  world.master.loop.peek((state) => (state.featureLevel = 7));
-  const [early] = await enqueue({ task: "order", id: "7", reuseId: true });
-  expect([early?.problem?.code, jobCount()]).toEqual(["not_yet", 0]);
+  expect(jobCount()).toBe(0);
 });
 
 test("the phases of a queue are counted and listed without visiting its waiting jobs", async () => {

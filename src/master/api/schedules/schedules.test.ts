@@ -151,11 +151,6 @@ test("neither takes a long text or a control character, except for a line feed i
   expect((await withKey("a\nb")).status).toBe(200);
 });
 
-test("a name that an older leader could not remove needs level 9", async () => {
-  world.master.loop.peek((state) => Object.assign(state, { featureLevel: 8 }));
-  expect((await put(daily, "a%2Fb")).json).toMatchObject({ code: "not_yet" });
-});
-
 test("the pages of a list read only their own schedules, and see those that are set or removed", async () => {
   const names = Array.from({ length: 30 }, (_, i) => `${"cab"[i % 3]}${10 + i}`);
   for (const name of names) await put(daily, name);

@@ -3,7 +3,6 @@
 
 import { replicasOf, type Replica } from "../../../core/services/replicas.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { replicasProtocol } from "../../../protocol/model/services.ts";
 import type { Beat, Table } from "../../../protocol/services/gateway-views.ts";
 import type { ServiceChangeInput } from "../../../protocol/services/service-routes.ts";
 import { propose } from "../../deciding/loop/propose.ts";
@@ -24,7 +23,7 @@ export function patch(
 
 export async function addWorker(world: ApiWorld, id = "w1"): Promise<number> {
   const amounts = { cpu: 4_000, memory: 8_192_000 };
-  const info = { ...workerInfo(id, amounts), protocol: replicasProtocol, network: "here" };
+  const info = { ...workerInfo(id, amounts), network: "here" };
   const request = { kind: "register", info, otherAnswers: false, started: [] } as const;
   return (await propose(world.master, request)).worker;
 }

@@ -48,7 +48,7 @@ describe("the token", () => {
     expect(tokens.get(shop.token.hash)?.scope).toEqual(scope);
   });
 
-  test("is refused with terms that do not fit, and below level 8", async () => {
+  test("is refused with terms that do not fit", async () => {
     const create = async (terms: object) =>
       said(await world.post("/v1/tokens", { ...{ hash: stranger().hash, name: "x" }, ...terms }));
     expect(await create({ role: "producer", app: "shop" })).toMatch(/^400 .* cannot be limited/);
@@ -56,8 +56,6 @@ describe("the token", () => {
     expect(await create({ role: "app", queues: ["a b"] })).toMatch(/a queue name/);
     const wider = { hash: shop.token.hash, name: "shop", role: "app", queues: ["*"] };
     expect(await create(wider)).toMatch(/^409 Another token already has this secret/);
-    world.master.loop.peek((state) => (state.featureLevel = 7));
-    expect(await create({ role: "app" })).toMatch(/app tokens/);
   });
 
   test("changes only the listed queues", async () => {
@@ -284,7 +282,7 @@ describe("a session", () => {
   test("cannot claim to have a blob", async () => {
     const term = world.master.loop.peek((state) => state.term);
     const blob = hash("sha256", "the salaries");
-    shop.session.say({ kind: "made", term, hash: blob, seen: 0, size: 100_000 });
+    shop.session.say({ kind: "made", term, n: 1, hash: blob, seen: 0, size: 100_000 });
     await report(shop.job, {});
     expect(world.master.blobs.sizeOf(blob)).toBeUndefined();
   });

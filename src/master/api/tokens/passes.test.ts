@@ -1,7 +1,6 @@
 // The pass of a replica, at a leader and at a standby.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { servicesLevel } from "../../../core/masters/feature-level.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
@@ -107,14 +106,12 @@ test("only the worker process that runs a replica can make its pass", async () =
   for (const text of forged) expect([text, await statusOf(bearing(text))]).toEqual([text, 401]);
 });
 
-test("an ordinary task has a pass once all masters admit it", async () => {
+test("an ordinary task has a pass", async () => {
   const id = await leader.submit([1]);
   await expect.poll(() => leader.assigned(worker, id)).toHaveLength(1);
   const job = leader.master.loop.peek(({ jobNumbers }) => jobNumbers.get(id) ?? 0);
   const pass = passOf({ job, task: 0, attempt: 1 });
   expect(await statusOf(pass)).toBe(200);
-  leader.master.loop.peek((state) => (state.featureLevel = servicesLevel));
-  expect(await statusOf(pass)).toBe(401);
 });
 
 test("a pass ends with its attempt, and every master cuts its streams", async () => {

@@ -3,7 +3,6 @@ import { scalingTimes } from "../../../autoscaler/times.ts";
 import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { attempts } from "../../../core/flows/flows.fixture.ts";
 import { hostedInfo } from "../../../core/hosted/hosted.fixture.ts";
-import { ninthLevel } from "../../../core/masters/feature-level.ts";
 import { ServiceCluster } from "../../../core/services/services.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
@@ -38,7 +37,6 @@ test("a worker of any name shows the size of its pool's workers", () => {
 
 test("a retry that waits for another worker does not hide the backlog", () => {
   const { cluster, read } = gauge();
-  cluster.state.featureLevel = ninthLevel;
   const worker = cluster.host("a", 1, { pool: "web" });
   const job = cluster.submit({ spec: attempts(2) });
   cluster.host("b", 1, { pool: "web" });

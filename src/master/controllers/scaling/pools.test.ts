@@ -1,11 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { scalingTimes } from "../../../autoscaler/times.ts";
 import { lines, plainSpec, type Submitted } from "../../../core/cluster.fixture.ts";
-import { workLevel } from "../../../core/masters/feature-level.ts";
 import { command, ServiceCluster } from "../../../core/services/services.fixture.ts";
 import type { Job } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { flowsProtocol, type Rate } from "../../../protocol/model.ts";
+import { type Rate } from "../../../protocol/model.ts";
 import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import type { PoolBeat } from "../../../protocol/services/pool-routes.ts";
 import { beatOf, elect, poolsOf } from "./pools.fixture.ts";
@@ -44,7 +43,6 @@ const needs = (amounts: Record<string, number>, required = {}) => ({
 });
 
 function submitWithRate(cluster: ServiceCluster, of: string, rate: Rate): Job {
-  cluster.state.featureLevel = workLevel;
   if (of === "queue") cluster.setQueue({ rate });
   const concurrency = of === "key" ? { key: "api", limit: 1_000, rate } : null;
   return cluster.submit({ tasks: 10_000, spec: { concurrency } });
@@ -53,7 +51,6 @@ function submitWithRate(cluster: ServiceCluster, of: string, rate: Rate): Job {
 describe("a pool grows for a gang", () => {
   function withGang(tasks: number, max: number) {
     const made = pool({ max });
-    made.cluster.state.featureLevel = workLevel;
     return { ...made, job: made.cluster.submit({ tasks, spec: { gang: true } }) };
   }
 
@@ -95,8 +92,7 @@ describe("a pool grows", () => {
 
   test("not for tasks that sleep or ask", () => {
     const { cluster, pass, join } = pool();
-    cluster.state.featureLevel = workLevel;
-    const worker = join(1, { protocol: flowsProtocol });
+    const worker = join(1);
     const held = cluster.submit({ tasks: 2, spec: { onFailure: "ask" } });
     cluster.report(worker, held, [
       { task: 0, code: 1 },

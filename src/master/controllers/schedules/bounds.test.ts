@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
 import { digest, renewDigestMemory } from "../../../core/digest.ts";
-import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { encodeState } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
@@ -12,7 +11,7 @@ const at = (time: string) => Date.parse(`2027-06-01T${time}:00Z`);
 const none = { startWall: 0, endWall: 0, runsMax: 0 };
 const digestOf = (state: State) => digest(state, renewDigestMemory(state));
 const times = (leader: Leader) => leader.runs().map((run) => run.slice(6));
-const atNoon = () => new Leader("2027-06-01T12:00:00Z", appsLevel);
+const atNoon = () => new Leader("2027-06-01T12:00:00Z");
 
 test.each([every(5 * minute), cron("*/5 * * * *")])(
   "a schedule runs from its start to its end, both included: $kind",
@@ -63,14 +62,4 @@ test("other times begin the count anew, and a skipped time is no run", () => {
   leader.clock.pass(10 * minute);
   expect(times(leader)).toEqual(["12:01", "12:07"]);
   expect(leader.schedule()).toMatchObject({ runs: 1, skipped: { kind: "overlap" } });
-});
-
-test("bounds wait for feature level 7, and raise the version of a snapshot", () => {
-  const bounds = { ...none, runsMax: 1 };
-  expect(new Leader("2027-06-01T12:00:00Z").set({ bounds })).toMatchObject({ code: "not_yet" });
-  const [plain, bounded] = [atNoon(), atNoon()];
-  plain.set({});
-  bounded.set({ bounds });
-  const encoded = [plain, bounded].map(({ state }) => encodeState({ ...state, featureLevel: 5 }));
-  expect(encoded).toMatchObject([{ version: 5 }, { version: appsLevel }]);
 });

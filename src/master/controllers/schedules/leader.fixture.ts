@@ -29,8 +29,7 @@ export const ana = { by: "ana", anyOwner: false, key: null };
 export const owner = { by: "token", anyOwner: true, key: null };
 
 export class Leader {
-  state: State = emptyState(featureLevels[1]);
-  readonly #level: number;
+  state: State = emptyState();
   readonly clock: HandClock;
   /** How far the wall clock has stepped. */
   stepMs = 0;
@@ -45,8 +44,7 @@ export class Leader {
   #waiting: { readonly request: Request; readonly done: (answer: never) => void }[] = [];
   #ids = 0;
 
-  constructor(start: string, level: number = featureLevels[1]) {
-    this.#level = level;
+  constructor(start: string) {
     this.clock = new HandClock(Date.parse(start));
     this.elect();
   }
@@ -94,7 +92,7 @@ export class Leader {
   }
 
   replayed(): State {
-    const state = emptyState(this.#level);
+    const state = emptyState();
     for (const { at, bytes } of this.#journal) {
       openBatch(state, at);
       for (const entry of decodeEntries(bytes, entriesFormat)) apply(state, entry, []);
@@ -172,6 +170,6 @@ export class Leader {
   }
 }
 
-function emptyState(featureLevel: number): State {
-  return Object.assign(createState("test"), { featureLevel });
+function emptyState(): State {
+  return Object.assign(createState("test"), { featureLevel: featureLevels[1] });
 }

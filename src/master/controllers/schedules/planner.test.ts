@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
 import { digest, renewDigestMemory } from "../../../core/digest.ts";
-import { ninthLevel } from "../../../core/masters/feature-level.ts";
 import { taskOrigin } from "../../../core/steps/origin.ts";
 import { pauseAll } from "../../../core/schedules/records.ts";
 import type { State } from "../../../core/state.ts";
@@ -72,7 +71,7 @@ describe("the step keys of a run", () => {
   const seedsOf = (leader: Leader) => leader.jobs().map((job) => taskOrigin(job, 0).seed);
 
   test("are the same after a restore, but not in another cluster", () => {
-    const leader = new Leader(noon, ninthLevel);
+    const leader = new Leader(noon);
     leader.set({});
     const [backup, other] = [leader.replayed(), leader.replayed()];
     leader.clock.pass(minute);
@@ -86,7 +85,7 @@ describe("the step keys of a run", () => {
   });
 
   test("differ from those of a manual run and of a new schedule for the same time", () => {
-    const leader = new Leader(noon, ninthLevel);
+    const leader = new Leader(noon);
     leader.set({ timing: cron("* * * * *") });
     leader.clock.pass(minute);
     const { wall } = leader;
@@ -100,7 +99,7 @@ describe("the step keys of a run", () => {
   });
 
   test("are new when a corrected clock reaches the same time again", () => {
-    const leader = new Leader(noon, ninthLevel);
+    const leader = new Leader(noon);
     leader.set({ timing: cron("0 * * * *") });
     const ms = limits.scheduleStepBackMs + 3 * hour;
     leader.clock.pass(ms);
@@ -288,12 +287,6 @@ describe("changes", () => {
     expect(copy.schedules).toEqual(leader.state.schedules);
     pauseAll(copy, "");
     expect(digest(leader.state, memory)).not.toBe(digestOf(copy));
-  });
-
-  test("no schedule can be set while a master cannot read it", () => {
-    const leader = new Leader(noon);
-    leader.state.featureLevel--;
-    expect(leader.set({})).toMatchObject({ code: "not_yet" });
   });
 
   test("a schedule runs only while its owner has a token that may submit", () => {

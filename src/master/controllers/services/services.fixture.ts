@@ -8,7 +8,6 @@ import { replicasOf, type Replica } from "../../../core/services/replicas.ts";
 import { present } from "../../../core/invariants.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { createLog } from "../../../lib/log.ts";
-import { replicasProtocol } from "../../../protocol/model/services.ts";
 import type { Beat, ServiceLoad, Table } from "../../../protocol/services/gateway-views.ts";
 import type { BeatAnswer, ServiceTerm } from "./service-term.ts";
 import { Services } from "./services.ts";
@@ -102,7 +101,7 @@ export class Leader {
   }
 
   worker(id: string): number {
-    const more = { protocol: replicasProtocol, network: `net of ${id}` };
+    const more = { network: `net of ${id}` };
     return this.batch(() => this.cluster.worker(id, { cpu: 4_000, memory: 4_096_000 }, more));
   }
 

@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-import { ninthLevel } from "../../../core/masters/feature-level.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { tableSchema } from "../../../protocol/services/gateway-views.ts";
 import { Leader } from "./services.fixture.ts";
@@ -98,7 +97,6 @@ test.for([
   ["cordon, silence, uncordon, ping, cordon", "ready"],
 ] as const)("after its worker's %s, a replica is listed as %s", ([story, expected]) => {
   const { leader, worker, states } = serving();
-  leader.cluster.state.featureLevel = ninthLevel;
   const drain = { kind: "drain", worker, exit: false, deadlineMs: 0 } as const;
   const news = { kind: "workerNews", worker, incarnation: "w1-1" } as const;
   for (const event of story.split(", ")) {

@@ -27,7 +27,7 @@ export class BlobCollector {
   }
 
   /** Answers a worker that needs room. */
-  spare(holder: Holder, hashes: readonly string[], bytes = Infinity): void {
+  spare(holder: Holder, hashes: readonly string[], bytes: number): void {
     const { holders, membership } = this.#locations;
     this.#whenDurable(() => {
       const agreed: string[] = [];

@@ -185,7 +185,7 @@ export class BlobTerm {
         const wanted = news.scratch === true ? 1 : 2;
         locations.claim(holder, news.hash, wanted);
         this.#add(holder, news, 0);
-        return this.replication.made(holder, news.hash, wanted, news.n ?? 0);
+        return this.replication.made(holder, news.hash, wanted, news.n);
       }
       case "release":
         return this.#release(holder, unpackHashes(news.hashes));

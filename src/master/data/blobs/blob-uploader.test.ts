@@ -1,5 +1,4 @@
 import { beforeEach, expect, test, vi } from "vitest";
-import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { hashesOf, hashOf, size, World } from "./blobs.fixture.ts";
 
@@ -10,7 +9,7 @@ let uploads: Map<string, (error: Error | undefined) => void>;
 let verified: string[];
 beforeEach(() => {
   [uploads, verified] = [new Map(), []];
-  world = new World(appsLevel, {
+  world = new World({
     takes: (bytes) => bytes <= size,
     take: (one, _size, done) => void uploads.set(one, done),
     verify: (one) => void verified.push(one),
@@ -76,7 +75,7 @@ test("an upload that ends after its term secures nothing", () => {
 test("scratch data and a blob that is too large stay on workers, and only the latter is counted", () => {
   const [a, b] = [world.join("a"), world.join("b")];
   a.made(hash, true);
-  a.say({ kind: "made", seen: 0, hash: hashOf(1), size: size + 1 });
+  a.say({ kind: "made", seen: 0, n: 1, hash: hashOf(1), size: size + 1 });
   expect([a.hashesIn("secured"), b.ordered()]).toEqual([[hash], [hashOf(1)]]);
   world.use([hash], 1);
   world.use([hashOf(1)]);

@@ -2,7 +2,6 @@
 
 import { createHash } from "node:crypto";
 import { Cluster } from "../../../core/cluster.fixture.ts";
-import { featureLevels } from "../../../core/masters/feature-level.ts";
 import type { Request } from "../../../core/machine.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
@@ -38,9 +37,8 @@ export class World {
   readonly blobs: Blobs;
   term = 0;
 
-  constructor(level: number = featureLevels[1], store?: BlobPorts["store"]) {
+  constructor(store?: BlobPorts["store"]) {
     this.blobs = new Blobs({ ...this.#ports(), store });
-    this.core.state.featureLevel = level;
     this.elect();
   }
 
@@ -151,7 +149,7 @@ export class Speaker implements BlobLink {
     [this.#world, this.id, this.#term] = [world, id, world.term];
     for (const hash of made) this.made(hash);
     const labels = zone === undefined ? {} : { zone };
-    this.number = world.core.worker(id, undefined, { protocol: 2, hostname: host, labels });
+    this.number = world.core.worker(id, undefined, { hostname: host, labels });
     const { info } = world.core.workerOf(this.number);
     const data = { port: 1, room: { ...room, bytes: roomBytes }, declined };
     const idle = { held: [], started: [], recorded: 0, reports: [] };
@@ -211,7 +209,7 @@ export class Speaker implements BlobLink {
   }
 
   made(hash: string, scratch = false): void {
-    this.say({ kind: "made", seen: 0, hash, size, scratch });
+    this.say({ kind: "made", seen: 0, n: 1, hash, size, scratch });
   }
 
   release(hash: string): void {

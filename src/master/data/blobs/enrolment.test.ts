@@ -1,19 +1,7 @@
 import { expect, test } from "vitest";
-import { dataLevel } from "../../../core/masters/feature-level.ts";
 import { hashOf, World } from "./blobs.fixture.ts";
 
 const hash = hashOf(0);
-
-test("a worker keeps blobs from the moment that the feature level rises", () => {
-  const world = new World(dataLevel - 1);
-  const a = world.join("a", { has: [hash] });
-  world.pass(1_000);
-  expect([a.verdict, a.take("dataOn"), world.blobs.has(hash)]).toEqual([false, [], false]);
-  world.core.state.featureLevel = dataLevel;
-  world.pass(1_000);
-  expect([a.take("dataOn").length, world.blobs.has(hash)]).toEqual([1, true]);
-  expect(world.join("b").verdict).toBe(true);
-});
 
 test("the copies of a worker count only once its port answers", () => {
   const world = new World();

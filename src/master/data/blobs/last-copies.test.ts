@@ -1,7 +1,7 @@
 // What the cluster remembers of workers that are away.
 
 import { beforeEach, expect, test } from "vitest";
-import { dataLevel, appsLevel } from "../../../core/masters/feature-level.ts";
+import { carryHoldersOver } from "../../../core/data/holders.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { hashOf, World, type Speaker } from "./blobs.fixture.ts";
@@ -9,13 +9,12 @@ import { hashOf, World, type Speaker } from "./blobs.fixture.ts";
 const [hash, other] = [hashOf(0), hashOf(1)];
 let world: World;
 
-function begin(level: number): void {
-  world = new World(level);
+beforeEach(() => {
+  world = new World();
   world.core.blobs = world.blobs.facts;
   world.master.hasRoom = false;
   world.use([hash]);
-}
-beforeEach(() => begin(appsLevel));
+});
 
 function pass(ms: number): void {
   world.pass(ms);
@@ -55,12 +54,12 @@ test.each(["one leader", "a restart after the loss", "a power cut of all machine
 );
 
 test("a worker that was away during the upgrade counts as a holder", () => {
-  begin(dataLevel);
   const [b, c] = three();
   for (const one of [b, c]) one.die();
-  expect(encodeState(world.core.state)).toMatchObject({ version: 3 });
-  const master = { id: "m", incarnation: "1", addresses: [], levels: [1, appsLevel] } as const;
-  world.core.ask({ kind: "joinMaster", ...master });
+  // Before level 7, no entry said who holds data.
+  const { state } = world.core;
+  for (const worker of state.workers.values()) delete worker.holdsData;
+  carryHoldersOver({ ...state, featureLevel: 3 }, state.featureLevel);
   restart();
   world.join("d", { roomBytes: 0 });
   pass(60_000);

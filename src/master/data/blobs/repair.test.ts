@@ -108,6 +108,7 @@ test("a blob that only masters keep is copied to a replaced standby", () => {
 });
 
 test("a new leader repairs nothing and misses nothing until all lists are there", () => {
+  world.core.blobs = world.blobs.facts;
   const [, b] = three();
   const other = hashOf(1);
   world.use([other]);

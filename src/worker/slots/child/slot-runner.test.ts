@@ -42,22 +42,6 @@ test.each(["setup", "schema"])(
   },
 );
 
-test("a slot obeys the drop of a worker before 0.7.0, which names no jobs in its frames", async () => {
-  const stage = stageOf();
-  const { runner, rows } = slot("setup");
-  const give = (first: number, inputs: string) =>
-    runner.give({
-      ...{ kind: "give", first, tasks: [first, first + 1], attempts: [1, 1], fences: [7, 7] },
-      inputs: Buffer.from(inputs),
-    });
-  give(1, "1\n2\n");
-  await stage.settingUp;
-  runner.drop(1);
-  give(3, "3\n4\n");
-  stage.setUp();
-  expect((await rows(3)).map(({ seq }) => seq)).toEqual([1, 3, 4]);
-});
-
 test("the outcomes of jobs that yield to each other still share their messages", async () => {
   const { runner, rows, said, buffer } = slot("nothing");
   stageOf();

@@ -13,8 +13,8 @@ import { saltedHash, type ListKind } from "./input-parts.ts";
 export type Path = readonly string[];
 
 /**
- * A container precedes its parts. Workers of 0.8.0 and 0.9.0 take the second element for a default, and restore it if
- * its type fits. So it is null unless they can use it.
+ * A container precedes its parts. Stored records have this layout, in which the second element is null unless it is
+ * the plain value.
  */
 export type Change =
   | readonly [path: Path, value: string | number | boolean | null, kind?: undefined]

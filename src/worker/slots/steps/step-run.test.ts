@@ -15,12 +15,7 @@ const hour = 3_600_000;
 
 function attempt(
   records: StepRecord[] = [],
-  {
-    lingerMs = hour,
-    refusal = undefined as Error | undefined,
-    code = "v1",
-    hasOptions = true,
-  } = {},
+  { lingerMs = hour, refusal = undefined as Error | undefined, code = "v1" } = {},
 ) {
   const leader = { mayLinger: undefined as true | undefined, restarts: 0, onAdd: async () => {} };
   const requests: StepRequest[] = [];
@@ -50,7 +45,6 @@ function attempt(
   const suspendTimeouts = () => () => void leader.restarts++;
   const rest = {
     suspendTimeouts,
-    hasOptions,
     code,
     quietMs: hour,
     overdueMs: 1,
@@ -329,14 +323,3 @@ test("an overdue step whose try cannot be recorded does not override the task's 
   await expect(step).rejects.toMatchObject({ name: "StepOverdue" });
   expect(run.needsRetry).toBe(false);
 });
-
-test.each([{ once: true }, { timeout: "1m" }, { retry: { attempts: 1 } }])(
-  "below feature level 10, the option %j fails the attempt before the step",
-  async (options) => {
-    const { run } = attempt([], { hasOptions: false });
-    let calls = 0;
-    await expect(run.step("a", () => calls++, options)).rejects.toMatchObject({ code: "not_yet" });
-    await expect(run.finish({ value: "caught" })).rejects.toMatchObject({ code: "not_yet" });
-    expect(calls).toBe(0);
-  },
-);

@@ -430,16 +430,6 @@ test("a parent's next attempt gets the failure of an undone child that has begun
   expect(await childOf(parent, "ship", "submitted", 2)).toBe(child);
 });
 
-test("a worker that is too old cannot read the records", async () => {
-  const id = await submit("post");
-  await record(id, start);
-  world.master.loop.peek(({ workers }) =>
-    Object.assign(workers.get(w1)?.info ?? {}, { protocol: 6 }),
-  );
-  const { json } = await world.post("/v1/attempt/steps", { after: 0 }, await running(world, id));
-  expect(json["detail"]).toContain("worker w1 is too old");
-});
-
 test("the list of steps shows a start, and an unknown outcome once its attempt has ended", async () => {
   const id = await submit("post");
   const stepOf = async (job: string) =>
@@ -476,9 +466,6 @@ describe("the claim of a step", () => {
     await failed(id);
     return [(await retry(id, body)).id, (await retry(id, body)).id];
   }
-
-  const holdLevel = (featureLevel: number) =>
-    world.master.loop.peek((state) => Object.assign(state, { featureLevel }));
 
   test.each([{}, { fromStart: true }])(
     "goes to one of two retries with %j that ask at the same time, also if they resend",
@@ -582,22 +569,11 @@ describe("the claim of a step", () => {
     expect([await claim(next.id), await claim(next.id, {}, "mail")]).toEqual(["granted", a]);
   });
 
-  test.each([10, 11])(
-    "stays released for the later retries of one from level %i",
-    async (level) => {
-      holdLevel(level);
-      const id = await failed(await submit("post"), start);
-      world.clock.pass(5);
-      const released = await failed((await retry(id, { from: "publish" })).id);
-      holdLevel(11);
-      expect(await claim(await restartInBulk(released))).toBe("granted");
-    },
-  );
-
-  test("is also decided while the level is held at 10", async () => {
-    holdLevel(10);
-    const [a, b] = await twoRetries();
-    expect([await claim(a), await claim(b)]).toEqual(["granted", a]);
+  test("stays released for later retries", async () => {
+    const id = await failed(await submit("post"), start);
+    world.clock.pass(5);
+    const released = await failed((await retry(id, { from: "publish" })).id);
+    expect(await claim(await restartInBulk(released))).toBe("granted");
   });
 
   test("outlasts a deleted holder that its original names", async () => {
@@ -615,20 +591,6 @@ describe("the claim of a step", () => {
     world.archive.lacks = [{ first: world.archive.added, last: world.archive.added }];
     expect(await claim(next)).toBe(id);
     expect(await claim((await retry(await failed(next), { fromStart: true })).id)).toBe("granted");
-  });
-
-  test("fails the request of an older worker, whose other starts are then not recorded", async () => {
-    const [a, b] = await twoRetries();
-    await claim(a);
-    world.master.loop.peek(({ workers }) =>
-      Object.assign(workers.get(w1)?.info ?? {}, { protocol: 7 }),
-    );
-    const send = () => ask(b, [value("draft"), start, { ...start, name: "mail" }], { request: 1 });
-    expect([await send(), await send()]).toMatchObject([
-      { code: "conflict" },
-      { code: "conflict" },
-    ]);
-    expect(await recordsOf(b)).toBe("value draft, started publish");
   });
 
   test("of an undo is separate from that of its job, and a retry by id releases it", async () => {
