@@ -20,9 +20,6 @@ export interface FedBatch {
   readonly effects: readonly Effect[];
 }
 
-/** The feature level from which every master can open an archive that has only narrow rows. */
-const narrowArchiveLevel = 7;
-
 /**
  * Archives a batch. The position of an effect is its batch's index and its own place in it. Returns the batch's
  * measures, which the leader's metrics also count.
@@ -50,14 +47,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
     case "jobCreated": {
       const job = state.jobs.get(effect.job);
       if (!job) return undefined;
-      const allNew = state.featureLevel >= narrowArchiveLevel;
-      return {
-        kind: "job",
-        job: job.number,
-        facts: factsOf(job),
-        audited: keepsAudit(state),
-        allNew,
-      };
+      return { kind: "job", job: job.number, facts: factsOf(job), audited: keepsAudit(state) };
     }
     case "inputs": {
       const { job, first, count, bytes } = effect;

@@ -224,7 +224,7 @@ class Scenario {
       const labels = { a: String(number % 2), ...(code > 1 ? { b: "x" } : {}) };
       const own = code === 13 ? { childOf: { job: "p", task: 0 } } : {};
       // Until a job says that all masters are new, the archive also keeps the tables of old versions.
-      const made = { queue, labels, own, created: number * 7, allNew: seed.what > 1 };
+      const made = { queue, labels, own, created: number * 7 };
       this.#known.set(number, {
         job: made,
         lines: 0,

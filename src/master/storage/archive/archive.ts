@@ -156,8 +156,6 @@ export interface JobAdded {
   readonly facts: JobFacts;
   /** Whether the cluster identifies its users. If so, the job's timeline row names its submitter. */
   readonly audited: boolean;
-  /** No master of 0.6.0 or older can run in the cluster, so none will open this archive again. */
-  readonly allNew: boolean;
 }
 
 /** The input lines of tasks first … first + count - 1, verbatim. */

@@ -22,12 +22,11 @@ export interface TestJob {
   readonly tasks?: number;
   readonly failed?: number;
   readonly audited?: boolean;
-  readonly allNew?: boolean;
 }
 
 export function jobEvent(job: number, more: TestJob = {}): JobAdded {
-  const { audited = false, allNew = true } = more;
-  return { kind: "job", job, facts: factsOf(job, "waiting", more), audited, allNew };
+  const { audited = false } = more;
+  return { kind: "job", job, facts: factsOf(job, "waiting", more), audited };
 }
 
 /** `more` must name the same kind and own fields as at the job's creation. */

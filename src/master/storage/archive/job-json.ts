@@ -134,11 +134,6 @@ export function bytesOfJob({ own, labels }: Pick<JobFacts, "own" | "labels">): n
   return 230 + own.length + labels.length;
 }
 
-/** What a job adds to that while the archive also writes its JSON and tags for old versions. The numbers are measured. */
-export function bytesOfOldJob({ spec, own, labels }: JobFacts): number {
-  return 550 + spec.length + own.length + 7 * labels.length;
-}
-
 export function encodeJob(number: number, facts: JobFacts): string {
   // `factsOf` wrote these.
   const {

@@ -25,7 +25,7 @@ import {
   type TimelineSpan,
   type CallerJob,
 } from "./archive.ts";
-import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob } from "./job-json.ts";
+import { bytesOfJob, decodeJob, encodeJob } from "./job-json.ts";
 import { errorGroupsOf, firstFailure, previewOf } from "./job-summaries.ts";
 import { MemoryFacts } from "./memory-facts.fixture.ts";
 import { MemoryOutcomes } from "./memory-outcomes.fixture.ts";
@@ -152,7 +152,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
         const { id, queue, labels, task, by } = decodeJob(json);
         const fixed = { number, id, queue, labels, task, by, created: facts.created };
         const row = { ...fixed, state: null, ended: null, endedIndex: null, retired: false, json };
-        const bytes = bytesOfJob(facts) + (event.allNew ? 0 : bytesOfOldJob(facts));
+        const bytes = bytesOfJob(facts);
         this.#jobs.set(number, { row, facts, bytes });
         this.#happened.push({ queue, wall, what: "submitted" });
         return;

@@ -20,6 +20,7 @@ import {
   layouts,
   narrowAgain,
   narrowLayout,
+  narrowOnly,
   narrowTables,
   stepRecords,
   factTables,
@@ -112,7 +113,7 @@ function configure(db: DatabaseSyncInstance, { pagesMax }: ArchiveOptions): void
   if (pagesMax !== undefined) db.exec(`PRAGMA max_page_count = ${pagesMax}`);
 }
 
-function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOptions): void {
+function createOrCheck(db: DatabaseSyncInstance, options: ArchiveOptions): void {
   db.exec("BEGIN IMMEDIATE");
   try {
     const version = Number(single(db, "PRAGMA user_version"));
@@ -120,9 +121,8 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
       if (place < version) continue;
       db.exec(sql);
       // Later layouts read the rows of `meta`, so insert them now.
-      if (place === 0) initialize(db, journalId);
+      if (place === 0) initialize(db, options.journalId);
     }
-    if (version < layouts.length) db.exec(`PRAGMA user_version = ${layouts.length}`);
     const hasAudit = single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'timeline_principal'");
     if (!hasAudit) db.exec(auditColumn);
     db.exec(stepRecords);
@@ -133,12 +133,16 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
     }
     db.exec(factTables);
     db.exec(taskTables);
-    if (version < narrowLayout) prepareNarrow(db);
+    if (version < narrowLayout) convertToNarrow(db);
+    checkJournal(db, options);
     db.exec("COMMIT");
   } catch (error) {
     if (db.isTransaction) db.exec("ROLLBACK");
     throw error;
   }
+}
+
+function checkJournal(db: DatabaseSyncInstance, { path, journalId }: ArchiveOptions): void {
   const owner = String(single(db, "SELECT value FROM meta WHERE key = 'journal_id'"));
   if (owner === journalId) return;
   throw new StoreError("foreign", {
@@ -148,11 +152,12 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
   });
 }
 
-function prepareNarrow(db: DatabaseSyncInstance): void {
+function convertToNarrow(db: DatabaseSyncInstance): void {
   if (!single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'job_rows'")) db.exec(narrowTables);
   const meta = (key: string) => single(db, `SELECT value FROM meta WHERE key = '${key}'`);
   // Old versions move only the watermark.
   if (meta("narrow_at") !== meta("watermark")) db.exec(narrowAgain);
+  db.exec(narrowOnly);
 }
 
 function initialize(db: DatabaseSyncInstance, journalId: string): void {

@@ -10,7 +10,7 @@ import type { JobSpec, Labels } from "../../../../protocol/model.ts";
 import type { Agreed, InputsAdded, JobAdded, JobEnded, JobRow } from "../archive.ts";
 import type { JobCancelledLate, JobTakenOver, OutcomesRecorded, PruneQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
-import { bytesOfOldJob, encodeJob, withLateCancel, withTakeover } from "../job-json.ts";
+import { encodeJob, withLateCancel, withTakeover } from "../job-json.ts";
 import type { JobFacts, JobJson } from "../job-json.ts";
 import { ownOfStored, ownTraits } from "../job-traits.ts";
 import type { JobsKnown, KnownJob } from "../timeline/timeline-builder.ts";
@@ -95,16 +95,13 @@ export class JobTable implements JobsKnown {
     this.drop();
   }
 
-  create({ job, facts, allNew }: JobAdded, wall: number): void {
-    if (allNew) this.#old.giveUp();
-    if (this.#change(job)) return;
-    const row = this.#create(job, facts, wall);
-    if (!allNew) this.#grow(row, bytesOfOldJob(facts));
+  create({ job, facts }: JobAdded, wall: number): void {
+    if (!this.#change(job)) this.#create(job, facts, wall);
   }
 
   /** Returns false if the part does not belong in the job's row. */
   takeInputs({ job, first, count, bytes }: InputsAdded): boolean {
-    const row = first === 0 && this.#fitsRow(bytes) && this.#change(job);
+    const row = first === 0 && bytes.length <= inRowBytesMax && this.#change(job);
     if (!row) return false;
     row.lines = count;
     row.input = bytes;
@@ -114,7 +111,7 @@ export class JobTable implements JobsKnown {
 
   /** Returns false if the block does not belong in the job's row, which may hold only the earliest one. */
   takeBlock({ job, n, worker, block }: OutcomesRecorded, index: number, wall: number): boolean {
-    const row = this.#fitsRow(block) && this.#change(job);
+    const row = block.length <= inRowBytesMax && this.#change(job);
     if (!row || row.block || row.spilled) return false;
     row.block_index = index;
     row.block_n = n;
@@ -123,11 +120,6 @@ export class JobTable implements JobsKnown {
     row.block = block;
     this.#grow(row, block.length);
     return true;
-  }
-
-  /** Old versions look for parts and blocks only in their tables. */
-  #fitsRow(bytes: Uint8Array): boolean {
-    return bytes.length <= inRowBytesMax && !this.#old.isKept;
   }
 
   /** Notes that the job has a row of this size in another table. */
@@ -295,7 +287,6 @@ export class JobTable implements JobsKnown {
   flush(): void {
     for (const row of this.#changed.values()) {
       this.#write(row);
-      if (this.#old.isKept) this.#old.write(this.#toJobRow(row), row);
       if (row.retired) this.#forget(row.number);
       else this.#written.set(row.number, row);
     }

@@ -79,17 +79,13 @@ const attempts = `
 
 export const layouts: readonly string[] = [first, timeline, listed, attempts];
 
-/**
- * Adds who asked for each row of the timeline. It is not a numbered layout, because version 0.1.0 refuses a
- * higher number but works with the extra column. So a master can go back while an upgrade is half done, and an
- * old master can copy a new one's archive.
- */
+/** Adds who asked for each row of the timeline. It is not a numbered layout, so a stored archive may have it or not. */
 export const auditColumn = `
   ALTER TABLE timeline ADD COLUMN principal TEXT NOT NULL DEFAULT '';
   CREATE INDEX timeline_principal ON timeline (principal) WHERE principal <> '';
 `;
 
-/** The columns that hold the fields of a row as JSON. They are in no numbered layout, for the same reason. */
+/** The columns that hold the fields of a row as JSON. They are in no numbered layout either. */
 export const jsonColumns = [
   ["timeline", "trouble"],
   ["timeline", "facts"],
@@ -102,10 +98,7 @@ const sharedTexts = `(
     text TEXT NOT NULL
   ) STRICT`;
 
-/**
- * Gives each job one narrow row (job-row.ts). Old versions ignore these tables, so they are added at once. The
- * number `narrowLayout` follows when the old tables are no longer kept up to date (old-jobs.ts).
- */
+/** Gives each job one narrow row (job-row.ts). An archive below `narrowLayout` may already have these tables. */
 export const narrowTables = `
   -- These jobs are deleted, but may still have blocks, inputs or attempts.
   CREATE TABLE deleted (number INTEGER PRIMARY KEY) STRICT;
@@ -137,6 +130,9 @@ export const narrowTables = `
 
 export const narrowLayout = layouts.length + 1;
 
+/** Ends the conversion to `narrowLayout`. Only the old rows themselves are still read (old-jobs.ts). */
+export const narrowOnly = `DELETE FROM tagged; DELETE FROM tags; PRAGMA user_version = ${narrowLayout}`;
+
 /**
  * Runs if an old version has written to the archive last. The narrow rows are then out of date, and are made again
  * from the old ones, in slices. `old_from` is the number at which that continues.
@@ -155,7 +151,7 @@ export const narrowAgain = `
   UPDATE meta SET value = (SELECT value FROM meta WHERE key = 'watermark') WHERE key = 'narrow_at';
 `;
 
-/** Only a cluster without old masters has steps, so this needs no numbered layout. `batch` is for a take-back. */
+/** This is in no numbered layout. `batch` is for a take-back. */
 export const stepRecords = `
   CREATE TABLE IF NOT EXISTS step_records (
     seq INTEGER PRIMARY KEY, job INTEGER NOT NULL, task INTEGER NOT NULL, n INTEGER NOT NULL,

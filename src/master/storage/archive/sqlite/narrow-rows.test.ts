@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { totalOf } from "../../../../protocol/apps/task-activity-text.ts";
 import { parseFilter } from "../../../../protocol/filter.ts";
-import type { ArchiveEvent } from "../archive.ts";
+import type { ArchiveEvent, JobRow } from "../archive.ts";
 import { measured, noon, queryOf } from "../conformance-named.fixture.ts";
 import { outcome, outcomesEvent } from "../conformance.fixture.ts";
 import { endEvent, jobEvent, type TestJob } from "../job-events.fixture.ts";
@@ -135,15 +135,6 @@ test("a page stays full when its first jobs are pruned during a pause", async ()
   expect([items.map(({ number }) => number), store.jobs.byNumber(1)]).toEqual([[1, 2, 65_536], []]);
 });
 
-test("jobs that are also written for old versions count for about the room that they take", () => {
-  const empty = store.extent.fileBytes;
-  for (let job = 1; job <= 1_000; job++) add(...wholeLife(job, { allNew: false }));
-  store.commit();
-  const timeline = "SELECT total(pgsize) FROM dbstat WHERE name LIKE 'timeline%'";
-  const taken = store.extent.fileBytes - empty - Number(single(connection.db, timeline));
-  expect(taken / store.extent.bytes).toBeCloseTo(1, 0);
-});
-
 test("a label is found only by its own name, whatever its name and value look like", async () => {
   const value = 'a","b":"ä\\ \' $.x';
   add(jobEvent(1, { labels: { "a.b:c": value } }), jobEvent(2, { labels: { b: value, n: "7" } }));
@@ -171,41 +162,13 @@ test("taking back empties what a row has got since, and a reused number finds no
   expect([await listed("label.order=A-3"), await listed("label.order=B")]).toEqual([[], [3]]);
 });
 
-test("old versions can use the archive until a job says that all masters are new", () => {
-  const old = { allNew: false, labels: { team: "film" } };
-  add(...wholeLife(1, old), jobEvent(2, old));
-  add(jobEvent(3, { ...old, own: { unique: "u" } }));
-  store.commit();
-  add(endEvent(2, "failed", old));
-  pruneAll(15);
-  const tags = connection.db.prepare(
-    "SELECT name, n0, n2, (SELECT count(*) FROM tagged WHERE tag = id) FROM tags ORDER BY name",
-  );
-  tags.setReturnArrays(true);
-  expect(tags.all()).toEqual([
-    ["", 1, 1, 2],
-    ["\nteam=film", 1, 1, 2],
-    ["\nunique u", 1, 0, 1],
-    ["film\n", 1, 1, 2],
-    ["film\nteam=film", 1, 1, 2],
-    ["film\nunique u", 1, 0, 1],
-  ]);
-  const json = single(connection.db, "SELECT json FROM jobs WHERE number = 2");
-  expect(json).toBe(store.jobs.byNumber(2)[0]?.json);
-  expect(single(connection.db, "PRAGMA user_version")).toBe(4);
-  add(jobEvent(4));
-  store.commit();
-  expect(single(connection.db, "PRAGMA user_version")).toBe(5);
-});
-
 test("the jobs of an old version are indexed in slices, and a kill in between loses none", async () => {
   const numbers = [1, 2, 3, 4, 5, 6, 7];
-  add(...numbers.slice(0, 6).flatMap((job) => wholeLife(job, { allNew: false })));
-  add(jobEvent(7, { allNew: false }));
+  add(...numbers.slice(0, 6).flatMap((job) => wholeLife(job)));
+  add(jobEvent(7));
   store.commit();
   const before = numbers.flatMap((job) => store.jobs.byNumber(job));
-  // An old version has run since.
-  connection.db.exec("UPDATE meta SET value = value + 1 WHERE key = 'watermark'");
+  storeAsOldVersion(before);
   restart();
   expect(rowsIn("job_rows")).toBe(0);
   expect(store.jobs.byPrefix("0000000000000005")).toEqual([before[4]]);
@@ -225,6 +188,20 @@ test("the jobs of an old version are indexed in slices, and a kill in between lo
   pruneAll(15);
   expect(["jobs", "inputs", "blocks"].map(rowsIn)).toEqual([1, 0, 0]);
 });
+
+/** Leaves these jobs, their inputs and their blocks where 0.6.0 kept them. */
+function storeAsOldVersion(jobs: readonly JobRow[]): void {
+  const copy = connection.db.prepare(`INSERT INTO jobs
+    SELECT number, id, ?, labels, state, retired, created, ended, ended_index, bytes, ?, failures, ?, ?
+    FROM job_rows WHERE number = ?`);
+  for (const { queue, json, task, by, number } of jobs) copy.run(queue, json, task, by, number);
+  connection.db.exec(`
+    INSERT INTO inputs SELECT number << 24, lines, input FROM job_rows WHERE input NOT NULL;
+    INSERT INTO blocks SELECT (block_index << 20) + number, number, 0, 1, block_wall, worker, block
+      FROM job_rows WHERE block NOT NULL;
+    UPDATE meta SET value = value + 1 WHERE key = 'watermark';
+    PRAGMA user_version = 4`);
+}
 
 test("a spec travels to the thread once, and again after many others", () => {
   const writer = new PackWriter();

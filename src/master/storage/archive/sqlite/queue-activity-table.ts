@@ -41,7 +41,7 @@ export class QueueActivityTable {
     this.drop();
   }
 
-  /** Keeps the peak of each bucket. It has a table of its own, because 0.7.0 writes whole rows of the other. */
+  /** Keeps the peak of each bucket. It has a table of its own. */
   sample(wall: number, backlogs: Backlogs): void {
     const { addPeak, removePeaksBefore } = this.#statements;
     for (const { stepMs, points } of Object.values(activitySpans)) {
@@ -77,7 +77,7 @@ export class QueueActivityTable {
   }
 }
 
-/** The schema calls a bucket a step, and older releases read it. */
+/** The stored schema calls a bucket a step. */
 function prepareAll({ db }: ArchiveConnection) {
   const more = [0, 1, 2, 3].map((state) => `n${state} = n${state} + excluded.n${state}`);
   const inBucket = (column: string) => `${column} BETWEEN $from AND $to`;

@@ -14,7 +14,7 @@ import { Worker } from "node:worker_threads";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { parseFilter } from "../../../../protocol/filter.ts";
 import { encodeOutcomes } from "../../../../protocol/outcome-block.ts";
-import { openArchiveConnection, single } from "./connection.ts";
+import { openArchiveConnection } from "./connection.ts";
 import { layouts } from "./layouts.ts";
 import { ArchiveStore } from "./store.ts";
 import type { Archive, ArchiveEvent } from "../archive.ts";
@@ -291,19 +291,6 @@ test("an archive of the first layout is brought up to date, and its jobs are fou
   expect(archive.watermark).toBe(4);
   const page = await archive.jobs({ ...newest, terms: parseFilter("jobs", "task:cut by:ana", 0) });
   expect(page).toMatchObject({ total: 1, items: [{ number: 1, task: "cut", by: "ana" }] });
-});
-
-test("an archive with the audit's column can still be used by version 0.1.0", () => {
-  firstLayout();
-  const { db } = openArchiveConnection({ path, journalId });
-  try {
-    expect(single(db, "PRAGMA user_version")).toBe(4);
-    db.exec(`INSERT INTO timeline (at, wall, kind, many, level, text, job, worker, queue, master)
-      VALUES (1, 1, 'worker.joined', 0, 'info', '', '', 'w1', '', '')`);
-    expect(single(db, "SELECT principal FROM timeline")).toBe("");
-  } finally {
-    db.close();
-  }
 });
 
 test("rows that an older version wrote get their facts from their words", () => {

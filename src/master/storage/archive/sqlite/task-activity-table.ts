@@ -141,7 +141,7 @@ export class TaskActivityTable {
   }
 }
 
-/** The schema calls a bucket a step, and older releases read it. */
+/** The stored schema calls a bucket a step. */
 function prepareAll({ db }: ArchiveConnection) {
   return {
     bucket: db.prepare("SELECT json FROM task_steps WHERE ms = ? AND step = ?"),

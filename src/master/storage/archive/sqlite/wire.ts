@@ -122,7 +122,6 @@ export class PackWriter {
     switch (event.kind) {
       case "job":
         out.byte(event.audited ? 1 : 0);
-        out.byte(event.allNew ? 1 : 0);
         return this.#facts(event.facts);
       case "inputs":
         out.varint(event.first);
@@ -265,7 +264,6 @@ export class PackReader {
           kind,
           job,
           audited: from.byte() === 1,
-          allNew: from.byte() === 1,
           facts: this.#facts(),
         };
       case "inputs":
