@@ -17,6 +17,7 @@ import {
 } from "./tidy/documents.ts";
 import { checkFolderCircles } from "./tidy/folders.ts";
 import { checkLayers } from "./tidy/layers.ts";
+import { checkFeatureLevels } from "./tidy/levels.ts";
 import { checkDeadFiles, checkPackages } from "./tidy/modules.ts";
 import { checkFaultTests, checkRuleTests } from "./tidy/named-tests.ts";
 import { checkPlatform } from "./tidy/platform.ts";
@@ -42,6 +43,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["every known fault names a test that is marked as failing", checkFaultTests],
   ["every cited document is in the repository", checkCitedDocuments],
   ["the core has no clock, chance, locale or waiting", checkCoreWords],
+  ["the core compares feature levels in one place", checkFeatureLevels],
   ["no code parses a message of Skein", checkParsedSentences],
   ["only one module detects the operating system", checkPlatform],
   ["every file is imported or started by someone", checkDeadFiles],

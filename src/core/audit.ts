@@ -56,7 +56,7 @@ export function audited<R extends Audited, A>(
   return answer;
 }
 
-/** With only the cluster's own token there is nobody to tell apart. Both conditions imply feature level 2. */
+/** With only the cluster's own token there is nobody to tell apart. */
 export function keepsAudit(state: State): boolean {
   return state.pin !== null || state.tokens.size > 0;
 }

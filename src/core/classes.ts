@@ -4,7 +4,7 @@
 // Placement tries only the first jobs of a class, because the others would fit no better. That is not true of
 // parents that a worker has enough of (F8). So they are set apart, in a class that lasts while any of them is ready.
 //
-// Nor is it true of jobs that may not use an older version (U11) or an older worker (Q22), or of retries that avoid
+// Nor is it true of jobs that may not use an older version (U11), or of retries that avoid
 // workers (S16). Those are split off into one class per restriction. Its key extends their `parentKey`, so they never
 // need to be set apart as well.
 
@@ -110,6 +110,7 @@ const splitMark = "\n+";
 const versionMark = `${splitMark}version `;
 
 /** Gangs are never split, because each is placed by itself. */
+/** No worker is excluded for `once`, but snapshots store the keys of classes, so the split remains. */
 function onceKey({ hasOnce, gang }: Job): string {
   return hasOnce && !gang ? `${splitMark}once` : "";
 }

@@ -3,12 +3,10 @@ import type { JobSpec } from "../protocol/model.ts";
 import { Cluster, lines } from "./cluster.fixture.ts";
 import { digestOf } from "./digest.ts";
 import { FlowCluster } from "./flows/flows.fixture.ts";
-import { appsLevel } from "./masters/feature-level.ts";
 import { decodeState, encodeState } from "./snapshot.ts";
 
 function sharing(cpu: number) {
   const cluster = new Cluster();
-  cluster.state.featureLevel = appsLevel;
   const worker = cluster.worker("w", { cpu });
   const submit = (tasks: number, spec: Partial<JobSpec> = {}) =>
     cluster.submit({ tasks, spec: { perSlot: 3, ...spec } });
@@ -74,7 +72,6 @@ describe("attempts that share slots", () => {
 
   test("let short children go ahead, however many parents sleep in the slot", () => {
     const cluster = new FlowCluster();
-    cluster.state.featureLevel = appsLevel;
     const worker = cluster.join("w");
     const spec = { task: "parent", perSlot: 200 };
     const parents = Array.from({ length: 100 }, () => cluster.submit({ spec }));
@@ -89,7 +86,6 @@ describe("attempts that share slots", () => {
 
   test("divide the places of one slot by the weights of their queues", () => {
     const cluster = new Cluster();
-    cluster.state.featureLevel = appsLevel;
     cluster.setQueue({ weight: 3_000 }, null, "a");
     const spec = { perSlot: 400 };
     for (const queue of ["a", "b"]) cluster.submit({ tasks: 400, spec: { ...spec, queue } });

@@ -16,11 +16,6 @@ class Tenants extends Cluster {
   started = "";
   readonly running: { job: number; task: number; worker: number }[] = [];
 
-  constructor() {
-    super();
-    this.state.featureLevel = 7;
-  }
-
   override ask: Cluster["ask"] = (request) => {
     const answer = super.ask(request);
     for (const entry of this.entries) {

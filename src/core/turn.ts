@@ -63,11 +63,6 @@ export function emit(turn: Turn, entry: Entry): void {
   if (needed > featureLevel) {
     broken(`${entry.kind} v${entry.v} needs feature level ${needed}, not ${featureLevel}`);
   }
-  emitAtAnyLevel(turn, entry);
-}
-
-/** Only for a turn whose batch goes to no journal. */
-export function emitAtAnyLevel(turn: Turn, entry: Entry): void {
   if (turn.entries.length === 0) openBatch(turn.state, turn);
   turn.entries.push(entry);
   turn.fold(turn.state, entry, turn.effects);

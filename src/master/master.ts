@@ -2,7 +2,7 @@
 //
 // 1. Open the data directory, the journal and this master's own files (wiring/stores.ts).
 // 2. Load the state, create the parts and connect them (wiring/wiring.ts).
-// 3. Check that no other process runs as this master, and take the cluster's key (masters/keying.ts).
+// 3. Check that no other process runs as this master and none is too old, and take the cluster's key (masters/keying.ts).
 // 4. Serve the API, the workers and the other masters on one port (api/serve.ts).
 // 5. Follow the leader, or campaign if there is none. From here on, deciding/loop/loop.ts drives the master.
 // 6. When told to stop, hand over leadership, and close everything in reverse order.
@@ -16,7 +16,7 @@ import { databaseOf } from "../journal/postgres/database.ts";
 import { delay } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
 import { bytesUnpacked } from "../core/footprint.ts";
-import { checkLevelCap, levelsWith } from "../core/masters/feature-level.ts";
+import { checkLevelCap, levelsWith, lowestLevelCap } from "../core/masters/feature-level.ts";
 import { regularWorkers } from "../core/on-worker.ts";
 import type { State } from "../core/state.ts";
 import { Closer } from "../lib/closer.ts";
@@ -49,6 +49,7 @@ import {
   workersNeedingTls,
 } from "./masters/keying.ts";
 import { handOver } from "./masters/leading/hand-over.ts";
+import { checkNoneIsOlder } from "./masters/older-masters.ts";
 import type { RunningMaster, Unfinished } from "./running-master.ts";
 import {
   checkName,
@@ -174,8 +175,9 @@ export async function leadUnserved<T>(
 ): Promise<T> {
   await using opening = new Closer();
   const { master, dir, stopped } = await loadFolder(options, opening);
-  // This election must not raise the feature level, which the cluster's own masters may want to cap.
-  const levels = [master.identity.levels[0], master.loop.peek((state) => state.featureLevel)];
+  // This election must leave the cluster's own masters the choice of a cap.
+  const level = master.loop.peek((state) => Math.max(state.featureLevel, lowestLevelCap));
+  const levels = [master.identity.levels[0], level];
   Object.assign(master.identity, { levels });
   await tryBucket(master);
   await shareSizes(master, dir.own, options);
@@ -229,6 +231,8 @@ async function loadFolder(options: MasterOptions, opening: Closer) {
   const check = async () => {
     const name = database && (await checkName(database, options));
     const others = await checkNobodyElse(elsewhere(options, dir, master), name);
+    const tooOld = master.loop.peek((state) => checkNoneIsOlder(state, others));
+    if (tooOld) throw toError(tooOld);
     // This comes last, so that a master that must not run here does not name the cluster.
     if (database) await claimName(database, options);
     return others;

@@ -34,7 +34,7 @@ export function takeOverCluster({ url, name, force }: RenameOptions): Promise<Re
   return withPostgres(url, async (database) => {
     const formerName = await findName(database);
     const wasDone = formerName === name;
-    // Masters of 0.9.0 write no memo.
+    // A database that 0.9.0 used last has no memo.
     const bucket =
       (await readMemos(database)).get("bucket") ?? (await readCheckpoints(database))[0]?.bucket;
     if (bucket !== undefined && !force && !wasDone) throw sharesBucket(bucket);

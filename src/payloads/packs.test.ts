@@ -10,9 +10,9 @@ import { openPayloadStore, type PayloadStore } from "./payload-store.ts";
 
 const sha = (content: string) => hash("sha256", content);
 
-function add(store: PayloadStore, contents: readonly string[], mayPack = true) {
+function add(store: PayloadStore, contents: readonly string[]) {
   const all = contents.map((content) => Buffer.from(content));
-  return store.addAll(all, { maxBytes: 100, mayPack });
+  return store.addAll(all, { maxBytes: 100 });
 }
 
 async function contentOf(store: PayloadStore, content: string) {

@@ -76,8 +76,6 @@ export interface PutOptions {
 
 export interface AddAllOptions {
   readonly maxBytes: number;
-  /** Lets the payloads share a file, which versions before 0.10.0 cannot read. */
-  readonly mayPack: boolean;
 }
 
 export interface PayloadStoreOptions {
@@ -184,12 +182,12 @@ class DiskStore implements PayloadStore {
     }
   }
 
-  async addAll(all: readonly Uint8Array[], { maxBytes, mayPack }: AddAllOptions) {
+  async addAll(all: readonly Uint8Array[], { maxBytes }: AddAllOptions) {
     if (all.some(({ length }) => length > maxBytes)) throw tooLarge(unnamed, maxBytes);
     const named = all.map((bytes) => [hashOf("sha256", bytes), bytes] as const);
     const fresh = new Map(named.filter(([hash]) => !this.has(hash)));
     const total = [...fresh.values()].reduce((sum, { length }) => sum + length, 0);
-    if (mayPack && fresh.size > 1 && fresh.size <= packPayloadsMax && total <= packBytesMax)
+    if (fresh.size > 1 && fresh.size <= packPayloadsMax && total <= packBytesMax)
       await this.#pack(fresh);
     // This stores what was not packed, and what was freed meanwhile.
     await Promise.all(named.map(([hash, bytes]) => this.put(hash, bytes, { maxBytes })));

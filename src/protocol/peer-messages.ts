@@ -5,7 +5,7 @@
 // payload copy), and it may arrive late, twice, or never. See docs/internals/protocol-of-masters.md.
 
 import type { ArchiveGaps } from "./masters/archive-gaps.ts";
-import type { Incarnation, PayloadHash, WorkerNumber } from "./ids.ts";
+import type { Incarnation, PayloadHash } from "./ids.ts";
 import type { FeatureLevels, Facts } from "./model/cluster.ts";
 
 export const peerProtocol = { min: 1, max: 1 } as const;
@@ -15,7 +15,7 @@ export interface PeerIdentity {
   readonly id: string;
   readonly incarnation: Incarnation;
   readonly version: string;
-  /** The release of the time zone data in the sender's Node, such as "2025c". Since 0.7.0. */
+  /** The release of the time zone data in the sender's Node, such as "2025c". */
   readonly tzdata?: string | undefined;
   /** The feature levels that the sender can read and write. */
   readonly levels: FeatureLevels;
@@ -43,18 +43,18 @@ export interface PeerStanding {
   readonly snapshot: number;
   /** The index of a batch whose digest differs from the standby's even after recomputing it, or 0. */
   readonly doubts: number;
-  /** The standby's wall clock at the time of sending. Masters before 0.6.0 neither send nor read it. */
-  readonly wall?: number;
-  /** The standby's own troubles, until the journal has them and they are over. Also since 0.6.0. */
-  readonly troubles?: readonly PeerTrouble[];
-  /** Absent if the archive is complete. Masters up to 0.7.0 neither send nor read it. */
+  /** The standby's wall clock at the time of sending. */
+  readonly wall: number;
+  /** The standby's own troubles, until the journal has them and they are over. */
+  readonly troubles: readonly PeerTrouble[];
+  /** Absent if the archive is complete. */
   readonly gaps?: ArchiveGaps | undefined;
-  /** The limits of the standby's process and of its heap. Masters before 0.8.0 neither send nor read them. */
-  readonly memoryBytes?: number;
-  readonly heapBytes?: number;
-  /** Absent if the standby could not take over. Masters up to 0.9.0 neither send nor read it. */
+  /** The limits of the standby's process and of its heap. */
+  readonly memoryBytes: number;
+  readonly heapBytes: number;
+  /** Absent if the standby could not take over. */
   readonly reach?: WorkerReach | undefined;
-  /** The first batch of a loss that the journal has not recorded (X30). Also since 0.10.0. */
+  /** The first batch of a loss that the journal has not recorded (X30). */
   readonly lost?: number | undefined;
 }
 
@@ -71,7 +71,7 @@ export interface PeerTrouble {
   readonly level: "warn" | "bad";
   readonly text: string;
   readonly hint: string | null;
-  /** Masters before 0.7.0 neither send nor read them. */
+  /** Only some kinds of trouble have them. */
   readonly facts?: Facts;
   /** How long ago it was first seen, and last seen. */
   readonly firstMs: number;
@@ -85,20 +85,13 @@ export interface PeerHave {
   readonly applied: number;
 }
 
-/** Answers `whoHears` with the workers that have a session with the standby. */
-export interface PeerHears {
-  readonly kind: "hears";
-  readonly ask: number;
-  readonly workers: readonly WorkerNumber[];
-}
-
 /** The sender is exiting or following another leader. This is handled like a dropped connection. */
 export interface PeerGoodbye {
   readonly kind: "goodbye";
   readonly reason: string;
 }
 
-export type FromStandby = PeerHello | PeerStanding | PeerHave | PeerHears | PeerGoodbye;
+export type FromStandby = PeerHello | PeerStanding | PeerHave | PeerGoodbye;
 
 // ── leader to standby ────────────────────────────────────────────────────────────────────
 
@@ -119,7 +112,7 @@ export interface PeerAppended {
   readonly index: number;
   /**
    * True if the batch is a renewal that has just been stored. The leader then sends false as it begins to append anything
-   * but another renewal. Heartbeats and versions before 0.8.0 leave it out.
+   * but another renewal. Heartbeats leave it out.
    */
   readonly isIdle?: boolean | undefined;
 }
@@ -135,13 +128,6 @@ export interface PeerFetch {
   readonly after: number;
 }
 
-/** Asks which of these silent workers have a session with the standby. Only leaders up to 0.9.0 send it. */
-export interface PeerWhoHears {
-  readonly kind: "whoHears";
-  readonly ask: number;
-  readonly workers: readonly WorkerNumber[];
-}
-
 /** The two masters are incompatible, and the connection is closed. */
 export interface PeerRefuse {
   readonly kind: "refuse";
@@ -150,12 +136,6 @@ export interface PeerRefuse {
   readonly message: string;
 }
 
-export type ToStandby =
-  | PeerWelcome
-  | PeerAppended
-  | PeerFetch
-  | PeerWhoHears
-  | PeerRefuse
-  | PeerGoodbye;
+export type ToStandby = PeerWelcome | PeerAppended | PeerFetch | PeerRefuse | PeerGoodbye;
 
 export type PeerMessage = FromStandby | ToStandby;

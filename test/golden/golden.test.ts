@@ -2,11 +2,13 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { digestOf } from "../../src/core/digest.ts";
 import { entryLevels, levelOf } from "../../src/core/masters/level-table.ts";
 import { decodeState, encodeState } from "../../src/core/snapshot.ts";
 import { createState, type State } from "../../src/core/state.ts";
 import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
 import { createDigestCheck, foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
+import { decodeWhole, encodeSnapshot } from "../../src/master/storage/snapshots/snapshot-state.ts";
 import { replay, unpackBatches, untold } from "./golden.ts";
 
 const folder = new URL(".", import.meta.url);
@@ -47,6 +49,16 @@ describe("golden journals", () => {
       foldBatch(state, batch, check);
       const loaded = decodeState(encodeState(state));
       expect(storedOf(loaded), `batch ${batch.index}`).toEqual(storedOf(state));
+    }
+  });
+
+  it.for(releases)("a snapshot of any state in the journal of %s has its digest", (release) => {
+    const batches = unpackBatches(read(`${release}.journal`));
+    const state = createState(batches[0]?.journalId ?? "");
+    for (const batch of batches) {
+      foldBatch(state, batch, () => {});
+      const loaded = decodeWhole(Uint8Array.from(encodeSnapshot(state)));
+      expect(digestOf(loaded), `batch ${batch.index}`).toBe(digestOf(state));
     }
   });
 

@@ -49,7 +49,7 @@ test.skipIf(!mayPlugIn)(
     const add = (...texts: string[]) =>
       store.addAll(
         texts.map((text) => Buffer.from(text)),
-        { maxBytes: 1, mayPack: true },
+        { maxBytes: 1 },
       );
     const [freed = "", ...kept] = await add("a", "b", "c");
     await store.delete([freed]);

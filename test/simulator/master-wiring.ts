@@ -260,10 +260,13 @@ function createPeers(
       watermark: master.disk.archive.watermark,
       snapshot: master.disk.newest?.index ?? 0,
       doubts: parts().loop.doubts,
+      wall: Math.floor(process.clock.wall()),
+      troubles: [],
+      memoryBytes: 2 ** 40,
+      heapBytes: 2 ** 40,
       ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
       ...offeredReach(parts()),
     }),
-    heard: (workers) => parts().loop.peek((state) => parts().sessions.hears(state, workers)),
     dial: (address, events) => {
       const target = world.masterAt(address);
       return dialPeer(world, {

@@ -4,7 +4,6 @@
 import { workerOf } from "../../src/core/columns.ts";
 import type { Assigned, AttemptFailed, Entry } from "../../src/core/entry.ts";
 import { placesOf } from "../../src/core/hosted/places.ts";
-import { ninthLevel } from "../../src/core/masters/feature-level.ts";
 import { isSuitable } from "../../src/core/placement/filters.ts";
 import type { Job, State, Worker } from "../../src/core/state.ts";
 import { limits } from "../../src/protocol/limits.ts";
@@ -34,7 +33,7 @@ export class PlacementChecker {
 
   /** Returns what is wrong with the entry, if anything. */
   before(state: State, entry: Entry): string | undefined {
-    if (this.#isRewound || state.featureLevel < ninthLevel) return undefined;
+    if (this.#isRewound) return undefined;
     if (this.#versions.size > 0) this.#noteActive(state);
     if (entry.kind === "assigned") return this.#assigned(state, entry);
     if (entry.kind === "attemptFailed") this.#failed(state, entry);

@@ -9,6 +9,7 @@ import { whatIf } from "../../src/master/past/replay/what-if.ts";
 import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
 import type { WhatIfView } from "../../src/protocol/past/what-if-routes.ts";
 import { unpackBatches } from "../golden/golden.ts";
+import { batchesOf } from "../released/releases.ts";
 import { firstDataSeed } from "./data/knobs.ts";
 import { applyLimits } from "./knobs.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
@@ -25,6 +26,18 @@ it.each([
 ])("the history of seed %i is replayed, from its beginning and from its middle", async (seed) => {
   for (const view of await replaysOfSeed(seed)) expectNearReality(view);
 });
+
+it.each(["0.1.0", "0.6.0", "0.8.0", "0.10.0"] as const)(
+  "the history of %s is replayed, although no leader decides at its level anymore",
+  async (release) => {
+    const stored = await batchesOf(release);
+    const [view] = await replaysOf(
+      stored.map((batch) => ({ ...batch, entries: decodeEntries(batch.bytes, batch.format) })),
+    );
+    expect(view.really.tasks).toBeGreaterThan(0);
+    expectNearReality(view);
+  },
+);
 
 // The job's failing task was sent ahead, and was reported in one batch with seven that succeeded. The journal does not
 // say when each of them ran. In the replay, an idle worker takes over the failing task, which then cancels some of them.

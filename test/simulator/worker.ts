@@ -1,7 +1,6 @@
 // A simulated worker: the real agent, with simulated sessions, slots and spool around it.
 
 import { protocolVersion } from "../../src/protocol/messages.ts";
-import { runProtocol } from "../../src/protocol/run-message.ts";
 import type { MasterMessage, WorkerMessage, WorkerReport } from "../../src/protocol/messages.ts";
 import { stepsLabel } from "../../src/protocol/model.ts";
 import type { JournalPosition } from "../../src/protocol/model/cluster.ts";
@@ -304,8 +303,7 @@ function infoOf(
     id,
     incarnation,
     version: "0.0.0",
-    // Some lives get their orders in the long form, as older workers do.
-    protocol: life % 3 === 2 ? runProtocol - 1 : protocolVersion,
+    protocol: protocolVersion,
     hostname: id,
     pid: life,
     node: "v0",

@@ -19,6 +19,7 @@ import {
 import { checkFolderCircles } from "./folders.ts";
 import { importsOf } from "./imports.ts";
 import { checkLayers } from "./layers.ts";
+import { checkFeatureLevels } from "./levels.ts";
 import { checkDeadFiles, checkPackages } from "./modules.ts";
 import { checkFaultTests, checkRuleTests } from "./named-tests.ts";
 import { checkParsedSentences } from "./sentences.ts";
@@ -407,6 +408,17 @@ it.each([
   ['import { createServer, type IncomingMessage } from "node:http";', 0],
 ])("%s uses %i foreign HTTP clients", (text, count) => {
   expect(found(checkHttpClients, { "src/sdk/a.ts": text })).toHaveLength(count);
+});
+
+it.each([
+  ["jobs/stop.ts", "if (state.featureLevel >= 12) stop();", 1],
+  ["jobs/stop.ts", "const { featureLevel, jobs } = state;", 1],
+  ["digest.ts", "const parts = [state.featureLevel >= 7];", 1],
+  ["digest.ts", "const parts = [state.featureLevel, state.term];", 0],
+  ["apply.ts", 'const isRaise = kind === "featureLevel";', 0],
+  ["masters/old-rules.ts", "const isNew = state.featureLevel >= 12;", 0],
+])("the feature level in the core's %s: %s", (file, text, count) => {
+  expect(found(checkFeatureLevels, { [`src/core/${file}`]: text })).toHaveLength(count);
 });
 
 describe("parsed sentences", () => {

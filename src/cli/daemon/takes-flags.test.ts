@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { takesOf } from "./takes-flags.ts";
 
-test("a worker without these options says nothing, so that older masters accept it", () => {
+test("a worker without these options says nothing", () => {
   expect(takesOf({})).toBeUndefined();
   expect(takesOf({ queue: ["a", "b", "a"], priorityMin: 0 })).toEqual({
     queues: ["a", "b"],

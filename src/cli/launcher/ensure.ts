@@ -14,7 +14,7 @@ import { readSavedText } from "../../lib/files/saved-text.ts";
 import { writeWholeSync } from "../../lib/files/whole-file.ts";
 import { engineName, isPostgresUrl, readJournalUrl, readMovedTo } from "../../lib/journal-file.ts";
 import { leftAddresses } from "../../lib/master-addresses.ts";
-import { version } from "../../lib/version.ts";
+import { isOlder, version } from "../../lib/version.ts";
 import { httpTransport } from "../../link/http-transport.ts";
 import { levelCaps } from "../../master/installation.ts";
 import { plainAppName } from "../../protocol/access/app-scope.ts";
@@ -30,7 +30,7 @@ import { featureLevelOf } from "../daemon/level-flag.ts";
 import { diskFull, isDiskFull, prepareFolder } from "./folder.ts";
 import { launchedId, lockLauncher, logFile, lookMs, readLauncherFile } from "./launched.ts";
 import { readLaunched, runningLaunched } from "./launched.ts";
-import { isOlder, stopIfOutdated } from "./replace.ts";
+import { stopIfOutdated } from "./replace.ts";
 import { memoryIn, startDetached, type Detached, type StartOptions } from "./start.ts";
 
 export interface EnsureOptions extends StartOptions {
@@ -47,8 +47,6 @@ export interface Ensured {
   readonly ignored?: string | undefined;
 }
 
-/** The first version with the role `app`. */
-const appsSince = "0.8.0";
 /** How long a master that holds the lock may refuse connections. One that has halted needs a moment to exit. */
 const refusedMs = 3_000;
 const askMs = 10_000;
@@ -130,9 +128,7 @@ async function findOrStart(options: EnsureOptions): Promise<Ensured> {
     const url = leftAddresses(dataDir).find(({ id }) => id === launchedId)?.url;
     if (url === undefined) continue;
     if (isLaunched) rememberPort(dataDir, url);
-    const result = await admit(url, options).catch((error: unknown) =>
-      transient(error, isLaunched),
-    );
+    const result = await admit(url, options).catch((error: unknown) => transient(error));
     if (!(result instanceof SkeinError)) return result;
     fault = result;
     // The application should learn the cause now, and not when the wait is over.
@@ -174,11 +170,11 @@ async function admit(url: string, { dataDir, app }: EnsureOptions): Promise<Ensu
   const token = readSavedText(join(dataDir, "token")).trim();
   const client = createClient({ masters: [url], token, transport: httpTransport, retryMs: 0 });
   const { version: theirs } = await client.version({ retryMs: 0, signal: soon() });
-  if (app === undefined) return { url };
-  if (isOlder(theirs, appsSince)) {
-    const message = `The master that is running in ${dataDir} has version ${theirs}, but an application's worker needs ${appsSince}.`;
-    throw new SkeinError("not_yet", message, { hint: "Stop that master, or upgrade it." });
+  if (isOlder(theirs, levelCaps.release)) {
+    const message = `The master that is running in ${dataDir} has version ${theirs}, but Skein ${version} needs ${levelCaps.release} or later.`;
+    throw new SkeinError("protocol_version", message, { hint: "Stop that master, or upgrade it." });
   }
+  if (app === undefined) return { url };
   return { url, token: await appToken(client, dataDir, app) };
 }
 
@@ -215,15 +211,13 @@ function soon(): AbortSignal {
 }
 
 /** Returns an error that may pass, and throws any other. */
-function transient(error: unknown, isLaunched: boolean): SkeinError {
+function transient(error: unknown): SkeinError {
   if (error instanceof Error && error.name === "TimeoutError") {
     return new SkeinError("stalled", "It does not respond.");
   }
   if (!(error instanceof SkeinError)) throw error;
-  // In a folder from an older version, a new master first has to raise the feature level.
-  const isEarly = isLaunched && error.code === "not_yet";
   const mayPass = error.kind.retryable || error.code === "outcome_unknown";
-  if (isEarly || mayPass || refusals.includes(error.code)) return error;
+  if (mayPass || refusals.includes(error.code)) return error;
   throw error;
 }
 

@@ -7,7 +7,7 @@ import { limits } from "../../protocol/limits.ts";
 import { prepareFolder } from "./folder.ts";
 import { readLaunched, recordLaunched, runningLaunched } from "./launched.ts";
 import { boundLog, reasonToExit, type Situation } from "./lifetime.ts";
-import { isOlder } from "./replace.ts";
+import { isOlder } from "../../lib/version.ts";
 import { masterEnv } from "./start.ts";
 
 let dir: string;

@@ -10,7 +10,7 @@ import { rmSync } from "node:fs";
 import { join, parse } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import { asError } from "../../lib/as-error.ts";
-import { version } from "../../lib/version.ts";
+import { isOlder, version } from "../../lib/version.ts";
 import { describeInstallation, hasChanged, missingPart } from "../../master/installation.ts";
 import {
   editedScripts,
@@ -53,12 +53,6 @@ function whyOutdated(master: Pick<Launched, "version" | "code">): string | undef
   if (isOlder(master.version, version)) return `it has the older version ${master.version}`;
   const { code } = master;
   return code && hasChanged(code) ? `its code in ${code.root} was deleted or changed` : undefined;
-}
-
-/** A release is newer than its prereleases. */
-export function isOlder(one: string, other: string): boolean {
-  const key = (text: string) => (text.includes("-") ? text : `${text}-z`);
-  return key(one).localeCompare(key(other), "en", { numeric: true }) < 0;
 }
 
 async function obstacleTo(own: Installation, master: Launched, options: StartOptions) {

@@ -3,7 +3,6 @@
 import type { GivenOptions, Manifest, ManifestTask } from "../../protocol/model/apps.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { plainSpec, type Cluster, type Submitted } from "../cluster.fixture.ts";
-import { featureLevels } from "../masters/feature-level.ts";
 import type { Job } from "../state.ts";
 import { namedSpec } from "./named-spec.ts";
 
@@ -35,9 +34,7 @@ export function appWorker(
   id: string,
   manifest: Manifest,
   more: Partial<WorkerInfo> = {},
-  level: number = featureLevels[1],
 ): number {
-  cluster.state.featureLevel = level;
   const answer = cluster.register({ id, protocol: 5, ...more }, { manifest });
   if (!answer.ok) throw new Error(answer.message);
   return answer.worker;

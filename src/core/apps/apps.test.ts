@@ -111,32 +111,12 @@ describe("versions", () => {
     ]);
   });
 
-  test("below level 7 a worker with an app, a named job and a producer's token must wait", () => {
-    const cluster = new Cluster();
-    cluster.state.featureLevel = 6;
-    const early = { code: "not_yet" };
-    expect(cluster.register({ id: "w1" }, { manifest: shop("v1") })).toMatchObject(early);
-    expect(namedSpec(cluster.state, "order", {}, "test")).toMatchObject(early);
-    const token = {
-      hash: "a".repeat(64),
-      name: "web",
-      role: "producer",
-      invitation: false,
-    } as const;
-    const making = { kind: "makeToken", actor: { name: "token" }, ...token } as const;
-    expect(cluster.ask(making)).toMatchObject(early);
-    cluster.state.featureLevel = 7;
-    cluster.ask(making);
-    expect(encodeState(cluster.state)).toMatchObject({ version: 7 });
-  });
-
   test("apps are in the digest, and survive a snapshot", () => {
     const cluster = new Cluster();
     cluster.lose(appWorker(cluster, "w1", shop("v1")));
     appWorker(cluster, "w2", shop("v2", 3));
     const { state } = cluster;
     const stored = encodeState(state);
-    expect(stored).toMatchObject({ version: 9 });
     const copy = decodeState(structuredClone(stored));
     expect([copy.apps, copy.definitions]).toEqual([state.apps, state.definitions]);
     expect(digestOf(copy)).toBe(digestOf(state));

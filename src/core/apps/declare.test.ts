@@ -8,11 +8,6 @@ import { namedSpec } from "./named-spec.ts";
 import { policyOf } from "./policy.ts";
 
 class Shop extends HostedCluster {
-  constructor(level = 9) {
-    super();
-    this.state.featureLevel = level;
-  }
-
   declare(sketches: readonly TaskSketch[], app = "shop") {
     const { tasks } = manifestOf(sketches);
     return this.ask({ kind: "declareTasks", app, tasks, actor: { name: ":app:shop" } });
@@ -89,8 +84,4 @@ test("the declared tasks of an app are limited like those of a version", () => {
   const parts = Math.floor(limits.manifestTasksMax / 200) + 1;
   const answers = Array.from({ length: parts }, (_, n) => cluster.declare(part(n)));
   expect([answers[0], answers.at(-1)]).toMatchObject([{ ok: true }, { code: "conflict" }]);
-});
-
-test("below level 9, a declaration is refused", () => {
-  expect(new Shop(8).declare(["fax"])).toMatchObject({ code: "not_yet" });
 });

@@ -4,7 +4,6 @@ import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { Amounts } from "../../protocol/model.ts";
 import { Cluster, plainSpec } from "../cluster.fixture.ts";
-import { appsLevel } from "../masters/feature-level.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { appWorker, enqueue, manifestOf } from "./apps.fixture.ts";
 
@@ -54,10 +53,4 @@ test("tasks with a memory limit share the cpu, but reserve memory for each value
 test("a value that lacks memory is not starved by the values that have it", () => {
   const { run } = world({ cpu: 1_000, memory: 5_000_000 });
   expect([run("ping", 1), run("export", 1, 5), run("ping", 1)]).toEqual(["a", "r", "r"]);
-});
-
-test("each value is booked separately while a master is too old to do otherwise", () => {
-  const { cluster, run } = world();
-  cluster.state.featureLevel = appsLevel;
-  expect([run("export", 1), run("ping", 1), run("thumb", 1)]).toEqual(["a", "a", "r"]);
 });

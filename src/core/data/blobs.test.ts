@@ -6,46 +6,16 @@ import type { State } from "../state.ts";
 
 const digestOf = (state: State) => digest(state, renewDigestMemory(state));
 
-it("entries and snapshots keep their versions until a blob is named", () => {
+it("entries keep their versions until a blob is named", () => {
   const cluster = dataCluster();
   const newer = () => cluster.entries.filter(({ v }) => v > 1).map(({ kind }) => kind);
   const job = cluster.submit({ tasks: 2, spec: { scratch: false } });
   expect(newer()).toEqual([]);
   cluster.end(job, 0);
   expect(newer()).toEqual([]);
-  expect(encodeState(cluster.state)).toMatchObject({ version: 1 });
-  expect(JSON.stringify(encodeState(cluster.state))).not.toMatch(
-    /"(names|data|copies\w*|nameTimers)"/,
-  );
+  expect(JSON.stringify(encodeState(cluster.state))).not.toMatch(/"(data|copies\w*|nameTimers)"/);
   cluster.end(job, 1, { makes: 1 });
   expect(newer()).toEqual(["outcomes"]);
-  expect(encodeState(cluster.state)).toMatchObject({ version: 3 });
-});
-
-it("while an older master is known, nothing new is written, and refusals name that master", () => {
-  const cluster = dataCluster();
-  cluster.state.featureLevel = 2;
-  cluster.state.masters.set("m2", {
-    id: "m2",
-    incarnation: "1",
-    addresses: [],
-    levels: [1, 2],
-    process: null,
-  });
-  const job = cluster.read([[1]]);
-  cluster.end(job, 0, { lacks: 1 });
-  cluster.wait(10_000);
-  cluster.end(job, 0, { makes: 2 });
-  expect(encodeState(cluster.state)).toMatchObject({ version: 1 });
-  expect([
-    cluster.keep("genome"),
-    cluster.trySubmit({ spec: { scratch: true } }),
-    cluster.ask({ kind: "freeResults", job: job.number, id: job.id }),
-  ]).toMatchObject([
-    { code: "not_yet", message: "Master m2 runs 0.2.0, which cannot read names." },
-    { code: "not_yet" },
-    { code: "not_yet" },
-  ]);
 });
 
 it("only the results of a scratch job have one copy, until something lasting uses them", () => {

@@ -5,14 +5,12 @@ import type { Cluster } from "../cluster.fixture.ts";
 import { dataCluster } from "../data/data-cluster.fixture.ts";
 import { digestOf } from "../digest.ts";
 import { command, FlowCluster } from "../flows/flows.fixture.ts";
-import { appsLevel } from "../masters/feature-level.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
 import { deletedAtOnce } from "./delete.ts";
 
 function setUp() {
   const cluster = new FlowCluster();
-  cluster.state.featureLevel = appsLevel;
   const worker = cluster.join("w1", { cpu: 4_000 });
   return { cluster, worker };
 }
@@ -27,7 +25,6 @@ const deletedIn = ({ effects }: Cluster) =>
 
 test.each([0, limits.finishedMs + 1])("a job that ended %i ms ago goes at once", (ms) => {
   const cluster = dataCluster();
-  cluster.state.featureLevel = appsLevel;
   cluster.keep("genome", [3]);
   const job = cluster.read([[2, 3]]);
   cluster.end(job, 0, { makes: 1 });
@@ -123,26 +120,20 @@ test.each([0, limits.finishedMs + 1])("after %i ms, no snapshot has the deleted 
 
 test("more jobs than one turn retires all go", () => {
   const cluster = new FlowCluster();
-  cluster.state.featureLevel = appsLevel;
   const jobs = Array.from({ length: deletedAtOnce + 50 }, () => cluster.submit());
   remove(cluster, ...jobs);
   cluster.wait(1);
   expect(cluster.state.jobs.size).toBe(0);
 });
 
-test("deleting and keeping wait for the feature level, and a retention is part of the state", () => {
+test("a retention outlasts changes of other settings", () => {
   const cluster = new FlowCluster();
-  const job = cluster.submit();
-  expect(remove(cluster, job)).toMatchObject({ code: "not_yet" });
+  cluster.submit();
   const settings = () => cluster.state.queues.get("q")?.settings;
   const usual = settings();
   cluster.setQueue({ keepMs: 3_600_000 });
-  expect(settings()).toEqual(usual);
-  cluster.state.featureLevel = appsLevel;
-  cluster.setQueue({ keepMs: 3_600_000 });
   cluster.setQueue({ weight: 1000 });
   expect(settings()).toEqual({ ...usual, keepMs: 3_600_000 });
-  expect(encodeState(cluster.state)).toMatchObject({ version: appsLevel });
   cluster.setQueue({ keepMs: null });
   expect(settings()).toStrictEqual(usual);
 });

@@ -2,7 +2,6 @@ import { describe, expect, it } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { drillAmount, drillQueue, drillWorkers } from "../../protocol/model/drills.ts";
 import { lines } from "../cluster.fixture.ts";
-import { pastLevel } from "../masters/feature-level.ts";
 import { tokenStatus } from "../tokens/token-table.ts";
 import { explain } from "../explain/explain.ts";
 import { stuckTasks } from "../explain/stuck.ts";
@@ -13,11 +12,6 @@ const actor = { name: "olga" };
 const plenty = { cpu: 8_000, memory: 8_000_000, license: 8_000 };
 
 class DrillCluster extends ServiceCluster {
-  constructor() {
-    super();
-    this.state.featureLevel = pastLevel;
-  }
-
   begin(id: string, hashes: readonly string[] = []) {
     return this.ask({ kind: "beginDrill", actor, id, argv: ["true"], hashes });
   }
@@ -152,13 +146,6 @@ describe("a drill's tasks", () => {
 
 describe("a drill", () => {
   const hashes = ["1".repeat(64), "2".repeat(64)];
-
-  it("must wait until all masters can read it", () => {
-    const cluster = new DrillCluster();
-    cluster.state.featureLevel = pastLevel - 1;
-    expect(cluster.begin(a)).toMatchObject({ code: "not_yet" });
-    expect(cluster.entries).toEqual([]);
-  });
 
   it("begins once, and a late request does not bring it back", () => {
     const cluster = new DrillCluster();

@@ -12,7 +12,6 @@ const environmentOf = (hash: string) => ({ layers: [{ name: "conda", files: [], 
 
 function start(platforms: string[], tasks: number, spec: Partial<JobSpec> = {}, cpu = 1_000) {
   const cluster = new Cluster();
-  cluster.state.featureLevel = 7;
   for (const [i, platform] of platforms.entries())
     cluster.worker(`w${i + 1}`, { cpu }, { platform, protocol: 99 });
   const { number } = cluster.submit({ tasks, spec: { environment: environmentOf("a"), ...spec } });
@@ -210,7 +209,6 @@ test.each([
 
 test("one failing worker is enough if replicas fill the other", () => {
   const cluster = new ServiceCluster();
-  cluster.state.featureLevel = 7;
   cluster.host("w1", 1, { protocol: 99 });
   cluster.serve(1);
   cluster.host("w2", 1, { protocol: 99 });

@@ -2,14 +2,12 @@ import { beforeEach, expect, test } from "vitest";
 import type { JobSpec } from "../../protocol/model.ts";
 import { Cluster } from "../cluster.fixture.ts";
 import { digestOf } from "../digest.ts";
-import { tenthLevel } from "../masters/feature-level.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
 
 let cluster: Cluster;
 beforeEach(() => {
   cluster = new Cluster();
-  cluster.state.featureLevel = tenthLevel;
 });
 
 const debounce = { unique: "user-7", delayMs: 5_000, delayMaxMs: 12_000 };
@@ -80,8 +78,3 @@ test.for([{ unique: undefined }, { overlap: "replace" }, { overlap: "skip" }] as
     expect(answer).toMatchObject({ code: "invalid", message: expect.stringContaining("delayMax") });
   },
 );
-
-test("a longest wait is refused below its feature level", () => {
-  cluster.state.featureLevel = tenthLevel - 1;
-  expect(cluster.trySubmit({ spec: debounce })).toMatchObject({ code: "not_yet" });
-});

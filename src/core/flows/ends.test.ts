@@ -35,12 +35,6 @@ describe("hooks", () => {
     cluster.end(job, error, 1);
     expect(cluster.letters(hooks)).toBe("wa");
   });
-
-  test("the new options wait for the last master's upgrade", () => {
-    const cluster = withWorker();
-    cluster.state.featureLevel = 4;
-    expect(cluster.trySubmit({ spec: { onFailure: "ask" } })).toMatchObject({ code: "not_yet" });
-  });
 });
 
 describe("held tasks", () => {

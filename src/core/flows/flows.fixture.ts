@@ -1,6 +1,6 @@
 // A cluster for the tests of flows, whose tasks submit children.
 
-import { flowsProtocol, type JobSpec } from "../../protocol/model.ts";
+import { type JobSpec } from "../../protocol/model.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { Cluster, lines, plainSpec, type Submitted } from "../cluster.fixture.ts";
 import { attemptOf, workerOf } from "../columns.ts";
@@ -13,7 +13,7 @@ export class FlowCluster extends Cluster {
   #children = 0;
 
   join(id: string, amounts: WorkerInfo["amounts"] = { cpu: 1_000 }): number {
-    return this.worker(id, amounts, { protocol: flowsProtocol });
+    return this.worker(id, amounts);
   }
 
   /** By default, the current attempt of task 0 submits one task and waits for it. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { outsideSteps } from "../../protocol/model/steps.ts";
-import { eleventhLevel, tenthLevel } from "../masters/feature-level.ts";
+import { featureLevels } from "../masters/feature-level.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { attempts, FlowCluster } from "./flows.fixture.ts";
 import { findMismatches } from "./mismatches.ts";
@@ -21,7 +21,7 @@ function resumeLoop(level: number, [first, ...others]: [string, ...string[]]) {
   iterate(1, first);
   cluster.end(job, endReasons.error.code);
   cluster.wait(1_000);
-  cluster.state.featureLevel = eleventhLevel;
+  cluster.state.featureLevel = featureLevels[1];
   for (const body of others) iterate(2, body);
   const end = { attempt: 2, isLast: true, finishedSteps: [], submitsBeforeResume: 0 };
   const mismatches = findMismatches(decodeState(encodeState(cluster.state)), { ...task, ...end });
@@ -29,12 +29,14 @@ function resumeLoop(level: number, [first, ...others]: [string, ...string[]]) {
 }
 
 test("a snapshot keeps the positions of children between checkpoints", () => {
-  expect(resumeLoop(eleventhLevel, ["a", "a", "a"]).mismatches).toMatchObject([{ kind: "stale" }]);
-  expect(resumeLoop(eleventhLevel, ["a", "b"]).mismatches).toEqual([]);
+  expect(resumeLoop(featureLevels[1], ["a", "a", "a"]).mismatches).toMatchObject([
+    { kind: "stale" },
+  ]);
+  expect(resumeLoop(featureLevels[1], ["a", "b"]).mismatches).toEqual([]);
 });
 
 test("a checkpoint from level 10 is not counted, and the children that it skips are not reported", () => {
-  const { mismatches, family } = resumeLoop(tenthLevel, ["a", "b"]);
+  const { mismatches, family } = resumeLoop(10, ["a", "b"]);
   expect(mismatches).toEqual([]);
   expect(family).not.toHaveProperty("checkpoints");
 });

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { assertState, digestOf } from "../../../test/simulator/check-state.ts";
 import { Random } from "../../../test/simulator/random.ts";
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, flowsProtocol, type JobSpec } from "../../protocol/model.ts";
+import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import { apply } from "../apply.ts";
 import { lines } from "../cluster.fixture.ts";
 import { attemptOf, bytesOfKind, workerOf } from "../columns.ts";
@@ -14,7 +14,6 @@ import { present } from "../invariants.ts";
 import { decide, openTurn, type AnswerOf, type Request } from "../machine.ts";
 import { ownResult } from "./flow.ts";
 import { isAsleep } from "./families.ts";
-import { levelOf } from "../masters/level-table.ts";
 import { tasksOn } from "../on-worker.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job, State } from "../state.ts";
@@ -33,7 +32,7 @@ class History extends GangCluster {
 
   constructor(seed: number) {
     super();
-    if (seed % 2 === 0) this.state.featureLevel = this.standby.featureLevel = levelOf("lent", 2);
+    this.standby.featureLevel = this.state.featureLevel;
     this.#random = new Random(`${seed}`);
   }
 
@@ -67,7 +66,7 @@ class History extends GangCluster {
 
   machine(id: string, incarnation: string): void {
     const amounts = { cpu: 2_000 + 1_000 * this.below(2), gpu: 2_000, memory: 4_000 };
-    this.worker(id, amounts, { protocol: flowsProtocol, incarnation });
+    this.worker(id, amounts, { incarnation });
   }
 
   spec(): Partial<JobSpec> {

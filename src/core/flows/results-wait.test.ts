@@ -1,12 +1,10 @@
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { levelOf } from "../masters/level-table.ts";
 import { aheadDepth } from "../placement/ahead.ts";
 import { FlowCluster } from "./flows.fixture.ts";
 
-function running(tasks: number, level = levelOf("lent", 2)) {
+function running(tasks: number) {
   const cluster = new FlowCluster();
-  cluster.state.featureLevel = level;
   const own = cluster.join("w1");
   const job = cluster.submit({ tasks, spec: { task: "render" } });
   const waits = (task: number, { attempt = 1, worker = own } = {}) =>
@@ -41,8 +39,4 @@ test("a notice that is wrong, repeated or late lends nothing", () => {
   cluster.end(job);
   waits(0);
   expect([cluster.used(own), job.ended, job.flow?.families.size]).toEqual([0, "succeeded", 0]);
-});
-
-test("nothing is lent while an older master may read the journal", () => {
-  expect(running(1, levelOf("lent")).waits(0)).toMatchObject({ code: "not_yet" });
 });

@@ -1,6 +1,6 @@
 // A cluster for the tests of gangs.
 
-import { flowsProtocol, type JobSpec } from "../../protocol/model.ts";
+import { type JobSpec } from "../../protocol/model.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { decodeOutcomes, encodeOutcomes, outcomeItem } from "../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
@@ -27,7 +27,7 @@ export class GangCluster extends FlowCluster {
   }
 
   host(id: string, cpus = 1, more: Partial<WorkerInfo> = {}): number {
-    return this.worker(id, { cpu: cpus * 1_000 }, { protocol: flowsProtocol, ...more });
+    return this.worker(id, { cpu: cpus * 1_000 }, { ...more });
   }
 
   /** Adds the workers w1, w2 and so on, which get the numbers 1, 2 and so on. */

@@ -29,14 +29,6 @@ describe("a gang is refused", () => {
     expect(cluster.state.jobs.size).toBe(0);
   });
 
-  test("while an older master is in the cluster", () => {
-    const cluster = new GangCluster(assertState);
-    cluster.state.featureLevel = 4;
-    expect(cluster.trySubmit({ tasks: 2, spec: { gang: true } })).toMatchObject({
-      code: "not_yet",
-    });
-  });
-
   test.each([1, 1_025])("and cancelled when its parts come to %i tasks", (count) => {
     const cluster = new GangCluster(assertState);
     const job = cluster.submit({ open: true, spec: { gang: true } });
@@ -106,13 +98,9 @@ describe("a gang starts", () => {
     expect(cluster.places(cluster.gang(2, { needs: wish }))).toEqual([2, 3]);
   });
 
-  test("on no worker that is too old, and with no more members than a worker has slots", () => {
+  test("with no more members than a worker has slots", () => {
     const cluster = new GangCluster(assertState);
-    cluster.host("old", 8, { protocol: 3 });
     const job = cluster.gang(33, needs({ cpu: 1 }));
-    expect(cluster.why(job)).toBe(
-      "No worker in the cluster can run it. old: too old to run gangs.",
-    );
     cluster.host("new");
     expect(cluster.why(job)).toMatch("all workers together can fit only 32");
   });

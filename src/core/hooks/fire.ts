@@ -46,7 +46,7 @@ function fireHook(turn: Turn, hook: Hook, most: number): void {
       "job" in occurrence
         ? causeOfHookJob(ofEnded ?? occurrence.job, occurrence.type, made.spec)
         : undefined;
-    refusal = submitOne(turn, id, withCause(turn.state, made.spec, cause), input);
+    refusal = submitOne(turn, id, withCause(made.spec, cause), input);
     if (!refusal) jobs.push(id);
   }
   const pauseMs = refusal ? limits.hookRetryMs : isWebhook ? limits.webhookQuietMs : 0;

@@ -370,7 +370,6 @@ describe("a webhook", () => {
   test("does not go to a worker of an older release", () => {
     const cluster = new FlowCluster();
     cluster.join("old", { cpu: 1_000, memory: 999_000 });
-    cluster.state.featureLevel = 7;
     const settings = { on: ["job.failed"], tasks: [], by: "token", ...webhook } as const;
     const who = { by: "token", anyOwner: true, key: null };
     cluster.ask({ kind: "changeHook", name: "chat", change: { kind: "set", settings }, ...who });
@@ -403,16 +402,13 @@ describe("setting a hook", () => {
     expect(cluster.change("more", { kind: "resumed" })).toMatchObject({ code: "not_found" });
   });
 
-  test("needs feature level 7, and so does a snapshot that has a hook", () => {
+  test("is not repeated by a request that comes again", () => {
     const cluster = new FlowCluster();
     const settings = { on: ["job.failed"], tasks: [], by: "token", ...webhook } as const;
     const key = { kind: "client", client: "c", n: 1, fingerprint: "f" } as const;
     const who = { kind: "changeHook", name: "chat", by: "token", anyOwner: true } as const;
     const set = () => cluster.ask({ ...who, change: { kind: "set", settings }, key });
-    expect(set()).toMatchObject({ code: "not_yet" });
-    cluster.state.featureLevel = 7;
     set();
-    expect(encodeState(cluster.state)).toMatchObject({ version: 7 });
     // A request that comes again must not undo a later one.
     cluster.ask({ ...who, change: { kind: "removed" }, key: null });
     expect([set().ok, cluster.state.hooks.size]).toEqual([true, 0]);

@@ -1,6 +1,5 @@
 // A cluster for the tests of hosted workers.
 
-import { hostedProtocol } from "../../protocol/apps/places.ts";
 import type { GivenOptions, Manifest } from "../../protocol/model/apps.ts";
 import type { Hosted, WorkerInfo } from "../../protocol/model/workers.ts";
 import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
@@ -15,7 +14,7 @@ export const shop = manifestOf([
 
 export function hostedInfo(limits: Partial<Hosted> = {}) {
   const hosted = { queues: {}, tasks: {}, ...limits };
-  return { protocol: hostedProtocol, amounts: {}, hosted } satisfies Partial<WorkerInfo>;
+  return { amounts: {}, hosted } satisfies Partial<WorkerInfo>;
 }
 
 export class HostedCluster extends StepCluster {

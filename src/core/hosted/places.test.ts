@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
-import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
+import { appWorker, enqueue } from "../apps/apps.fixture.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 import { digestOf } from "../digest.ts";
 import { outlook } from "../explain/outlook.ts";
@@ -248,17 +248,11 @@ test("a hook's task runs on a hosted worker", () => {
   expect(cluster.all(ofHook)).toBe("a");
 });
 
-test("a hosted worker needs level 8, and so does a snapshot that has one", () => {
+test("a snapshot keeps a hosted worker", () => {
   const cluster = new HostedCluster();
-  cluster.state.featureLevel = 7;
-  const refusal = cluster.register({ id: "shop-1", ...hostedInfo() }, { manifest: shop });
-  expect([refusal, cluster.entries]).toMatchObject([{ code: "not_yet" }, []]);
-  appWorker(cluster, "w1", manifestOf(["other"], "v1", "store"), {}, 8);
-  expect(encodeState(cluster.state)).toMatchObject({ version: 7 });
-  const worker = appWorker(cluster, "shop-1", shop, hostedInfo({ queues: { mail: 2 } }), 8);
+  const worker = appWorker(cluster, "shop-1", shop, hostedInfo({ queues: { mail: 2 } }));
   cluster.enqueue("send", 3);
   const stored = structuredClone(encodeState(cluster.state));
-  expect(stored).toMatchObject({ version: 8 });
   const loaded = decodeState(stored);
   expect(digestOf(loaded)).toBe(digestOf(cluster.state));
   expect(loaded.workers.get(worker)?.hosted).toEqual(cluster.workerOf(worker).hosted);

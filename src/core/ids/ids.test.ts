@@ -114,11 +114,6 @@ test("a lookup from another term makes no job", () => {
   expect(shop.state.jobs.size).toBe(0);
 });
 
-test("no job is enqueued while an older master is in the cluster", () => {
-  const request = new Shop().enqueueOf("7");
-  expect(new Cluster().ask(request)).toMatchObject({ code: "not_yet" });
-});
-
 test("a job that retires takes its id and its bytes with it", () => {
   const shop = new Shop();
   const retire = (id: string) => {

@@ -2,10 +2,8 @@ import { expect, test } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { backoffWith, defaultBackoff } from "../../protocol/model/backoff.ts";
 import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
-import { namedSpec } from "../apps/named-spec.ts";
 import { Cluster } from "../cluster.fixture.ts";
 import { sinceOf } from "../columns.ts";
-import { tenthLevel } from "../masters/feature-level.ts";
 
 const backoff = backoffWith(defaultBackoff, { backoffListMs: [10, 600_000, 70] });
 const retry = { attempts: 5, ...backoff, finalErrors: [] };
@@ -30,14 +28,4 @@ test.for([
   });
   fail();
   expect([waits, job.ended]).toEqual([expected, "failed"]);
-});
-
-test("below its feature level, a list is refused in a submit, an enqueue and a definition", () => {
-  const cluster = new Cluster();
-  appWorker(cluster, "w", manifestOf(["mail"]), {}, tenthLevel - 1);
-  const named = namedSpec(cluster.state, "mail", { retry }, "test");
-  const refusal = { code: "not_yet", message: expect.stringContaining("backoff lists") };
-  expect(cluster.trySubmit({ spec: { retry } })).toMatchObject(refusal);
-  expect(named.ok && cluster.trySubmit({ spec: named.spec })).toMatchObject(refusal);
-  expect(cluster.register({ id: "w2", protocol: 5 }, { manifest })).toMatchObject(refusal);
 });

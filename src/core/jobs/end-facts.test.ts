@@ -9,19 +9,16 @@ test.each([
   ["outcomes", {}],
   ["attemptFailed", { retry: { ...plainSpec.retry, attempts: 2 } }],
   ["memberEnded", { gang: true }],
-] as const)("the entry %s has facts from level 7 on, and only once", (kind, spec) => {
-  for (const level of [6, 7]) {
-    const cluster = new GangCluster().hosts(2);
-    cluster.state.featureLevel = level;
-    const job = cluster.submit({ spec, tasks: 2 });
-    const cache = { key: { code: "a", input: "b" } };
-    cluster.endWith(job, 0, { code: endReasons.outOfMemory.code, facts: { use, cache } });
-    const kept = level === 7 ? [{ task: 0, attempt: 1, use, outOfMemory: true }] : [];
-    expect(cluster.entries.filter((one) => one.kind === kind).map((one) => "facts" in one)).toEqual(
-      [level === 7],
-    );
-    expect(cluster.seen("facts").flatMap(({ facts }) => facts)).toEqual(kept);
-    cluster.report(1, job, [{ task: 0, attempt: 1, code: endReasons.outOfMemory.code }]);
-    expect(cluster.seen("facts")).toEqual([]);
-  }
+] as const)("the entry %s has facts, and only once", (kind, spec) => {
+  const cluster = new GangCluster().hosts(2);
+  const job = cluster.submit({ spec, tasks: 2 });
+  const cache = { key: { code: "a", input: "b" } };
+  cluster.endWith(job, 0, { code: endReasons.outOfMemory.code, facts: { use, cache } });
+  const kept = [{ task: 0, attempt: 1, use, outOfMemory: true }];
+  expect(cluster.entries.filter((one) => one.kind === kind).map((one) => "facts" in one)).toEqual([
+    true,
+  ]);
+  expect(cluster.seen("facts").flatMap(({ facts }) => facts)).toEqual(kept);
+  cluster.report(1, job, [{ task: 0, attempt: 1, code: endReasons.outOfMemory.code }]);
+  expect(cluster.seen("facts")).toEqual([]);
 });

@@ -89,7 +89,7 @@ export function encodeJob(job: Job): Plain {
   if (job.callerId !== "") stored["callerId"] = job.callerId;
   if (flow) stored["flow"] = encodeFlow(flow);
   else delete stored["flow"];
-  // Older masters read a whole spec, and never meet a kind that has a number.
+  // A kind without a number is stored nowhere else.
   stored["spec"] = kind.number === 0 ? wholeSpec(job) : [kind.number, labels, delayMs, rare];
   return plain(stored);
 }
@@ -114,7 +114,7 @@ export function isSimple(job: Job): boolean {
   return part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
 }
 
-/** The end of a row, which limits the job's workers. It is as short as possible, so that older releases can read it. */
+/** The end of a row, which limits the job's workers. It is as short as possible. */
 export function restrictionsOf({ versionRank, hasOnce }: Job): number[] {
   if (hasOnce) return [versionRank ?? 0, 1];
   return versionRank === undefined ? [] : [versionRank];

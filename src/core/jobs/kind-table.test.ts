@@ -3,16 +3,9 @@ import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { Cluster, plainSpec, lines } from "../cluster.fixture.ts";
 import { createDigestMemory, digest, digestOf } from "../digest.ts";
-import { appsLevel } from "../masters/feature-level.ts";
 import { inputsOf } from "../parts.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { labelsOf, rareOf, specFrom, wholeSpec } from "./kinds.ts";
-
-function newest(): Cluster {
-  const cluster = new Cluster();
-  cluster.state.featureLevel = appsLevel;
-  return cluster;
-}
 
 function limit(changes: Partial<Record<keyof typeof limits, number>>): void {
   const before = { ...limits };
@@ -35,7 +28,7 @@ const ownFields: Partial<JobSpec>[] = [
 
 describe("kinds", () => {
   test("jobs that differ only in their own fields store one spec, and each gives its own back", () => {
-    const cluster = newest();
+    const cluster = new Cluster();
     const stored = ownFields.flatMap((spec) => {
       const job = cluster.submit({ spec });
       expect(wholeSpec(job)).toEqual({ ...plainSpec, ...spec });
@@ -75,14 +68,13 @@ describe("kinds", () => {
     { needs: { ...plainSpec.needs, required: { zone: "a" } } },
     { concurrency: { key: "k", limit: 1 } },
   ])("jobs of one task that take turns with %j each keep their own settings", (spec) => {
-    const cluster = newest();
+    const cluster = new Cluster();
     for (const one of [{}, {}, spec, spec, {}])
       expect(wholeSpec(cluster.submit({ spec: one }))).toEqual({ ...plainSpec, ...one });
   });
 
   test("a job that differs from the one before it in one setting gets that setting", () => {
     const cluster = new Cluster();
-    cluster.state.featureLevel = appsLevel;
     const concurrency = { key: "k", limit: 2 };
     const changes: Partial<JobSpec>[] = [
       { priority: 1 },
@@ -100,7 +92,7 @@ describe("kinds", () => {
   });
 
   test("a snapshot gives back every job as it was", () => {
-    const cluster = newest();
+    const cluster = new Cluster();
     for (const spec of ownFields) cluster.submit({ spec });
     cluster.submit({ tasks: 3, spec: { concurrency: { key: "k", limit: 1 } } });
     const worker = cluster.worker("w");
@@ -112,7 +104,7 @@ describe("kinds", () => {
   });
 
   test("a waiting job keeps its input, whatever its bytes", () => {
-    const cluster = newest();
+    const cluster = new Cluster();
     const bytes = Uint8Array.of(34, 0xf0, 0x9f, 0x98, 0x80, 0xff, 0, 34, 10);
     const { number } = cluster.submit({ open: true });
     const input = { bytes, count: 1, sum: 1, payloads: [] };
@@ -123,7 +115,7 @@ describe("kinds", () => {
   });
 
   test("what happens to one waiting job does not change those that share its columns", () => {
-    const cluster = newest();
+    const cluster = new Cluster();
     const jobs = [0, 0, 0, 9, 9, 9].map((delayMs) => cluster.submit({ spec: { delayMs } }));
     for (const job of [2, 4]) cluster.ask({ kind: "cancelJob", job, reason: "cancelled" });
     cluster.worker("w");
@@ -132,7 +124,7 @@ describe("kinds", () => {
 
   test("only the unused kinds that were used last stay, and no number comes again", () => {
     limit({ unusedKindsMax: 2, finishedJobsMax: 0 });
-    const cluster = newest();
+    const cluster = new Cluster();
     const run = (task: string) => {
       const { number, kind } = cluster.submit({ spec: { task } });
       cluster.ask({ kind: "cancelJob", job: number, reason: "cancelled" });
@@ -147,7 +139,7 @@ describe("kinds", () => {
 
 describe("the room for jobs", () => {
   test("delayed jobs are refused while there is still room for others", () => {
-    const cluster = newest();
+    const cluster = new Cluster();
     cluster.submit();
     cluster.state.bytes = limits.stateBytesMax * 0.81;
     expect(cluster.trySubmit({ spec: { delayMs: 1 } })).toMatchObject({ code: "overloaded" });
@@ -156,7 +148,7 @@ describe("the room for jobs", () => {
 
   test("the stored inputs of retired jobs cannot fill the state", () => {
     limit({ keptJobsMax: 2, finishedJobsMax: 0 });
-    const cluster = newest();
+    const cluster = new Cluster();
     for (const letter of "bcd") {
       const { number: job } = cluster.submit({ open: true });
       const input = { ...lines(1), payloads: [letter.repeat(64)] };

@@ -4,9 +4,8 @@ import { Cluster } from "../cluster.fixture.ts";
 import type { Job } from "../state.ts";
 import type { MarkTaskRequest } from "./mark.ts";
 
-function start(level = 7) {
+function start() {
   const cluster = new Cluster();
-  cluster.state.featureLevel = level;
   const mark = ({ number: job }: Job, state: MarkTaskRequest["state"]) =>
     cluster.ask({ kind: "markTask", job, task: 0, state, value: Uint8Array.of(49) });
   return { cluster, mark };
@@ -45,9 +44,8 @@ test("a task that is marked as failed stops its job if that says so, and stays f
   expect(mark(job, "succeeded")).toMatchObject({ code: "conflict" });
 });
 
-test("a gang's member cannot be marked, and no task can while an older master is in the cluster", () => {
-  const { cluster, mark } = start(6);
+test("a gang's member cannot be marked", () => {
+  const { cluster, mark } = start();
   const gang = cluster.submit({ spec: { gang: true }, tasks: 2 });
   expect(mark(gang, "failed")).toMatchObject({ code: "conflict" });
-  expect(mark(cluster.submit(), "failed")).toMatchObject({ code: "not_yet" });
 });

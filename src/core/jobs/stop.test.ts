@@ -115,9 +115,8 @@ describe("a task that waits for another job", () => {
 });
 
 describe("the cancel of a failed job", () => {
-  function cancelled(featureLevel: number) {
+  function cancelled() {
     const cluster = new Cluster();
-    cluster.state.featureLevel = featureLevel;
     const worker = cluster.worker("w");
     const job = cluster.submit({ spec: { retry: { ...plainSpec.retry, attempts: 1 } } });
     cluster.report(worker, job, [{ task: 0, code: endReasons.error.code }]);
@@ -128,7 +127,7 @@ describe("the cancel of a failed job", () => {
   }
 
   it("is recorded once, and survives a snapshot", () => {
-    const { state, job, before } = cancelled(10);
+    const { state, job, before } = cancelled();
     const loaded = decodeState(encodeState(state));
     expect(loaded.jobs.get(job.number)).toMatchObject({
       ended: "failed",
@@ -136,10 +135,5 @@ describe("the cancel of a failed job", () => {
     });
     expect(digestOf(loaded)).toEqual(digestOf(state));
     expect(digestOf(state)).not.toEqual(before);
-  });
-
-  it("changes nothing below feature level 10", () => {
-    const { job } = cancelled(9);
-    expect([job.ended, job.lateCancel]).toEqual(["failed", undefined]);
   });
 });

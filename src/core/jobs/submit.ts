@@ -96,7 +96,7 @@ interface Claim extends Match {
 function submitAgain(turn: Turn, request: SubmitRequest, claim: Claim): Submitted {
   const { job, parent, record, child } = claim;
   const first = present(record.first ?? child?.id, "the first run of a child");
-  // The child is from before level 10, or from an older worker.
+  // The child is from before level 10, or a worker before 0.10.0 submitted it.
   if (record.first === undefined || (record.step === undefined && parent.step !== undefined))
     recordChild(turn, job, parent, { first, inParts: record.inParts });
   if (child && isClaimable(job, parent.task, claim))
@@ -149,7 +149,7 @@ function addChild(turn: Turn, request: SubmitRequest, job: Job, parent: Parent):
   const ifClientGone = inParts ? "cancel" : "close";
   const spec =
     step === undefined
-      ? withCause(state, request.spec, causeOfChild(job, parent, inParts))
+      ? withCause(request.spec, causeOfChild(job, parent, inParts))
       : ({ ...request.spec, ifClientGone } as const);
   const follows = replacedChild(state, job, parent);
   const answer = createChild(turn, { ...request, spec }, job, { parent, inParts, follows });

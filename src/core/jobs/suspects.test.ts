@@ -9,7 +9,6 @@ const died = [{ task: 0, code: endReasons.slotDied.code }];
 
 function sharing(perSlot: number) {
   const cluster = new Cluster();
-  cluster.state.featureLevel = 7;
   return { cluster, job: cluster.submit({ spec: { perSlot }, tasks: 2 }) };
 }
 

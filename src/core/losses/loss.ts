@@ -1,7 +1,7 @@
 // What the state knows about the losses that hold back steps with `once` (X31).
 //
 // Like the elections, this is not part of the digest, and no other part of `apply` depends on it. So `skein restore` can
-// add a loss to a state of level 10, which version 0.10.0 ignores.
+// add a loss to a state of any level.
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import type { Trouble } from "../troubles/trouble.ts";

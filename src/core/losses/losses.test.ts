@@ -10,14 +10,13 @@ import { lossTrouble } from "../troubles/trouble.ts";
 import { undoable, UndoCluster } from "../undos/undos.fixture.ts";
 import { blockingLoss, mayLackStarts } from "./exposure.ts";
 import { checkUndoMayRun } from "./withhold.ts";
-import { onceProtocol } from "../../protocol/model/steps.ts";
 import { addLoss } from "./apply.ts";
 
 const oldStart = { type: "started", name: "wire", value: "" } as const;
 const start = { ...oldStart, mayWait: true } as const;
 
 class LossCluster extends UndoCluster {
-  readonly only = this.worker("w", { cpu: 16_000 }, { protocol: onceProtocol });
+  readonly only = this.worker("w", { cpu: 16_000 });
   readonly payout = this.submit({ spec: { ...undoable, ...attempts(1) } });
 
   loseAt(batch: number): this {
@@ -149,14 +148,12 @@ test("a gang restarts without a charge until the acknowledgement", () => {
   expect(cluster.begins(gang)).toBe(true);
 });
 
-test("a restore stores nothing of level 11 while the level is held at 10, and holds back once it rises", () => {
+test("the restore of a state of level 10 holds back once the level has risen", () => {
   const cluster = new LossCluster();
   cluster.state.featureLevel = 10;
   const words = { name: lossTrouble, about: "7", text: "", hint: null };
   const unreported = { ...words, level: "bad", since: 0 } as const;
   addLoss(cluster.state, unreported, { unreported });
-  const child = cluster.child(cluster.payout, { waits: false });
-  expect([child.spec.datesFrom, cluster.begins(child)]).toEqual([undefined, true]);
   cluster.state.featureLevel = 11;
   expect(cluster.begins(cluster.payout)).toBe(false);
 });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { featureLevels } from "./feature-level.ts";
 import { limits } from "../../protocol/limits.ts";
 import { digestOf } from "../../../test/simulator/check-state.ts";
 import { Cluster } from "../cluster.fixture.ts";
@@ -18,7 +19,13 @@ function elect(cluster: Cluster, incarnation: string): void {
 function work(cluster: Cluster, batches: number): void {
   for (let i = 0; i < batches; i++) {
     const incarnation = String(cluster.state.index); // new each time, so that an entry is written
-    cluster.ask({ kind: "joinMaster", id: "m2", incarnation, addresses: [], levels: [1, 1] });
+    cluster.ask({
+      kind: "joinMaster",
+      id: "m2",
+      incarnation,
+      addresses: [],
+      levels: featureLevels,
+    });
   }
 }
 

@@ -1,10 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { Cluster } from "../cluster.fixture.ts";
+import { featureLevels } from "./feature-level.ts";
 
 const kinds = (cluster: Cluster) => cluster.entries.map(({ kind }) => kind);
 
 function master(id: string, more: { readonly incarnation?: string; readonly top?: number } = {}) {
-  const { incarnation = `${id}-1`, top = 1 } = more;
+  const { incarnation = `${id}-1`, top = featureLevels[1] } = more;
   const levels = [1, top] as const;
   return { kind: "joinMaster", id, incarnation, addresses: [`http://${id}`], levels } as const;
 }
@@ -24,18 +25,19 @@ describe("a master that says hello", () => {
   });
 
   test("raises the feature level only when all masters can read it (L11)", () => {
-    const cluster = new Cluster();
-    cluster.ask(master("a", { top: 2 }));
-    expect(cluster.state.featureLevel).toBe(2);
     const mixed = new Cluster();
-    mixed.ask(master("old", { top: 1 }));
-    mixed.ask(master("new", { top: 3 }));
-    expect(mixed.state.featureLevel).toBe(1);
-    mixed.ask(master("old", { incarnation: "old-2", top: 2 }));
-    expect(mixed.state.featureLevel).toBe(2);
-    // The level never drops, because the journal may hold entries written at that level.
-    mixed.ask(master("older", { top: 1 }));
-    expect([mixed.state.featureLevel, kinds(mixed)]).toEqual([2, ["masterJoined"]]);
+    mixed.state.featureLevel = 11;
+    mixed.ask(master("old", { top: 11 }));
+    mixed.ask(master("new", { top: 13 }));
+    expect(mixed.state.featureLevel).toBe(11);
+    mixed.ask(master("old", { incarnation: "old-2", top: 12 }));
+    expect(mixed.state.featureLevel).toBe(12);
+  });
+
+  test("is not recorded if it cannot read the journal", () => {
+    const cluster = new Cluster();
+    expect(cluster.ask(master("old", { top: 11 }))).toMatchObject({ code: "conflict" });
+    expect([kinds(cluster), cluster.state.masters.size]).toEqual([[], 0]);
   });
 });
 

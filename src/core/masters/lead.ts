@@ -116,6 +116,9 @@ export interface JoinMasterRequest {
 /** Records a standby's hello, and raises the feature level to the highest that all masters support (L11). */
 export function joinMaster(turn: Turn, request: JoinMasterRequest): Answer {
   const { kind: _, ...master } = request;
+  // The level may have risen since its hello. On record, it would hold back every later level.
+  if (master.levels[1] < turn.state.featureLevel)
+    return refuse("conflict", `Master ${master.id} cannot read what this cluster writes.`);
   const known = turn.state.masters.get(master.id);
   if (!known || !sameMaster(known, master)) emit(turn, { kind: "masterJoined", v: 1, ...master });
   for (const entry of levelRaise(turn.state)) emit(turn, entry);

@@ -4,10 +4,9 @@ import { fieldNames, jobFields } from "../../protocol/model/job-fields.ts";
 import { Cluster, plainSpec } from "../cluster.fixture.ts";
 import type { Entry } from "../entry.ts";
 import { openTurn } from "../machine.ts";
-import { encodeState } from "../snapshot.ts";
 import { emit } from "../turn.ts";
 import { featureLevels } from "./feature-level.ts";
-import { canRead, entryLevels, levelOf } from "./level-table.ts";
+import { canRead, entryLevels, specLevel, specVersion } from "./level-table.ts";
 
 function clusterAt(level: number): Cluster {
   const cluster = new Cluster();
@@ -36,36 +35,21 @@ test.each<[spec: Partial<JobSpec>, level: number, v: number]>([
   [{ scratch: true }, 3, 2],
   [{ scratch: true, gang: true }, 5, 4],
   [{ unique: "u" }, 5, 4],
-  [{ perSlot: 200 }, 7, 1],
-  [{ code: { kind: "app", app: "shop" } }, 7, 1],
-  [{ tenant: "acme" }, 7, 1],
+  [{ perSlot: 200 }, 7, 5],
+  [{ code: { kind: "app", app: "shop" } }, 7, 5],
+  [{ tenant: "acme" }, 7, 5],
   [{ onFailure: "ask" }, 5, 4],
   [{ concurrency: { key: "k", limit: 1 } }, 1, 1],
   [{ concurrency: { key: "k", limit: 1, rate: { count: 1, perMs: 1_000 } } }, 5, 4],
-])("a job with %j is refused below level %i, and has version %i from then on", (spec, level, v) => {
-  for (let at = 1; at < level; at++) {
-    expect(clusterAt(at).trySubmit({ spec })).toMatchObject({ code: "not_yet" });
-  }
-  for (let at = level; at <= featureLevels[1]; at++) {
-    const cluster = clusterAt(at);
-    cluster.submit({ spec, tasks: 2 });
-    const withSpec = cluster.entries.find((entry) => "spec" in entry);
-    const hasKinds = at >= levelOf("kindAdded");
-    expect(withSpec).toMatchObject(
-      hasKinds ? { kind: "kindAdded", v: 1 } : { kind: "jobCreated", v },
-    );
-    expect(encodeState(cluster.state)).toMatchObject({ version: hasKinds ? 7 : level });
-  }
+])("a spec with %j needs level %i, and version %i of jobCreated", (fields, level, v) => {
+  const spec = { ...plainSpec, ...fields };
+  expect([specLevel(spec), specVersion("jobCreated", spec)]).toEqual([level, v]);
 });
 
-test("a job with an origin needs level 8, and its origin is no part of its kind", () => {
-  const spec = { origin: { seed: "a" } };
-  expect(clusterAt(7).trySubmit({ spec })).toMatchObject({ code: "not_yet" });
-  const cluster = clusterAt(8);
-  cluster.submit({ spec });
-  cluster.submit({ spec: { origin: { seed: "b" } } });
+test("a job's origin is no part of its kind", () => {
+  const cluster = new Cluster();
+  for (const seed of ["a", "b"]) cluster.submit({ spec: { origin: { seed } } });
   expect(cluster.state.kinds.byKey.size).toBe(1);
-  expect(encodeState(cluster.state)).toMatchObject({ version: 8 });
 });
 
 test("this build reads every level that it writes", () => {

@@ -3,7 +3,7 @@
 // rules of the level at which it was written, or its digests would not match.
 //
 // Each predicate says whether a rule is in force. They serve stored data, so none may be removed and no level may
-// change. Decisions need none of them, because no leader decides below `lowestLevel`. A new rule of the fold gets a
+// change. Decisions need none of them, because no leader decides below `lowestLevelCap`. A new rule of the fold gets a
 // predicate here, with the newest level.
 
 import type { State } from "../state.ts";

@@ -14,7 +14,6 @@ const amounts = { cpu: 2_000, memory: 16 * GiB };
 
 function begin(tasks: number, spec: Partial<JobSpec> = {}, memory = amounts.memory) {
   const cluster = new Cluster();
-  cluster.state.featureLevel = 7;
   const worker = cluster.worker("w1", { ...amounts, memory });
   const { number } = cluster.submit({ tasks, spec: { needs, retry, ...spec } });
   const job = () => cluster.job(number);

@@ -9,7 +9,6 @@ import { attempts } from "../flows/flows.fixture.ts";
 import { bytesOfState, memoryUse, shareOf } from "../footprint.ts";
 import { jobOfCaller } from "../ids/caller-ids.ts";
 import { openTurn } from "../machine.ts";
-import { appsLevel } from "../masters/feature-level.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { State } from "../state.ts";
 import { StepCluster } from "../steps/steps.fixture.ts";
@@ -158,10 +157,10 @@ describe("a snapshot with packed jobs", () => {
     expect(packed.entries).toEqual(plain.entries);
   });
 
-  test("has the format of older masters below feature level 8", () => {
+  test("stores packed jobs as objects below feature level 8", () => {
     const [plain, packed] = [new WaitingCluster(), new WaitingCluster()];
     for (const cluster of [plain, packed]) {
-      cluster.state.featureLevel = appsLevel;
+      cluster.state.featureLevel = 7;
       cluster.enqueue("a", { delayMs: day });
       cluster.suspended("b");
     }
@@ -169,7 +168,7 @@ describe("a snapshot with packed jobs", () => {
     expect(packed.state.jobs.packedCount).toBe(2);
     expect(bytesOfState(packed.state)).toBe(bytesOfState(plain.state));
     expect(encodeState(packed.state)).toEqual(encodeState(plain.state));
-    expect(encodeState(packed.state)).toMatchObject({ version: appsLevel });
+    expect(encodeState(packed.state)).toMatchObject({ version: 7 });
   });
 
   test("has nothing of a job that was deleted, even before its page is repacked", () => {

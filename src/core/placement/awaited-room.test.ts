@@ -1,7 +1,6 @@
 // Which backlogs wait for the room of a running attempt, and when that attempt may linger through a sleep.
 
 import { expect, test } from "vitest";
-import { loansProtocol } from "../../protocol/apps/places.ts";
 import type { GivenOptions } from "../../protocol/model/apps.ts";
 import { appWorker, enqueue } from "../apps/apps.fixture.ts";
 import { HostedCluster, hostedInfo, shop } from "../hosted/hosted.fixture.ts";
@@ -9,9 +8,9 @@ import { mayLinger } from "../steps/lingering.ts";
 import { isRoomAwaited, wantedPlaces } from "./awaited-room.ts";
 
 /** One job of `send` runs on a worker with two places for mail, and one for the default queue. */
-function running(given: GivenOptions = {}, protocol = loansProtocol) {
+function running(given: GivenOptions = {}) {
   const cluster = new HostedCluster();
-  const info = { ...hostedInfo({ queues: { mail: 2, default: 1 } }), protocol };
+  const info = hostedInfo({ queues: { mail: 2, default: 1 } });
   const worker = appWorker(cluster, "shop-1", shop, info);
   const job = enqueue(cluster, "send", given);
   const { state } = cluster;
@@ -64,9 +63,6 @@ test("only a short sleep lingers", () => {
   expect(lingering).toEqual([true, false, false]);
 });
 
-test("no sleep lingers under a rate, on an older worker, or while an older master may lead", () => {
-  const capped = running();
-  capped.cluster.state.featureLevel = 9;
-  const lingering = [running(paced), running({}, 6), capped].map(({ lingers }) => lingers());
-  expect(lingering).toEqual([false, false, false]);
+test("no sleep lingers under a rate", () => {
+  expect(running(paced).lingers()).toBe(false);
 });

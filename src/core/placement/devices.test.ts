@@ -6,7 +6,6 @@ const devices = { gpu: ["0", "1", "2", "3"] };
 
 test("a fraction of a device waits for a worker that only counts", () => {
   const cluster = new Cluster();
-  cluster.state.featureLevel = 7;
   cluster.worker("w", amounts, { devices });
   const submit = (gpu: number) =>
     cluster.submit({
@@ -16,10 +15,4 @@ test("a fraction of a device waits for a worker that only counts", () => {
   expect(cluster.letters(part) + cluster.letters(whole)).toBe("ra");
   expect(cluster.why(part)).toContain("w: assigns only whole devices (1.5 gpu needed)");
   expect(cluster.workerOf(cluster.worker("counting", amounts)).activeCount).toBe(1);
-});
-
-test("a worker with devices waits until no older master could send it a fraction", () => {
-  const cluster = new Cluster();
-  cluster.state.featureLevel = 6;
-  expect(() => cluster.worker("w", amounts, { devices })).toThrow("workers with devices");
 });

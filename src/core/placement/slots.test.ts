@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../cluster.fixture.ts";
-import { pastLevel, appsLevel, tenthLevel } from "../masters/feature-level.ts";
 import { outlook } from "../explain/outlook.ts";
 import { FlowCluster, needs } from "../flows/flows.fixture.ts";
 import { openTurn } from "../machine.ts";
@@ -9,9 +8,8 @@ import { emit } from "../turn.ts";
 
 const small = needs({ cpu: 10 });
 
-function limited(slotsMax: number, level = appsLevel) {
+function limited(slotsMax: number) {
   const cluster = new FlowCluster();
-  cluster.state.featureLevel = level;
   const worker = cluster.worker("w1", { cpu: 2_000 }, { slotsMax, protocol: 99 });
   return { cluster, worker };
 }
@@ -46,17 +44,18 @@ test("a gang spreads over as many workers as their limits demand", () => {
   expect(cluster.letters(gang)).toBe("aaa");
 });
 
-test("the limit holds from the moment at which no master would count otherwise", () => {
-  const { cluster } = limited(2, pastLevel);
-  expect(cluster.letters(cluster.submit({ tasks: 3, spec: small }))).toBe("aaa");
+test("the limit of a worker that was registered below level 7 holds once the level has risen", () => {
+  const cluster = new FlowCluster();
+  cluster.state.featureLevel = 6;
+  const worker = cluster.workerOf(cluster.worker("w1", { cpu: 2_000 }, { slotsMax: 2 }));
+  expect(worker.slotsMax).toBe(Number.MAX_SAFE_INTEGER);
   const turn = openTurn(cluster.state, 1, cluster.time, cluster.state.wall);
-  emit(turn, { kind: "featureLevel", v: 1, level: appsLevel });
-  expect(cluster.letters(cluster.submit({ spec: small }))).toBe("r");
+  emit(turn, { kind: "featureLevel", v: 1, level: 11 });
+  expect(cluster.letters(cluster.submit({ tasks: 3, spec: small }))).toBe("aar");
 });
 
-function shortOfFiles(level = tenthLevel) {
+function shortOfFiles() {
   const cluster = new FlowCluster();
-  cluster.state.featureLevel = level;
   const info = { ...cluster.workerOf(cluster.join("w1", { cpu: 9_000 })).info, slotsMax: 8 };
   cluster.ask({ kind: "register", info, processesMax: 12, otherAnswers: false, started: [] });
   return cluster;
@@ -88,8 +87,4 @@ test("why names the limit on open files, if nested parents have taken every proc
     job = cluster.child(job, { spec: { ...small, task: `level${depth}` } });
   expect(cluster.letters(job)).toBe("r");
   expect(cluster.why(job)).toContain("limit on open files (ulimit -n), which sleeping tasks");
-});
-
-test("a cluster that is capped at level 9 does not store the number of processes", () => {
-  expect(shortOfFiles(tenthLevel - 1).workerOf(1).info).not.toHaveProperty("processesMax");
 });

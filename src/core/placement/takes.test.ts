@@ -4,9 +4,8 @@ import { Cluster } from "../cluster.fixture.ts";
 import { stuckTasks } from "../explain/stuck.ts";
 
 /** Jobs with the same needs wait, and then a worker with room for all joins. */
-function joinWith(takes: Takes, level = 7) {
+function joinWith(takes: Takes) {
   const cluster = new Cluster();
-  cluster.state.featureLevel = level;
   const specs = [{ queue: "film" }, { queue: "mail" }, { priority: 5 }, { priority: 20 }];
   const jobs = specs.map((spec) => cluster.submit({ spec }));
   cluster.worker("w", { cpu: 8_000 }, { takes });
@@ -28,8 +27,4 @@ test("a worker with a range of priorities skips the jobs below and above it", ()
   expect([whys[0], whys[3]].join()).toMatch(
     /does not accept priorities below 5.*does not accept priorities above 10/,
   );
-});
-
-test("a worker that chooses its jobs waits until no older master could ignore that", () => {
-  expect(() => joinWith({ queues: ["mail"] }, 6)).toThrow("workers that choose their jobs");
 });

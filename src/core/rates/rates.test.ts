@@ -3,7 +3,7 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState, type JobSpec, type Rate } from "../../protocol/model.ts";
 import { apply } from "../apply.ts";
 import { Cluster, plainSpec } from "../cluster.fixture.ts";
-import { workLevel } from "../masters/feature-level.ts";
+import { featureLevels } from "../masters/feature-level.ts";
 import { digest, renewDigestMemory } from "../digest.ts";
 import { outlook } from "../explain/outlook.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
@@ -16,7 +16,6 @@ const oneAnHour = { count: 1, perMs: 3_600_000 };
 
 function clusterOf(cpus: number): Cluster {
   const cluster = new Cluster();
-  cluster.state.featureLevel = workLevel;
   cluster.worker("w1", { cpu: cpus * 1_000 });
   return cluster;
 }
@@ -112,7 +111,7 @@ describe.each(["queue", "key"])("the rate of a %s", (of) => {
     const job = submit(cluster, oneASecond, 2);
     cluster.wait(1_000); // the timer fires, but there is no room and so no batch
     const elected = { kind: "elected", v: 1, term: 1, id: "m", incarnation: "m2" } as const;
-    apply(cluster.state, { ...elected, digest: "", addresses: [], levels: [1, workLevel] }, []);
+    apply(cluster.state, { ...elected, digest: "", addresses: [], levels: featureLevels }, []);
     cluster.time = cluster.state.time;
     finish(cluster, job);
     expect([cluster.letters(job), sleep(cluster), cluster.letters(job)]).toEqual([
@@ -183,12 +182,6 @@ describe("a queue's rate", () => {
     cluster.setQueue({ rate: null });
     expect([cluster.entries[0]?.v, cluster.letters(job)]).toEqual([1, "aaa"]);
     expect(cluster.state.queues.get("q")?.settings).not.toHaveProperty("rate");
-  });
-
-  it("is refused while an older master shares the journal", () => {
-    const request = { kind: "setQueue", name: "q", namespace: "default", by: "test" } as const;
-    const change = { settings: { rate: oneASecond }, paused: null, pausedReason: "" };
-    expect(new Cluster().ask({ ...request, ...change })).toMatchObject({ code: "not_yet" });
   });
 });
 

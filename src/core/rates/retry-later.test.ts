@@ -10,9 +10,8 @@ import type { Job } from "../state.ts";
 
 const stripe: Partial<JobSpec> = { concurrency: { key: "stripe", limit: 10 } };
 
-function start(cpu = 1_000, level = 7) {
+function start(cpu = 1_000) {
   const cluster = new Cluster();
-  cluster.state.featureLevel = level;
   const worker = cluster.worker("w", { cpu });
   /** Reports that the job's task has thrown `ctx.retryAfter`. */
   const told = (job: Job, fields: unknown, attempt = job.tasks.run?.attempt[0] ?? 1) => {
@@ -88,14 +87,6 @@ describe("a task that is told to retry later", () => {
     cluster.wait(9_000);
     told(job, { afterMs: 9_000 });
     expect([letters(job), job.tasks.run?.reason[0]]).toEqual(["F", endReasons.error.code]);
-  });
-
-  test("fails as with any error while an older master is in the cluster, and pauses nothing", () => {
-    const { cluster, told } = start(1_000, 6);
-    const job = cluster.submit({ spec: { ...stripe, retry: { ...plainSpec.retry, attempts: 2 } } });
-    told(job, { afterMs: 9_000, pauseKey: true });
-    expect(cluster.why(job)).toBe("It failed 1 of 2 times and will be retried in 9 s.");
-    expect(encodeState(cluster.state)).toMatchObject({ version: 1 });
   });
 });
 

@@ -2,7 +2,6 @@ import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { attemptOf } from "../columns.ts";
-import { servicesLevel } from "../masters/feature-level.ts";
 import { digest, renewDigestMemory } from "../digest.ts";
 import { attempts, FlowCluster } from "../flows/flows.fixture.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
@@ -108,7 +107,7 @@ describe("the saves of a task", () => {
     expect(saving.state.bytes).toBe(idle.state.bytes);
   });
 
-  test("are refused while an older master is there, or when memory is full", () => {
+  test("are refused when they are too large, or when memory is full", () => {
     const cluster = new SavingCluster();
     const value = "x".repeat(limits.partBytesMax + 1);
     expect(cluster.save(0, 1, { value })).toMatchObject({ code: "too_large" });
@@ -116,8 +115,6 @@ describe("the saves of a task", () => {
     cluster.saveAll([1]);
     cluster.state.bytes = 2 * limits.stateBytesMax;
     expect(cluster.save(0, 2)).toMatchObject({ code: "too_large" });
-    cluster.state.featureLevel = servicesLevel;
-    expect(cluster.save(0, 2)).toMatchObject({ code: "not_yet" });
   });
 });
 
@@ -163,7 +160,6 @@ test.each([1, 2])("a snapshot has the saves of %i ranks, and the digest counts t
   other.saveAll(...[[1, 3], [1]].slice(0, ranks));
   const encoded = structuredClone(encodeState(cluster.state));
   const loaded = decodeState(encoded);
-  expect(encoded).toMatchObject({ version: 5 });
   expect(loaded.jobs.get(cluster.saver.number)?.saves).toEqual(cluster.saver.saves);
   expect(digestOf(loaded)).toBe(digestOf(cluster.state));
   expect(other.saver.otherA).not.toBe(cluster.saver.otherA);

@@ -139,7 +139,7 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
   const source = (named ?? settings).spec;
   const own = inheritedBy("scheduled", source);
   const spec: JobSpec = {
-    ...withCause(turn.state, own, run.cause),
+    ...withCause(own, run.cause),
     labels: { ...own.labels, schedule: name, scheduled: run.calendar.text(wall) },
     scheduled: { name, wall },
     ...(overlap !== "allow" &&

@@ -113,12 +113,6 @@ describe("a deploy", () => {
     expect(cluster.service().record.versions.at(-1)?.by).toBe("olga");
   });
 
-  it("waits for masters that cannot read services", () => {
-    const cluster = new ServiceCluster();
-    cluster.state.featureLevel = 3;
-    expect(cluster.set({ code: command("v1") })).toMatchObject({ code: "not_yet" });
-  });
-
   it("keeps five old versions, and cancels the jobs of older ones", () => {
     const cluster = served(1);
     const { job } = cluster.replica(1, 0);

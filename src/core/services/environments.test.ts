@@ -14,15 +14,10 @@ const built = (letter: string) => ({
 
 function begin(...workers: string[]) {
   const cluster = new ServiceCluster();
-  cluster.state.featureLevel = 7;
   for (const id of workers) cluster.host(id, 16, { labels });
   cluster.serve(1, built("a"));
   return cluster;
 }
-
-test("an environment waits for the cluster's level", () => {
-  expect(new ServiceCluster().set(built("a"))).toMatchObject({ code: "not_yet" });
-});
 
 test("an environment with its labels and files stays with other settings, and goes with its code", () => {
   const cluster = begin("a");

@@ -251,11 +251,4 @@ describe("placement", () => {
     cluster.serve(2);
     expect(cluster.letters(cluster.submit())).toBe("a");
   });
-
-  it("passes over a worker that is too old, and says so", () => {
-    const cluster = new ServiceCluster();
-    cluster.host("a", 16, { protocol: 2 });
-    cluster.set({ code: command("v1") });
-    expect(cluster.explained().verdict).toContain("a: too old to run replicas.");
-  });
 });

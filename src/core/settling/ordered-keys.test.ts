@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { Random } from "../../../test/simulator/random.ts";
 import { taskState, type JobSpec } from "../../protocol/model.ts";
-import { manifestOf } from "../apps/apps.fixture.ts";
 import { armTimers } from "../arm-timers.ts";
 import { lines } from "../cluster.fixture.ts";
 import { stateOf, workerOf } from "../columns.ts";
@@ -223,20 +222,6 @@ describe("refusals", () => {
     const [holder, next] = [submit(command), submit()];
     const attempt = { job: holder.number, task: 0, attempt: 1 };
     expect(cluster.ask({ kind: "wait", ...attempt, child: next.number })).toMatchObject(cannotWait);
-  });
-
-  test("below level 9, an app cannot declare a key that an older leader would reject", () => {
-    cluster.state.featureLevel = 8;
-    const manifest = manifestOf([{ name: "sync", concurrency: { key: "acme/web", limit: 1 } }]);
-    expect(cluster.register({ id: "app" }, { manifest })).toMatchObject({ code: "not_yet" });
-  });
-
-  test("below level 9, a job or an app with an ordered key gets not_yet", () => {
-    cluster.state.featureLevel = 8;
-    const refusal = { code: "not_yet", message: expect.stringContaining("ordered keys") };
-    expect(cluster.trySubmit({ spec: ordered() })).toMatchObject(refusal);
-    const manifest = manifestOf([{ name: "deposit", ...ordered() }]);
-    expect(cluster.register({ id: "app" }, { manifest })).toMatchObject(refusal);
   });
 });
 

@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { appWorker, manifestOf } from "../apps/apps.fixture.ts";
 import { attempts, FlowCluster } from "../flows/flows.fixture.ts";
-import { ninthLevel } from "../masters/feature-level.ts";
 import { packPages } from "../packing/pack.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
@@ -11,10 +10,9 @@ import { originOfRetry, taskOrigin } from "./origin.ts";
 const seedOf = (job: Job) => taskOrigin(job, 0).seed;
 const ofRow = { origin: { seed: "row", isCause: true } };
 
-function clusterAt(level = ninthLevel): FlowCluster {
+function withApp(): FlowCluster {
   const cluster = new FlowCluster();
   appWorker(cluster, "w1", manifestOf(["refund"]), { amounts: { cpu: 16_000 } });
-  cluster.state.featureLevel = level;
   return cluster;
 }
 
@@ -25,7 +23,7 @@ function backUp(cluster: FlowCluster): () => void {
 }
 
 test("after a restore, a child has its former keys only if it is known to be the same work", () => {
-  const cluster = clusterAt();
+  const cluster = withApp();
   const { number } = cluster.submit();
   const restore = backUp(cluster);
   const seed = (body: string, open = false) => {
@@ -38,7 +36,7 @@ test("after a restore, a child has its former keys only if it is known to be the
 });
 
 test("identical children, a replacement and the child of a retry all have their own keys", () => {
-  const cluster = clusterAt();
+  const cluster = withApp();
   const parent = cluster.submit({ spec: { ...attempts(2), ...ofRow } });
   const twins = [cluster.child(parent), cluster.child(parent)];
   for (const job of [...twins, parent]) cluster.end(job, endReasons.error.code);
@@ -49,19 +47,14 @@ test("identical children, a replacement and the child of a retry all have their 
 });
 
 test("a long chain of causes starts over from a job's id", () => {
-  const cluster = clusterAt();
+  const cluster = withApp();
   const origin = { seed: "hook/child/".repeat(93), isCause: true };
   const child = cluster.child(cluster.submit({ spec: { origin } }));
   expect(seedOf(child)).toBe(child.id);
 });
 
-test("a child has no cause until all masters know about causes", () => {
-  const cluster = clusterAt(ninthLevel - 1);
-  expect(cluster.child(cluster.submit()).spec.origin).toBeUndefined();
-});
-
 test("a hook's job keeps its keys after a restore, even if the failed job is created again too", () => {
-  const cluster = clusterAt();
+  const cluster = withApp();
   const target = { kind: "task", task: "refund" } as const;
   const settings = { on: ["job.failed"], tasks: [], target, by: "token" } as const;
   const who = { by: "token", anyOwner: false, key: null };
@@ -83,7 +76,7 @@ test("a hook's job keeps its keys after a restore, even if the failed job is cre
 });
 
 test("a delayed job with a cause is packed, and keeps it", () => {
-  const cluster = clusterAt();
+  const cluster = withApp();
   const job = cluster.submit({ spec: { ...ofRow, delayMs: 60_000 } });
   packPages(cluster.state, Infinity, () => true);
   expect(cluster.job(job.number)).not.toBe(job);

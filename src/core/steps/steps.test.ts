@@ -9,7 +9,6 @@ import { jobStateOf } from "../explain/job-status.ts";
 import { attempts, command } from "../flows/flows.fixture.ts";
 import { encodeJob } from "../jobs/job-snapshot.ts";
 import { openTurn } from "../machine.ts";
-import { pastLevel } from "../masters/feature-level.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { expire } from "../timeouts.ts";
 import { StepCluster } from "./steps.fixture.ts";
@@ -91,13 +90,6 @@ describe("recording", () => {
     const gang = running({ gang: true }, 2);
     expect(refusal(gang.cluster.record(gang.job, sleep("s")))).toBe("cannot_wait");
     expect(refusal(gang.cluster.record(gang.job, value("a")))).toBe(false);
-  });
-
-  test("an older master keeps steps and events out of the journal", () => {
-    const { cluster, job } = running();
-    cluster.state.featureLevel = pastLevel;
-    expect(cluster.record(job, value("a"))).toMatchObject({ code: "not_yet" });
-    expect(cluster.send(job, "paid")).toBe("not_yet");
   });
 });
 

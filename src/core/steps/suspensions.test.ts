@@ -43,7 +43,6 @@ describe("a provisional suspension", () => {
     const [digest, snapshot] = [digestOf(cluster.state), encodeState(cluster.state)];
     cluster.state = decodeState(snapshot);
     expect(digestOf(cluster.state)).toEqual(digest);
-    expect(snapshot).toMatchObject({ version: 8 });
     cluster.wait(limits.stepConfirmMs);
     expect([cluster.recorded, cluster.letters(cluster.job(job.number))]).toEqual([["woken "], "a"]);
   });
@@ -83,15 +82,6 @@ test("the attempt of a cancelled task records values and nothing else, until it 
   cluster.end(job);
   expect(cluster.record(job, { ...value, name: "ship" })).toMatchObject(over);
   expect(job.steps).toBeUndefined();
-});
-
-test("the records of 0.8.0 wait for their feature level", () => {
-  const { cluster, job } = running();
-  cluster.state.featureLevel = 7;
-  expect(cluster.record(job, value)).toMatchObject({ code: "not_yet" });
-  expect(cluster.record(job, { type: "value", name: "charge", value: "1" })).toMatchObject({
-    ok: true,
-  });
 });
 
 test("waits whose events are there end in the order in which those arrived", () => {

@@ -9,7 +9,6 @@ const place = "database";
 let cluster: Cluster;
 beforeEach(() => {
   cluster = new Cluster();
-  cluster.state.featureLevel = 7;
 });
 
 const ask = (change: StoreChange, more?: Partial<ChangeStoreRequest>) =>
@@ -18,10 +17,8 @@ const stored = (key: string) => ({ kind: "stored", place, key, size: 9 }) as con
 const listed = () => [...cluster.state.store.objects.values()].map(({ key }) => key);
 const trash = () => [...cluster.state.store.trash.database.keys()];
 
-test("nothing is recorded below the feature level, or for an earlier term", () => {
+test("nothing is recorded for an earlier term", () => {
   expect(ask(stored("j/a-1"), { term: 0 })).toMatchObject({ code: "not_leading" });
-  cluster.state.featureLevel = 6;
-  expect(ask(stored("j/a-1"))).toMatchObject({ code: "not_yet" });
   expect(listed()).toEqual([]);
 });
 
@@ -61,7 +58,6 @@ test.each<StoreChange>([
 ])("what was $kind is in the snapshot and the digest, and a restore forgets it", (change) => {
   ask(change);
   const encoded = encodeState(cluster.state);
-  expect(encoded).toMatchObject({ version: 7 });
   const loaded = decodeState(encoded);
   expect(loaded.store).toEqual(cluster.state.store);
   expect(digestOf(loaded)).toBe(digestOf(cluster.state));

@@ -23,7 +23,7 @@ export function tokenStatus(token: Token, wall: number): TokenStatus {
   return usedUp ? "usedUp" : "valid";
 }
 
-/** A derived token has this and its generation in place of a host, so version 0.8.0 can read its entry (D22). */
+/** A derived token has this and its generation in place of a host (D22). */
 export const derivedPrefix = "database#";
 
 /** Returns undefined unless the token was derived from the database's URL. */

@@ -22,7 +22,6 @@ const move = (prefix: string) => ({ kind: "moveJournal", cluster: "e1", prefix }
 
 function after(...requests: Request[]): Cluster {
   const cluster = new Cluster();
-  cluster.state.featureLevel = 2;
   for (const request of requests) expect(cluster.ask(request)).toMatchObject({ ok: true });
   return cluster;
 }
@@ -163,7 +162,6 @@ test("a full table keeps places for people, and forgets only what no retry can b
 
 test("a full table never forgets an app's revoked token that a master may have in its variables", () => {
   const cluster = after();
-  cluster.state.featureLevel = 8;
   cluster.ask(make("s", "shop-s", { role: "app", app: "shop" }));
   const { tokens } = cluster.state;
   const model = present(tokens.get("s"), "a token");
@@ -177,16 +175,13 @@ describe("a shared token", () => {
   const share = (hash: string, name: string) => make(hash, name, { role: "worker", shared: true });
   function withShared(request: Request = share("s", "fleet")): Cluster {
     const cluster = after(invite("i"));
-    cluster.state.featureLevel = 7;
     expect(result(cluster, request)).toBe("ok tokenMade");
     return cluster;
   }
 
-  test("needs level 7, also in a snapshot, and is only for workers and gateways", () => {
-    expect(result(after(), share("s", "fleet"))).toBe("not_yet");
+  test("is kept in a snapshot, and is only for workers and gateways", () => {
     const [shared, plain] = [withShared(), withShared(make("s", "fleet", { role: "worker" }))];
     expect(digestOf(shared.state)).not.toBe(digestOf(plain.state));
-    expect(encodeState(shared.state)).toMatchObject({ version: 7 });
     expect(digestOf(decodeState(encodeState(shared.state)))).toBe(digestOf(shared.state));
     for (const request of [make("a", "ana", { shared: true }), invite("j", { shared: true })])
       expect(result(shared, request)).toBe("bad_request");
@@ -230,11 +225,9 @@ test("a first key keeps the tokens, and a new key ends them once", () => {
   expect([result(cluster, key("k2", true)), valid(cluster)]).toEqual(["ok", ["b"]]);
 });
 
-test("a gateway gets a token once all masters can read its role, and never an invitation", () => {
+test("a gateway gets a token, but never an invitation", () => {
   const cluster = after();
   const gateway = make("g", "gw", { role: "gateway" });
-  expect(result(cluster, gateway)).toBe("not_yet");
-  cluster.state.featureLevel = 4;
   expect(result(cluster, gateway)).toBe("ok tokenMade");
   expect(result(cluster, invite("i", { role: "gateway" }))).toBe("bad_request");
 });
@@ -246,28 +239,11 @@ test("a journal that has come back from etcd can move there again", () => {
 });
 
 describe.each([invite("i"), key("k"), move("/a")])("$kind", (request) => {
-  test("names the master that is too old, and works once it is forgotten", () => {
-    const cluster = new Cluster();
-    const hello = { kind: "joinMaster", incarnation: "1", addresses: [] } as const;
-    cluster.ask({ ...hello, id: "m2", levels: [1, 1] });
-    cluster.ask({ ...hello, id: "m1", levels: [1, 2] });
-    expect(result(cluster, request)).toBe("not_yet");
-    expect(cluster.ask(request)).toHaveProperty(
-      "message",
-      expect.stringMatching(/^Master m2 runs 0/),
-    );
-    expect(result(cluster, { kind: "forgetMaster", id: "m2" })).toBe("ok masterLeft featureLevel");
-    expect(cluster.ask(request).ok).toBe(true);
-  });
-
-  test("is in the digest, and in a snapshot that version 0.1.0 refuses", () => {
+  test("is in the digest and in a snapshot", () => {
     const { state } = after(request);
-    expect(encodeState(state)).toMatchObject({ version: 2 });
     const { tokens, pin, moved } = state;
     expect(decodeState(encodeState(state))).toMatchObject({ tokens, pin, moved });
     const without = { ...state, tokens: new Map(), pin: null, moved: null };
     expect(digestOf(without)).not.toBe(digestOf(state));
-    expect(encodeState(without)).toMatchObject({ version: 1 });
-    expect(JSON.stringify(encodeState(without))).not.toMatch(/"(tokens|pin|moved)"/);
   });
 });

@@ -28,7 +28,7 @@ export function checkRetry(
  * Refuses to run a job again while an undo in or below it has not succeeded, because the retry would repeat an effect
  * that still stands. `part` is where to look, if that is a job which belongs to this one without being below it.
  *
- * The pending undo of another job gives `stalled`, so that the request waits. Programs for 0.8.0 may cancel a parent
+ * The pending undo of another job gives `stalled`, so that the request waits. A program may cancel a parent
  * and retry it immediately.
  */
 export function checkUndone(state: State, id: string, part = id): Refusal | undefined {

@@ -5,9 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
 import { attemptOf, workerOf } from "../columns.ts";
-import { ninthLevel, tenthLevel } from "../masters/feature-level.ts";
 import { ordered, SettlingCluster } from "../settling/settling.fixture.ts";
-import { encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { setFailures } from "../tasks.ts";
@@ -282,22 +280,8 @@ describe("an undo that waits for a child", () => {
   });
 
   test("stores nothing about the child's failures below level 10", () => {
-    cluster.state.featureLevel = ninthLevel;
+    cluster.state.featureLevel = 9;
     failTimes(invoke(undoOfFailed({ undoRetry: undefined })), 15);
     expect(cluster.state.failingUndos.size).toBe(0);
   });
-});
-
-test("below level 10, the policy is refused and failing undos leave nothing in a snapshot", () => {
-  cluster.state.featureLevel = ninthLevel;
-  const manifest = manifestOf([{ name: "trip", undo: true, undoRetry: times(2), ...ordered() }]);
-  const refusal = { code: "not_yet", message: expect.stringContaining("undoRetry") };
-  expect(cluster.register({ id: "app", protocol: 5 }, { manifest })).toMatchObject(refusal);
-  expect(cluster.trySubmit({ spec: { ...undoable, undoRetry: times(2) } })).toMatchObject(refusal);
-  const undo = undoOfFailed({ retry: times(5), undoRetry: undefined });
-  failTimes(undo, 1);
-  expect(encodeState(cluster.state)).not.toHaveProperty("version", tenthLevel);
-  cluster.state.featureLevel = tenthLevel;
-  failTimes(undo, 1);
-  expect(encodeState(cluster.state)).toHaveProperty("version", tenthLevel);
 });

@@ -181,14 +181,6 @@ describe("which tasks get an undo", () => {
     cluster.end(job, error.code);
     expect(cluster.undosOf(job)).toHaveLength(1);
   });
-
-  test("below level 8, a job or an app with an undo gets not_yet", () => {
-    const cluster = new UndoCluster();
-    cluster.state.featureLevel = 7;
-    expect(cluster.trySubmit({ spec: undoable })).toMatchObject({ code: "not_yet" });
-    const manifest = manifestOf([{ name: "trip", undo: true }]);
-    expect(cluster.register({ id: "w" }, { manifest })).toMatchObject({ code: "not_yet" });
-  });
 });
 
 describe("named jobs", () => {

@@ -9,7 +9,6 @@ const b = { zone: "b" };
 /** Workers with these labels run one task each. One more worker is elsewhere and has no room. */
 function zoneOf(places: readonly Labels[] = [b, b, b]) {
   const cluster = new Cluster();
-  cluster.state.featureLevel = 2;
   cluster.worker("elsewhere", { cpu: 1 }, { labels: { zone: "a" } });
   const register = (life: number) =>
     places.map((labels, n) =>
@@ -103,18 +102,17 @@ describe("the release of the brake", () => {
     expect(job.deaths.size).toBe(1);
   });
 
-  it("is written once, when no worker is silent and all masters can read it", () => {
+  it("is written once, when no worker is silent", () => {
     const { cluster, workers, cut, tell } = zoneOf();
-    const written = (level: number) => {
-      cluster.state.featureLevel = level;
+    const written = () => {
       cluster.ask({ kind: "releaseBrake" });
       return cluster.entries.length;
     };
     cut();
     tell("heard", workers.slice(1));
-    expect(written(2)).toBe(0);
+    expect(written()).toBe(0);
     tell("heard");
     expect(brakeText(cluster.state, cluster.time)).toBeUndefined();
-    expect([written(1), written(2), written(2)]).toEqual([0, 1, 0]);
+    expect([written(), written()]).toEqual([1, 0]);
   });
 });

@@ -232,15 +232,11 @@ describe("many workers that fall silent at once", () => {
   });
 });
 
-it.each([
-  [6, { v: 1 }],
-  [7, { v: 2, cause: "silence" }],
-])("at feature level %i, the loss of a worker is written as %j", (level, written) => {
+it("the entry of a lost worker has the cause", () => {
   const own = new Cluster();
-  own.state.featureLevel = level;
   const worker = own.worker("w");
   const loss = { reason: "it hung", gone: false, silent: true, started: [] };
   own.ask({ kind: "loseWorker", worker, incarnation: "w-1", cause: "silence", ...loss });
   const entry = own.entries.find((one) => one.kind === "workerLost");
-  expect({ v: entry?.v, cause: entry?.cause }).toEqual(written);
+  expect({ v: entry?.v, cause: entry?.cause }).toEqual({ v: 2, cause: "silence" });
 });

@@ -44,7 +44,7 @@ export interface Addresses {
   readonly publicUrl?: string | undefined;
 }
 
-/** Returns undefined until a leader has published them. Version 0.8.0 publishes none. */
+/** Returns undefined until a leader has published them. */
 export async function readAddresses(database: Database): Promise<Addresses | undefined> {
   const text = (await readMemos(database)).get("addresses");
   // Only `writeAddresses` writes this row.

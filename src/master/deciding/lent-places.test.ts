@@ -7,12 +7,10 @@ import { explain } from "../../core/explain/explain.ts";
 import { attempts, needs } from "../../core/flows/flows.fixture.ts";
 import { hostedInfo } from "../../core/hosted/hosted.fixture.ts";
 import { openTurn, type AnswerOf, type Request } from "../../core/machine.ts";
-import { ninthLevel, tenthLevel } from "../../core/masters/feature-level.ts";
 import { place } from "../../core/placement/place.ts";
 import { decodeState, encodeState } from "../../core/snapshot.ts";
 import type { Job } from "../../core/state.ts";
 import { undoable, UndoCluster } from "../../core/undos/undos.fixture.ts";
-import { loansProtocol } from "../../protocol/apps/places.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import type { Hosted } from "../../protocol/model/workers.ts";
@@ -39,13 +37,13 @@ class Lending extends UndoCluster {
     return answer;
   }
 
-  host(limit: Partial<Hosted> = {}, { protocol = loansProtocol, level = tenthLevel } = {}): number {
+  host(limit: Partial<Hosted> = {}): number {
     const info = hostedInfo({ ...limit, queues: { default: 1, scans: 1, ...limit.queues } });
-    return appWorker(this, `shop-${this.state.nextWorker}`, shop, { ...info, protocol }, level);
+    return appWorker(this, `shop-${this.state.nextWorker}`, shop, info);
   }
 
   machine(cpus: number): number {
-    return this.worker("w", { cpu: cpus * 1_000 }, { protocol: loansProtocol });
+    return this.worker("w", { cpu: cpus * 1_000 });
   }
 
   awaits({ number }: Job, ...jobs: Job[]): void {
@@ -103,7 +101,6 @@ describe("on a hosted worker", () => {
     cluster.host();
     const [waiter, a, b] = named("mail", "pdf", "pdf");
     cluster.awaits(waiter, a, b);
-    expect(encodeState(cluster.state)).toMatchObject({ version: tenthLevel });
     cluster.failOver();
     cluster.awaits(waiter, b);
     expect(cluster.all(a, b)).toBe("ar");
@@ -141,8 +138,6 @@ describe("on a hosted worker", () => {
         cluster.setQueue({ rate: { count: 1, perMs: 60_000 } }, null, "scans"),
       ],
     ],
-    ["a worker of 0.9.0", () => cluster.host({}, { protocol: loansProtocol - 1 })],
-    ["a capped feature level", () => cluster.host({}, { level: ninthLevel })],
   ])("an awaited job does not borrow past %s", (_, setUp) => {
     setUp();
     const [waiter, , awaited] = named("mail", "scan", "scan");
@@ -306,17 +301,17 @@ describe("chains of waits", () => {
   }
 
   test("finish on a worker whose slots are all taken by their first jobs", () => {
-    cluster.worker("w", { cpu: 40_000 }, { protocol: loansProtocol, slotsMax: 40 });
+    cluster.worker("w", { cpu: 40_000 }, { slotsMax: 40 });
     expect(runChains(40, 4)).toBeLessThanOrEqual(40 + limits.asleepMax);
   });
 
   test("pass the allowance of memory one at a time", () => {
-    cluster.worker("w", { cpu: 8_000, memory: 8_000 }, { protocol: loansProtocol });
+    cluster.worker("w", { cpu: 8_000, memory: 8_000 });
     expect(runChains(8, 3, needs({ cpu: 1_000, memory: 1_000 }))).toBe(8 + 2 + 1);
   });
 
   test("the chain that may pass an allowance includes the running jobs that it awaits", () => {
-    cluster.worker("w", { cpu: 2_000, memory: 2_000 }, { protocol: loansProtocol });
+    cluster.worker("w", { cpu: 2_000, memory: 2_000 });
     const sized = () => submit(needs({ cpu: 1_000, memory: 1_000 }));
     const [a, other, b, last] = [sized(), sized(), sized(), sized()];
     cluster.awaits(a, b);

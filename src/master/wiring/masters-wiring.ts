@@ -138,7 +138,6 @@ function peersPorts(wiring: Wiring): PeersPorts {
       memoryBytes: parts().memory.own.bytes,
       heapBytes: parts().memory.own.heapBytes,
     }),
-    heard: (workers) => loop.peek((state) => parts().sessions.hears(state, workers)),
     dial: (address, events) => peerDial(wiring)(nearest(address), events),
     onLeaderGone: (term) => parts().leadership.gone(term),
     onAppended: (notification) => parts().tail.notified(notification),

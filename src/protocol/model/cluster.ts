@@ -71,6 +71,6 @@ export type Facts = Readonly<Record<string, string | number | boolean>>;
 
 /**
  * The feature levels that a master accepts. One that caps the level has a lower `max` than it `supports`. That is a
- * third element instead of a field, because masters of 0.8.0 journal the array unchanged.
+ * third element instead of a field, because journals store the array as it is.
  */
 export type FeatureLevels = readonly [min: number, max: number, supports?: number];

@@ -14,5 +14,5 @@ export const hooksQueue = "hooks";
 /** The task of a webhook's jobs. Users' names cannot begin with a colon. */
 export const webhookTask = ":webhook";
 
-/** The prefix of a hook job's input. Workers of version 0.7.0 recognize such a job by it, so it must not change. */
+/** The prefix of a hook job's input. Stored inputs have it, so it must not change. */
 export const hookInputStart = '{"skeinHook":';

@@ -51,7 +51,7 @@ export interface WorkerInfo {
   readonly devices?: Devices;
   /** The maximum number of concurrent attempts, regardless of their needs. Absent before 0.7.0. */
   readonly slotsMax?: number;
-  /** How many slots its limit on open files allows, including sleeping ones. The leader sets it, from feature level 10 on. */
+  /** How many slots its limit on open files allows, including sleeping ones. The leader sets it. */
   readonly processesMax?: number;
   /** Absent if it accepts jobs of every queue and priority. */
   readonly takes?: Takes;

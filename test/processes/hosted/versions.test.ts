@@ -1,6 +1,6 @@
 // Two versions of one app run side by side in hosted workers.
 
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { defineTask } from "../../../src/worker/hosted/index.ts";
 import { Stage, watched } from "./stage.ts";
 
@@ -99,19 +99,17 @@ test("a task that is handled but never enqueued stays free for another app, even
   await expect(watched(bank).worker.handle(pay).start()).resolves.toBeUndefined();
 });
 
-test("under a capped feature level, and with a producer's token, known tasks are still enqueued", async () => {
-  const capped = await Stage.start({ journalUrl: "memory:", featureLevel: 8 });
-  onTestFinished(() => capped[Symbol.asyncDispose]());
-  const access = await capped.newApp();
-  const known = defineTask({ name: "known", run: () => {} });
+test("with a producer's token, known tasks are still enqueued", async () => {
+  const access = await stage.newApp();
+  const known = defineTask({ name: `known-${access.app}`, run: () => {} });
+  const fresh = defineTask({ name: `new-${access.app}`, run: () => {} });
   await watched(access).worker.handle(known).start();
-  const producer = await capped.admin.createToken({ name: "web", role: "producer" });
-  for (const [why, { token }] of Object.entries({ level: access, producer })) {
-    const { worker, jobs } = watched({ ...access, token });
-    worker.handle(known).handle(defineTask({ name: "new", run: () => {} }));
-    expect(await Promise.allSettled([jobs.enqueue("known"), jobs.enqueue("new")])).toMatchObject([
-      { value: { created: true } },
-      { reason: { code: "unknown_task", message: expect.stringContaining(why) } },
-    ]);
-  }
+  const { token } = await stage.admin.createToken({ name: "web", role: "producer" });
+  const { worker, jobs } = watched({ ...access, token });
+  worker.handle(known).handle(fresh);
+  const enqueued = [jobs.enqueue(known.name), jobs.enqueue(fresh.name)];
+  expect(await Promise.allSettled(enqueued)).toMatchObject([
+    { value: { created: true } },
+    { reason: { code: "unknown_task", message: expect.stringContaining("producer") } },
+  ]);
 });

@@ -229,7 +229,9 @@ test("a running master of 0.7.0 is too old and is left alone, but its folder can
   using release = installRelease("0.7.0");
   const old = project.start(`node ${release.cli} master --data .skein --port 0`);
   await old.prints(/master ready/);
-  expect((await project.run("node server.mjs", {}, 1)).stderr).toMatch(/version 0.7.0.*not_yet/s);
+  expect((await project.run("node server.mjs", {}, 1)).stderr).toMatch(
+    /version 0.7.0.*protocol_version/s,
+  );
   expect(old.child.exitCode).toBeNull();
   await endProcess(old.child, "SIGTERM");
   await (await project.serve({ ORDER: "o1" })).prints(/shipped o1/);

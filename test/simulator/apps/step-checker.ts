@@ -4,7 +4,6 @@ import type { Effect } from "../../../src/core/effect.ts";
 import type { AttemptFailed, Entry } from "../../../src/core/entry.ts";
 import { policyOf } from "../../../src/core/apps/policy.ts";
 import type { AttemptName } from "../../../src/core/flows/flow.ts";
-import { stepsLevel } from "../../../src/core/masters/feature-level.ts";
 import { isSuspended } from "../../../src/core/steps/steps.ts";
 import { endReason, endReasons } from "../../../src/protocol/model.ts";
 import {
@@ -186,7 +185,7 @@ export class StepChecker {
     const seed = this.#flowOf(from).seed ?? jobs.get(from)?.id;
     const flow = this.#flowOf(to);
     flow.seed = shadow.jobs.get(to)?.spec.origin?.seed;
-    const keepsKeys = !isAnew && shadow.featureLevel >= stepsLevel;
+    const keepsKeys = !isAnew;
     this.#flowOf(from).isCopied = keepsKeys;
     this.#check(flow.seed === (keepsKeys ? seed : undefined), `Q13: job ${to} has the wrong seed`);
     this.#copies.push(() => {

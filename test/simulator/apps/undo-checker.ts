@@ -7,7 +7,6 @@ import type { Entry } from "../../../src/core/entry.ts";
 import type { Job } from "../../../src/core/state.ts";
 import { exempt } from "../../exemptions.ts";
 import type { SimApps } from "../world.ts";
-import { ninthLevel } from "../../../src/core/masters/feature-level.ts";
 
 interface Seen {
   readonly number: number;
@@ -64,10 +63,7 @@ export class UndoChecker {
       this.#seen(entry.job).isInDoubt = true;
     else if (entry.kind === "jobStopping" && entry.said === "it was deleted")
       this.#seen(entry.job).isDeleted = true;
-    else if (
-      entry.kind === "stepsAdded" &&
-      entry.records.some(({ type }) => (type === "event" ? this.#hasLevel : type !== "undo"))
-    )
+    else if (entry.kind === "stepsAdded" && entry.records.some(({ type }) => type !== "undo"))
       this.began(entry.job);
     else if (entry.kind === "workerLost" || entry.kind === "workerChanged") {
       // A worker that is lost or drained does not say which attempts it had started.
@@ -86,19 +82,14 @@ export class UndoChecker {
     const wasOffered = [...(app?.versions.values() ?? []), ...this.#dropped]
       .filter(({ leftWall }) => leftWall === 0 || leftWall >= (startedWall || createdWall))
       .some(({ byName }) => byName.get(spec.task)?.undo);
-    const hadUndo =
-      spec.code.kind === "app" && (task?.undo === true || (this.#hasLevel && wasOffered));
+    const hadUndo = spec.code.kind === "app" && (task?.undo === true || wasOffered);
     Object.assign(this.#seen(effect.job), { ended, hadUndo });
-  }
-
-  get #hasLevel(): boolean {
-    return this.#apps.world.checker.shadow.featureLevel >= ninthLevel;
   }
 
   #noteVersions({ app, dropped }: AppSet): void {
     const { apps, wall } = this.#apps.world.checker.shadow;
     for (const one of this.#kept) {
-      if (this.#hasLevel && dropped.includes(one.name))
+      if (dropped.includes(one.name))
         this.#dropped.push({ ...one, leftWall: one.leftWall || wall });
     }
     this.#kept = [...(apps.get(app)?.versions.values() ?? [])];
@@ -115,7 +106,7 @@ export class UndoChecker {
       this.#check(isSettled, `F13: job ${job.number} starts before job ${one.number} is settled`);
       if (one.undos.length > 0) this.counts.keysAfterUndos++;
     }
-    for (const one of this.#hasLevel ? earlier(id) : []) {
+    for (const one of earlier(id)) {
       const isUndoing = this.#isOwed(one) || one.undos.some(({ ended }) => ended === "");
       const what = `F12: job ${job.number} starts before the undo of job ${one.number} has ended`;
       // An archive with a gap lets an id in twice.

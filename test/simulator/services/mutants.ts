@@ -48,8 +48,8 @@ export const serviceMutants: readonly Mutant[] = [
   one(
     "a repeated deploy is taken for a new one",
     "src/core/services/change.ts",
-    `checkLevel(state, levelOf("serviceSet"), "services") ?? repeated(state, key);`,
-    `checkLevel(state, levelOf("serviceSet"), "services");`,
+    "const early = repeated(state, key);",
+    "const early = undefined;",
     2_000_006,
   ),
   one(

@@ -1,6 +1,7 @@
 // A whole master journals what its status shows, and the timeline has it.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { featureLevels } from "../../../core/masters/feature-level.ts";
 import { z } from "zod";
 import { overviewSchema } from "../../../protocol/picture-views.ts";
 import { eventSchema } from "../../../protocol/views.ts";
@@ -56,7 +57,7 @@ test("a full journal is bad and a paused queue only a warning, and both get into
 });
 
 test("the status tells of a missing master only once it has been away for longer than a restart", async () => {
-  const other = { id: "m2", incarnation: "1", addresses: [], levels: [1, 6] } as const;
+  const other = { id: "m2", incarnation: "1", addresses: [], levels: featureLevels } as const;
   world.master.loop.request({ kind: "joinMaster", ...other }, 64, () => {});
   await pass(10);
   expect((await overview()).verdict).toMatch(/^Healthy/);

@@ -383,7 +383,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     kind: "submit",
     actor: sender.actor,
     id: jobId,
-    spec: member.cause ? master.loop.peek((state) => withCause(state, spec, member.cause)) : spec,
+    spec: withCause(spec, member.cause),
     open: false,
     key: member.key ?? key ?? null,
     trigger: member.trigger,

@@ -93,7 +93,7 @@ test("the files inside a result are checked too", () => {
 });
 
 test("with a database, an input or a bundle counts only if the store has it, whatever is on the disk", () => {
-  const turn = openTurn({ ...createState("j"), featureLevel: 7 }, 1, 0, 0);
+  const turn = openTurn(newestState("j"), 1, 0, 0);
   const deploy = { kind: "setService", change: { code: { kind: "function", bundle: hash } } };
   const requests = [part, deploy as Request];
   const admitted = (isOnDisk: boolean) =>

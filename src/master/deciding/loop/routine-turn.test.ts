@@ -1,13 +1,11 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../../../core/cluster.fixture.ts";
 import { openTurn } from "../../../core/machine.ts";
-import { featureLevels } from "../../../core/masters/feature-level.ts";
 import { isRoutine } from "./routine-turn.ts";
 
 /** A cluster with this many slots, in which a first job has created the queue and the kind. */
 function clusterWith(slots: number): Cluster {
   const cluster = new Cluster();
-  cluster.state.featureLevel = featureLevels[1];
   cluster.worker("w1", { cpu: 1_000 * slots });
   cluster.submit();
   return cluster;

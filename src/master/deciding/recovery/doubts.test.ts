@@ -1,6 +1,7 @@
 // Only the last digest in the journal counts, both when loading from disk and when following (L10).
 
 import { expect, test } from "vitest";
+import { featureLevels } from "../../../core/masters/feature-level.ts";
 import { apply } from "../../../core/apply.ts";
 import { createDigestMemory, digest } from "../../../core/digest.ts";
 import type { Entry } from "../../../core/entry.ts";
@@ -24,7 +25,7 @@ class Written {
   elect(id: string, digestSaid?: string): StoredBatch {
     const own = digest(this.#state, createDigestMemory());
     const [who, term] = [
-      { id, incarnation: `${id}a`, addresses: [], levels: [1, 1] },
+      { id, incarnation: `${id}a`, addresses: [], levels: featureLevels },
       ++this.#term,
     ];
     return this.#add({ kind: "elected", v: 1, term, ...who, digest: digestSaid ?? own } as never);

@@ -97,7 +97,7 @@ async function checkAt(addresses: readonly string[], options: DuplicateCheckOpti
   const running = await whoAnswers(addresses, options);
   for (const found of running) {
     const reported = await positionAt(found.address, options);
-    const position = reported.position ?? positionOfOlder(found, loop);
+    const position = reported.position ?? positionInStatus(found, loop);
     if (!(await isOurs(position, options)))
       throw clusterContinuesElsewhere(
         found,
@@ -111,8 +111,8 @@ async function checkAt(addresses: readonly string[], options: DuplicateCheckOpti
   return running;
 }
 
-/** Masters of version 0.1.0 report no incarnation, so assume the one that led that term in this journal. */
-function positionOfOlder({ journal, master }: Answering, loop: DuplicateCheckOptions["loop"]) {
+/** Stands in for a failed request. The status names no incarnation, so assume the one that led that term here. */
+function positionInStatus({ journal, master }: Answering, loop: DuplicateCheckOptions["loop"]) {
   const { term } = master;
   const here = loop.peek(({ elections }) => elections.find((election) => election.term === term));
   return { term, incarnation: here?.incarnation ?? "", index: journal.index };

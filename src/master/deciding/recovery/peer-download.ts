@@ -33,7 +33,7 @@ interface Part {
   readonly file: string;
 }
 
-/** A master copies its entire archive before it responds. Up to version 0.7.0 it is silent meanwhile. */
+/** A master copies its entire archive before it responds. A proxy may hide its interim responses. */
 const archiveBeginMs = 30 * 60_000;
 
 export class PeerDownload {
@@ -106,7 +106,7 @@ export async function historyOf(
   if (!Array.isArray(files) || !files.every(isHistoryFile)) {
     throw new SkeinError("unreachable", `${address} returned an invalid list of history files.`);
   }
-  // An earlier version lists no snapshots, and a later one may list kinds that this one cannot read.
+  // A later version may list kinds of snapshots that this one cannot read.
   return {
     files: files.toSorted((a, b) => a.first - b.first),
     snapshots: Array.isArray(snapshots) ? snapshots.map(String).filter(isKeptName) : [],

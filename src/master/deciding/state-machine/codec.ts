@@ -3,21 +3,16 @@
 // encoded, so a replay must decode exactly that entry (J9).
 
 import type { Entry } from "../../../core/entry.ts";
-import { mayWrite } from "../../../core/masters/level-table.ts";
-import type { State } from "../../../core/state.ts";
 import { ExactDecoder, ExactEncoder } from "../../../lib/msgpack.ts";
 import { pack, unpack } from "./packed-entries.ts";
 
 /** The newest version of this encoding, which is in every batch's header. Version 2 packs entries. */
 export const entriesFormat = 2;
 
-/**
- * The format that every master can read. Elections and the raise of the level keep the first one, so that an
- * older master can read them, and says that it is too old.
- */
-export function formatFor(state: State, entries: readonly Entry[]): number {
+/** Elections and raises of the level keep the first format, so that a master of any version halts with the reason. */
+export function formatFor(entries: readonly Entry[]): number {
   const isAboutMasters = ({ kind }: Entry) => kind === "featureLevel" || kind === "elected";
-  return mayWrite(state, "jobAdded") && !entries.some(isAboutMasters) ? entriesFormat : 1;
+  return entries.some(isAboutMasters) ? 1 : entriesFormat;
 }
 
 // An undefined field would otherwise come back as null.

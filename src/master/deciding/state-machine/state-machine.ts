@@ -129,7 +129,7 @@ export class StateMachine {
   encode(at: BatchPosition, entries: readonly Entry[], batchId: string): EncodedBatch {
     const { index, term, time, wall } = at;
     const { journalId } = this.#state;
-    const format = formatFor(this.#state, entries);
+    const format = formatFor(entries);
     return encodeBatch({
       journalId,
       index,

@@ -3,7 +3,7 @@
 // The master reads these two batches itself, once, and rebuilds no state. The process of the past has the lowest
 // priority, so on an overloaded machine the list would be late just when it is needed.
 
-import { pastLevel } from "../../../core/masters/feature-level.ts";
+import { levelOf } from "../../../core/masters/level-table.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
 import { StoreError } from "../../storage/store-error.ts";
 import type { History, HistoryRecord } from "../../storage/history/history.ts";
@@ -22,6 +22,9 @@ export interface Arrival {
   readonly isOld: boolean;
 }
 
+/** The history may reach back to masters below this level, which recorded no troubles. */
+const troublesLevel = levelOf("troubleSet");
+
 type Batches = Pick<History, "read">;
 
 /** Returns undefined if the history lacks the batch. */
@@ -33,8 +36,10 @@ export async function readArrival(history: Batches, index: number): Promise<Arri
   const entries = decodeEntries(batch.bytes, batch.format);
   const masters = entries.filter((one) => one.kind === "elected" || one.kind === "masterJoined");
   // The first election after an upgrade raises the feature level.
-  const isUpgrade = entries.some((one) => one.kind === "featureLevel" && one.level === pastLevel);
-  const isOld = masters.some(({ levels }) => (levels?.[1] ?? 1) < pastLevel);
+  const isUpgrade = entries.some(
+    (one) => one.kind === "featureLevel" && one.level === troublesLevel,
+  );
+  const isOld = masters.some(({ levels }) => (levels?.[1] ?? 1) < troublesLevel);
   return {
     index,
     incarnations: Object.fromEntries(masters.map(({ id, incarnation }) => [id, incarnation])),

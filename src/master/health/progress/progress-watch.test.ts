@@ -5,7 +5,7 @@ import { command, needs } from "../../../core/flows/flows.fixture.ts";
 import { ordered } from "../../../core/settling/settling.fixture.ts";
 import type { Job } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { endReasons, flowsProtocol } from "../../../protocol/model.ts";
+import { endReasons } from "../../../protocol/model.ts";
 import { blockingStalls, worstStalls } from "../troubles/of-progress.ts";
 import { ProgressCluster } from "./progress.fixture.ts";
 
@@ -411,11 +411,11 @@ describe("nothing is reported", () => {
 
   test("for a job whose only worker is reserved for a gang that waits for a render", () => {
     const cluster = new ProgressCluster();
-    cluster.worker("w1", { cpu: 1_000 }, { protocol: flowsProtocol, labels: { disk: "ssd" } });
+    cluster.worker("w1", { cpu: 1_000 }, { labels: { disk: "ssd" } });
     const on = (required: Record<string, string>) => ({
       needs: { amounts: { cpu: 1_000 }, required, preferred: {} },
     });
-    cluster.worker("w2", { cpu: 1_000 }, { protocol: flowsProtocol, labels: { disk: "hdd" } });
+    cluster.worker("w2", { cpu: 1_000 }, { labels: { disk: "hdd" } });
     cluster.active.add(cluster.submit({ spec: on({ disk: "hdd" }) }));
     cluster.submit({ tasks: 2, spec: { gang: true } });
     cluster.run(120);

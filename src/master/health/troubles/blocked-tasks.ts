@@ -2,7 +2,7 @@
 // without a token (D12). Such calls wait instead of failing, because the task is not at fault, and a failed task
 // would lose its checkpoints.
 //
-// - The refusal keeps its code and only gains the field `waits`, so an older client still fails on it.
+// - The refusal keeps its code and has the field `waits`.
 // - A replica does not wait, because the callers of its service would pile up behind it.
 // - Blocked tasks are tracked only in this master's memory. They retry within seconds, so a new leader soon finds
 //   them.

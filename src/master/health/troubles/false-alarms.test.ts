@@ -2,7 +2,6 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { lines } from "../../../core/cluster.fixture.ts";
-import { pastLevel } from "../../../core/masters/feature-level.ts";
 import { command, ServiceCluster } from "../../../core/services/services.fixture.ts";
 import { drillAmount, drillWorkers, drillQueue } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
@@ -216,7 +215,6 @@ test("the queue of services has ready tasks and no worker", () => {
 
 test("a drill's tasks fail and wait, and its workers are silent, ailing and lost", () => {
   const drill = "d".repeat(16);
-  cluster.state.featureLevel = pastLevel;
   cluster.ask({
     kind: "beginDrill",
     actor: { name: "olga" },

@@ -1,14 +1,12 @@
 // Who is blamed for failures, when that begins, and when it ends.
 
 import { beforeEach, describe, expect, test } from "vitest";
-import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { WatchedCluster, type Behaviour } from "./watched-cluster.fixture.ts";
 
 let cluster: WatchedCluster;
 beforeEach(() => {
   cluster = new WatchedCluster();
-  cluster.state.featureLevel = appsLevel;
 });
 
 const failsOn =

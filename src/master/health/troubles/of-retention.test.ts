@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../../../core/cluster.fixture.ts";
-import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { ofRetention } from "./of-retention.ts";
 
@@ -9,7 +8,6 @@ const now = 1_700_000_000_000;
 
 test("a full archive is a trouble only for the queues that it keeps for less than a day and less than they ask", () => {
   const cluster = new Cluster();
-  cluster.state.featureLevel = appsLevel;
   const found = (hours: number, bytes = 1_000) =>
     ofRetention(cluster.state, {
       extent: { bytes, prunedUntil: now - hours * hour },
@@ -43,7 +41,6 @@ test("a chosen size that does not fit is a warning, and the default size is not"
 
 test("a chosen retention for which the database has no space is a trouble, and the default one is not", () => {
   const cluster = new Cluster();
-  cluster.state.featureLevel = appsLevel;
   const found = () =>
     ofRetention(cluster.state, {
       extent: { bytes: 1_000, prunedUntil: now - 72 * hour },

@@ -3,7 +3,6 @@
 
 import { beforeEach, expect, test } from "vitest";
 import { lines, plainSpec } from "../../../core/cluster.fixture.ts";
-import { eleventhLevel, ninthLevel } from "../../../core/masters/feature-level.ts";
 import { pauseAll } from "../../../core/schedules/records.ts";
 import type { ScheduleSettings } from "../../../core/schedules/schedule.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
@@ -23,7 +22,6 @@ beforeEach(() => {
   const before = { ...pastLimits };
   Object.assign(pastLimits, { stallMs: 30_000, stallUnknownMs: 30_000, stallAfterMs: 30_000 });
   cluster = new WatchedCluster();
-  cluster.state.featureLevel = ninthLevel;
   cluster.workers(1, 64);
   cluster.behaviour = () => "runs";
   return () => void Object.assign(pastLimits, before);
@@ -248,8 +246,8 @@ test("the time of a pause does not count as lost runs", () => {
 });
 
 test.for([
-  [eleventhLevel - 1, undefined],
-  [eleventhLevel, 1],
+  [10, undefined],
+  [11, 1],
 ] as const)(
   "at level %i, a snapshot has %s as the number of runs that timed out",
   ([level, timeouts]) => {
@@ -262,8 +260,8 @@ test.for([
   },
 );
 
-test("the record has no new fields until all masters know them", () => {
-  cluster.state.featureLevel = ninthLevel - 1;
+test("a schedule records no progress below level 9", () => {
+  cluster.state.featureLevel = 8;
   set();
   runsTake(1);
   run(9);

@@ -37,7 +37,6 @@ export function ofStandbys(
     // A replacement has a new id, so the leader cannot tell it from a standby that has taken over.
     const ifReplaced = `Master ${about} ${what}. ${running}. If ${about} was replaced, no action is needed: the cluster forgets it within ${lasting(limits.vanishedMs)}.`;
     const problem = warn(areReplaceable ? ifReplaced : plain, "skein master list", link);
-    // While a master of 0.6.0 is in the cluster, the facts are parsed from the recorded text (old-messages.ts).
     const text = facts.leavesNoStandby
       ? `Master ${about} ${what}. No other master stands by.`
       : plain;

@@ -8,7 +8,6 @@ import { endReasons } from "../../../protocol/model.ts";
 import { ofStuck } from "./of-tasks.ts";
 import { ofUndos } from "./of-undos.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
-import { tenthLevel } from "../../../core/masters/feature-level.ts";
 import { unlimitedAttempts } from "../../../protocol/model/unlimited-attempts.ts";
 import { shortId } from "../../../protocol/text.ts";
 
@@ -98,7 +97,6 @@ test("a failed undo is bad and names both remedies, until it is retried", () => 
 
 test("an undo that keeps failing is one trouble from its 15th minute to its success, across restarts", () => {
   const cluster = new WatchedCluster();
-  cluster.state.featureLevel = tenthLevel;
   cluster.workers(1);
   cluster.run(100);
   cluster.behaviour = () => "fails";

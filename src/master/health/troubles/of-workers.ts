@@ -156,7 +156,6 @@ export function ofAiling(state: State, ailing: ReadonlyMap<number, string>): Pro
       ids.length === 1 ? `Worker ${listed(ids)}` : `${ids.length} workers (${listed(ids)})`;
     const facts: FactsOf["WorkerAiling"] = { reason: withoutAdvice(why) };
     const troubles = ids.map((about): Observation => {
-      // While a master of 0.6.0 is in the cluster, the reason is parsed from these words (old-messages.ts).
       const text = `Worker ${about} can start nothing now: ${why}.`;
       const hint = `skein worker get ${about}`;
       return { name: "WorkerAiling", about, facts, level: "bad", text, hint };

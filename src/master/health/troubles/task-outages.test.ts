@@ -3,13 +3,11 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
-import { eleventhLevel } from "../../../core/masters/feature-level.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 
 let cluster: WatchedCluster;
 beforeEach(() => {
   cluster = new WatchedCluster();
-  cluster.state.featureLevel = eleventhLevel;
   cluster.setQueue({ stallAfterMs: 120_000 }, null, "default");
 });
 

@@ -2,7 +2,6 @@
 
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
-import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -95,7 +94,6 @@ describe("a trouble", () => {
     fullFor(20);
     const plain = encodeState(cluster.state);
     const loaded = decodeState(plain);
-    expect(plain).toMatchObject({ version: 6 });
     expect(loaded.troubles).toEqual(cluster.state.troubles);
     expect(digestOf(loaded)).toBe(digestOf(cluster.state));
     loaded.troubles.clear();
@@ -104,40 +102,19 @@ describe("a trouble", () => {
     expect(encodeState(loaded)).not.toHaveProperty("troubles");
   });
 
-  test("has its facts in the journal and in snapshots, once all masters can read them", () => {
+  test("has its facts in the journal and in snapshots", () => {
     fullFor(20);
-    cluster.state.featureLevel = appsLevel;
     cluster.run(70);
     fullFor(20);
     const written = cluster.written.map((entry) => [entry.v, entry.facts]);
     expect(written).toEqual([
-      [1, undefined],
+      [2, facts],
       [2, facts],
       [2, facts],
     ]);
     const plain = encodeState(cluster.state);
     expect(plain).toMatchObject({ version: 7 });
     expect([...decodeState(plain).troubles.values()]).toMatchObject([{ facts }]);
-  });
-
-  test("is not written while a master cannot read it", () => {
-    cluster.state.featureLevel = 5;
-    fullFor(30);
-    expect([cluster.requests, cluster.watch.hasLasted({ name: "DiskFull", about: "m1" })]).toEqual([
-      0,
-      true,
-    ]);
-    const trouble = {
-      name: "DiskFull",
-      about: "",
-      level: "bad",
-      text: "",
-      hint: null,
-      since: 1,
-    } as const;
-    expect(cluster.ask({ kind: "setTrouble", trouble, until: null })).toMatchObject({
-      code: "not_yet",
-    });
   });
 
   test("of many workers leaves room for others, and long texts are cut", () => {
@@ -275,33 +252,29 @@ describe("within half a minute the leader records", () => {
     expect(texts()[0]).toMatch(/^3 tasks of job .* cannot start: .* no gpu \(2 needed\)\.$/);
   });
 
-  test.each([6, 7])(
-    "who paused a queue and why, which a restart does not lose at level %i",
-    (level) => {
-      cluster.state.featureLevel = level;
-      cluster.workers(1);
-      cluster.state.pin = "a cluster with a key keeps an audit";
-      const pause = { paused: true, pausedReason: "license server", actor: { name: "ana" } };
-      cluster.ask({
-        kind: "setQueue",
-        name: "q",
-        namespace: "",
-        by: "ana",
-        settings: {},
-        ...pause,
-      });
-      cluster.render(4);
-      cluster.run(30);
-      cluster.restart();
-      cluster.render(1);
-      cluster.run(5);
-      cluster.setQueue({}, false);
-      cluster.run(70);
-      const said = 'ana paused queue q at 22:15:01 UTC: "license server".';
-      expect(texts()).toEqual([`${said} 4 tasks wait.`, `${said} 5 tasks wait.`]);
-      expect(cluster.written[0]).toMatchObject({ level: "warn", hint: "skein queue resume q" });
-    },
-  );
+  test("who paused a queue and why, which a restart does not lose", () => {
+    cluster.workers(1);
+    cluster.state.pin = "a cluster with a key keeps an audit";
+    const pause = { paused: true, pausedReason: "license server", actor: { name: "ana" } };
+    cluster.ask({
+      kind: "setQueue",
+      name: "q",
+      namespace: "",
+      by: "ana",
+      settings: {},
+      ...pause,
+    });
+    cluster.render(4);
+    cluster.run(30);
+    cluster.restart();
+    cluster.render(1);
+    cluster.run(5);
+    cluster.setQueue({}, false);
+    cluster.run(70);
+    const said = 'ana paused queue q at 22:15:01 UTC: "license server".';
+    expect(texts()).toEqual([`${said} 4 tasks wait.`, `${said} 5 tasks wait.`]);
+    expect(cluster.written[0]).toMatchObject({ level: "warn", hint: "skein queue resume q" });
+  });
 
   test("that one worker is silent", () => {
     const [first = 0] = cluster.workers(2);

@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
+import { featureLevels } from "../../../core/masters/feature-level.ts";
 import { Cluster } from "../../../core/cluster.fixture.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Standby } from "../peers/peers.ts";
 import { AbsentMasters, type AbsencesOptions } from "./absences.ts";
 
-const masterOf = (id: string) => ({ id, incarnation: "1", addresses: [], levels: [1, 7] as const });
+const masterOf = (id: string) => ({ id, incarnation: "1", addresses: [], levels: featureLevels });
 
 function leaderOf(ids: readonly string[], excuseOf?: AbsencesOptions["excuseOf"]) {
   const [cluster, clock] = [new Cluster(), new HandClock()];

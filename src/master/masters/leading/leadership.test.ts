@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { Effect } from "../../../core/effect.ts";
+import { featureLevels } from "../../../core/masters/feature-level.ts";
 import type { Leader, State } from "../../../core/state.ts";
 import { createState } from "../../../core/state.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
@@ -9,7 +10,12 @@ import { limits } from "../../../protocol/limits.ts";
 import { Leadership, type LeadershipPorts } from "./leadership.ts";
 import type { Standby } from "../peers/peers.ts";
 
-const identity = { id: "m2", incarnation: "2b", addresses: ["http://m2"], levels: [1, 1] } as const;
+const identity = {
+  id: "m2",
+  incarnation: "2b",
+  addresses: ["http://m2"],
+  levels: featureLevels,
+} as const;
 
 let clock: HandClock;
 let state: State;
@@ -37,7 +43,7 @@ beforeEach(() => {
   [inJournal, journalAnswers, standbys, namesakes] = [[], true, [], []];
   for (const id of ["m1", "m2", "m3"]) {
     const about = { incarnation: `${id}a`, addresses: [`http://${id}`], process: null };
-    state.masters.set(id, { id, ...about, levels: [1, 1] });
+    state.masters.set(id, { id, ...about, levels: featureLevels });
   }
   const loop = {
     get leads() {
@@ -114,6 +120,15 @@ function led(): void {
   state.leader = leader("m1");
   leadership.start();
 }
+
+test("a follower halts once a leader that is too old proves to be alive", () => {
+  state.masters.set("m1", { ...leader("m1"), levels: [1, 10] });
+  led();
+  follow();
+  expect(halted).toBe("");
+  follow();
+  expect(halted).toMatch(/^Master m1 is running Skein 0\.10\.0.* Stop all masters/);
+});
 
 describe("a follower stands", () => {
   test("out of silence, later by its rank, and not before it has looked once more (L3)", () => {
@@ -283,7 +298,7 @@ test("a master stands although one of another cluster refuses it at the dead lea
 
 describe("a master never stands", () => {
   test("when what may be written is beyond what it can read (L11)", () => {
-    state.featureLevel = 2;
+    state.featureLevel = featureLevels[1] + 1;
     led();
     clock.pass(10_000);
     expect(isCandidate).toBe(false);
@@ -357,7 +372,7 @@ describe("a master without standbys", () => {
 
 describe("a leader that steps down", () => {
   const standby = (id: string, applied: number, doubts = 0): Standby => ({
-    ...{ id, incarnation: "1", addresses: [], version: "1", levels: [1, 1], clockMs: 0 },
+    ...{ id, incarnation: "1", addresses: [], version: "1", levels: featureLevels, clockMs: 0 },
     ...{ applied, watermark: 0, snapshot: 0, doubts },
   });
 
@@ -434,23 +449,6 @@ describe("where a live leader may be out of reach", () => {
     clock.pass(100);
     expect(isCandidate).toBe(true);
   });
-
-  test.for([
-    { levels: [1, 8], isHidden: true },
-    { levels: [1, 8, 9], isHidden: false },
-  ] as const)(
-    "a deposed leader with levels $levels may stand by unseen: $isHidden",
-    ({ levels, isHidden }) => {
-      leadership = new Leadership({ ...ports, excusesSilence: () => false });
-      state.masters.set("m1", { ...leader("m1"), levels });
-      led();
-      clock.pass(2 * limits.standAfterMs);
-      expect(leadership.mayHaveHiddenStandby).toBe(isHidden);
-      state.featureLevel = 9;
-      follow();
-      expect(leadership.mayHaveHiddenStandby).toBe(false);
-    },
-  );
 
   test.for([
     { hasResigned: true, isBehindRouter: true, counts: true },

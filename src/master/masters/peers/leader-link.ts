@@ -219,10 +219,6 @@ export class LeaderLink {
         return this.#ports.onAppended(message);
       case "fetch":
         return this.#fetch(call, message);
-      case "whoHears": {
-        const workers = this.#ports.heard(message.workers);
-        return call.connection?.send([{ kind: "hears", ask: message.ask, workers }]);
-      }
       case "refuse":
         return this.#turnedAway(call, message.code, message.message);
       case "goodbye":

@@ -32,9 +32,9 @@ const fromStandby: Checks<FromStandby> = {
   },
   standing(message) {
     for (const name of ["applied", "watermark", "snapshot", "doubts"]) checkWhole(message, name);
-    for (const name of ["wall", "memoryBytes", "heapBytes", "lost"])
-      if (message[name] !== undefined) checkWhole(message, name);
-    if (message["troubles"] !== undefined) checkTroubles(list(message, "troubles"));
+    for (const name of ["wall", "memoryBytes", "heapBytes"]) checkWhole(message, name);
+    checkTroubles(list(message, "troubles"));
+    if (message["lost"] !== undefined) checkWhole(message, "lost");
     if (message["gaps"] !== undefined) checkGaps(asFields(message["gaps"], "gaps"));
     if (message["reach"] !== undefined) checkReach(asFields(message["reach"], "reach"));
   },
@@ -42,7 +42,6 @@ const fromStandby: Checks<FromStandby> = {
     checkHashes(message);
     checkWhole(message, "applied");
   },
-  hears: checkWorkers,
   goodbye: checkReason,
 };
 
@@ -63,7 +62,6 @@ const toStandby: Checks<ToStandby> = {
     checkHashes(message);
     checkWhole(message, "after");
   },
-  whoHears: checkWorkers,
   refuse(message) {
     checkText(message, "code");
     checkText(message, "message", Infinity);
@@ -163,13 +161,6 @@ function range(message: Fields, name: string): void {
 function checkHashes(message: Fields): void {
   for (const hash of names(message, "hashes")) {
     if (typeof hash !== "string" || !hashPattern.test(hash)) throw wrong("hashes", hash, "hashes");
-  }
-}
-
-function checkWorkers(message: Fields): void {
-  checkWhole(message, "ask");
-  for (const worker of names(message, "workers")) {
-    if (!isWhole(worker)) throw wrong("workers", worker, "worker numbers");
   }
 }
 

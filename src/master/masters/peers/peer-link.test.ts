@@ -10,6 +10,7 @@ import { Dialer } from "../../../lib/tls/dialer.ts";
 import { peerPath } from "../../../protocol/routes.ts";
 import { createAuthCheck } from "../../api/http/auth.ts";
 import { peerDial } from "./peer-link.ts";
+import { plainStanding } from "./peers.fixture.ts";
 import type { DialEnd, PeersPorts } from "./peer-ports.ts";
 import { servePeers } from "./peer-server.ts";
 import { Peers } from "./peers.ts";
@@ -46,8 +47,7 @@ class Master {
       journalId: "journal",
       leads: () => this.leads,
       term: () => 1,
-      standing: () => ({ applied: 5, watermark: 4, snapshot: 3, doubts: 0 }),
-      heard: (workers) => workers,
+      standing: () => ({ ...plainStanding, applied: 5, watermark: 4, snapshot: 3, doubts: 0 }),
       dial: peerDial({ token: given, dialer: new Dialer(), log: silentLog }),
       onLeaderGone: (term) => void this.gone.push(term),
       onAppended: ({ index }) => void this.bells.push(index),

@@ -44,7 +44,7 @@ export interface Standby extends StandbyProgress {
   readonly levels: FeatureLevels;
   /** Its wall clock minus this master's. */
   readonly clockMs: number;
-  /** Absent for an older master, and until the first report. */
+  /** Absent until the first report. */
   readonly memory?: MasterMemory;
   /** It has no connection to the leader, which knows it only from the database (L13). */
   readonly isUnreachable?: true;
@@ -93,8 +93,6 @@ export interface PeersPorts {
   /** The feature level of this master's state. */
   level(): number;
   standing(): Omit<PeerStanding, "kind">;
-  /** Returns those of the workers that this master currently hears. Only leaders up to 0.9.0 ask. */
-  heard(workers: readonly number[]): readonly number[];
   dial(address: string, events: DialEvents): PeerConnection<FromStandby>;
   /** Standby: there is evidence that this term's leader no longer leads. Called once per term. */
   onLeaderGone(term: number): void;
@@ -142,9 +140,8 @@ export function progressOf(
 ): StandbyProgress & Pick<Standby, "memory"> {
   const { applied, watermark, snapshot, doubts, troubles, gaps, reach, lost } = said;
   const { memoryBytes: bytes, heapBytes } = said;
-  const memory = bytes && heapBytes ? { memory: { master, bytes, heapBytes } } : {};
-  const progress = { applied, watermark, snapshot, doubts, gaps, reach, lost };
-  return { ...progress, ...(troubles && { troubles }), ...memory };
+  const memory = { master, bytes, heapBytes };
+  return { applied, watermark, snapshot, doubts, troubles, gaps, reach, lost, memory };
 }
 
 export function identityOf(ports: Identified): PeerIdentity {

@@ -38,6 +38,5 @@ export function servePeers({ peers, log }: PeerServerOptions): ServeSocket {
 }
 
 export function peerWeight(message: FromStandby | ToStandby): number {
-  if ("hashes" in message) return 256 + 70 * message.hashes.length;
-  return "workers" in message ? 256 + 9 * message.workers.length : 1_024;
+  return "hashes" in message ? 256 + 70 * message.hashes.length : 1_024;
 }

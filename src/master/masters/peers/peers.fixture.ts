@@ -94,6 +94,9 @@ export class Net {
 }
 
 /** A master reduced to its `Peers`. */
+/** The fields of a report that most tests ignore. */
+export const plainStanding = { wall: 0, troubles: [], memoryBytes: 2 ** 30, heapBytes: 2 ** 30 };
+
 export class Fellow {
   readonly address: string;
   readonly incarnation: string;
@@ -108,7 +111,6 @@ export class Fellow {
   readonly had: string[] = [];
   readonly fetched: string[] = [];
   readonly standings: Standby[] = [];
-  hears: readonly number[] = [];
   leads = 0;
   term = 1;
   standing: StandbyProgress = { applied: 1, watermark: 1, snapshot: 0, doubts: 0 };
@@ -127,8 +129,7 @@ export class Fellow {
       leads: () => this.leads,
       term: () => this.term,
       level: () => 1,
-      standing: () => this.standing,
-      heard: (workers) => workers.filter((worker) => this.hears.includes(worker)),
+      standing: () => ({ ...plainStanding, wall: net.clock.wall(), ...this.standing }),
       dial: (address, events) => net.dial(address, events),
       onLeaderGone: (term) => void this.gone.push(term),
       onAppended: ({ index, isIdle }) => {

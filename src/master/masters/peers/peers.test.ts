@@ -1,6 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
-import type { DialEvents, PeersPorts } from "./peer-ports.ts";
 import { Fellow, Net } from "./peers.fixture.ts";
 
 let net: Net;
@@ -263,20 +262,6 @@ test("a standby's report says how many workers reach it, and an older one's does
   expect(leader.standings.at(-1)?.reach).toEqual(reach);
 });
 
-test("a standby still tells a leader of 0.9.0 which silent workers it hears", () => {
-  const heard: unknown[] = [];
-  let asker: DialEvents | undefined;
-  const dial: PeersPorts["dial"] = (_, events) => {
-    asker = events;
-    return { remote: "a", send: (messages) => void heard.push(...messages), close() {} };
-  };
-  const asked = new Fellow(net, "c", { dial });
-  asked.hears = [2, 3];
-  leader.elect(1, asked);
-  asker?.received([{ kind: "whoHears", ask: 7, workers: [1, 2] }]);
-  expect(heard).toEqual([{ kind: "hears", ask: 7, workers: [2] }]);
-});
-
 test("a master of another cluster is refused in words, said once", () => {
   const stranger = new Fellow(net, "c", { journalId: "other" });
   leader.elect(1);
@@ -286,6 +271,19 @@ test("a master of another cluster is refused in words, said once", () => {
   expect(stranger.refusals).toHaveLength(1);
   expect(stranger.refusals[0]).toContain("foreign_journal: Master c belongs to cluster other");
   expect(stranger.gone).toEqual([]);
+});
+
+test("a master that said hello before an election raised the level is refused then", () => {
+  let level = 1;
+  const upgraded = new Fellow(net, "c", { version: "2.0.0", levels: [1, 2], level: () => level });
+  upgraded.elect(1, standby);
+  net.clock.pass(1_000);
+  expect(upgraded.hellos).toEqual(["b"]);
+  level = 2;
+  upgraded.elect(2, standby);
+  net.clock.pass(1_000);
+  expect([upgraded.peers.live(), upgraded.hellos]).toEqual([[], ["b"]]);
+  expect(standby.refusals).toEqual([expect.stringContaining("Upgrade it to 2.0.0")]);
 });
 
 test("a master that is too old for the feature level is refused, and is no standby", () => {

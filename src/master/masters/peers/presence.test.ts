@@ -4,6 +4,7 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { noticeMs, Presence } from "./presence.ts";
+import { plainStanding } from "./peers.fixture.ts";
 
 let clock: HandClock;
 let rows: Map<string, { readonly text: string; readonly at: number }>;
@@ -39,7 +40,7 @@ function master(id: string, { leads = 0, level = 9, isBehindRouter = true } = {}
     },
     leads: () => leads,
     level: () => 8,
-    standing: () => ({ applied: 7, watermark: 7, snapshot: 0, doubts: 0 }),
+    standing: () => ({ ...plainStanding, applied: 7, watermark: 7, snapshot: 0, doubts: 0 }),
     isLinked: () => now.isLinked,
     hasLinkedStandbys: () => false,
     isMember: () => now.isMember,

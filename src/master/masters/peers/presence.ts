@@ -19,15 +19,7 @@ import { helloOf, progressOf, standbyOf, type PeersPorts, type Standby } from ".
 
 export interface PresencePorts extends Omit<
   PeersPorts,
-  | "onHello"
-  | "term"
-  | "heard"
-  | "dial"
-  | "fetch"
-  | "onLeaderGone"
-  | "onAppended"
-  | "onHave"
-  | "onRefused"
+  "onHello" | "term" | "dial" | "fetch" | "onLeaderGone" | "onAppended" | "onHave" | "onRefused"
 > {
   readonly table: AnnouncementTable;
   /** Standby: whether it has a connection to the leader. */
@@ -50,7 +42,7 @@ export interface Refusals {
   readonly refusedMs: readonly number[];
   /** How often it has handed over because the router or the workers reached only another master. */
   readonly yields: number;
-  /** Whether it has not led since it handed over for the workers' sake (L8). Masters up to 0.9.0 do not send it. */
+  /** Whether it has not led since it handed over for the workers' sake (L8). */
   readonly wasCutOff?: boolean | undefined;
 }
 

@@ -129,6 +129,9 @@ export class Standbys {
     const leads = this.#ports.leads();
     const term = this.#ports.term();
     const { protocol, connection, standby } = session;
+    // This master's election may have raised the level since the hello.
+    const tooOld = standby && this.#refusalOfLevel(standby);
+    if (tooOld) return this.#refuse(session, tooOld);
     const about = { protocol, ...identityOf(this.#ports), leads: leads !== 0, term };
     connection.send([{ kind: "welcome", ...about }]);
     if (leads === 0 || !standby) return;
@@ -170,8 +173,6 @@ export class Standbys {
         return this.#stands(session, standby, message);
       case "have":
         return this.#ports.onHave(standby, message.hashes, message.applied);
-      case "hears":
-        return; // This version never asks.
       case "goodbye":
         this.#ports.onGoodbye?.(standby.id);
         return this.#drop(session, message.reason);
@@ -214,16 +215,21 @@ export class Standbys {
       const what = `Master ${hello.id} belongs to cluster ${hello.journalId}, but this is cluster ${journalId}.`;
       return refuse("foreign_journal", `${what} Point it at this cluster's journal.`);
     }
-    // Such a master cannot lead (L11), so it must not count as a standby or be chosen for a hand-over.
-    if (hello.levels[1] < this.#ports.level()) {
-      const what = `Master ${hello.id} runs ${hello.version}, which cannot read what this cluster writes.`;
-      return refuse("protocol_version", `${what} Upgrade it to ${version}.`);
-    }
+    const tooOld = this.#refusalOfLevel(hello);
+    if (tooOld) return tooOld;
     if (hello.id === identity.id) {
       const what = `Two masters have the id ${hello.id}.`;
       return refuse("conflict", `${what} Give each a unique --id.`);
     }
     return undefined;
+  }
+
+  /** Such a master cannot lead (L11), so it must not count as a standby or be chosen for a hand-over. */
+  #refusalOfLevel(other: Pick<Standby, "id" | "version" | "levels">): PeerRefuse | undefined {
+    if (other.levels[1] >= this.#ports.level()) return undefined;
+    const what = `Master ${other.id} runs ${other.version}, which cannot read what this cluster writes.`;
+    const message = `${what} Upgrade it to ${this.#ports.version}.`;
+    return { kind: "refuse", code: "protocol_version", message };
   }
 
   #refuse(session: Session, refusal: PeerRefuse): void {
@@ -234,13 +240,10 @@ export class Standbys {
   }
 
   #stands(session: Session, standby: Standby, said: PeerStanding): void {
-    const { wall } = said;
-    if (wall !== undefined) {
-      const difference = Math.round(wall - this.#ports.clock.wall());
-      session.clocks = [...session.clocks.slice(1 - clocksKept), difference];
-    }
+    const difference = Math.round(said.wall - this.#ports.clock.wall());
+    session.clocks = [...session.clocks.slice(1 - clocksKept), difference];
     // A late message makes its sender's clock look behind, so the greatest difference is the truest.
-    const clockMs = session.clocks.length > 0 ? Math.max(...session.clocks) : standby.clockMs;
+    const clockMs = Math.max(...session.clocks);
     session.standby = { ...standby, ...progressOf(standby.id, said), clockMs };
     this.#ports.onStanding(session.standby);
   }

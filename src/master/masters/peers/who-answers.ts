@@ -64,7 +64,7 @@ export async function refusesStrangers(address: string, pin: string): Promise<bo
   return answer?.status === 401;
 }
 
-/** Returns the newest batch of the master at this address, its journal's file and its cluster's name. Older versions omit them. */
+/** Returns the newest batch of the master at this address, its journal's file and its cluster's name. */
 export async function positionAt(
   address: string,
   { token, dialer }: PeerAccess,

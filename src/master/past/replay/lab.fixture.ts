@@ -6,10 +6,10 @@ import type { Effect } from "../../../core/effect.ts";
 import type { Entry } from "../../../core/entry.ts";
 import { present } from "../../../core/invariants.ts";
 import { openTurn, type AnswerOf, type Request } from "../../../core/machine.ts";
+import { featureLevels } from "../../../core/masters/feature-level.ts";
 import type { Job } from "../../../core/state.ts";
 import { nextTimerAt } from "../../../core/timers.ts";
 import { emit } from "../../../core/turn.ts";
-import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { historyOf, type Batch } from "./history.fixture.ts";
 import type { History } from "./what-if.ts";
 
@@ -50,12 +50,8 @@ export class Lab extends Cluster {
 
   constructor(workers: number) {
     super();
-    this.append({ kind: "featureLevel", v: 1, level: 6 });
+    this.append({ kind: "featureLevel", v: 1, level: featureLevels[1] });
     for (let n = 1; n <= workers; n++) this.worker(`w${n}`, { cpu: 1_000, memory: 8_000_000 });
-  }
-
-  override worker(id: string, amounts?: WorkerInfo["amounts"], more?: Partial<WorkerInfo>) {
-    return super.worker(id, amounts, { protocol: 4, ...more });
   }
 
   append(entry: Entry): void {

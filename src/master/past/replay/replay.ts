@@ -3,12 +3,13 @@
 
 import { isAway } from "../../../core/workers/worker.ts";
 import { decide, openTurn } from "../../../core/machine.ts";
+import { lowestLevelCap } from "../../../core/masters/feature-level.ts";
 import { place } from "../../../core/placement/place.ts";
 import { reconcileServices } from "../../../core/services/reconcile.ts";
 import type { State } from "../../../core/state.ts";
 import { expire } from "../../../core/timeouts.ts";
 import { nextTimerAt } from "../../../core/timers.ts";
-import { emitAtAnyLevel, type Turn } from "../../../core/turn.ts";
+import { emit, type Turn } from "../../../core/turn.ts";
 import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { ReplayScheduler } from "./agenda.ts";
 import type { Change } from "./change.ts";
@@ -119,6 +120,8 @@ export class Replay {
 
   #begin(turn: Turn): void {
     const { queues, workers, services } = this.state;
+    // The history may precede the lowest level at which the core decides.
+    raiseLevel(turn, lowestLevelCap);
     for (const { name, namespace, by, settings, paused, pausedReason } of queues.values()) {
       const facts = { name, namespace, by, settings, paused, pausedReason };
       this.#setQueue(turn, { kind: "queueSet", v: 2, ...facts });
@@ -134,13 +137,14 @@ export class Replay {
     else if (arrival.kind === "due") this.#clients.fire(turn, arrival);
     else if (arrival.kind === "worker") this.#changeWorker(turn, arrival.info, arrival.entry);
     else if (arrival.entry.kind === "queueSet") this.#setQueue(turn, arrival.entry);
-    else emitAtAnyLevel(turn, arrival.entry);
+    else if (arrival.entry.kind === "featureLevel") raiseLevel(turn, arrival.entry.level);
+    else emit(turn, arrival.entry);
   }
 
   /** The history has only the submits that a queue accepted, so no queue may refuse them now. */
   #setQueue(turn: Turn, entry: EntryOf<"queueSet">): void {
     const settings = { ...entry.settings, ...this.#change.queues.get(entry.name), queuedMax: 0 };
-    emitAtAnyLevel(turn, { ...entry, settings });
+    emit(turn, { ...entry, settings });
   }
 
   #changeWorker(turn: Turn, info: WorkerInfo, entry: WorkerEntry): void {
@@ -148,7 +152,7 @@ export class Replay {
     if (entry.kind === "workerRegistered") return register(turn, info);
     if (entry.kind === "workerLost") return this.#lose(turn, info);
     const worker = this.state.workers.get(this.state.workerNumbers.get(info.id) ?? 0);
-    if (worker && !isAway(worker)) emitAtAnyLevel(turn, { ...entry, worker: worker.number });
+    if (worker && !isAway(worker)) emit(turn, { ...entry, worker: worker.number });
   }
 
   /** Other tasks are on the worker than were really there, so none of them is blamed for its death. */
@@ -158,6 +162,10 @@ export class Replay {
     this.#workers.lose(turn, worker);
     decide(turn, { kind: "loseWorker", worker, incarnation, ...how });
   }
+}
+
+function raiseLevel(turn: Turn, level: number): void {
+  if (level > turn.state.featureLevel) emit(turn, { kind: "featureLevel", v: 1, level });
 }
 
 function register(turn: Turn, info: WorkerInfo): void {

@@ -12,7 +12,7 @@ test("attempts that are reported in bulk share their slot's time, even if the fi
   // The first outcome shows that the tasks are short, so the last one is sent ahead.
   report([0]);
   lab.time += 3;
-  lab.append({ kind: "featureLevel", v: 1, level: 7 });
+  lab.append({ kind: "renewed", v: 1 });
   const since = { index: lab.state.index };
   lab.time += 40;
   report([1, 2]);

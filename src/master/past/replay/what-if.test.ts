@@ -372,7 +372,6 @@ describe("bad input gets one sentence", () => {
 
 test("named jobs are replayed on the workers of their app, also across a deploy", async () => {
   const lab = new Lab(0);
-  lab.append({ kind: "featureLevel", v: 1, level: 7 });
   for (const name of ["order", "mail"]) lab.behaviors.set(name, takes(1_000));
   appWorker(lab, "w1", manifestOf(["order"]));
   enqueue(lab, "order", {}, { tasks: 10 });
@@ -406,7 +405,6 @@ test.each<[string, (lab: Lab, job: number) => unknown]>([
   ],
 ])("the answer says that a replay does not follow a %s job", async (_, act) => {
   const lab = new Lab(0);
-  lab.append({ kind: "featureLevel", v: 1, level: 7 });
   lab.behaviors.set("order", takes(1_000));
   appWorker(lab, "w1", manifestOf(["order"]));
   const { number } = enqueue(lab, "order");

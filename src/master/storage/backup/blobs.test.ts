@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { dataCluster, hashOf } from "../../../core/data/data-cluster.fixture.ts";
 import { ServiceCluster } from "../../../core/services/services.fixture.ts";
 import { gapsOf, neededPayloads, optionalBlobs } from "./blobs.ts";
@@ -8,7 +7,6 @@ const nothing = () => false;
 
 test("a backup without payloads lacks names, inputs, saves and results that are still needed", () => {
   const cluster = dataCluster(1, 4);
-  cluster.state.featureLevel = appsLevel;
   for (const blob of [1, 2, 3]) cluster.hold(blob, 1);
   cluster.keep("model", [1]);
   const [done, upstream] = [cluster.read([[]]), cluster.read([[]])];

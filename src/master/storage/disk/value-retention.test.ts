@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../../../core/cluster.fixture.ts";
-import { appsLevel } from "../../../core/masters/feature-level.ts";
 import type { State } from "../../../core/state.ts";
 import { cutoffToFree } from "./value-retention.ts";
 
@@ -10,7 +9,6 @@ const today = 100;
 /** Jobs that ended on these days, each with a value of 10 bytes in the database. */
 function setUp(days: readonly number[]) {
   const cluster = new Cluster();
-  cluster.state.featureLevel = appsLevel;
   const byHash = <Value>(value: Value) => new Map(days.map((day) => [`${day}`, value]));
   const values = {
     kept: new Map(days.map((day) => [day, { endedWall: day * dayMs, uses: [[`${day}`, 1]] }])),

@@ -157,7 +157,6 @@ export class KeptLogs {
     if (answer.status === 200) return answer;
     answer.body.on("error", () => {}); // The rest of the body is not needed.
     answer.body.destroy();
-    // Older versions do not store logs.
     if (answer.status === 404) return undefined;
     throw new Error(`${address} returned status ${answer.status} for ${path}`);
   }

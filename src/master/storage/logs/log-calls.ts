@@ -76,7 +76,7 @@ export interface LinesPage {
   readonly upTo: LinePlace | null;
   /** Ranges that were skipped because they failed the CRC check. */
   readonly damaged: readonly DamagedRange[];
-  /** The id of the newest piece that this page and the following pages cover. Older masters read it by this name. */
+  /** The id of the newest piece that this page and the following pages cover. */
   readonly came: number;
 }
 

@@ -43,7 +43,7 @@ export interface PieceSpan {
 }
 
 const applicationId = 0x534b4c47; // "SKLG"
-/** Older versions read and remove a segment with bundles too, so the number has not changed for those. */
+/** A segment has this number with or without the tables of bundles. */
 const layout = 1;
 
 const schema = `

@@ -119,8 +119,7 @@ async function elect(machine: StateMachine, id: string, journal: Journal): Promi
   const at = { index: index + 1, term: term + 1, time, wall: Math.floor(systemClock.wall()) };
   // Unlike a master's election, this one leaves the feature level as it is. The last batch raises it.
   const who = { ...identity, term: at.term, digest: machine.digest() };
-  // After an interrupted move, version 0.1.0 would take a leader of its own name for a running process. The
-  // term and the index fence the last batch, so it needs no leader.
+  // The term and the index fence the last batch, so it needs no leader.
   const resigned = { kind: "resigned", v: 1, to: null, digest: "" } as const;
   const elected = machine.encode(at, [{ kind: "elected", v: 1, ...who }, resigned], newBatchId());
   checkAppended(

@@ -2,7 +2,6 @@
 // because released versions serve that too.
 
 import { json } from "node:stream/consumers";
-import { oldArchiveGaps } from "../../../protocol/old-messages.ts";
 import { statusSchema } from "../../../protocol/views.ts";
 import { openFromPeer, type PeerAccess } from "../../masters/peers/peer-http.ts";
 import type { PeerArchive } from "./archive-repair.ts";
@@ -28,12 +27,12 @@ async function ask(
 ): Promise<PeerArchive> {
   const signal = AbortSignal.timeout(responseMs);
   const body = await openFromPeer(address, "/v1/status", { token, dialer, signal });
-  const { verdict, journal, master, archive } = statusSchema
-    .pick({ verdict: true, journal: true, master: true, archive: true })
+  const { journal, master, archive } = statusSchema
+    .pick({ journal: true, master: true, archive: true })
     .parse(await json(body));
   if (journal.id !== journalId) throw new Error(`${address} belongs to journal ${journal.id}`);
   const { gaps, bytes = 0 } = archive;
-  const missing = gaps === undefined ? oldArchiveGaps(verdict) : (gaps?.missing ?? []);
+  const missing = gaps?.missing ?? [];
   const { id, incarnation, leads } = master;
   return { id, incarnation, address, leads, missing, bytes };
 }

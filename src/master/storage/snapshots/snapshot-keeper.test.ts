@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { featureLevels } from "../../../core/masters/feature-level.ts";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { packPages } from "../../../core/packing/pack.ts";
 import { trimmedAway } from "../../../journal/chain.ts";
@@ -161,7 +162,7 @@ test("with standbys the journal is trimmed once one has a snapshot and all archi
   ];
   const { journal } = world;
   keeper.serve(world.master.loop, { live: () => standbys, addresses: () => [] });
-  const other = { id: "m2", incarnation: "2", addresses: [], levels: [1, 1] } as const;
+  const other = { id: "m2", incarnation: "2", addresses: [], levels: featureLevels } as const;
   await propose(world.master, { kind: "joinMaster", ...other });
   history.durable = Infinity;
   await snapshot();

@@ -26,7 +26,7 @@ function leader(
   const cluster = new Cluster(state);
   const term = state.elections.length + 1;
   state.elections.push({ term, index: ++state.index, incarnation: `life${term}` });
-  Object.assign(state, { term, featureLevel: 7 });
+  Object.assign(state, { term });
   const rows = { read: async (): Promise<string[]> => [] };
   const now = () => Object.assign(cluster, { time: clock.now() });
   const store = new Store({
@@ -80,26 +80,14 @@ test("callers share one upload, which can be read whole and in part", async () =
   expect(await read({ range: { start: 2, end: 7 } })).toBe("large");
 });
 
-test("nothing is uploaded from a damaged copy, below the feature level, or by a standby", async () => {
-  const { secure, keys, state, store, troubles } = leader("bucket");
+test("nothing is uploaded from a damaged copy or by a standby", async () => {
+  const { secure, keys, store, troubles } = leader("bucket");
   for (const wrong of ["an invalid value", "a large", "a large value!"]) {
     await expect(secure(Buffer.from(wrong))).rejects.toMatchObject({ code: "payload_differs" });
   }
-  state.featureLevel = 6;
-  await expect(secure()).rejects.toMatchObject({ code: "not_yet" });
   store.deposed();
   await expect(secure()).rejects.toMatchObject({ code: "not_leading" });
   expect([keys(), troubles()]).toEqual([[], []]);
-});
-
-test("the upkeep begins once the feature level has risen", async () => {
-  const { state, pass } = leader("bucket");
-  state.featureLevel = 6;
-  await pass(hour);
-  expect(state.store.bucket).toBeNull();
-  state.featureLevel = 7;
-  await pass(60_000);
-  expect(state.store.bucket).toBe("s3://memory");
 });
 
 test("a bucket that takes no write is not recorded, so its address can still be corrected", async () => {
