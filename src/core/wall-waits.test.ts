@@ -22,6 +22,7 @@ function gain({ state, time }: GangCluster, ms: number): string[] {
 test("a delay that 0.6.0 has stored ends by the wall clock after the upgrade", () => {
   const cluster = new GangCluster();
   cluster.state.featureLevel = 6;
+  cluster.setQueue({});
   const turn = openTurn(cluster.state, 1, cluster.time, 1_700_000_000_000);
   const [number, spec] = [1, { ...plainSpec, delayMs: hour }];
   const rest = { open: true, waitsFor: [], pairedWith: [], key: null };

@@ -41,13 +41,6 @@ test("payloads that arrive together share a file, and read like any other", asyn
   expect((await listPacked(dir)).get(sha("second"))).toBe(6);
 });
 
-test("while an older version must be able to read the folder, each payload has its own file", async () => {
-  const { dir, store, packs } = await storeWith();
-  await add(store, ["a", "b"], false);
-  expect(packs()).toEqual([]);
-  expect(readFileSync(join(dir, sha("a").slice(0, 2), `${sha("a")}.1`), "utf8")).toBe("a");
-});
-
 test("a payload that is too large refuses the whole group", async () => {
   const { store } = await storeWith();
   await expect(add(store, ["a", "b".repeat(101)])).rejects.toMatchObject({ code: "too_large" });

@@ -1,7 +1,7 @@
 // Keeps the core's knowledge of feature levels in one place. A comparison in the fold must stay forever, and one in a
 // decision goes with the next release, but inline the two look alike.
 
-import { isTest, type Finding, type Rule, type Source } from "./source.ts";
+import { servesTests, type Finding, type Rule, type Source } from "./source.ts";
 
 /** The files that implement levels. */
 const implementing = /^src\/core\/(masters\/(feature-level|level-table|old-rules|lead)|turn)\.ts$/;
@@ -14,7 +14,7 @@ const remedy =
 export const checkFeatureLevels: Rule = (sources) =>
   sources
     .filter(({ path }) => /^src\/core\/.*\.ts$/.test(path))
-    .filter(({ path }) => !isTest(path) && !implementing.test(path))
+    .filter(({ path }) => !servesTests(path) && !implementing.test(path))
     .flatMap(levelFindings);
 
 function levelFindings({ path, code }: Source): readonly Finding[] {

@@ -63,5 +63,6 @@ test.each<StoreChange>([
   expect(digestOf(loaded)).toBe(digestOf(cluster.state));
   forgetStore(loaded);
   expect(digestOf(loaded)).not.toBe(digestOf(cluster.state));
-  expect(encodeState(loaded)).toMatchObject({ version: 1, bytes: 0 });
+  expect(encodeState(loaded)).toMatchObject({ bytes: 0 });
+  expect(encodeState(loaded)).not.toHaveProperty("store");
 });

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { newestState } from "../../../core/cluster.fixture.ts";
 import type { Request } from "../../../core/machine.ts";
 import { createState } from "../../../core/state.ts";
 import { openTurn } from "../../../core/machine.ts";

@@ -15,7 +15,8 @@ function greet(world: ApiWorld, journalId: string | null = world.journal.journal
     };
     const connection = { remote: "127.0.0.1:1", send, close() {} };
     const position = { term: 1, incarnation: "ffff", index: 99 };
-    const hello = { kind: "hello", protocol: [1, protocolVersion], journalId, position } as const;
+    const protocol = [protocolVersion, protocolVersion] as const;
+    const hello = { kind: "hello", protocol, journalId, position, term: 0 } as const;
     world.master.sessions.opened(connection);
     world.master.sessions.received(connection, { ...workerInfo("w1", {}), ...hello });
   });

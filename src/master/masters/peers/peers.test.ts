@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
-import { Fellow, Net } from "./peers.fixture.ts";
+import { Fellow, Net, plainStanding } from "./peers.fixture.ts";
 
 let net: Net;
 let leader: Fellow;
@@ -50,7 +50,11 @@ test("a standby's troubles reach the leader, and leave it again", () => {
 
 test("a clock that is set later is noticed, and one late message is not mistaken for that", () => {
   let offMs = 0;
-  const standing = () => ({ ...standby.standing, wall: net.clock.wall() + offMs });
+  const standing = () => ({
+    ...plainStanding,
+    ...standby.standing,
+    wall: net.clock.wall() + offMs,
+  });
   leader.elect(1, new Fellow(net, "c", { standing }));
   const clockMs = (ms: number, forMs: number) => {
     offMs = ms;
