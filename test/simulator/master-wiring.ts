@@ -42,22 +42,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
   const log = world.log(process.name);
   const loop = createLoop(world, life, grounded, () => parts);
   const tail = createTail(life, loop, log);
-  const leadership: Leadership = new Leadership({
-    clock,
-    log,
-    loop,
-    identity,
-    look: (done) => lookNow(life, tail, done),
-    headAt: () => tail.headAt,
-    gaps: () => parts.repair.gaps,
-    live: () => peers.live(),
-    leaderCutMs: () => peers.leaderCutMs(),
-    // A machine runs one incarnation at a time, so no other process answers at its address.
-    askNamesake: (_leader, done) => findNobody(life, done),
-    halt: (why) => master.halt(why),
-    campaigning: () => {},
-    survivesStopped: () => true,
-  });
+  const leadership = createLeadership(life, { loop, tail, log }, () => parts);
   const headTerm = headTermFor(life);
   const machine = world.data?.places?.machineOf(master.id);
   const copies = world.data && machine && new MasterCopies(world.data, life, machine);
@@ -106,6 +91,29 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     log,
   };
   return parts;
+}
+
+function createLeadership(
+  life: MasterLife,
+  { loop, tail, log }: Pick<Parts, "loop" | "tail" | "log">,
+  parts: () => Parts,
+): Leadership {
+  return new Leadership({
+    clock: life.process.clock,
+    log,
+    loop,
+    identity: life.identity,
+    look: (done) => lookNow(life, tail, done),
+    headAt: () => tail.headAt,
+    gaps: () => parts().repair.gaps,
+    live: () => parts().peers.live(),
+    leaderCutMs: () => parts().peers.leaderCutMs(),
+    // A machine runs one incarnation at a time, so no other process answers at its address.
+    askNamesake: (_leader, done) => findNobody(life, done),
+    halt: (why) => life.master.halt(why),
+    campaigning: () => {},
+    survivesStopped: () => true,
+  });
 }
 
 function watchTroubles(

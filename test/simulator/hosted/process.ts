@@ -99,7 +99,7 @@ export class HostProcess implements AppOffer {
 
   /** Only an attempt that wakes, or a lowered limit, may leave more attempts awake than there are places. */
   #checkPlaces(started: JobDescriptor): void {
-    const of = ({ task, queue = "" }: JobDescriptor) => placesFor(this.limits, { task, queue });
+    const of = ({ task, queue }: JobDescriptor) => placesFor(this.limits, { task, queue });
     const { key, limit } = of(started);
     const count = [...this.#awake].filter(({ job }) => of(job).key === key).length;
     this.#hosts.world.check(count <= limit, `S15: ${this.id} runs ${count} of ${limit} in ${key}`);

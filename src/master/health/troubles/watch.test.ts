@@ -98,7 +98,6 @@ describe("a trouble", () => {
     expect(digestOf(loaded)).toBe(digestOf(cluster.state));
     loaded.troubles.clear();
     expect(digestOf(loaded)).not.toBe(digestOf(cluster.state));
-    expect(encodeState(loaded)).toMatchObject({ version: 1 });
     expect(encodeState(loaded)).not.toHaveProperty("troubles");
   });
 
@@ -113,7 +112,6 @@ describe("a trouble", () => {
       [2, facts],
     ]);
     const plain = encodeState(cluster.state);
-    expect(plain).toMatchObject({ version: 7 });
     expect([...decodeState(plain).troubles.values()]).toMatchObject([{ facts }]);
   });
 

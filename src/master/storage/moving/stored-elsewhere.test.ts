@@ -11,6 +11,7 @@ import { checkStored } from "./stored-elsewhere.ts";
 function named(workers: number) {
   const [cluster, dataDir] = [dataCluster(workers), newFolder()];
   cluster.keep("model", [1]);
+  for (const worker of cluster.state.workers.values()) worker.holdsData = true;
   const check = (force = false) =>
     checkStored(cluster.state, { dataDir, master: "m1", force, log });
   return { cluster, dataDir, check };
@@ -26,6 +27,14 @@ test("a blob may stay on workers that run, but not on one that has stopped", asy
   const { cluster, check } = named(2);
   expect(await check()).toBe(1);
   cluster.lose(2);
+  await expect(check()).rejects.toThrow("may be on stopped workers: w2.");
+});
+
+test("in a state from before level 7, any stopped worker may have the blob", async () => {
+  const { cluster, check } = named(2);
+  cluster.lose(2);
+  delete cluster.workerOf(2).holdsData;
+  cluster.state.featureLevel = 6;
   await expect(check()).rejects.toThrow("may be on stopped workers: w2.");
 });
 
