@@ -156,8 +156,7 @@ test("a worker is told that a task has a pass, falls asleep and wakes", async ()
       { ranges, on: true },
       { ranges, on: false },
     ]);
-  const order = told.find(({ kind }) => kind === "run");
-  expect(order).toMatchObject({ kinds: [expect.stringContaining('"passes":true')] });
+  expect(told.find(({ kind }) => kind === "start")).toMatchObject({ jobs: [{ passes: true }] });
 });
 
 test("another master's verdict names what is lent", async () => {

@@ -12,7 +12,7 @@ import { hashOfSecret } from "../../../lib/tls/certificate.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
 import { newToken, parseToken, type PassAttempt } from "../../../protocol/access/token.ts";
-import { protocolVersion, type Frame, type SentMessage } from "../../../protocol/messages.ts";
+import { protocolVersion, type Frame, type MasterMessage, type SentMessage } from "../../../protocol/messages.ts";
 import { expandRun } from "../../../protocol/run-message.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import {
@@ -152,7 +152,7 @@ export async function sessionOf(
 ) {
   const { socket } = await upgrade(world, "/v1/session", who);
   const info = { ...workerInfo(registersAs, { cpu: 4_000 }), ...more.info };
-  const told: SentMessage[] = [];
+  const told: MasterMessage[] = [];
   let sent = 0;
   const say = (...messages: object[]) => socket.send(encode([++sent, 0, messages]));
   const pings = setInterval(say, 100);

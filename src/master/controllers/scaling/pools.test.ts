@@ -297,7 +297,9 @@ describe("a pool shrinks", () => {
     const { cluster, pass, join, states } = pool();
     cluster.state.copiesWanted = 2;
     cluster.blobs = { ...cluster.blobs, holdsLast: () => true };
-    cluster.lose(join(1));
+    const holder = join(1);
+    cluster.workerOf(holder).holdsData = true;
+    cluster.lose(holder);
     pass(100);
     cluster.blobs = { ...cluster.blobs, holdsLast: () => false };
     pass(59);
