@@ -62,7 +62,7 @@ function worker(script: Script): Promise<Heard> {
 }
 
 function helloOf(id: string): Message {
-  const versions = { protocol: [1, 1], version: "0.1.0" };
+  const versions = { protocol: [8, 8], version: "0.11.0" };
   return {
     kind: "hello",
     ...versions,
@@ -78,7 +78,7 @@ function registerOf(id: string, term: unknown): Message & { readonly info: Messa
   const machine = { hostname: "h", pid: 1, node: "v20", platform: "linux-x64", network: "n" };
   const offers = { amounts: { cpu: 0 }, labels: {}, pool: "default" };
   const by = { namespace: "default", by: "worker" };
-  const software = { version: "0.1.0", protocol: 1, address: "127.0.0.1:1" };
+  const software = { version: "0.11.0", protocol: 8, address: "127.0.0.1:1" };
   const info = { id, incarnation: "feed", ...software, ...machine, ...offers, ...by };
   return {
     kind: "register",
@@ -104,12 +104,17 @@ async function worksOn(): Promise<void> {
 const newer = [protocolVersion + 1, protocolVersion + 3];
 
 test.each([
-  ["an older protocol", { protocol: [0, 0], version: "0.0.1" }, "protocol_version", "0 to 0"],
+  [
+    "an older protocol",
+    { protocol: [0, 0], version: "0.0.1" },
+    "protocol_version",
+    "0.0.1, which is too old",
+  ],
   [
     "a newer protocol",
     { protocol: newer, version: "9.0.0" },
     "protocol_version",
-    newer.join(" to "),
+    "9.0.0, which is too new",
   ],
   ["another journal", { journalId: "z".repeat(20) }, "foreign_journal", "its own data directory"],
 ])("a worker of %s is refused, with the reason", async (_, hello, code, words) => {

@@ -331,7 +331,9 @@ test.each(["inputs", "steppedTasks"] as const)(
       await vi.waitFor(async () => expect(await left()).toEqual([]), 10_000);
       return real(...query);
     }) as never);
-    expect((await world.post(`/v1/jobs/${id}/retry`, {})).json["code"]).toBe("not_found");
+    // Any other retry reads nothing until the cancelled attempt has ended.
+    const { json } = await world.post(`/v1/jobs/${id}/retry`, { fromStart: true });
+    expect(json["code"]).toBe("not_found");
     expect(await left()).toEqual([]);
   },
 );

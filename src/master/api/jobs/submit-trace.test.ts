@@ -11,6 +11,7 @@ const other = "00-0af7651916cd43dd8448eb211c80319c-00f067aa0ba902b7-01";
 let world: ApiWorld;
 beforeEach(async () => {
   world = await ApiWorld.open();
+  await world.register();
 });
 afterEach(async () => {
   await world[Symbol.asyncDispose]();

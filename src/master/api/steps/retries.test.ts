@@ -18,13 +18,12 @@ import { passOf } from "../tokens/holders.fixture.ts";
 
 let world: ApiWorld;
 let requests = 0;
-const newWorker = { [stepsLabel.name]: stepsLabel.value };
+const labels = { [stepsLabel.name]: stepsLabel.value };
 
-async function open(labels: Record<string, string> = newWorker): Promise<void> {
+beforeEach(async () => {
   world = await ApiWorld.open();
   await world.register("w1", { cpu: 64_000, memory: 1e9 }, manifestOf(["order", "pay"]), labels);
-}
-beforeEach(() => open());
+});
 afterEach(() => world[Symbol.asyncDispose]());
 
 const code = { kind: "app" };
@@ -263,30 +262,6 @@ describe("the child of a retried parent", () => {
     expect(inputsOf(again)).toHaveLength(2);
     expect(keyOf(again, 0, "charge")).not.toBe(before);
   });
-
-  test("starts over with a warning if only old workers serve the parent", async () => {
-    await world[Symbol.asyncDispose]();
-    await open({});
-    const { id, warnings } = await retry((await failedFamily()).parent);
-    expect(warnings).toEqual([expect.stringContaining("older than 0.8.0 serve order")]);
-    expect(inputsOf(await invoke(id, ["a", "b"]))).toHaveLength(2);
-  });
-
-  test.each([true, false])(
-    "starts over on old workers in a bulk retry only if no step of it has succeeded: %s",
-    async (hasSucceeded) => {
-      await world[Symbol.asyncDispose]();
-      await open({});
-      const parent = await submit();
-      const child = await invoke(parent, ["a"]);
-      if (hasSucceeded) await record(child, 0, value("charge"));
-      for (const id of [child, parent]) await fail(world, id);
-      const { json } = await world.post("/v1/jobs:retry", { filter: "state:failed" });
-      const said = expect.stringContaining("older than 0.8.0 serve order");
-      const outcome = hasSucceeded ? { ok: false, message: said } : { ok: true, warnings: [said] };
-      expect(json["items"]).toMatchObject([{ id: parent, ...outcome }]);
-    },
-  );
 
   test("outlasts its queue's keep, and so does its manual retry, while a retry of the parent is kept", async () => {
     const { parent, child } = await failedFamily();

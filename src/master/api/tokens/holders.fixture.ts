@@ -12,7 +12,12 @@ import { hashOfSecret } from "../../../lib/tls/certificate.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
 import { newToken, parseToken, type PassAttempt } from "../../../protocol/access/token.ts";
-import { protocolVersion, type Frame, type MasterMessage, type SentMessage } from "../../../protocol/messages.ts";
+import {
+  protocolVersion,
+  type Frame,
+  type MasterMessage,
+  type SentMessage,
+} from "../../../protocol/messages.ts";
 import { expandRun } from "../../../protocol/run-message.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import {

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { setImmediate } from "node:timers/promises";
 import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
 import { limits } from "../../../../protocol/limits.ts";
-import { endReasons } from "../../../../protocol/model.ts";
+import { endReasons, stepsLabel } from "../../../../protocol/model.ts";
 import { stepLabel } from "../../../../protocol/model/steps.ts";
 import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
@@ -15,7 +15,8 @@ let world: ApiWorld;
 beforeEach(async () => {
   world = await ApiWorld.open();
   const manifest = manifestOf(["mail", { name: "order", undo: true }]);
-  await world.register("w1", { cpu: 64_000, memory: 1e9 }, manifest);
+  const labels = { [stepsLabel.name]: stepsLabel.value };
+  await world.register("w1", { cpu: 64_000, memory: 1e9 }, manifest, labels);
 });
 afterEach(() => world[Symbol.asyncDispose]());
 
