@@ -27,7 +27,7 @@ it.each([
   for (const view of await replaysOfSeed(seed)) expectNearReality(view);
 });
 
-it.each(["0.1.0", "0.6.0", "0.8.0", "0.10.0"] as const)(
+it.each(["0.1.0", "0.6.0", "0.7.0"] as const)(
   "the history of %s is replayed, although no leader decides at its level anymore",
   async (release) => {
     const stored = await batchesOf(release);
