@@ -91,7 +91,7 @@ export class PlaceBookings<Attempt extends { readonly job: JobDescriptor }> {
     else this.#taken.delete(key);
   }
 
-  #placesOf({ job: { task, queue = "default" } }: Attempt) {
+  #placesOf({ job: { task, queue } }: Attempt) {
     return placesFor(this.#limits, { task, queue });
   }
 }

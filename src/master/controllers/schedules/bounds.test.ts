@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
 import { digest, renewDigestMemory } from "../../../core/digest.ts";
 import { hasEnded } from "../../../core/schedules/bounds.ts";
-import { encodeState } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
 import { cron, every, Leader } from "./leader.fixture.ts";
 
