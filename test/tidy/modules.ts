@@ -43,6 +43,8 @@ const byHand = [
   /^test\/golden\/make\.ts$/,
   // Tests copy the applications of a release into a project.
   /^test\/released\/[\d.]+\//,
+  // These wrote the data of a test.
+  /^test\/released\/stored-bundles\//,
   /\.config\.ts$/,
   // The shop imports these by an alias in its tsconfig.json, as many applications do.
   /^examples\/shop\/src\/lib\/(db|invoice|provider)\.ts$/,
