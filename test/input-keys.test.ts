@@ -10,6 +10,7 @@ import { ApiWorld, token } from "../src/master/api/api-world.fixture.ts";
 import { fail, running, viewOf } from "../src/master/api/jobs/flow-world.fixture.ts";
 import { holder, said, type Holder } from "../src/master/api/tokens/holders.fixture.ts";
 import { ofKeys } from "../src/master/health/troubles/of-keys.ts";
+import { createProducer } from "../src/producer/index.ts";
 import { manifestTaskSchema } from "../src/protocol/apps/manifest-schema.ts";
 import { limits } from "../src/protocol/limits.ts";
 import { stepsLabel } from "../src/protocol/model.ts";
@@ -67,7 +68,7 @@ afterEach(async () => {
 const jobs = () => world.master.loop.peek((state) => [...state.jobs.values()]);
 const warnings = () => world.master.loop.peek(ofKeys).map(({ text }) => text);
 const enqueued = async (value: unknown, options = {}) =>
-  viewOf(world, (await skein.enqueue("post", value, options)).jobId);
+  viewOf(world, (await createProducer({ skein }).enqueue("post", value, options)).jobId);
 const submit = (inputs: unknown[], spec: object = {}, who?: Holder, more = {}) =>
   world.post(
     "/v1/jobs",
@@ -163,7 +164,9 @@ describe("a named task", () => {
     const keyed = (options: KeyOptions<Post>) =>
       defineTask({ name: "post", ...options, run: (sent: Post) => sent });
     await deploy(keyed(keys));
-    const { jobId } = await skein.enqueue("plain", null, { retry: { attempts: 2, backoff: 0 } });
+    const { jobId } = await createProducer({ skein }).enqueue("plain", null, {
+      retry: { attempts: 2, backoff: 0 },
+    });
     const first = String((await submit([input], {}, await running(world, jobId))).json["id"]);
     await fail(world, first);
     await fail(world, jobId);
@@ -243,7 +246,7 @@ describe("a deploy that adds the declaration", () => {
       body: JSON.stringify({ on: ["job.failed"], task: "post" }),
     });
     await deploy(post);
-    await fail(world, (await skein.enqueue("plain", null)).jobId);
+    await fail(world, (await createProducer({ skein }).enqueue("plain", null)).jobId);
     const hook = () => world.master.loop.peek(({ hooks }) => hooks.get("h"));
     await expect.poll(() => hook()?.refused).toContain("no such field");
     expect(hook()?.waiting).toHaveLength(1);

@@ -56,7 +56,7 @@ test("10,000 waits need a few connections, and an enqueue beside them succeeds",
   // The fake archive would scan all jobs for each new id.
   vi.spyOn(world.archive, "mayHave").mockReturnValue(false);
   await using skein = await connect(place);
-  await enqueue(skein, count, "1h");
+  await enqueue(createProducer({ skein }), count, "1h");
   for (const jobs of [createProducer({ skein }), createProducer(place)]) {
     const stop = new AbortController();
     const { signal } = stop;
@@ -219,7 +219,7 @@ test("the attempts of a slot wait on one stream, which outlives the attempt that
       ...rest,
       step: () => ".",
     } as never);
-    results.push(skein.job("echo", `${task}`).result().catch(codeOf));
+    results.push(createProducer({ skein }).job("echo", `${task}`).result().catch(codeOf));
     await expect.poll(waitedFor).toBe(task + 1);
   }
   attempts[0]?.abort(new SkeinError("attempt_over", "It has ended."));

@@ -244,7 +244,7 @@ describe("noEffect", () => {
       name: "nested",
       retry,
       run: (_: null, ctx) => ctx.step("outer", () => ctx.step("inner", refused, once), once),
-      undo: (_, _ctx, undone) => void begun.push(...undone.begun),
+      undo: (_, _ctx, undone) => void begun.push(...["outer", "inner"].filter(undone.mayHaveRun)),
     });
     await expect(runTask(task, null)).rejects.toThrow("refused 1");
     expect(begun).toEqual(["outer"]);

@@ -7,7 +7,6 @@ import { describe, expect, it } from "vitest";
 import { checkCitedDocuments, checkRuleNumbers } from "./tidy/citations.ts";
 import { checkCodeBlocks } from "./tidy/code-blocks.ts";
 import { checkCoreWords } from "./tidy/core-words.ts";
-import { checkDeprecatedNames } from "./tidy/deprecated.ts";
 import {
   checkCommands,
   checkDependencyTable,
@@ -55,7 +54,6 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["a pid is signaled only where its owner is proved", checkSignals],
   ["nothing asks the registry for a package named skein", checkOwnName],
   ["the source and the documents use the field's terms", checkWordList],
-  ["the manual, the help and the examples use no deprecated name", checkDeprecatedNames],
   ["the lock names no registry", checkLock],
   ["every document has one title", checkTitles],
   ["code blocks in the README and the manual name their language", checkCodeBlocks],

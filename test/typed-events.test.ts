@@ -136,7 +136,6 @@ async function inProducers(skein: Skein, worker: hosted.HostedWorker) {
   const plain: Producer<Pick<typeof app, "twice">> = createProducer();
   expectTypeOf(plain.job("twice", "7")).toEqualTypeOf<NamedJob<number>>();
 
-  ({ job: () => skein.job<never>("twice", "7") }) satisfies Pick<typeof plain, "job">;
   jobs satisfies Producer;
   handling satisfies hosted.HostedWorker;
 

@@ -4,7 +4,7 @@ import { createWorker, defineTask } from "skein/worker";
 import { runOrdinary, runSteps, taskNamesOf, type Input, type Work } from "../lib/application.ts";
 import { serveParent } from "../lib/program.ts";
 
-type Run = (input: Input, ctx: Required<TaskContext>) => number | Promise<number>;
+type Run = (input: Input, ctx: TaskContext) => number | Promise<number>;
 
 function runOf(work: Work): Run {
   if (work === "ordinary") return runOrdinary;

@@ -181,7 +181,7 @@ export class EtcdJournal implements Journal {
 
   get warnings(): readonly EngineWarning[] {
     const { failure } = this;
-    const refused = failure ? [{ kind: "file_full", topic: "refused", ...failure } as const] : [];
+    const refused = failure ? [{ kind: "refused", ...failure } as const] : [];
     return [...refused, ...this.#files.warnings, ...this.#parts.client.logins.warnings()];
   }
 

@@ -105,9 +105,14 @@ export interface JournalUsage {
 /** A problem with an engine that still works. It appears in the log, `skein status` and alerts. */
 export interface EngineWarning {
   /** Stays the same while the text changes. */
-  readonly kind: "wal_held" | "files_deleted" | "files_restored" | "file_full";
-  /** Replaces `kind` in logs and metrics. Released programs switch over all kinds, so none can be added. */
-  readonly topic?: "refused" | "credentials" | "server_warning";
+  readonly kind:
+    | "wal_held"
+    | "files_deleted"
+    | "files_restored"
+    | "file_full"
+    | "refused"
+    | "credentials"
+    | "server_warning";
   /** A whole sentence. */
   readonly text: string;
   /** The remedy, as a whole sentence. */

@@ -74,7 +74,7 @@ export class Logins<Place> {
   /** Reads the files again only while they have a problem, to notice its end. */
   warnings(): EngineWarning[] {
     if (this.#problem) this.read();
-    return this.#problem ? [{ kind: "file_full", topic: "credentials", ...this.#problem }] : [];
+    return this.#problem ? [{ kind: "credentials", ...this.#problem }] : [];
   }
 
   /** Says how corrected credentials reach this master. */

@@ -2,7 +2,6 @@
 
 import type { JobToEnqueue, NamedCallOptions, NamedJob } from "../client/named/types.ts";
 import type { PlainResult } from "../client/named/types.ts";
-import type { EventName } from "../protocol/apps/event-name.ts";
 import type { Task } from "../sdk/task.ts";
 
 /** Without the type of an app, every name and input is allowed. */
@@ -76,9 +75,9 @@ type EmittedOf<T> =
 
 /**
  * The event names that a task cannot receive unless it declares them, because another task does. All other names
- * remain allowed, so an app can declare its events one task at a time. A global declaration takes precedence.
+ * remain allowed, so an app can declare its events one task at a time.
  */
-type ReservedNames<App> = string extends EventName ? NamesIn<AnyTaskOf<App>> : never;
+type ReservedNames<App> = NamesIn<AnyTaskOf<App>>;
 
 type NamesIn<T> = T extends unknown
   ? string extends keyof EventsOf<T>
@@ -101,7 +100,7 @@ type ValueAnd<Value> = true extends Value
 
 interface SendsUndeclared<Reserved> {
   /** Gives the job an event that no other task declares. Returns "accepted", "duplicate" or "late". */
-  send<Name extends EventName>(
+  send<Name extends string>(
     name: Name extends Reserved ? `${Name} is declared by another task, but not by this one` : Name,
     value?: unknown,
     options?: NamedCallOptions,

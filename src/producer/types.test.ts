@@ -3,7 +3,7 @@
 import { expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
 import { defineTask, type JobHandle, type Skein, type Task } from "../sdk/index.ts";
-import { createProducer, type NamedJob } from "./index.ts";
+import { createProducer } from "./index.ts";
 
 const app = {
   placeOrder: defineTask({ name: "order", run: ({ id }: { id: number }) => ({ id, paid: true }) }),
@@ -60,7 +60,6 @@ async function uses(skein: Skein) {
   }>();
 
   await createProducer().enqueue("anything", { at: "all" });
-  expectTypeOf(skein.job<number>("order", "7")).toEqualTypeOf<NamedJob<number>>();
   expectTypeOf(skein.job<number>("4f2a")).toEqualTypeOf<JobHandle<number>>();
 }
 

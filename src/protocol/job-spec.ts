@@ -146,6 +146,14 @@ const keySourceSchema = z.strictObject({
   prefix: z.string().min(1).max(100).optional(),
 });
 
+/** Every stored spec has such a field, so a client may send its null back. */
+const removedField = z
+  .string()
+  .nullable()
+  .refine((value) => value === null, "was removed in Skein 0.12.0. Use a label instead")
+  .default(null)
+  .meta({ description: "Only a job from before 0.12.0 can have a value. Use a label." });
+
 /** The compiler requires exactly the fields of `jobFields` that a client can set. */
 export const jobSpecSchema = z.strictObject({
   /** The name of the task. */
@@ -206,18 +214,8 @@ export const jobSpecSchema = z.strictObject({
   /** What happens to an open job whose client has stopped responding. */
   ifClientGone: z.enum(["close", "cancel"]).default("close"),
   namespace: name.default("default"),
-  /** @deprecated It is free text that Skein only stores. Use a label. */
-  parent: z.string().nullable().default(null).meta({
-    deprecated: true,
-    description:
-      "Free text that Skein stores but does not use. The `parent:` filter ignores it. Use a label instead.",
-  }),
-  /** @deprecated Its only effect is that tasks are not sent ahead. Use a label. */
-  group: name.nullable().default(null).meta({
-    deprecated: true,
-    description:
-      "Its only effect is that tasks are not sent to workers ahead of time. Use a label instead.",
-  }),
+  parent: removedField,
+  group: removedField,
   /** Stores one copy of large results instead of two. */
   scratch: z.boolean().optional(),
   /** A submitter's jobs with this name run one at a time. */

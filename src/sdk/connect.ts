@@ -5,7 +5,7 @@ import { createClient } from "../client/client.ts";
 import { nodeTransport } from "../link/node-transport.ts";
 import { checkCall } from "../protocol/calls/check-call.ts";
 import { names, type Names } from "../protocol/calls/signature.ts";
-import { skeinSlot, type SlotMark } from "../protocol/data/slot-mark.ts";
+import { skeinCurrent, skeinSlot, type SlotMark } from "../protocol/data/slot-mark.ts";
 import type { Transport } from "../client/index.ts";
 import { ProbeMissed } from "../client/liveness.ts";
 import { isSilence } from "../client/transport.ts";
@@ -133,8 +133,8 @@ function namesOtherCluster({ producer }: SlotMark<Skein>, { url, token }: Connec
 }
 
 /** A bundle has another `connect` (in-task.ts), but an app imports this one. */
-function connectInApp(slot: SlotMark<Skein>, options: ConnectOptions): Promise<Skein> {
-  if (slot.connect && !slot.loading) return slot.connect(options);
+function connectInApp(slot: SlotMark<Skein>, { url, token }: ConnectOptions): Promise<Skein> {
+  if (slot.connect && !slot.loading) return slot.connect({ url, token, [skeinCurrent]: true });
   throw new SkeinError("inside_task", "connect() was called while a worker was loading the app.", {
     hint: "Call it in a task's setup or run. To enqueue while the app loads, use createProducer.",
   });

@@ -22,7 +22,7 @@ export function skeinCheckFlowOptions(task: Task<never, unknown>, options: objec
   }
 }
 
-/** Older versions would ignore these as members of the task, but they refuse a policy with an unknown name. */
+/** The members of a policy from which a worker learns of the undo. */
 export function skeinUndoPolicy(given: UndoRetry | undefined): object {
   if (!given) return { undo: true };
   // A policy crosses threads and processes as JSON.

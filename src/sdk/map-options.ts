@@ -14,7 +14,7 @@ export type MapInputs<Input> =
   | OutputsRef<Input>;
 
 /** The options of `map`. */
-export interface MapOptions<Output, Cpu = number> extends SubmitOptions<Cpu> {
+export interface MapOptions<Output> extends SubmitOptions {
   /** Called as soon as the job exists, while inputs are still being sent. Use it to watch a long map. */
   readonly onJob?: ((job: JobHandle<Output>) => void) | undefined;
 }

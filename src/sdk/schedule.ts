@@ -14,13 +14,9 @@ import type { SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
 import { warnOfUntrackedPaths } from "./submit/untracked-paths.ts";
-import type { Cores } from "../protocol/policy/units.ts";
 
 /** The options of each run. Aborting `signal` cancels only the request. */
-export type ScheduleOptions<Cpu = number> = Omit<
-  SubmitOptions<Cpu>,
-  "key" | "after" | "overlap"
-> & {
+export type ScheduleOptions = Omit<SubmitOptions, "key" | "after" | "overlap"> & {
   /** Each run is a gang of this many tasks, which all get the same input. */
   readonly gangSize?: number | undefined;
 };
@@ -34,7 +30,7 @@ const notRepeated = ["key", ...namesOf(refusedOptions("scheduled"))] satisfies E
 interface Submit {
   /** A task by name has no code, and only the options that were given. */
   readonly spec: JobSpecInput | (PolicySpec & { readonly task: string });
-  readonly options: SubmitOptions<Cores>;
+  readonly options: SubmitOptions;
   readonly bundle: Payloads;
   readonly part: InputPart;
   readonly gangSize: number | undefined;

@@ -9,7 +9,7 @@ import { ifUnknown, names, without } from "../protocol/calls/signature.ts";
 const wait = names("signal");
 const submit = ifUnknown("validate", {
   ...jobNames,
-  ...names("key", "detached", "outlive", "signal"),
+  ...names("key", "detached", "signal"),
   onJob: false,
 });
 const serve = {
@@ -22,8 +22,12 @@ const serve = {
   environment: taskPolicyNames.environment,
 } as const;
 
+const { unschedule, schedules } = namedSignatures("validate");
+
 export const skeinSignatures = {
-  ...namedSignatures("validate"),
+  job: ["scalar"],
+  unschedule,
+  schedules,
   submit: ["data", "data", submit],
   run: ["data", "data", submit],
   map: ["data", "data", { ...submit, onJob: true }],
@@ -48,7 +52,6 @@ export const skeinSignatures = {
   saveOutputs: ["data", "scalar", ifUnknown("refuse", names("signal", "onNote"))],
   keep: ["scalar", "data", ifUnknown("refuse", names("for", "signal"))],
   kept: ["scalar", wait],
-  payload: ["data", names("signal", "retryMs", "strong", "range")],
   close: [],
 } as const;
 

@@ -20,7 +20,6 @@ const timeouts: Unset<TaskTimeouts> = {
   queued: undefined,
   run: undefined,
   idle: undefined,
-  silence: undefined,
 };
 const retry: Unset<TaskRetry> = {
   attempts: undefined,

@@ -1,6 +1,7 @@
 // Builds a job spec from a task definition and submit options. Defaults are left for the master to fill in.
 
 import { checkNames } from "../protocol/calls/check-call.ts";
+import { refuseRemovedOptions } from "../protocol/removed-names.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
 import type { Dependency } from "../protocol/model.ts";
 import {
@@ -21,13 +22,12 @@ import {
 } from "../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
-import type { Cores } from "../protocol/policy/units.ts";
 import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
 import { checkCache } from "../protocol/compute/cache.ts";
 import { checkList } from "../protocol/data/plain-json.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
-export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu>, PerJobOptions {
+export interface SubmitOptions extends TaskPolicy, PerJobOptions {
   /**
    * An idempotency key. For 24 hours, the same key and inputs return the same job, and different inputs are
    * rejected. With a key, inputs from a slow source are sent in full parts rather than as they arrive.
@@ -35,8 +35,6 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu>, PerJobOpti
   readonly key?: string | undefined;
   /** Inside a task: the job is not its child, so it keeps running if the task fails. The task cannot wait for it. */
   readonly detached?: boolean | undefined;
-  /** @deprecated Use `detached`. */
-  readonly outlive?: boolean | undefined;
   /** Aborting it cancels the job. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -50,7 +48,7 @@ type Code = JobSpecInput["code"];
 export function toSpec(
   task: Task<never, unknown>,
   code: Code | undefined,
-  submitted: SubmitOptions<Cores>,
+  submitted: SubmitOptions,
 ): JobSpecInput {
   if (!code) {
     const named: object = Object.assign(toNamedSpec(task.name, submitted), {
@@ -60,10 +58,11 @@ export function toSpec(
     return named as JobSpecInput;
   }
   const policy = withOlderNames(task.policy);
+  refuseRemovedOptions(submitted);
   const options = withOlderNames(submitted);
   checkNames("", policy, definitionOptionNames, addedNames(Boolean(task.undo)));
   // A new option fails here until it is in `jobFields` or `submitNames`.
-  checkNames("", options satisfies Record<UnlistedName, never>, submitNames, ["outlive"]);
+  checkNames("", options satisfies Record<UnlistedName, never>, submitNames);
   const spec = policySpec(policy, options);
   checkMemoryMax(spec);
   if (spec.cache) checkCache({ ...spec, code });
@@ -78,17 +77,18 @@ export function toSpec(
 /** Like `toSpec`, for a task by name. The master adds what the options leave out. */
 export function toNamedSpec(
   task: string,
-  submitted: SubmitOptions<Cores>,
+  submitted: SubmitOptions,
 ): PolicySpec & { readonly task: string } {
+  refuseRemovedOptions(submitted);
   const options = withOlderNames(submitted);
   checkFitsNamed(options);
-  checkNames("", options, submitNames, ["outlive"]);
+  checkNames("", options, submitNames);
   return Object.assign({ task }, givenSpec(options));
 }
 
 /** Merges `options.after` with the jobs that the inputs reference, without duplicates. */
 export function allDependencies(
-  options: SubmitOptions<Cores>,
+  options: SubmitOptions,
   dependencies: readonly Dependency[],
 ): Dependency[] {
   const all = new Map<string, Dependency>();
@@ -113,4 +113,4 @@ const submitNames = [
   "onJob",
 ] satisfies (keyof SubmitOptions | "onJob")[];
 
-type UnlistedName = Exclude<keyof SubmitOptions, (typeof submitNames)[number] | "outlive">;
+type UnlistedName = Exclude<keyof SubmitOptions, (typeof submitNames)[number]>;

@@ -2,7 +2,7 @@
 // which copy of Skein created it. This file is part of every bundle, so keep its imports small.
 
 import type { CommandFile, StdinPiece } from "../protocol/model.ts";
-import type { TaskPolicy } from "../protocol/policy/policy.ts";
+import type { DefinedPolicy } from "../protocol/policy/policy.ts";
 import type { StandardSchemaV1 } from "./standard-schema.ts";
 
 /** Marks a task definition; slots look for it. */
@@ -28,7 +28,7 @@ export interface Task<
   readonly [taskMark]: true;
   readonly kind: "function" | "command";
   readonly name: string;
-  readonly policy: TaskPolicy;
+  readonly policy: DefinedPolicy;
   readonly input?: StandardSchemaV1 | undefined;
   /** Functions only. A slot calls `run` with the input as parsed by the schema. */
   readonly run?: ((input: never, ctx: never) => unknown) | undefined;

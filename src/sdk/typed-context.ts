@@ -9,7 +9,7 @@ import type { Json } from "./values/types.ts";
  * checked too. A helper that takes a `TaskContext` also accepts it.
  */
 export interface TypedContext<Events, Emitted = unknown, Setup = undefined> extends Omit<
-  Required<TaskContext<Setup>>,
+  TaskContext<Setup>,
   "waitFor" | "stopWaiting" | "emit"
 > {
   /** Returns the value of the job's event with this name, or null after the timeout. */

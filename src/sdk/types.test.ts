@@ -20,7 +20,7 @@ const shade = defineTask({
   setup: async () => ({ scene: "bunny" }),
   run: ({ frame, samples }, ctx) => {
     expectTypeOf(samples).toEqualTypeOf<number>();
-    expectTypeOf(ctx).toEqualTypeOf<Required<TaskContext<{ scene: string }>>>();
+    expectTypeOf(ctx).toEqualTypeOf<TaskContext<{ scene: string }>>();
     return { frame, name: ctx.setup.scene };
   },
 });

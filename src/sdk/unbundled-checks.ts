@@ -2,6 +2,7 @@
 // program that submits a task has evaluated the same definitions.
 
 import { checkCall } from "../protocol/calls/check-call.ts";
+import { refuseRemovedOptions } from "../protocol/removed-names.ts";
 import { retryNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
 import { copied, ifUnknown, names, orScalar } from "../protocol/calls/signature.ts";
 
@@ -39,5 +40,6 @@ export function skeinCheck<Options = object>(
   call: CallWith<Options>,
   given: ArrayLike<unknown>,
 ): void {
+  refuseRemovedOptions(given[0]);
   checkCall(call, signatures[call], given);
 }

@@ -1,22 +1,16 @@
-// Fails a task that passes options to `ctx.step` on a worker of 0.9.0 or older, which would ignore them and might repeat a
-// `once` step. The context is that worker's code, so only the definition can check it. This file is part of every bundle.
+// Marks an undo that asks which `once` steps may have run. If all starts of a task were lost, only this mark shows its
+// slot that the task uses `once` (X31). This file is part of every bundle.
 
 type Code = (...parameters: never[]) => unknown;
 
-const skeinUndoGuards = new WeakMap<Code, Code>();
-
-/** A worker before 0.11.0 does not provide `mayHaveRun`, and cannot rule out any step. */
-export function skeinGuardUndo<Guarded extends Code>(undo: Guarded): Guarded {
-  if (typeof undo !== "function") return undo;
-  const guard: Code =
-    skeinUndoGuards.get(undo) ??
-    function (this: unknown, ...parameters) {
-      return undo.apply(this, parameters);
-    };
-  // If all starts of a task were lost, only this shows its slot that it uses `once` (X31). Minifiers keep these names.
-  if (guard !== undo && /\b(?:begun|mayHaveRun)\b/.test(String(undo)))
-    Object.assign(guard, { asksAboutOnce: true });
-  skeinUndoGuards.set(undo, guard).set(guard, guard);
+/** The prefix keeps this name from colliding with a user's own at the top level of a bundle. */
+export function skeinMarkUndo<Undo extends Code>(undo: Undo): Undo {
+  // Minifiers keep these names. A worker of 0.11.0 still provides `begun`.
+  if (typeof undo !== "function" || !/\b(?:begun|mayHaveRun)\b/.test(String(undo))) return undo;
+  // The user's own function may be frozen.
+  const marked: Code = function (this: unknown, ...parameters) {
+    return undo.apply(this, parameters);
+  };
   // It passes on all parameters and the result.
-  return guard as Guarded;
+  return Object.assign(marked as Undo, { asksAboutOnce: true });
 }

@@ -136,7 +136,7 @@ describe("a spec", () => {
       timeouts: { run: "1m" },
       retry: { attempts: 3 },
     });
-    const options = { timeouts: { silence: "5s" }, retry: { backoff: 100 }, delay: "2s" };
+    const options = { timeouts: { idle: "5s" }, retry: { backoff: 100 }, delay: "2s" };
     expect(toSpec(task, code, options)).toEqual({
       task: "t",
       code,

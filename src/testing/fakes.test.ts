@@ -13,16 +13,16 @@ test("a fake context takes the members that it is given, and has the others", as
 });
 
 test("a fake context stores files and saves, and a save is a copy", async () => {
-  const { put, save, saved } = fakeTaskContext();
-  expect(await saved()).toBeUndefined();
+  const { put, checkpoint, lastCheckpoint } = fakeTaskContext();
+  expect(await lastCheckpoint()).toBeUndefined();
   const value = { seen: new Set([1]), file: await put("hello", { name: "a.txt" }) };
-  await save(3, value);
+  await checkpoint(3, value);
   value.seen.add(2);
-  const found = await saved<typeof value>();
+  const found = await lastCheckpoint<typeof value>();
   expect(found).toMatchObject({ step: 3, value: { seen: new Set([1]) } });
   expect(await found?.value.file.slice(1, 3).text()).toBe("el");
   expect(await readFile(await value.file.path(), "utf8")).toBe("hello");
-  await expect(save(4, { page: Promise.resolve() })).rejects.toThrow("it is a Promise");
+  await expect(checkpoint(4, { page: Promise.resolve() })).rejects.toThrow("it is a Promise");
 });
 
 test("the outputs of a fake command are stored files", async () => {

@@ -91,7 +91,7 @@ export const catches = defineTask({
 /** Succeeds in its second attempt. */
 export const shy = defineTask({
   name: "shy",
-  onFailure: "ask",
+  onFailure: "hold",
   run: (n: number, { attempt }) => (attempt > 1 ? n : Promise.reject(new Error("not yet"))),
 });
 
@@ -199,7 +199,7 @@ export const inherits = defineTask({
   run: async (_: null, { skein }) => [
     (await skein.submit(square, 1)).id,
     (await skein.submit(square, 2, { queue: "other", priority: 0 })).id,
-    (await skein.submit(square, 3, { outlive: true })).id,
+    (await skein.submit(square, 3, { detached: true })).id,
   ],
 });
 

@@ -4,6 +4,7 @@ import { keysOfInput, type InputKeys } from "../protocol/apps/input-keys.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { tooManyInputs, unlessGiven } from "../protocol/model/concurrency.ts";
+import { withOlderNames } from "../protocol/policy/older-names.ts";
 import { keysFromOf, policySpec } from "../protocol/policy/policy-spec.ts";
 import type { SubmitOptions } from "../sdk/spec.ts";
 import { orderedKeyFor } from "../sdk/submit/key-order.ts";
@@ -18,7 +19,7 @@ export function withCheckedKeys(task: AnyTask, invocation: Invocation): Invocati
   // `policySpec` checks the options, and `invokedTask` has checked the list.
   const options = (invocation.options ?? {}) as SubmitOptions;
   if (!keysFromOf(policy) && orderedKeyFor(policy, options, null) === undefined) return invocation;
-  const { gang } = policySpec(policy, options);
+  const { gang } = policySpec(policy, withOlderNames(options));
   const { isMany, input } = invocation;
   const inputs = isMany ? [...(input as Iterable<unknown>)] : [input];
   checkInputKeys(task, options, inputs);

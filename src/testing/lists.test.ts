@@ -2,6 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import { FakeMaster } from "../client/fake-master.fixture.ts";
+import { namedCalls } from "../client/named/named-calls.ts";
+import { createProducer } from "../producer/index.ts";
 import { connect, defineCommand, defineTask } from "../sdk/index.ts";
 import { namedCallsOver } from "../worker/slots/child/slot-skein.ts";
 import { runTask } from "./index.ts";
@@ -26,8 +28,10 @@ describe.each([
   test("is refused by enqueueMany, map and after", async () => {
     await using master = await new FakeMaster().start();
     await using skein = await connect({ url: master.url, token: "secret" });
-    await expect(skein.enqueueMany(list)).rejects.toThrow(refusal);
-    await expect(namedCallsOver(async () => skein).enqueueMany(list)).rejects.toThrow(refusal);
+    await expect(createProducer({ skein }).enqueueMany(list)).rejects.toThrow(refusal);
+    await expect(namedCallsOver(async () => skein[namedCalls]).enqueueMany(list)).rejects.toThrow(
+      refusal,
+    );
     await expect(skein.map(echo, list)).rejects.toThrow(refusal);
     await expect(skein.submit(echo, "a", { after: list })).rejects.toThrow(refusal);
   });
@@ -40,7 +44,10 @@ describe.each([
 
 test("enqueueMany refuses an async iterator", async () => {
   const jobs = streamed() as never;
-  const all = defineTask({ name: "all", run: (_input, ctx) => ctx.skein.enqueueMany(jobs) });
+  const all = defineTask({
+    name: "all",
+    run: (_input, ctx) => createProducer({ skein: ctx.skein }).enqueueMany(jobs),
+  });
   await expect(runTask(all, null)).rejects.toThrow(refusal);
 });
 

@@ -1,14 +1,12 @@
 // The `ctx.skein` of `runTask`. It notes the jobs that a task enqueues, through whichever producer.
 
+import { namedCalls, type NamedCalls, namedCallsOf } from "../client/named/named-calls.ts";
 import { namedSignatures } from "../client/named/signatures.ts";
 import { checkMethods } from "../protocol/calls/check-call.ts";
+import { removed, removedMembers } from "../protocol/removed-names.ts";
 import { sendNamed, skeinSlot, slotKey, type SlotMark } from "../protocol/data/slot-mark.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { NamedJobs } from "../client/named/named-jobs.ts";
-import { namedQueue } from "../client/named/queue.ts";
-import type { JobSelection } from "../client/named/queue-types.ts";
-import { selectedJobs } from "../client/named/selected-jobs.ts";
-import { enqueueSql } from "../client/named/sql.ts";
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { checkInputSize } from "../protocol/apps/input-size.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -31,17 +29,21 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
     });
     return { items };
   });
-  const manage = () => Promise.reject(noCluster("manage queues or schedules"));
-  const own: Record<string | symbol, unknown> = {
+  const calls: NamedCalls = {
     enqueue: jobs.enqueue.bind(jobs),
     enqueueMany: jobs.enqueueMany.bind(jobs),
-    sql: enqueueSql,
     job: jobs.job.bind(jobs),
-    [sendNamed]: manage,
-    queue: (name: string) => namedQueue(manage, name),
-    where: (selection: JobSelection) => selectedJobs(manage, selection),
+    [sendNamed]: () => Promise.reject(noCluster("manage queues or schedules")),
   };
-  checkMethods(own, namedSignatures("defer"));
+  const own: Record<string | symbol, unknown> = {
+    [namedCalls]: checkMethods(calls, namedSignatures("defer")),
+    job(_: string, id: unknown) {
+      throw typeof id === "string"
+        ? removed("skein.job(task, id)")
+        : noCluster("read or change a job");
+    },
+  };
+  Object.defineProperties(own, removedMembers("skein"));
   // `await` looks for `then`.
   const get = (_: object, name: string | symbol) =>
     name in own || name === "then" || typeof name === "symbol"
@@ -73,13 +75,13 @@ export function asInSlot<T>(skein: Skein, act: () => T): T {
       },
     });
   }
-  const sink = unclosable(skein);
-  const calls = { sink, isOffline: inMemory.has(skein), connect: async () => sink };
-  return running.run({ loading: false, isApp: true, codecs: true, aliases: true, ...calls }, act);
+  const [sink, connection] = [unclosable(namedCallsOf(skein)), unclosable(skein)];
+  const calls = { sink, isOffline: inMemory.has(skein), connect: async () => connection };
+  return running.run({ loading: false, isApp: true, ...calls }, act);
 }
 
 /** As in a slot, closing does nothing. The connection may be the test's own. */
-function unclosable(skein: Skein): object {
+function unclosable(skein: object): object {
   const get = (_: object, name: string | symbol): unknown => {
     if (name === "close" || name === Symbol.asyncDispose) return async () => {};
     const member: unknown = Reflect.get(skein, name);

@@ -139,10 +139,10 @@ describe("mayHaveRun", () => {
     );
     const job = await app.enqueue();
     await expect.poll(() => isRunning).toBe(true);
-    await cluster.skein.queue("default").set({ paused: true });
+    await createProducer({ skein: cluster.skein }).queue("default").set({ paused: true });
     await job.cancel();
     await app.deploy(version, wait);
-    await cluster.skein.queue("default").set({ paused: false });
+    await createProducer({ skein: cluster.skein }).queue("default").set({ paused: false });
     expect(await app.answer()).toEqual(names);
   });
 

@@ -68,5 +68,6 @@ export const tolerant = defineTask({
 
 export const offboard = defineTask({
   name: "offboard",
-  run: async (tenant: string, ctx) => (await ctx.skein.where({ tenant }).cancel()).done,
+  run: async (tenant: string, ctx) =>
+    (await createProducer({ skein: ctx.skein }).where({ tenant }).cancel()).done,
 });

@@ -82,7 +82,7 @@ function loseResponse(isIt: (line: string) => boolean, meanwhile: () => Promise<
 
 test("a queue that has had no job is empty, for every kind of caller", async () => {
   const { skein } = cluster;
-  for (const caller of [jobs, skein, createProducer({ skein })]) {
+  for (const caller of [jobs, createProducer({ skein })]) {
     const queue = caller.queue("new");
     expect(await queue.counts()).toEqual(zeros);
     expect(await queue.list()).toEqual({ jobs: [], total: 0, next: undefined });
@@ -345,7 +345,9 @@ test("a selection stays within the rights of its token", async () => {
   const web = createProducer(await accessOf(undefined)).where({ tenant });
   for (const call of ["list", "count", "cancel", "retry"] as const)
     await expect(web[call]()).rejects.toMatchObject({ code: "forbidden" });
-  expect(await cluster.skein.where({ tenant, state: "delayed" }).count()).toBe(1);
+  expect(
+    await createProducer({ skein: cluster.skein }).where({ tenant, state: "delayed" }).count(),
+  ).toBe(1);
 });
 
 test("a cancel stops a parent before its child, and a second one spares the undos", async () => {

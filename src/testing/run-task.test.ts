@@ -37,7 +37,7 @@ describe("an order", () => {
       if (!(await waitFor("paid", { timeout: "3d" }))) return step("release", () => "released");
       const pdf = await invoke("invoice", invoice, id);
       await sleep("before-review", "7d");
-      await step("review", () => skein.enqueue("review", { id }, { id: "r" }));
+      await step("review", () => createProducer({ skein }).enqueue("review", { id }, { id: "r" }));
       return pdf;
     },
   });
@@ -233,7 +233,7 @@ test("an input above 4 MiB is refused, and the step that enqueues it is not retr
     run: (chars: number, ctx) =>
       ctx.step("send", () => {
         tries++;
-        return ctx.skein.enqueue("mail", "x".repeat(chars));
+        return createProducer({ skein: ctx.skein }).enqueue("mail", "x".repeat(chars));
       }),
   });
   await expect(runTask(post, 2 ** 22 - 1)).rejects.toMatchObject({ code: "too_large" });
@@ -252,7 +252,9 @@ test("a too_large that may pass, as for the cluster's memory, is retried", async
 
 test("a job that reuses its id is noted as it was given", async () => {
   const options = { id: "7", reuseId: true };
-  const { enqueued } = await ran((ctx) => ctx.skein.enqueue("index", 1, options));
+  const { enqueued } = await ran((ctx) =>
+    createProducer({ skein: ctx.skein }).enqueue("index", 1, options),
+  );
   expect(enqueued).toEqual([{ task: "index", input: 1, ...options }]);
 });
 
@@ -270,7 +272,7 @@ test("a producer that was used before sends nothing out of the task", async () =
 test("connect() inside the task reaches no cluster, and may be closed", async () => {
   const { enqueued } = await ran(async () => {
     await using skein = await connect();
-    await skein.enqueue("mail");
+    await createProducer({ skein }).enqueue("mail");
   });
   expect(enqueued).toMatchObject([{ task: "mail" }]);
 });

@@ -5,7 +5,7 @@ import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
 import { parseDuration } from "../protocol/data/duration.ts";
 import { endReasons } from "../protocol/model.ts";
-import type { TaskPolicy } from "../protocol/policy/policy.ts";
+import type { DefinedPolicy } from "../protocol/policy/policy.ts";
 import { timeSpan } from "../protocol/text.ts";
 import type { RunExtensions } from "../worker/slots/steps/step-port.ts";
 
@@ -18,7 +18,7 @@ export const graceMs = 200;
  * An attempt that has shared the thread with a child is exempt, because on a cluster the child runs elsewhere.
  */
 export async function withinRunTimeout<T>(
-  { timeouts }: TaskPolicy,
+  { timeouts }: DefinedPolicy,
   hasSharedThread: () => boolean,
   attempt: (timeout: RunTimeout | undefined) => Promise<T>,
 ): Promise<T> {

@@ -1,4 +1,4 @@
-// Tasks that save, for saves.test.ts.
+// Tasks that checkpoint, for saves.test.ts.
 
 import { defineTask, type StoredFile } from "../sdk/index.ts";
 
@@ -11,11 +11,11 @@ interface Rich {
 /** The first attempt saves and fails. The second one returns what it finds. */
 export const resumes = defineTask({
   name: "resumes",
-  async run(cells: number, { save, saved, put }) {
-    const found = await saved<Rich>();
+  async run(cells: number, { checkpoint, lastCheckpoint, put }) {
+    const found = await lastCheckpoint<Rich>();
     if (found) return { ...found, text: await found.value.file.text() };
     const grid = new Float64Array(cells).fill(Math.PI);
-    const saving = save(7, {
+    const saving = checkpoint(7, {
       grid,
       names: new Map([["a", 1n]]),
       file: await put("x".repeat(cells)),
@@ -39,24 +39,24 @@ export const hurries = defineTask({
 export const savesWrongly = defineTask({
   name: "savesWrongly",
   async run(_: null, ctx) {
-    await ctx.save(5, null);
-    const tries = [ctx.save(-1, 0), ctx.save(6, () => {}), ctx.save(4, 0)];
+    await ctx.checkpoint(5, null);
+    const tries = [ctx.checkpoint(-1, 0), ctx.checkpoint(6, () => {}), ctx.checkpoint(4, 0)];
     const messages = await Promise.all(
       tries.map((one) => one.catch(({ message }: Error) => message)),
     );
-    return { messages, saved: await ctx.saved() };
+    return { messages, saved: await ctx.lastCheckpoint() };
   },
 });
 
 /** In the first round, rank 0 gets one step further than rank 1, and then fails. */
 export const ranks = defineTask({
   name: "ranks",
-  async run(_: null, { gang, save, saved, attempt }) {
-    if (attempt > 1) return saved();
-    await save(1, `rank ${gang.rank}`);
+  async run(_: null, { gang, checkpoint, lastCheckpoint, attempt }) {
+    if (attempt > 1) return lastCheckpoint();
+    await checkpoint(1, `rank ${gang.rank}`);
     await gang.barrier();
     if (gang.rank > 0) await gang.receive(0);
-    await save(2, "too far");
+    await checkpoint(2, "too far");
     throw new Error("the first round fails");
   },
 });

@@ -265,7 +265,7 @@ describe("the options", () => {
 test.each([
   ["draft", []],
   ["publish", ["publish"]],
-])("after a cancel during %s, the undo finds that %j have begun", async (cancelAt, expected) => {
+])("after a cancel during %s, the undo finds that %j may have run", async (cancelAt, expected) => {
   let found: unknown;
   const task = defineTask({
     name: "post",
@@ -273,7 +273,7 @@ test.each([
       await ctx.step("draft", () => 1);
       await ctx.step("publish", aborted, { once: true });
     },
-    undo: (_, _ctx, { begun }) => void (found = begun),
+    undo: (_, _ctx, { mayHaveRun }) => void (found = ["draft", "publish"].filter(mayHaveRun)),
   });
   await expect(runTask(task, null, { cancelAt })).rejects.toMatchObject({ code: "task_failed" });
   expect(found).toEqual(expected);

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
+import { createProducer } from "../producer/index.ts";
 import type { Skein } from "../sdk/index.ts";
 import { startTestCluster, type TestCluster } from "./cluster.ts";
 import { bill, company, keyed, payroll, type Item } from "./step-retries.fixture.ts";
@@ -76,7 +77,7 @@ test.each(["bundled", "named"])(
     const all = items("abcde");
     let id =
       how === "named"
-        ? (await skein.enqueue("company", all)).jobId
+        ? (await createProducer({ skein }).enqueue("company", all)).jobId
         : (await skein.submit(company, all)).id;
     for (const names of ["be", "b", ""]) {
       expect((await skein.job(id).wait()).state).toBe("failed");
@@ -103,7 +104,10 @@ test("a parent's retry uses the manual retry of a child whose inputs came in par
 
 test("a plain retry replays a caught error, and a retry from its step continues the child", async () => {
   failing("a");
-  const job = skein.job("order", (await skein.enqueue("order", { folder, name: "a" })).id);
+  const job = createProducer({ skein }).job(
+    "order",
+    (await createProducer({ skein }).enqueue("order", { folder, name: "a" })).id,
+  );
   await expect(job.result()).rejects.toThrow("no receipt");
   failing("");
   expect((await job.retry()).warnings).toEqual([expect.stringContaining("--from bill")]);

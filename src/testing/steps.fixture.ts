@@ -1,6 +1,7 @@
 // Tasks with steps, for steps.test.ts. It runs them both as an app and from bundles.
 
 import { setTimeout } from "node:timers/promises";
+import { createProducer } from "../producer/index.ts";
 import { defineApp, defineTask } from "../sdk/index.ts";
 
 /** What has happened in this process. */
@@ -12,7 +13,7 @@ export const app = defineApp({
     await next();
     seen.push(`wrapped ${ctx.name} ${ctx.attempt} ${ctx.signal.aborted}`);
     if (ctx.name === "napper" && ctx.signal.aborted)
-      void ctx.skein.enqueue("double", 4, { id: "of the wrapper" });
+      void createProducer({ skein: ctx.skein }).enqueue("double", 4, { id: "of the wrapper" });
   },
 });
 

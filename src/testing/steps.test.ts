@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { createProducer } from "../producer/index.ts";
 import type { Skein } from "../sdk/index.ts";
 import { startTestCluster, type TestCluster } from "./cluster.ts";
 import { order } from "./steps.fixture.ts";
@@ -17,7 +18,9 @@ test.each(["bundled", "named"])(
   "a %s flow waits without a process, and repeats no step",
   async (how) => {
     const id =
-      how === "named" ? (await skein.enqueue("order")).jobId : (await skein.submit(order, null)).id;
+      how === "named"
+        ? (await createProducer({ skein }).enqueue("order")).jobId
+        : (await skein.submit(order, null)).id;
     const waitsOf = async () => (await skein.client.job(id)).suspended?.waits;
     await expect.poll(waitsOf).toMatchObject([{ name: "paid" }]);
     expect(await skein.client.sendEvent(id, "paid", { value: 21 })).toEqual({
@@ -42,7 +45,7 @@ test.each(["bundled", "named"])(
 );
 
 test("neither a replay nor a retry runs the tasks of an invokeAllSettled again", async () => {
-  const { jobId } = await skein.enqueue("tolerant");
+  const { jobId } = await createProducer({ skein }).enqueue("tolerant");
   const waitsOf = async () => (await skein.client.job(jobId)).suspended?.waits;
   await expect.poll(waitsOf, { timeout: 20_000 }).toMatchObject([{ name: "checked" }]);
   await skein.client.cancelJob(jobId);
@@ -58,18 +61,24 @@ test("neither a replay nor a retry runs the tasks of an invokeAllSettled again",
 });
 
 test("a suspension ends in the wrapper, and what it leaves behind does not retire a shared slot", async () => {
-  const { id } = await skein.enqueue("untidy");
-  expect(await skein.job("untidy", id).result()).toEqual({
+  const { id } = await createProducer({ skein }).enqueue("untidy");
+  expect(await createProducer({ skein }).job("untidy", id).result()).toEqual({
     isSameProcess: true,
     seen: ["wrapped untidy 1 true", "threw"],
   });
 });
 
 test("an enqueue that the wrapper does not await at a suspension is not lost", async () => {
-  await skein.job("napper", (await skein.enqueue("napper")).id).result();
-  expect(await skein.job("double", "of the wrapper").result()).toBe(8);
+  await createProducer({ skein })
+    .job("napper", (await createProducer({ skein }).enqueue("napper")).id)
+    .result();
+  expect(await createProducer({ skein }).job("double", "of the wrapper").result()).toBe(8);
 });
 
 test("a loop of short sleeps is never replayed", async () => {
-  expect(await skein.job("poller", (await skein.enqueue("poller", 20)).id).result()).toBe(1);
+  expect(
+    await createProducer({ skein })
+      .job("poller", (await createProducer({ skein }).enqueue("poller", 20)).id)
+      .result(),
+  ).toBe(1);
 });

@@ -58,7 +58,7 @@ describe.each([
 ])("in %s", (place, prefix, options) => {
   test("a reader gets each value live and once, with resets, across retries and a suspension", async () => {
     const gate = join(dir, place);
-    const { id } = await skein.enqueue(`${prefix}chat`, gate, options);
+    const { id } = await createProducer({ skein }).enqueue(`${prefix}chat`, gate, options);
     const job = createProducer({ url: cluster.url, token: cluster.token }).job(`${prefix}chat`, id);
     const items: StreamItem[] = [];
     const reading = (async () => {
@@ -77,7 +77,7 @@ describe.each([
       ...replay,
       ...['inner="in"', 'outer="out"'],
     ]);
-    const late = skein.job(`${prefix}chat`, id);
+    const late = createProducer({ skein }).job(`${prefix}chat`, id);
     expect(await all(late.stream())).toEqual(items);
     for (const [i, { kind, cursor }] of items.entries()) {
       if (kind === "value")
@@ -87,8 +87,12 @@ describe.each([
 
   test("a line belongs to the step that printed it, and that of a child process to none", async () => {
     const spawns = place === "an exclusive slot";
-    const { id, jobId } = await skein.enqueue(`${prefix}prints`, spawns, options);
-    await skein.job(`${prefix}prints`, id).result();
+    const { id, jobId } = await createProducer({ skein }).enqueue(
+      `${prefix}prints`,
+      spawns,
+      options,
+    );
+    await createProducer({ skein }).job(`${prefix}prints`, id).result();
     const textOf = async (step?: string) =>
       Buffer.concat(
         (await all(skein.job(jobId).logs(0, { step }))).map(({ bytes }) => bytes),
@@ -101,10 +105,12 @@ describe.each([
   });
 
   test("a burst of the largest values arrives, and a larger one fails the job without a retry", async () => {
-    const { id } = await skein.enqueue(`${prefix}pages`, 8, options);
+    const { id } = await createProducer({ skein }).enqueue(`${prefix}pages`, 8, options);
     const read = async () => {
       const seen: unknown[] = [];
-      const items = skein.job(`${prefix}pages`, id).stream({ onEnd: (end) => seen.push(end) });
+      const items = createProducer({ skein })
+        .job(`${prefix}pages`, id)
+        .stream({ onEnd: (end) => seen.push(end) });
       for await (const item of items)
         seen.push(item.kind === "value" ? item.value === largest || item.value : item);
       return seen;
@@ -119,14 +125,18 @@ describe.each([
   });
 
   test("a burst of small values arrives completely and in order", async () => {
-    const { id } = await skein.enqueue(`${prefix}flood`, { count: 10_000, size: 0 }, options);
-    const items = await all(skein.job(`${prefix}flood`, id).stream());
+    const { id } = await createProducer({ skein }).enqueue(
+      `${prefix}flood`,
+      { count: 10_000, size: 0 },
+      options,
+    );
+    const items = await all(createProducer({ skein }).job(`${prefix}flood`, id).stream());
     expect(items.map(briefOf)).toEqual(Array.from({ length: 10_000 }, (_, i) => `null=[${i},""]`));
   });
 });
 
 test("a step that prints and emits nothing leaves no log, and an empty stream", async () => {
-  const { jobId } = await skein.enqueue("silent");
+  const { jobId } = await createProducer({ skein }).enqueue("silent");
   expect(await all(skein.job(jobId).stream())).toEqual([]);
   expect((await skein.client.task(jobId, 0)).attempts).toMatchObject([{ log: null }]);
   await expect(all(skein.job(jobId).logs(0))).rejects.toMatchObject({ code: "not_found" });
@@ -144,7 +154,7 @@ test("a submitted function gets clear errors, and can emit exactly 1 MiB", async
 });
 
 test("a task that reads its child's stream lends the child its CPU", async () => {
-  const { jobId } = await skein.enqueue("parent");
+  const { jobId } = await createProducer({ skein }).enqueue("parent");
   expect((await all(skein.job(jobId).stream())).map(briefOf)).toEqual([
     'null=[0,""]',
     'null=[1,""]',
@@ -152,8 +162,8 @@ test("a task that reads its child's stream lends the child its CPU", async () =>
 });
 
 test("a stalled reader does not hold up a flood, which ends in a gap at the limit", async () => {
-  const { id } = await skein.enqueue("flood", { count: 220, size: 60_000 });
-  const job = skein.job("flood", id);
+  const { id } = await createProducer({ skein }).enqueue("flood", { count: 220, size: 60_000 });
+  const job = createProducer({ skein }).job("flood", id);
   const stream: TaskStream<[number, string]> = job.stream();
   await stream.next();
   await job.result();
@@ -166,8 +176,11 @@ test("a stalled reader does not hold up a flood, which ends in a gap at the limi
 });
 
 test("open streams leave connections for other calls, and end with their signal or a cancel", async () => {
-  const { id } = await skein.enqueue("own-prints", false, { delay: "1h" });
-  const [job, own] = [skein.job("own-prints", id), hosted.jobs.job("own-prints", id)];
+  const { id } = await createProducer({ skein }).enqueue("own-prints", false, { delay: "1h" });
+  const [job, own] = [
+    createProducer({ skein }).job("own-prints", id),
+    hosted.jobs.job("own-prints", id),
+  ];
   const stop = new AbortController();
   const produced = createProducer({ url: cluster.url, token: cluster.token }).job("own-prints", id);
   const aborted = [job, produced, own].map((one) =>

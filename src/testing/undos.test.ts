@@ -12,6 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
+import { createProducer } from "../producer/index.ts";
 import type { Skein } from "../sdk/index.ts";
 import { startTestCluster, type TestCluster } from "./cluster.ts";
 import { agency, tour, trip, type Trip } from "./undos.fixture.ts";
@@ -46,7 +47,7 @@ const linesOf = (wanted: string) => ledger().filter(({ effect }) => effect === w
 const input = (next: Trip["next"], name = "a"): Trip => ({ folder, name, next });
 
 async function enqueued(given: Trip, options = {}): Promise<string> {
-  return (await skein.enqueue("trip", given, options)).jobId;
+  return (await createProducer({ skein }).enqueue("trip", given, options)).jobId;
 }
 
 /** Waits until the job's first undo has this state, and returns the undo's id. */
@@ -120,9 +121,12 @@ test("the children of a cancelled task are undone before it is", async () => {
 });
 
 test("an undo gets the results that its task never collected, and no cleanup removes them first", async () => {
-  const [fares, parties] = [skein.queue("fares"), skein.queue("parties")];
+  const [fares, parties] = [
+    createProducer({ skein }).queue("fares"),
+    createProducer({ skein }).queue("parties"),
+  ];
   await fares.set({ paused: true });
-  const { jobId } = await skein.enqueue("party", input("wait"));
+  const { jobId } = await createProducer({ skein }).enqueue("party", input("wait"));
   await untilSuspended(jobId);
   await parties.set({ paused: true });
   await fares.set({ paused: false });

@@ -15,7 +15,7 @@ export const combinationMutants: readonly Mutant[] = [
   ),
   one(
     "once: an undo is not told that the step has begun",
-    "src/worker/slots/child/undone-task.ts",
+    "src/worker/slots/child/old-bundles.ts",
     "begun: begunIn(records)",
     "begun: []",
     104,

@@ -41,7 +41,9 @@ export function postsOf(connect: Connect, version: number) {
     if (has(customer, "addedOnce") && version === 1) return;
     const providers = connect(order, ctx);
     const key = undone.keyOf("announce");
-    const hasBegun = undone.begun.includes("announce");
+    // `shopTasks` has made this an old definition.
+    const { begun }: { begun: string[] } = Object(undone);
+    const hasBegun = begun.includes("announce");
     // 0.10.0 has only `begun`.
     const { mayHaveRun }: Partial<UndoneTask> = undone;
     const isTold = customer.posting?.asks && mayHaveRun ? mayHaveRun("announce") : hasBegun;

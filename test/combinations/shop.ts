@@ -1,6 +1,7 @@
 // The application, written as docs/steps.md recommends. An order holds a seat, takes its payments, has a model write
 // a ticket, and ships that.
 
+import { skeinCurrent } from "../../src/protocol/data/slot-mark.ts";
 import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
@@ -39,7 +40,7 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
     timeouts: { run: "3s" },
     run: (customer: Customer, ctx: Context) => book(shop, customer, ctx),
   } as const;
-  return [
+  const tasks = [
     ...Object.values(children),
     ...Object.values(gifts),
     ...(has(given, "once") ? Object.values(posts.tasks) : []),
@@ -51,6 +52,9 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
       undo: (customer, ctx, undone) => unbook(shop, customer, ctx, undone),
     }),
   ];
+  // The undos of posts read `begun`, which only the definitions of a stored bundle get.
+  if (has(given, "once")) for (const task of tasks) Reflect.deleteProperty(task, skeinCurrent);
+  return tasks;
 }
 
 /** Only these customers have an `account`, so the type of the input does not allow it as a key. */

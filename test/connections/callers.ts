@@ -69,7 +69,7 @@ function openWorkerJobs({ url, token, callMs }: Place): Partial<Api> {
 async function openSdk({ url, token, callMs, defer }: Place): Promise<Partial<Api>> {
   const skein = await connect({ url, token });
   defer(() => skein.close());
-  return apiOf(skein, callMs);
+  return apiOf(createProducer({ skein }), callMs);
 }
 
 function openClient({ url, token, callMs }: Place): Partial<Api> {

@@ -2,6 +2,7 @@
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask, type TaskContext } from "skein";
+import { createProducer } from "skein/producer";
 import { apiOf, numbered, type Api } from "./api.ts";
 
 export const insideTask = (name: string) =>
@@ -10,7 +11,9 @@ export const insideTask = (name: string) =>
     // A second attempt would hide a failed call.
     retry: { attempts: 1 },
     run: ([method, argument]: [keyof Api, string], ctx) =>
-      method === "steps" ? runSteps(ctx, argument) : apiOf(ctx.skein)[method](argument),
+      method === "steps"
+        ? runSteps(ctx, argument)
+        : apiOf(createProducer({ skein: ctx.skein }))[method](argument),
   });
 
 export const tasks = [insideTask("in-slot")];

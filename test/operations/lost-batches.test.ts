@@ -177,12 +177,13 @@ async function startFromBackup(): Promise<number> {
   return from.index + 1;
 }
 
-test("after a restore, an undo that reads `begun` waits although no start is known, and other undos run", async () => {
+test("after a restore, an undo that asks `mayHaveRun` waits although no start is known, and other undos run", async () => {
   const effects: string[] = [];
   const payout = defineTask({
     name: "payout",
     run: (_: null, ctx) => ctx.sleep("cooling", "1d"),
-    undo: (_input, _ctx, { begun }) => void effects.push(begun.includes("wire") ? "ask" : "credit"),
+    undo: (_input, _ctx, { mayHaveRun }) =>
+      void effects.push(mayHaveRun("wire") ? "ask" : "credit"),
   });
   const order = defineTask({
     name: "order",
@@ -210,7 +211,7 @@ test("after a restore, an undo that reads `begun` waits although no start is kno
     { task: "payout/undo", undo: true },
   ]);
   await newClient().acknowledgeLoss(batch);
-  await expect.poll(() => effects, patiently).toEqual(["restock", "credit"]);
+  await expect.poll(() => effects, patiently).toEqual(["restock", "ask"]);
 });
 
 test("after a restore, once steps and undos wait for the acknowledgement, even if the backup has no start", async () => {

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
+import { createProducer } from "../../src/producer/index.ts";
 import { startTestCluster, type WorkerApp } from "../../src/testing/index.ts";
 import { failOnArgumentWarnings } from "../tools/argument-warnings.ts";
 import { commandsIn, programsIn } from "../tools/document-programs.ts";
@@ -45,7 +46,7 @@ async function open(app: WorkerApp) {
   return {
     app: () => workers[0]?.info.app,
     run: async (task: string, input: number) =>
-      (await skein.job((await skein.enqueue(task, input)).jobId).results())[0],
+      (await skein.job((await createProducer({ skein }).enqueue(task, input)).jobId).results())[0],
     [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),
   };
 }

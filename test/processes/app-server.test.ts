@@ -45,8 +45,11 @@ async function start(body: string, options: Partial<WorkerApp> = {}, env = "") {
   onTestFinished(() => cluster[Symbol.asyncDispose]());
   const { skein } = cluster;
   const run = async (task: string, input?: unknown) =>
-    skein.job(task, (await skein.enqueue(task, input)).id).result();
-  const ownerOf = (id: string) => async () => (await skein.job("note", id).view()).by;
+    createProducer({ skein })
+      .job(task, (await createProducer({ skein }).enqueue(task, input)).id)
+      .result();
+  const ownerOf = (id: string) => async () =>
+    (await createProducer({ skein }).job("note", id).view()).by;
   const rows = () => readFileSync(project.path("rows"), "utf8").split("\n").length - 1;
   return { cluster, skein, project, run, ownerOf, rows, output: () => output };
 }
@@ -83,7 +86,7 @@ test.each(perSlots)("an app enqueues at any time, with perSlot %i", async (perSl
   await run("late", "returns");
   await expect.poll(ownerOf("returns")).toBeTruthy();
   await expect(run("late", "throws")).rejects.toThrow("no luck");
-  await skein.enqueue("late", "sleeps");
+  await createProducer({ skein }).enqueue("late", "sleeps");
   for (const id of ["throws", "in flight", "sleeps"]) await expect.poll(ownerOf(id)).toBeTruthy();
   const { name } = await skein.client.whoami();
   const owners = await Promise.all(["setup", "connect", "run"].map((id) => ownerOf(id)()));
@@ -110,7 +113,7 @@ test("enqueues and schedules at the top level take effect for each version, alth
   project.write("jobs.js", head + declare + seed("second"));
   await expect.poll(ownerOf("second")).toBe(":app:depot");
   expect(await skein.schedules()).toMatchObject([{ name: "new" }]);
-  expect(await skein.queue("mail").settings()).toMatchObject({ runningMax: 3 });
+  expect(await createProducer({ skein }).queue("mail").settings()).toMatchObject({ runningMax: 3 });
 });
 
 test("a schedule at the top level that lacks a token stops the worker's start", async () => {
@@ -152,8 +155,10 @@ async function buffered(listener: keyof typeof listeners, perSlot: number) {
     watch: true,
   });
   const jobs = Array.from({ length: 600 }, (_, input) => ({ task: "audit", input }));
-  const all = await world.skein.enqueueMany(jobs);
-  await Promise.all(all.map(({ id }) => world.skein.job("audit", id).result()));
+  const all = await createProducer({ skein: world.skein }).enqueueMany(jobs);
+  await Promise.all(
+    all.map(({ id }) => createProducer({ skein: world.skein }).job("audit", id).result()),
+  );
   return world;
 }
 
@@ -195,7 +200,7 @@ test.each([1, 50])(
   "the clean-up also runs beside an attempt that outlasts the grace, with perSlot %i",
   async (perSlot) => {
     const { cluster, skein, rows, output } = await buffered("an async listener", perSlot);
-    await skein.enqueueMany([{ task: "deaf" }, { task: "deaf" }]);
+    await createProducer({ skein }).enqueueMany([{ task: "deaf" }, { task: "deaf" }]);
     await expect.poll(output).toBe("deaf\ndeaf\n");
     cluster.workers[0]?.drain(100);
     await cluster.workers[0]?.closed;
@@ -215,9 +220,11 @@ test("a step runs in its own attempt's context, whichever attempt calls it", asy
       }),
     });`);
   const names = ["ada", "grace"];
-  const all = await skein.enqueueMany(names.map((input) => ({ task: "greet", input })));
+  const all = await createProducer({ skein }).enqueueMany(
+    names.map((input) => ({ task: "greet", input })),
+  );
   for (const [i, { id, jobId }] of all.entries()) {
-    await skein.job("greet", id).result();
+    await createProducer({ skein }).job("greet", id).result();
     let log = "";
     for await (const { bytes } of skein.job(jobId).logs(0)) log += Buffer.from(bytes).toString();
     expect(log).toBe(`${names[i]}\n`);
@@ -245,12 +252,12 @@ test("a trace crosses the enqueue, and its spans go to the provider that `setup`
   new NodeTracerProvider().register();
   onTestFinished(() => trace.disable());
   const producer = createProducer({ url: cluster.url, token: cluster.token });
-  for (const jobs of [producer, skein]) {
+  for (const jobs of [producer, createProducer({ skein })]) {
     await trace.getTracer("web").startActiveSpan("request", async (span) => {
       const { traceId } = span.spanContext();
       const { id } = await jobs.enqueue("traced");
       const spans = [`skein.attempt ${traceId}`, `query ${traceId}`];
-      expect(await skein.job("traced", id).result()).toEqual(spans);
+      expect(await createProducer({ skein }).job("traced", id).result()).toEqual(spans);
       expect(jobs.sql("traced").values.join()).toContain(traceId);
     });
   }

@@ -4,6 +4,7 @@ import { mkdir, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
+import { createProducer } from "../../src/producer/index.ts";
 import { connect } from "../../src/sdk/index.ts";
 import { readProc, treeOf } from "../../src/worker/slots/common/process-tree.ts";
 import { Terminal } from "../tools/terminal.ts";
@@ -56,7 +57,7 @@ const skein = await connect({ url: up.url, dataDir: join(terminal.project, ".ske
 afterAll(() => skein.close());
 
 async function enqueue(task: string) {
-  return skein.job((await skein.enqueue(task, null)).jobId);
+  return skein.job((await createProducer({ skein }).enqueue(task, null)).jobId);
 }
 
 async function resultOf(task: string): Promise<unknown> {
@@ -96,7 +97,7 @@ test("the app's output and errors reach those of `skein up`, and the job's log",
 test("a wrapper can enqueue after a suspension", async () => {
   const { id } = await enqueue("nap");
   await expect.poll(async () => (await skein.client.job(id)).suspended).toBeTruthy();
-  expect(await skein.job("shared", id).view()).toMatchObject({ callerId: id });
+  expect(await createProducer({ skein }).job("shared", id).view()).toMatchObject({ callerId: id });
 });
 
 test("a worker that has loaded its app keeps no process of esbuild", async () => {

@@ -22,33 +22,6 @@ test("the programs in the guide compile and run as they stand there", async () =
   expect(await project.run("count.test.ts", {})).toBe("");
 });
 
-test("once a program declares its events, a misspelled one does not compile", async () => {
-  const program = `import type { TaskContext } from "skein";
-    import { createProducer } from "skein/producer";
-    import { createWorker, defineTask, typeOnly } from "skein/worker";
-    declare global { interface SkeinTypes { events: "paid" | \`approved:\${number}\` } }
-    declare const ctx: TaskContext;
-    await ctx.waitFor<number>("paid", { timeout: "1d" });
-    // @ts-expect-error
-    await ctx.waitFor<number>("payed", { timeout: "1d" });
-    // @ts-expect-error
-    await ctx.stopWaiting("payed");
-    for (const jobs of [createProducer(), createWorker({ app: "shop" }).jobs]) {
-      await jobs.job("order", "7").send("approved:2");
-      // @ts-expect-error
-      await jobs.job("order", "7").send("payed");
-    }
-    const own = defineTask({ name: "own", events: typeOnly<{ paid: 1; left: 2 }>(), run: () => 1 });
-    const other = defineTask({ name: "global", run: () => 1 });
-    const { jobs } = createWorker({ app: "shop" }).handle(own).handle(other);
-    await jobs.job("own", "7").send("left", 2);
-    await jobs.job("global", "7").send("paid");
-    // @ts-expect-error
-    await jobs.job("global", "7").send("left");`;
-  await using project = await projectOf(new Map([["events.ts", program]]));
-  expect(await project.compile()).toBe("");
-});
-
 test("the compiler's error for a misspelled task or event lists the valid names", async () => {
   const tasks = `import { defineTask, typeOnly } from "skein";
     const events = typeOnly<{ paid: number; shipped: true }>();

@@ -7,11 +7,14 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
+import { createProducer } from "skein/producer";
 import { Said } from "../faults/tools.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
 
 const sdk = new URL("../../dist/sdk/index.js", import.meta.url).href;
+const producer = new URL("../../dist/producer/index.js", import.meta.url).href;
 const app = `import { defineApp, defineTask } from "${sdk}";
+import { createProducer } from "${producer}";
 export default defineApp({ name: "shop" });
 export const order = defineTask({
   name: "order",
@@ -22,7 +25,7 @@ export const refund = defineTask({
   perSlot: 4,
   run: async ({ job }, ctx) => {
     // This job fails too, and must fire no hook.
-    await ctx.skein.enqueue("order", { id: 0 }, { id: "again" });
+    await createProducer({ skein: ctx.skein }).enqueue("order", { id: 0 }, { id: "again" });
     return [job.callerId, job.input.id, job.input.note.length, job.error.message];
   },
 });`;
@@ -35,8 +38,8 @@ export const alarm = defineTask({
   name: "alarm",
   run: async ({ job }, ctx) => {
     const input = { skeinHook: 1, a: 2 };
-    await ctx.skein.enqueue("echo", input, { id: "hook" });
-    const enqueued = await ctx.skein.job("echo", "hook").result();
+    await createProducer({ skein: ctx.skein }).enqueue("echo", input, { id: "hook" });
+    const enqueued = await createProducer({ skein: ctx.skein }).job("echo", "hook").result();
     return { order: job.callerId, child: await ctx.invoke("child", echo, input), enqueued };
   },
 });`;
@@ -84,7 +87,11 @@ test("hooks run a task and call a webhook, outlast their leader, and leave no se
   await client.setHook("refund", { on: ["job.failed"], for: ["order"], task: "refund" });
   await client.pauseHook("refund", { paused: true });
 
-  await skein.enqueue("order", { id: 7, note: "x".repeat(200_000) }, { id: "seven" });
+  await createProducer({ skein }).enqueue(
+    "order",
+    { id: 7, note: "x".repeat(200_000) },
+    { id: "seven" },
+  );
   await until(() => calls.length > 0);
   const { headers, body } = calls[0] ?? { headers: {}, body: "" };
   const signed = [headers["webhook-id"], headers["webhook-timestamp"], body].join(".");
@@ -99,7 +106,9 @@ test("hooks run a task and call a webhook, outlast their leader, and leave no se
   const { last } = await client.hook("refund");
   const refunded = await skein.job(last?.job ?? "").results();
   expect(refunded).toEqual([["seven", 7, 200_000, "@all card 7 was declined"]]);
-  await until(async () => (await skein.job("order", "again").view()).state === "failed");
+  await until(
+    async () => (await createProducer({ skein }).job("order", "again").view()).state === "failed",
+  );
   const { items } = await client.hooks();
   expect(items).toMatchObject([1, 2].map(() => ({ jobs: 1, waiting: 0, failures: 0 })));
 
@@ -125,10 +134,10 @@ test("an input that looks like a hook's reaches its task, and a hook's job gets 
   const { client } = skein;
   await client.setHook("alarm", { on: ["job.failed"], for: ["order"], task: "alarm" });
   const lookalike = { skeinHook: 1, a: 2 };
-  await skein.enqueue("echo", lookalike, { id: "user" });
-  expect(await skein.job("echo", "user").result()).toEqual(lookalike);
+  await createProducer({ skein }).enqueue("echo", lookalike, { id: "user" });
+  expect(await createProducer({ skein }).job("echo", "user").result()).toEqual(lookalike);
 
-  await skein.enqueue("order", null, { id: "seven" });
+  await createProducer({ skein }).enqueue("order", null, { id: "seven" });
   await until(async () => (await client.hook("alarm")).jobs === 1);
   const fired = (await client.hook("alarm")).last?.job ?? "";
   const expected = [{ order: "seven", child: lookalike, enqueued: lookalike }];

@@ -133,10 +133,11 @@ test("the command line and connect() take a producer's token too", async () => {
   await terminal.write(
     "connect.js",
     `const skein = await (await import("skein")).connect();
-    await skein.enqueueMany([5, 6, 7].map((n) => ({ task: "forward", input: n, id: "f" + n })));
+    const jobs = (await import("skein/producer")).createProducer({ skein });
+    await jobs.enqueueMany([5, 6, 7].map((n) => ({ task: "forward", input: n, id: "f" + n })));
     for (const n of [5, 6, 7]) {
-      await skein.job("forward", "f" + n).result();
-      const forwarded = skein.job("square", "forwarded/" + n);
+      await jobs.job("forward", "f" + n).result();
+      const forwarded = jobs.job("square", "forwarded/" + n);
       console.log(await forwarded.result(), (await forwarded.view()).parent ?? "no parent");
     }
     await skein.close();`,

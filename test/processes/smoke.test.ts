@@ -3,6 +3,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { createProducer } from "skein/producer";
 import { linkSkein } from "../tools/frameworks.ts";
 import { ProcessCluster } from "./process-cluster.ts";
 
@@ -41,7 +42,7 @@ test("a job resumes at its interrupted step when its worker is killed, and keeps
   cluster.startWorker("w1", appFlags);
   await cluster.workersActive(1);
   await using skein = await cluster.connect();
-  await skein.enqueue("order", null, { id: "first" });
+  await createProducer({ skein }).enqueue("order", null, { id: "first" });
   await expect.poll(ledger).toHaveLength(2);
 
   await cluster.killWorker("w1");
@@ -50,7 +51,10 @@ test("a job resumes at its interrupted step when its worker is killed, and keeps
 
   await (await cluster.leader()).kill();
   await writeFile(file("packed"), "");
-  expect(await skein.job("order", "first").result()).toEqual({ chargedBy: "w1", shippedBy: "w2" });
+  expect(await createProducer({ skein }).job("order", "first").result()).toEqual({
+    chargedBy: "w1",
+    shippedBy: "w2",
+  });
 
   const effects = await ledger();
   expect(effects).toMatchObject([

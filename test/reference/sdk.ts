@@ -103,7 +103,7 @@ function exportSection(one: Export, entry: EntryPoint, homes: Homes): string {
   const rowOf = (member: Member) => [
     code(member.isOptional ? `${member.name}?` : member.name),
     typeCell(member, entry, homes),
-    prose(member.comments.join(" ").replace("@deprecated", "Deprecated:")),
+    prose(member.comments.join(" ")),
   ];
   const calls = own.filter(isCall).map((call) => ({ ...call, text: callText(one, call) }));
   // The client has too many calls to be read in their order.
@@ -162,7 +162,7 @@ const summaryOf = (comment: string): string => prose(comment.split("\n\n")[0] ??
 
 function commentText(comment: string): string {
   return blocks(
-    ...comment.split(/(?=@(?:example|throws|deprecated)\b)/).map((part) => {
+    ...comment.split(/(?=@(?:example|throws)\b)/).map((part) => {
       const [, tag, text = ""] = /^(?:@(\w+)\s)?([^]*)$/.exec(part.trim()) ?? [];
       if (tag === "example") return fenced("ts", text);
       return prose(tag ? `${tag.charAt(0).toUpperCase()}${tag.slice(1)}: ${text}` : text);

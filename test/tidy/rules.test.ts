@@ -8,7 +8,6 @@ import { describe, expect, it } from "vitest";
 import { checkCitedDocuments, checkRuleNumbers } from "./citations.ts";
 import { checkCodeBlocks } from "./code-blocks.ts";
 import { checkCoreWords } from "./core-words.ts";
-import { checkDeprecatedNames } from "./deprecated.ts";
 import {
   checkCommands,
   checkDependencyTable,
@@ -372,23 +371,6 @@ it.each([
   ["child.process.kill();", 0],
 ])("%s counts as %d signals without proof", (text, count) => {
   expect(found(checkSignals, { "src/cli/a.ts": text })).toHaveLength(count);
-});
-
-it.each([
-  ["docs/steps.md", "await ctx.save(1, model);", 1],
-  ["examples/ci/tasks.ts", 'onFailure: "ask",', 1],
-  ["README.md", 'await skein.job("order", "7").result();', 1],
-  ["docs/reference/cli.md", "| `--failed` | retry only unsuccessful tasks |", 1],
-  ["docs/reference/cli.md", "[Deprecated](../stability.md): `--failed`.", 0],
-  [
-    "docs/steps.md",
-    "Results outlive the job. Pass `--stop-first`, or `skein incident --since 1h`.",
-    0,
-  ],
-  ["docs/steps.md", "select skein.enqueue('order'); skein.job(id).results(a, b)", 0],
-  ["docs/upgrading.md", "`ctx.save`", 0],
-])("in %s, %s has %d deprecated names", (path, text, count) => {
-  expect(found(checkDeprecatedNames, { [path]: text })).toHaveLength(count);
 });
 
 it("one connection in one file may go without a certificate check", () => {

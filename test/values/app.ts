@@ -1,6 +1,7 @@
 // An app whose task `probe` passes one awkward value to one call, and returns what became of it.
 
 import { inspect, isDeepStrictEqual } from "node:util";
+import { createProducer } from "../../src/producer/index.ts";
 import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/index.ts";
 import { build, fateOf, secret, type Recipe } from "./awkward.ts";
@@ -110,14 +111,18 @@ export const calls = {
     return "plain";
   }),
   enqueue: sending(async ({ skein }, input) =>
-    skein.job("take", (await skein.enqueue("take", input)).id).result(),
+    createProducer({ skein })
+      .job("take", (await createProducer({ skein }).enqueue("take", input)).id)
+      .result(),
   ),
   enqueueMany: sending(async ({ skein }, input) => {
-    const [job] = await skein.enqueueMany([{ task: "take", input }]);
-    return skein.job("take", job?.id ?? "").result();
+    const [job] = await createProducer({ skein }).enqueueMany([{ task: "take", input }]);
+    return createProducer({ skein })
+      .job("take", job?.id ?? "")
+      .result();
   }),
   send: sending(async (ctx, input) => {
-    await ctx.skein.job("probe", ctx.id).send("a", input);
+    await createProducer({ skein: ctx.skein }).job("probe", ctx.id).send("a", input);
     const event = await ctx.waitFor<typeof input>("a", { timeout: "1h" });
     return judge(() => event?.value, input.recipe);
   }),

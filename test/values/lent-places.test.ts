@@ -27,10 +27,10 @@ test("chains of waits finish in one place, and no other chain starts meanwhile",
       const { url, token, worker, skein } = cluster;
       const { id, jobId } = await worker.jobs.enqueue("link", { way, left: left - 1 });
       const waits: Record<Way, () => Promise<unknown>> = {
-        pass: () => ctx.skein.job("link", id).result(),
+        pass: () => createProducer({ skein: ctx.skein }).job("link", id).result(),
         worker: () => worker.jobs.job("link", id).result(),
         producer: () => createProducer({ url, token }).job("link", id).result(),
-        connection: () => skein.job("link", id).result(),
+        connection: () => createProducer({ skein }).job("link", id).result(),
         stream: () => worker.jobs.job("link", id).stream().next(),
         id: () => skein.job(jobId).results(),
         "id's end": () => skein.job(jobId).wait(),

@@ -2,6 +2,7 @@
 
 import fc from "fast-check";
 import { expect } from "vitest";
+import { createProducer } from "../../src/producer/index.ts";
 import type { Skein } from "../../src/sdk/index.ts";
 import { calls, judge, type Probe } from "./app.ts";
 import { awaitedFateOf, fateOf, leaves, secret, wrappers } from "./awkward.ts";
@@ -81,7 +82,7 @@ export function observed(probe: Probe, result: () => unknown): unknown {
 
 /** Returns the ids of the jobs, once they and their undos have ended. */
 export async function checkOnCluster(skein: Skein, all: readonly Probe[]): Promise<string[]> {
-  const jobs = await skein.enqueueMany(
+  const jobs = await createProducer({ skein }).enqueueMany(
     all.map((input) => ({ task: "probe", input })),
     patient,
   );
@@ -95,7 +96,11 @@ export async function checkOnCluster(skein: Skein, all: readonly Probe[]): Promi
   const failures = all.filter((probe) => expected(probe) === "failed");
   const failed = failures.filter(({ call }) => call === "undoThrow").length;
   const undos = async (state: "succeeded" | "failed") =>
-    (await skein.queue("default").list({ task: "probe/undo", state, limit: 1, ...patient })).total;
+    (
+      await createProducer({ skein })
+        .queue("default")
+        .list({ task: "probe/undo", state, limit: 1, ...patient })
+    ).total;
   await expect
     .poll(() => Promise.all([undos("succeeded"), undos("failed")]), {
       message: "the undos",

@@ -18,14 +18,14 @@ const skippedTypes = [
   // Skein or a framework calls these.
   ...["Task", "AppOptions", "Transport", "TransportResponse", "MountedDashboard"],
   // These expose a master's internals.
-  ...["skein/journal", "TestCluster.master"],
+  ...["skein/journal", "RunningMaster"],
 ];
 /** Functions that only convert a value or carry a request. None has options. */
 const conversions =
   /^(isTask|parseDuration|parseSize|decodeOutcomes|outcomeItem|toJSON|(fetch|page)Transport)$/;
 /** Objects that are not options: results that are passed back, step records, mocks, and hooks of the transport. */
 const values =
-  /^(saveOutputs\.result|payload\.stored|attemptSteps\.body|sendNamedEvent\.job)$|\.(log|gang|skein|patience|SubmitGroups|order)$/;
+  /^(saveOutputs\.result|attemptSteps\.body|sendNamedEvent\.job)$|\.(log|gang|skein|patience|SubmitGroups|order)$/;
 
 const calls = readPublicCalls(["TaskContext", "SetupContext", "UndoneTask"], skippedTypes).filter(
   ({ name }) => !conversions.test(name),
@@ -58,7 +58,7 @@ test("no call of a program ignores an option in silence", async () => {
     TaskHandle: [handle],
     JobHandle: [handle.job],
     Producer: [jobs, worker.jobs],
-    NamedJob: [jobs.job("a", "1"), skein.job("a", "1")],
+    NamedJob: [jobs.job("a", "1"), producer.createProducer({ skein }).job("a", "1")],
     NamedQueue: [jobs.queue("a")],
     SelectedJobs: [jobs.where({ tenant: "a" })],
     HostedWorker: [worker],
@@ -81,7 +81,10 @@ test("no call of a task does", async () => {
     setup: (ctx) => silentIn({ SetupContext: [ctx], "SetupContext.log": [ctx.log] }),
     async run(_: null, ctx) {
       const { skein } = ctx;
-      const handles = { JobHandle: [skein.job(ctx.job)], NamedJob: [skein.job("a", "1")] };
+      const handles = {
+        JobHandle: [skein.job(ctx.job)],
+        NamedJob: [producer.createProducer({ skein }).job("a", "1")],
+      };
       return [...ctx.setup, ...(await silentIn({ ...partsOf(ctx), ...handles, Skein: [skein] }))];
     },
   });

@@ -48,6 +48,7 @@ const sound: AppActivityView["items"][number] = {
   failed: lately(0),
   attempts: lately(36),
   failedAttempts: lately(0),
+  deferrals: lately(0),
   backlog: lately(12),
   wait: { p50: 0.4, p95: 1_800, points: lately(1_800) },
   run: { p50: 14, p95: 230, points: lately(230) },
@@ -56,6 +57,7 @@ const sound: AppActivityView["items"][number] = {
 const activity: AppActivityView = {
   from: Date.parse(before(15)),
   stepMs: 450_000,
+  coveredMs: sound.enqueued.length * 450_000,
   items: [
     {
       ...sound,

@@ -9,7 +9,7 @@ import { jobFields } from "../../protocol/model/job-fields.ts";
 import { enqueueOptions, namesOf, type OptionRow } from "../../protocol/model/job-options.ts";
 import type { TaskConcurrency, TaskNeeds } from "../../protocol/policy/policy.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
-import { amountOf, type Cores } from "../../protocol/policy/units.ts";
+import { amountOf } from "../../protocol/policy/units.ts";
 import { meantAmount, ownPrefix } from "./amount-names.ts";
 import { environmentOf, type EnvironmentFlags } from "./environment-options.ts";
 import { usageError } from "../text/errors.ts";
@@ -19,7 +19,7 @@ import { ms } from "../../protocol/policy/policy-spec.ts";
 
 /** An option with one flag, whose value the SDK accepts unchanged. */
 type DirectRow = Exclude<OptionRow, { unit: "custom" } | { flags: Record<string, never> }>;
-type DirectOptions = Pick<SubmitOptions<Cores>, DirectRow["name"]>;
+type DirectOptions = Pick<SubmitOptions, DirectRow["name"]>;
 
 const directNames = namesOf(
   enqueueOptions.filter(
@@ -103,7 +103,7 @@ export function cacheOptions(): Option[] {
   );
 }
 
-export function toSubmitOptions(options: JobOptions): SubmitOptions<Cores> {
+export function toSubmitOptions(options: JobOptions): SubmitOptions {
   const { key, unique, overlap } = options;
   if (overlap !== undefined && unique === undefined) {
     const hint = `Name the jobs that must not overlap: --unique NAME --overlap ${overlap}`;

@@ -2,6 +2,7 @@
 
 import { resumeLabel } from "../../protocol/compute/resume.ts";
 import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
+import { parseCores } from "../../protocol/policy/units.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { take } from "../invocation/lists.ts";
@@ -42,7 +43,7 @@ async function sayCpuLimit(map: SubmittedMap, cli: Cli, signal: AbortSignal): Pr
     )
     .map(({ amounts }) => amounts["cpu"] ?? 0);
   const places = offers.reduce(
-    (sum, offer) => sum + Math.floor(offer / Math.round(cpu * 1_000)),
+    (sum, offer) => sum + Math.floor(offer / Math.round(parseCores(cpu) * 1_000)),
     0,
   );
   // A job without any worker has its own warning.

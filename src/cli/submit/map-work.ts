@@ -4,7 +4,6 @@ import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { MapOptions } from "../../sdk/map-options.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Task } from "../../sdk/task.ts";
-import type { Cores } from "../../protocol/policy/units.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 
 export interface MapWork {
@@ -17,5 +16,5 @@ export interface MapWork {
   readonly sending: MapInputs;
 }
 
-export type SubmitSettings = MapOptions<unknown, Cores> & { readonly signal: AbortSignal };
+export type SubmitSettings = MapOptions<unknown> & { readonly signal: AbortSignal };
 export type MapSubmit = (settings: SubmitSettings) => Promise<JobHandle<unknown>>;

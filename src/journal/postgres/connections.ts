@@ -142,7 +142,7 @@ class Server {
 
   warn(what: string, why: string, todo: string): void {
     const text = `${what}: ${why.slice(0, warningCharsMax).replace(/\.$/, "")}.`;
-    const warning = { kind: "file_full", topic: "server_warning", text, todo } as const;
+    const warning = { kind: "server_warning", text, todo } as const;
     this.#warned = { warning, at: systemClock.now() };
   }
 

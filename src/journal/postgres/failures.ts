@@ -67,9 +67,7 @@ export class Failures {
   get warnings(): EngineWarning[] {
     const [refused, full] = [this.#refused(), recent(this.#full)];
     return [
-      ...(refused
-        ? [{ kind: "file_full", topic: "refused", ...this.wordsOf(refused) } as const]
-        : []),
+      ...(refused ? [{ kind: "refused", ...this.wordsOf(refused) } as const] : []),
       ...(full ? [{ kind: "file_full", ...this.wordsOf(full) } as const] : []),
     ];
   }

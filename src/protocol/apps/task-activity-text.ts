@@ -15,7 +15,7 @@ export function failedJobs({ failed, stillFailed }: TaskActivity): number {
   return stillFailed ?? totalOf(failed);
 }
 
-export function deferralsOf({ deferrals = [] }: TaskActivity): number {
+export function deferralsOf({ deferrals }: TaskActivity): number {
   return totalOf(deferrals);
 }
 
@@ -25,9 +25,9 @@ export function failedShare(of: Pick<TaskActivity, "attempts" | "failedAttempts"
   return attempts === 0 ? null : totalOf(of.failedAttempts) / attempts;
 }
 
-/** Enqueued jobs per second, on average. Masters before 0.9.0 do not send `coveredMs`. */
-export function enqueueRate({ enqueued }: TaskActivity, { stepMs, coveredMs }: AppActivityView) {
-  return (totalOf(enqueued) * 1_000) / (coveredMs ?? enqueued.length * stepMs);
+/** Enqueued jobs per second, on average. */
+export function enqueueRate({ enqueued }: TaskActivity, { coveredMs }: AppActivityView) {
+  return (totalOf(enqueued) * 1_000) / coveredMs;
 }
 
 /** "failing since v8" */

@@ -49,8 +49,8 @@ const taskSchema = lazyObject(() => ({
   /** The attempts that succeeded, were suspended or failed, and the failed ones among them. */
   attempts: column,
   failedAttempts: column,
-  /** The attempts that ended with `ctx.retryAfter`. They are not in `attempts`. Masters before 0.10.0 omit it. */
-  deferrals: column.optional(),
+  /** The attempts that ended with `ctx.retryAfter`. They are not in `attempts`. */
+  deferrals: column,
   /** The error of its newest failed job, or else of one that is retrying. Only the five worst tasks can have it. */
   error: z.object({ job: z.string(), text: z.string() }).optional(),
   /** The most ready jobs that a sample found. The last value is the current number. */
@@ -67,7 +67,7 @@ export const appActivitySchema = lazyObject(() => ({
   from: z.number(),
   stepMs: z.int(),
   /** The time to divide by for a rate. It is shorter than the span if the first app was deployed during it. */
-  coveredMs: z.int().optional(),
+  coveredMs: z.int(),
   /** Worst first: failing tasks, and then by failed attempts, retrying jobs, deferrals, backlog and rate. */
   items: z.array(taskSchema),
   /** All tasks that match, including those beyond `limit`. */

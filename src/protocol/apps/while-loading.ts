@@ -1,4 +1,4 @@
-// The refusal of a producer's call at the top level of a bundle. In the slot of an older worker, the producer throws it.
+// The refusal of a producer's call at the top level of a bundle.
 
 import { SkeinError } from "../errors.ts";
 

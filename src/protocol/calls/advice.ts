@@ -62,8 +62,8 @@ export function misspelled(name: string, valid: readonly string[]): string | und
 
 const lettersOf = (name: string) => name.split("").toSorted().join("");
 
-/** Former and internal names, which calls accept but no message recommends. */
-const unlisted = new Set(["outlive", "silence", "keysFrom"]);
+/** Internal names, which calls accept but no message recommends. */
+const unlisted = new Set(["keysFrom"]);
 
 export function offered(known: AnyNames): string[] {
   return Object.keys(known).filter((name) => known[name] && !unlisted.has(name));

@@ -1,5 +1,5 @@
 // Checks the arguments of every public call against its signature, so that none is dropped in silence (Y8). It never
-// changes an argument: applying an option that a release has ignored would change what released programs do.
+// changes an argument.
 //
 // Calls are checked where a program enters Skein. Further in, options carry extra members on purpose.
 

@@ -1,6 +1,7 @@
 // Converts typed arrays to and from base64. It uses Node's Buffer, which is many times as fast as `atob`.
 // A browser may load this module, but it reads values only as plain JSON, which leaves base64 as it is.
 
+import { removedMembers } from "../removed-names.ts";
 import { BadValue } from "./values.ts";
 
 interface NodeBuffer extends Uint8Array {
@@ -15,24 +16,11 @@ declare const Buffer: {
 
 type View = (new (buffer: ArrayBuffer) => unknown) & { readonly BYTES_PER_ELEMENT?: number };
 
-/** Programs of 0.1.0 read a Buffer as its JSON. These fields are hidden from comparisons and from printing. */
-const asInJson: PropertyDescriptorMap = {
-  type: { value: "Buffer", writable: true, configurable: true },
-  data: {
-    configurable: true,
-    // A loop over `data[i]` must not copy the bytes each time.
-    get(this: NodeBuffer) {
-      return setData(this, Array.from(this));
-    },
-    set(this: NodeBuffer, data: unknown) {
-      setData(this, data);
-    },
-  },
-};
+let bufferFields = removedMembers("buffer");
 
-function setData(bytes: NodeBuffer, value: unknown): unknown {
-  Reflect.defineProperty(bytes, "data", { value, writable: true, configurable: true });
-  return value;
+/** Replaces the hidden fields of the Buffers that this module decodes. Only the slot of an old bundle does that. */
+export function setBufferFields(fields: PropertyDescriptorMap): void {
+  bufferFields = fields;
 }
 
 export function isBuffer(value: unknown): boolean {
@@ -64,7 +52,7 @@ export function fromBase64(type: string, text: string): unknown {
   if (!fits || bytes.write(text, "base64") !== bytes.length) {
     throw new BadValue(`the ${type} data is not valid base64`);
   }
-  if (type === "Buffer") return Object.defineProperties(bytes, asInJson);
+  if (type === "Buffer") return Object.defineProperties(bytes, bufferFields);
   if (type === "ArrayBuffer") return buffer;
   // The other binary types are global classes with this constructor.
   const view = Reflect.get(globalThis, type) as View | undefined;

@@ -22,7 +22,7 @@ export type StreamItem<Value = unknown> =
 /** How the task of a stream has ended. */
 export interface StreamEnd {
   readonly state: EndState;
-  /** Why it has failed or was cancelled. Masters before 0.9.0 do not say. */
+  /** Why it has failed or was cancelled. */
   readonly error?: TaskError;
 }
 

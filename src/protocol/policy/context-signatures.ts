@@ -39,9 +39,7 @@ export const attemptSignatures = {
   ],
   retryAfter: ["scalar", names("pauseKey")],
   checkpoint: ["scalar", "data"],
-  save: ["scalar", "data"],
   lastCheckpoint: [],
-  saved: [],
 } as const;
 
 export const contextSignatures = {

@@ -16,7 +16,7 @@ export const taskPolicyNames = {
     custom: "record",
     labels: { required: "record", preferred: "record" },
   }),
-  timeouts: copied(names("queued", "run", "idle", "silence")),
+  timeouts: copied(names("queued", "run", "idle")),
   retry: copied({ ...retryNames, memoryMax: true }),
   concurrency: names("key", "limit", "rate", "hold"),
   cache: orScalar(names("age")),

@@ -1,11 +1,19 @@
-// Two settings have a usual name and an older one, which is what masters and workers know. This file is part of
-// every bundle, so keep its imports small.
+// Two settings have an older name in JSON and in a task's `policy`: `timeouts.silence` for `timeouts.idle`, and "ask"
+// for "hold". Requests and rows of the outbox may use either. This file is part of every bundle, so keep its imports small.
 
 import { SkeinError } from "../errors.ts";
-import type { TaskPolicy } from "./policy.ts";
-import { parseDuration, type Cores } from "./units.ts";
+import type { DefinedPolicy, TaskPolicy, TaskTimeouts } from "./policy.ts";
+import { parseDuration } from "./units.ts";
 
-type Older<Policy> = Policy & Pick<TaskPolicy, "onFailure">;
+/** Settings with either name. */
+export interface AnyPolicy extends Omit<TaskPolicy, "timeouts" | "onFailure"> {
+  readonly timeouts?: (TaskTimeouts & DefinedPolicy["timeouts"]) | undefined;
+  readonly onFailure?: TaskPolicy["onFailure"] | DefinedPolicy["onFailure"];
+}
+
+/** Settings with the older names. */
+export type OlderPolicy<Policy = TaskPolicy> = Omit<Policy, "timeouts" | "onFailure"> &
+  Pick<DefinedPolicy, "timeouts" | "onFailure">;
 
 /** Returns the value that is given under either name. @throws SkeinError `invalid` if the two differ. */
 export function eitherName<Value>(
@@ -21,13 +29,13 @@ export function eitherName<Value>(
 }
 
 /** Returns the policy with the older names. */
-export function withOlderNames<Policy extends TaskPolicy<Cores>>(given: Policy): Older<Policy> {
+export function withOlderNames<Policy extends AnyPolicy>(given: Policy): OlderPolicy<Policy> {
   // The compiler does not narrow `given` by one of its fields.
   const policy = (
     given.onFailure === "hold" ? { ...given, onFailure: "ask" } : given
-  ) as Older<Policy>;
-  if (!policy.timeouts || !Object.hasOwn(policy.timeouts, "idle")) return policy;
-  const { idle, ...timeouts } = policy.timeouts;
+  ) as OlderPolicy<Policy>;
+  if (!given.timeouts || !Object.hasOwn(given.timeouts, "idle")) return policy;
+  const { idle, ...timeouts } = given.timeouts;
   if (idle === undefined) return { ...policy, timeouts };
   const { silence = idle } = timeouts;
   eitherName(

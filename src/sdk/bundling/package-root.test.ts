@@ -27,8 +27,8 @@ test("Skein's part of a bundle is built again after a failure, but not after a s
 
 test("variables that shadow globals get the same names as in 0.8.0, so that a key still finds its job", async () => {
   const contents = `export { defineTask } from "skein";
-    export let process, console, WeakSet;
-    use(process, console, WeakSet);`;
+    export let process, console, WeakSet, Proxy, WeakMap;
+    use(process, console, WeakSet, Proxy, WeakMap);`;
   const { outputFiles } = await esbuild.build({
     stdin: { contents },
     bundle: true,
@@ -36,7 +36,7 @@ test("variables that shadow globals get the same names as in 0.8.0, so that a ke
     plugins: [packageRoot],
   });
   expect(/^\s*(use\(.*)/m.exec(outputFiles[0]?.text ?? "")?.[1]).toBe(
-    "use(process2, console, WeakSet);",
+    "use(process2, console, WeakSet, Proxy2, WeakMap2);",
   );
 });
 

@@ -117,7 +117,7 @@ export class FilesToSave {
     return { ...file, path: join(this.#folder, name) };
   }
 
-  /** Adds the outputs of a command under their keys, which older workers do not repeat in the files. */
+  /** Adds the outputs of a command under their keys, which the stored results of early releases do not repeat in the files. */
   addOutputs({ outputs, layout }: CommandOutputs): void {
     const named = Object.entries(outputs).map(
       ([name, file]) => [name, this.add({ ...file, mode: file.mode, name })] as const,

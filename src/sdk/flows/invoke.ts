@@ -1,5 +1,6 @@
 // Submits the child of a `ctx.invoke` or `ctx.invokeAll`. Its label lets a later attempt find it by its step (Q6).
 
+import { refuseRemovedOptions } from "../../protocol/removed-names.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { namesOf, refusedOptions } from "../../protocol/model/job-options.ts";
@@ -26,7 +27,6 @@ const refused = [
   "key",
   ...namesOf(refusedOptions("child")),
   "detached",
-  "outlive",
   "signal",
 ] satisfies Exclude<keyof SubmitOptions, keyof InvokeOptions>[];
 
@@ -59,6 +59,7 @@ export function invokedTask(invocation: Invocation): Task<unknown, unknown> {
       hint: "Use ctx.invoke(name, task, input), with a task from defineTask.",
     });
   }
+  refuseRemovedOptions(options);
   if (isMany && !isOutputs(input)) checkInputList(input, task.name);
   const option = refused.find((one) => Reflect.get(Object(options), one) !== undefined);
   // The task's schema checks the input.

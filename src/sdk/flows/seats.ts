@@ -2,8 +2,8 @@
 //
 // A request that follows a job holds its connection. A parent of 10,000 children, or hundreds of parents, would
 // use them all, and the next submit would have to wait for a child to end. So only a few get a seat, and last as
-// long as they like. The others wait together, until their job has ended or a seat is free. With older masters,
-// they take turns with short polls.
+// long as they like. The others wait together, until their job has ended or a seat is free. If a proxy
+// blocks that shared wait, they use short polls.
 
 import type { Client, JobView } from "../../client/index.ts";
 import { onGone } from "../../client/participant.ts";

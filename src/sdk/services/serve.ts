@@ -9,14 +9,13 @@ import { put } from "../data/put.ts";
 import { nameOfModule, sendCode, type CommandFolder } from "./code.ts";
 import { informGateways, routeUrls, sendChange, untilDone } from "./deploy.ts";
 import { toChange, type ServiceSettings } from "./settings.ts";
-import type { Cores } from "../../protocol/policy/units.ts";
 import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
 
 /** The path or URL of a module, or a program with its arguments. */
 export type Servable = string | URL | readonly [program: string, ...args: string[]];
 
 /** The options of `serve`. */
-export interface ServeOptions<Cpu = number> extends ServiceSettings<Cpu>, CommandFolder {
+export interface ServeOptions extends ServiceSettings, CommandFolder {
   /** A command needs a name. A module's default is the name of its file, without the extension. */
   readonly name?: string | undefined;
   /** What each worker installs before it starts a replica. Like `dir`, it must be specified on every deploy. */
@@ -42,7 +41,7 @@ export interface Served {
 export async function serve(
   client: Client,
   what: Servable,
-  options: ServeOptions<Cores>,
+  options: ServeOptions,
 ): Promise<Served> {
   const { signal } = options;
   const given = what instanceof URL ? fileURLToPath(what) : what;
@@ -60,7 +59,7 @@ export async function serve(
   return { name, version, changed, urls, functions, ...(warnings.length > 0 && { warnings }) };
 }
 
-function nameOf(given: string | readonly string[], options: ServeOptions<Cores>): string {
+function nameOf(given: string | readonly string[], options: ServeOptions): string {
   const isModule = typeof given === "string";
   if (isModule && (options.dir !== undefined || options.exclude !== undefined)) {
     throw new SkeinError(

@@ -7,10 +7,10 @@ import { parseRoute } from "../../protocol/services/names.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
 import type { TaskNeeds } from "../../protocol/policy/policy.ts";
 import { amountsOf, defined, ms } from "../../protocol/policy/policy-spec.ts";
-import type { Cores, Duration } from "../../protocol/policy/units.ts";
+import type { Duration } from "../../protocol/policy/units.ts";
 
 /** The settings of a service. Omitted settings keep their current values. */
-export interface ServiceSettings<Cpu = number> {
+export interface ServiceSettings {
   /** A number, or a range such as "1..10" to scale with load. Defaults to 1. */
   readonly replicas?: number | `${number}..${number}` | undefined;
   /** Where browsers reach it: "/", "api.example.com", "example.com/v1". Replaces the entire list. */
@@ -30,11 +30,11 @@ export interface ServiceSettings<Cpu = number> {
   /** Stops the old version before the new one starts. */
   readonly stopFirst?: boolean | undefined;
   /** What each replica needs. Unlike a task, a replica reserves no `cpu` by default. */
-  readonly needs?: TaskNeeds<Cpu> | undefined;
+  readonly needs?: TaskNeeds | undefined;
 }
 
 /** `prefix` comes before the name of a setting in messages. @throws SkeinError `invalid` */
-export function toChange(settings: ServiceSettings<Cores>, prefix = ""): ServiceChangeInput {
+export function toChange(settings: ServiceSettings, prefix = ""): ServiceChangeInput {
   const { replicas, routes, concurrency, health, env, stopFirst, needs } = settings;
   routes?.forEach(parseRoute);
   if (health && !health.startsWith("/")) {
@@ -69,7 +69,7 @@ function rangeOf(text: string, what: string): { min: number; max: number } {
   });
 }
 
-function needsOf(needs: TaskNeeds<Cores>): ServiceChangeInput["needs"] {
+function needsOf(needs: TaskNeeds): ServiceChangeInput["needs"] {
   const amounts = amountsOf(needs);
   const { required, preferred } = needs.labels ?? {};
   return defined({

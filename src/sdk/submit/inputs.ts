@@ -245,7 +245,7 @@ function unwritable(cause: unknown, index: number): SkeinError {
   });
 }
 
-/** A command reads plain JSON, and older workers do not convert. Only files and escapes need a new worker. */
+/** A command reads plain JSON. Only files and escapes are left for its worker to convert. */
 function forCommand(json: string): string {
   const plain = toPlain(json, fileTag);
   return mayHaveTags(plain) ? json : plain;

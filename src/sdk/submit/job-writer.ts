@@ -18,7 +18,6 @@ import { systemClock, type Clock } from "../../lib/clock.ts";
 import { incompleteJob, SkeinError, type ErrorCode } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Dependency } from "../../protocol/model.ts";
-import { isDetached } from "../aliases.ts";
 import { packedBefore } from "../bundling/same-code.ts";
 import { multiplexed, type Receipt } from "../multiplexing/registry.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
@@ -26,11 +25,10 @@ import type { InputPart } from "./inputs.ts";
 import { withEarlierRecipes, withoutCpuMentions } from "./same-environment.ts";
 import { warnOfUntrackedPaths } from "./untracked-paths.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
-import type { Cores } from "../../protocol/policy/units.ts";
 
 export interface JobPlan {
   readonly spec: JobSpecInput;
-  readonly options: SubmitOptions<Cores>;
+  readonly options: SubmitOptions;
   /** The bundle, if the job has one. */
   readonly bundle: Payloads;
   /** The dependencies known in advance. Jobs that the inputs reference are added to them. */
@@ -358,7 +356,7 @@ export class JobWriter {
       spec: after.length > 0 ? { ...spec, after } : spec,
       key: this.#plan.options.key,
       open: more.open,
-      outlive: isDetached(this.#plan.options) || undefined,
+      outlive: this.#plan.options.detached || undefined,
       payloads: more.payloads?.length ? more.payloads : undefined,
     };
   }

@@ -29,7 +29,7 @@ export function codeOf(
 ): TaskCode | Promise<TaskCode> {
   if (task.command) {
     const { argv, env, stdin, fill, cwd, pieces, files } = task.command;
-    // Omit unused fields, which older masters would reject.
+    // Omit unused fields, because an idempotency key compares the text of a request.
     const more = {
       ...(fill && { fill }),
       ...(cwd !== undefined && { cwd }),

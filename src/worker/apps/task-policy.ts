@@ -6,14 +6,17 @@ import { checkNames } from "../../protocol/calls/check-call.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { policyNames } from "../../protocol/model/job-options.ts";
-import { withOlderNames } from "../../protocol/policy/older-names.ts";
+import {
+  type AnyPolicy,
+  type OlderPolicy,
+  withOlderNames,
+} from "../../protocol/policy/older-names.ts";
 import { addedNames, checkFitsNamed } from "../../protocol/policy/policy-spec.ts";
-import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 import { functionText } from "../slots/common/app-launch.ts";
 
 /** Checks that the settings are known, and are data. `policySpec` checks the rest. @throws SkeinError `invalid` */
-export function namedPolicy(given: unknown, hasUndo: boolean | undefined): TaskPolicy {
-  const policy = withOlderNames((given ?? {}) as TaskPolicy);
+export function namedPolicy(given: unknown, hasUndo: boolean | undefined): OlderPolicy {
+  const policy = withOlderNames((given ?? {}) as AnyPolicy);
   checkFitsNamed(policy);
   checkNames("", policy, policyNames, addedNames(hasUndo === true));
   for (const [name, value] of Object.entries(policy)) checkIsData([name], value);
@@ -45,7 +48,7 @@ function whyNotData(value: unknown): string | undefined {
   return isData ? undefined : `of type ${type}`;
 }
 
-export function statedDefaultsOf(policy: TaskPolicy): ManifestTask["statedDefaults"] {
+export function statedDefaultsOf(policy: AnyPolicy): ManifestTask["statedDefaults"] {
   const stated = [
     ...(policy.queue === "default" ? (["queue"] as const) : []),
     ...(policy.priority === 0 ? (["priority"] as const) : []),

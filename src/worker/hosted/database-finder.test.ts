@@ -2,6 +2,7 @@
 
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createClient } from "../../client/client.ts";
+import { namedCalls } from "../../client/named/named-calls.ts";
 import { producerPaths } from "../../client/paths.ts";
 import type { Transport } from "../../client/transport.ts";
 import { createProducer } from "../../producer/producer.ts";
@@ -27,12 +28,12 @@ function begin(...masters: string[]) {
   const closing = new AbortController();
   const host = { warn: (text: string) => void warnings.push(text), closing: closing.signal };
   const finder = new DatabaseFinder(options, host, launcher);
-  const skein = hostedJobs(
+  const calls = hostedJobs(
     connector(finder),
     new Declarations("shop", () => false),
     () => undefined,
   );
-  const jobs = createProducer({ ...producerOptions(options), skein });
+  const jobs = createProducer({ ...producerOptions(options), skein: { [namedCalls]: calls } });
   return { launcher, warnings, closing, finder, jobs };
 }
 

@@ -17,10 +17,10 @@ import { plainTransport, type ClusterFinder, type FinderHost } from "./cluster-f
 import { lookUp } from "./look-up.ts";
 import { checkOneSource, schemaIn } from "./options.ts";
 import type { ClusterAccess } from "./thread-wire.ts";
-import type { AnyWorkerOptions } from "./types.ts";
+import type { HostedWorkerOptions } from "./types.ts";
 import { WatchedTransport } from "./watched-transport.ts";
 
-type Options = AnyWorkerOptions & { readonly database: string };
+type Options = HostedWorkerOptions & { readonly database: string };
 
 /** A new leader waits 15 s for a worker before it gives that worker's jobs to others, so the limit is well below that. */
 const lookUpBackoff = { firstMs: 1_000, maxMs: 5_000 };

@@ -6,20 +6,20 @@ import { secretVariable } from "../../sdk/locate.ts";
 import type { ClusterFinder, FinderHost } from "./cluster-finder.ts";
 import { checkNotDatabase } from "./options.ts";
 import type { ClusterAccess } from "./thread-wire.ts";
-import type { AnyWorkerOptions } from "./types.ts";
+import type { HostedWorkerOptions } from "./types.ts";
 
 const paths = process.getBuiltinModule("node:path");
 const variables = ["SKEIN_URL", "SKEIN_TOKEN", "SKEIN_TOKEN_FILE"];
 
 export class GivenFinder implements ClusterFinder {
   readonly source = "url";
-  readonly #o: AnyWorkerOptions;
+  readonly #o: HostedWorkerOptions;
   readonly #host: FinderHost;
   #known: ClusterAccess | undefined;
   /** The variables at the first success. An application may delete its secrets once it has started. */
   #env: NodeJS.ProcessEnv | undefined;
 
-  constructor(options: AnyWorkerOptions, host: FinderHost) {
+  constructor(options: HostedWorkerOptions, host: FinderHost) {
     this.#o = options;
     this.#host = host;
   }

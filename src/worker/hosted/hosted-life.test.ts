@@ -3,9 +3,9 @@
 import type { Duplex } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
-import { hostedProtocol } from "../../protocol/apps/places.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
+import { protocolVersion } from "../../protocol/messages.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { jobOf, rangeOf, startOf } from "../agent/agent.fixture.ts";
 import { Agent } from "../agent/agent.ts";
@@ -18,7 +18,7 @@ import type { ClusterSource, FromThread } from "./thread-wire.ts";
 
 const manifest = { app: "shop", version: "1", tasks: [{ name: "noop" } as ManifestTask] };
 
-async function begin(protocol = hostedProtocol, source: ClusterSource = "url") {
+async function begin(protocol = protocolVersion, source: ClusterSource = "url") {
   const master = await FakeMaster.start();
   master.greet = () => [master.welcome({ protocol }), { kind: "lead", term: 1 }];
   master.answer = (messages, socket) => {
@@ -133,8 +133,8 @@ test("a close during an outage says that the unrecorded step may run again, and 
   expect(said).not.toContain("Not stopping");
 });
 
-test("a master that does not know hosted workers gets no registration", async () => {
-  const { master, posted, until } = await begin(hostedProtocol - 1);
+test("a master with an older protocol gets no registration", async () => {
+  const { master, posted, until } = await begin(protocolVersion - 1);
   await until("exit");
   expect(posted.at(-1)).toMatchObject({ exit: { kind: "refused", refusal: { code: "not_yet" } } });
   expect(master.ofKind("register")).toEqual([]);
@@ -159,7 +159,7 @@ test("the proxy port of 0.8.0 ends the start with the remedy", async () => {
 });
 
 test("with a database, a standby's refusal is retried without a look-up", async () => {
-  const { master, posted, until } = await begin(hostedProtocol, "database");
+  const { master, posted, until } = await begin(protocolVersion, "database");
   await until("accepted");
   const upgrades = decline(master, new SkeinError("not_leading", "This is a standby."));
   await master.until(() => upgrades.mock.calls.length > 1);
@@ -167,11 +167,11 @@ test("with a database, a standby's refusal is retried without a look-up", async 
 });
 
 test("with a database, a worker leaves a stranger's address, and takes its attempts along", async () => {
-  const { master, life, until, order } = await begin(hostedProtocol, "database");
+  const { master, life, until, order } = await begin(protocolVersion, "database");
   await until("accepted");
   await order();
   await using next = await FakeMaster.start();
-  next.greet = () => [next.welcome({ protocol: hostedProtocol }), { kind: "lead", term: 2 }];
+  next.greet = () => [next.welcome({ protocol: protocolVersion }), { kind: "lead", term: 2 }];
   decline(master, new SkeinError("unauthorized", "This token is unknown."));
   await until("locate");
   life.receive({ kind: "located", access: { masters: [next.url], token: "other" } });

@@ -8,10 +8,10 @@ import type { TaskDefinition } from "../slots/child/slot-scope.ts";
 import type { Wrap } from "../slots/child/slot-wrap.ts";
 import { codeDigest } from "../slots/steps/code-digest.ts";
 import type { HostedTasks } from "./hosted-runner.ts";
-import type { AnyWorkerOptions } from "./types.ts";
+import type { HostedWorkerOptions } from "./types.ts";
 
 export function hostedTasks(
-  { version, wrap }: Pick<AnyWorkerOptions, "version" | "wrap">,
+  { version, wrap }: Pick<HostedWorkerOptions, "version" | "wrap">,
   find: (name: string) => TaskDefinition | undefined,
 ): HostedTasks {
   const setups = new SharedSetups();

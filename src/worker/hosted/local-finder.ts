@@ -14,9 +14,9 @@ import { absolutePath, ensureMaster, realPath } from "./local-master.ts";
 import { checkOneSource } from "./options.ts";
 import { announce, chooseStateData, type StateData } from "./state-data.ts";
 import type { ClusterAccess } from "./thread-wire.ts";
-import type { AnyWorkerOptions } from "./types.ts";
+import type { HostedWorkerOptions } from "./types.ts";
 
-type FinderOptions = AnyWorkerOptions & { readonly data: string | true };
+type FinderOptions = HostedWorkerOptions & { readonly data: string | true };
 
 const launchBackoff = { firstMs: 200, maxMs: 5_000 };
 /** The backoff begins again once no launch was needed for this long. */

@@ -4,7 +4,7 @@ import { isPostgresUrl, postgresUrlParts, schemaFault } from "../../lib/journal-
 import type { ProducerOptions } from "../../producer/producer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { checkName } from "./describe-task.ts";
-import type { AnyWorkerOptions } from "./types.ts";
+import type { HostedWorkerOptions } from "./types.ts";
 
 /**
  * A platform may take 30 s to replace a container, a master 15 s to restore a million jobs, and the look-up 5 s to
@@ -13,7 +13,7 @@ import type { AnyWorkerOptions } from "./types.ts";
 const databaseCallTimeout = "60s";
 
 /** @throws SkeinError `invalid` */
-export function checkOptions(options: AnyWorkerOptions | undefined): void {
+export function checkOptions(options: HostedWorkerOptions | undefined): void {
   const {
     app,
     version: own = "1",
@@ -63,7 +63,7 @@ export function checkNotDatabase(setting: string, value: string): void {
 }
 
 /** A guess would leave jobs in a cluster that the application no longer uses. */
-export function checkOneSource(options: Partial<AnyWorkerOptions>): void {
+export function checkOneSource(options: Partial<HostedWorkerOptions>): void {
   const { data, database, url, token } = options;
   const all = { data, database, url, token, SKEIN_URL: process.env["SKEIN_URL"] };
   const [first, other] = Object.entries(all).flatMap(([name, value]) => (value ? name : []));
@@ -76,7 +76,7 @@ export function checkOneSource(options: Partial<AnyWorkerOptions>): void {
 }
 
 /** @throws SkeinError `invalid` */
-export function producerOptions(options: AnyWorkerOptions): ProducerOptions {
+export function producerOptions(options: HostedWorkerOptions): ProducerOptions {
   const { database, callTimeout, schema } = options;
   if (!database) return { callTimeout, schema };
   const own = schemaIn(database) ?? schema;

@@ -110,7 +110,11 @@ describe.each([
   test.each([
     ["a cancel", "a value", "1"],
     ["a cancel", "a large value with a file", large],
-    ["a drain's deadline", "an enqueue", `await ctx.skein.enqueue("mail")`],
+    [
+      "a drain's deadline",
+      "an enqueue",
+      `await ctx.skein[Symbol.for("skein.namedCalls")].enqueue("mail")`,
+    ],
     ["a reload's deadline", "a value", "1"],
   ])("outlives %s until it has recorded the step of %s", async (end, _what, value) => {
     const { leader, trial, said, values } = await started(kind);

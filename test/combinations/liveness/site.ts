@@ -2,6 +2,7 @@
 // as if from its own machine, so that no partition affects them.
 
 import { createClient, type WholeClient } from "../../../src/client/client.ts";
+import { namedCalls } from "../../../src/client/named/named-calls.ts";
 import { namedJobsOf } from "../../../src/client/named/over-client.ts";
 import { Dialer } from "../../../src/lib/tls/dialer.ts";
 import { nodeTransport } from "../../../src/link/node-transport.ts";
@@ -148,5 +149,5 @@ export class Site {
 }
 
 function producerOn(client: WholeClient): Producer {
-  return createProducer({ skein: namedJobsOf(client), callTimeout: "30m" });
+  return createProducer({ skein: { [namedCalls]: namedJobsOf(client) }, callTimeout: "30m" });
 }

@@ -59,12 +59,22 @@ export function taskOf({ name, retry, calls }: Program, seen: Observations): Tas
       for (const call of calls) outcomes.push(await make(call, ctx));
       return outcomes;
     },
-    undo(_input, _ctx, { begun, values, error }) {
-      const undone = { begun: begun.toSorted(), values: { ...values }, error: error?.message };
+    undo(_input, _ctx, { mayHaveRun, values, error }) {
+      const undone = {
+        mayHaveRun: calls.flatMap(stepNames).filter(mayHaveRun),
+        values: { ...values },
+        error: error?.message,
+      };
       (seen[`${name}/undo`] ??= []).push(undone);
     },
   });
   return { task, all: [task, ...children.values()] };
+}
+
+function stepNames(call: Call): string[] {
+  if (call.kind === "step") return [call.name, ...(call.nested ? stepNames(call.nested) : [])];
+  if (call.kind === "race") return stepNames(call.step);
+  return call.kind === "parallel" ? call.steps.flatMap(stepNames) : [];
 }
 
 async function runRace({ step, rival, rivalMs, afterwards }: Race, scope: Scope): Promise<unknown> {

@@ -35,7 +35,9 @@ test("a test cluster runs the tasks that the sandbox defines or loads", async ()
   try {
     expect(await cluster.skein.run(square, 4)).toBe(16);
     expect(await skein.run((await loadTasks("square.js")).get("square"), 5)).toBe(25);
-    await expect(cluster.skein.enqueue("missing", 1)).rejects.toBeInstanceOf(SkeinError);
+    await expect(
+      createProducer({ skein: cluster.skein }).enqueue("missing", 1),
+    ).rejects.toBeInstanceOf(SkeinError);
   } finally {
     await skein.close();
     await cluster[Symbol.asyncDispose]();

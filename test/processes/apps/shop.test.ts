@@ -10,6 +10,7 @@ import { json } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { createProducer } from "skein/producer";
 import { failOnArgumentWarnings } from "../../tools/argument-warnings.ts";
 import { installFrom, linkSkein } from "../../tools/frameworks.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
@@ -36,7 +37,7 @@ const mailsTo = (name: string) =>
   [...accepted.values()].filter(({ to }) => to === name).map(({ text = "" }) => text);
 const stateOf = async (id: number) =>
   (await postgres.query(`SELECT state FROM orders WHERE id = ${id}`))[0];
-const resultOf = (id: number) => skein.job("order", String(id)).result();
+const resultOf = (id: number) => createProducer({ skein }).job("order", String(id)).result();
 const pay = (order: number) => call("POST", "/payments", { order, id: `payment-${order}` });
 const place = (id: number, customer: string, payWithin?: string) =>
   call("PUT", `/orders/${id}`, { seller: "books", customer, cents: 1_250, payWithin });
@@ -81,7 +82,7 @@ async function startWorker(id: string): Promise<void> {
 }
 
 async function waitsForPayment(id: number): Promise<void> {
-  const { id: job } = await skein.job("order", String(id)).view();
+  const { id: job } = await createProducer({ skein }).job("order", String(id)).view();
   const why = async () => (await terminal.ok(`skein why ${job}`, asAdmin())).stdout;
   await expect.poll(() => stateOf(id)).toBe("reserved");
   await expect.poll(why).toContain('It is waiting for the event "paid"');
@@ -166,22 +167,24 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
     expect([await resultOf(3), await resultOf(4)]).toEqual(["expired", "expired"]);
     expect([await pay(3), await pay(3)]).toEqual([{ outcome: "late" }, { outcome: "late" }]);
 
-    await skein.job("refund", "payment-3").result();
+    await createProducer({ skein }).job("refund", "payment-3").result();
     expect([...accepted.values()].filter(({ id }) => id)).toEqual([{ id: "payment-3" }]);
     expect([await stateOf(3), await stateOf(4)]).toEqual(["expired", "expired"]);
   });
 
   day("an order whose job is no longer kept does not begin again", async () => {
     // The shortest retention is an hour. A delete frees the id in the same way.
-    for (const id of ["2", "4"]) await skein.job("order", id).delete();
+    for (const id of ["2", "4"]) await createProducer({ skein }).job("order", id).delete();
     expect([await pay(2), await pay(4)]).toEqual([{ outcome: "duplicate" }, { outcome: "late" }]);
     expect(await place(4, "dan")).toEqual({ id: "4", created: false });
 
-    await skein.job("refund", "payment-4").result();
+    await createProducer({ skein }).job("refund", "payment-4").result();
     const isGone = { code: "not_found" };
-    await expect(skein.job("refund", "payment-2").view()).rejects.toMatchObject(isGone);
-    await expect(skein.job("order", "2").view()).rejects.toMatchObject(isGone);
-    await expect(skein.job("order", "4").view()).rejects.toMatchObject(isGone);
+    await expect(createProducer({ skein }).job("refund", "payment-2").view()).rejects.toMatchObject(
+      isGone,
+    );
+    await expect(createProducer({ skein }).job("order", "2").view()).rejects.toMatchObject(isGone);
+    await expect(createProducer({ skein }).job("order", "4").view()).rejects.toMatchObject(isGone);
     expect([await stateOf(2), await stateOf(4)]).toEqual(["paid", "expired"]);
     expect(await call("DELETE", "/customers/dan")).toEqual({ orders: 1 });
   });
@@ -196,7 +199,7 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
     expect([await pay(20), await pay(21)]).toEqual([{ outcome: "duplicate" }, { outcome: "late" }]);
 
     await expect.poll(() => Promise.all([20, 21].map(stateOf))).toEqual(["refunded", "cancelled"]);
-    await skein.job("refund", "payment-21").result();
+    await createProducer({ skein }).job("refund", "payment-21").result();
     const refunded = [...accepted.values()].flatMap(({ id }) => id?.match(/^payment-2\d$/) ?? []);
     expect(refunded.toSorted()).toEqual(["payment-20", "payment-21"]);
     await terminal.ok("skein queue resume mail", asAdmin());
@@ -257,7 +260,9 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
 
     expect(await call("DELETE", "/customers/eve")).toEqual({ orders: 4 });
     await expect.poll(mentions).toBe(false);
-    await expect(skein.job("order", "8").view()).rejects.toMatchObject({ code: "not_found" });
+    await expect(createProducer({ skein }).job("order", "8").view()).rejects.toMatchObject({
+      code: "not_found",
+    });
     expect(await resultOf(1)).toBe("done");
     expect(cluster.errors).toEqual([]);
   });

@@ -4,6 +4,7 @@ import { appendFile, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { createProducer } from "skein/producer";
 import { linkSkein } from "../../tools/frameworks.ts";
 import { endProcess, ProcessCluster, until } from "../process-cluster.ts";
 
@@ -130,8 +131,8 @@ afterAll(async () => {
 describe.each([1, 10])("with perSlot %i", (perSlot) => {
   async function enqueue(task: string) {
     const id = `job${++jobs}`;
-    await skein.enqueue(task, id, { id, perSlot });
-    const job = skein.job(task, id);
+    await createProducer({ skein }).enqueue(task, id, { id, perSlot });
+    const job = createProducer({ skein }).job(task, id);
     const ledger = async () => {
       const lines = (await readFile(join(cluster.dir, "ledger"), "utf8")).split("\n");
       return lines

@@ -23,7 +23,8 @@ const envOf = ({ urls, token }: ProcessCluster) => ({ SKEIN_URL: urls.join(), SK
 const tasks = `
   import { hash } from "node:crypto";
   import { defineTask } from "skein";
-  const note = (ctx, id, input) => ctx.skein.enqueue("digest", input, { id });
+  import { createProducer } from "skein/producer";
+  const note = (ctx, id, input) => createProducer({ skein: ctx.skein }).enqueue("digest", input, { id });
   const retry = { attempts: 3, backoff: "1ms" };
   const huge = (ctx, bytes) => note(ctx, "huge", "x".repeat(bytes));
   export const digest = defineTask({ name: "digest", run: (input) => hash("sha256", input) });
@@ -34,8 +35,8 @@ const tasks = `
   });
   export const hook = defineTask({ name: "hook", run: (event, ctx) => note(ctx, "hook", event.job.input) });
   export const inTask = defineTask({ name: "inTask", retry, run: (bytes, ctx) => huge(ctx, bytes) });
-  export const many = defineTask({ name: "many", retry, run: (bytes, ctx) => ctx.skein.enqueueMany([{ task: "digest", input: "x".repeat(bytes) }]) });
-  export const sql = defineTask({ name: "sql", retry, run: (bytes, ctx) => ctx.skein.sql("digest", "x".repeat(bytes)) });
+  export const many = defineTask({ name: "many", retry, run: (bytes, ctx) => createProducer({ skein: ctx.skein }).enqueueMany([{ task: "digest", input: "x".repeat(bytes) }]) });
+  export const sql = defineTask({ name: "sql", retry, run: (bytes, ctx) => createProducer({ skein: ctx.skein }).sql("digest", "x".repeat(bytes)) });
   export const inStep = defineTask({ name: "inStep", retry, run: (bytes, ctx) => ctx.step("s", () => huge(ctx, bytes)) });`;
 
 const hosted = `
@@ -100,7 +101,9 @@ test.for([
     const input = largest();
     await run(["enqueue", "fails", "-"], env, JSON.stringify(input));
     for (const id of release === "0.7.0" ? ["hook"] : ["hook", "undo"])
-      await expect.poll(() => skein.job("digest", id).result()).toBe(digestOf(input));
+      await expect
+        .poll(() => createProducer({ skein }).job("digest", id).result())
+        .toBe(digestOf(input));
 
     const statusFor = async (token: string) => {
       const url = `${cluster.url}/v1/payloads/${digestOf(JSON.stringify(input))}`;
@@ -112,8 +115,8 @@ test.for([
 
     for (const task of installed ? [] : ["inTask", "inStep", "many", "sql"]) {
       for (const bytes of [5e6, 40e6]) {
-        const { id, jobId } = await skein.enqueue(task, bytes);
-        await expect(skein.job(task, id).result()).rejects.toThrow("4.0 MiB");
+        const { id, jobId } = await createProducer({ skein }).enqueue(task, bytes);
+        await expect(createProducer({ skein }).job(task, id).result()).rejects.toThrow("4.0 MiB");
         expect((await skein.client.task(jobId, 0)).attempts).toHaveLength(1);
       }
     }
@@ -225,7 +228,7 @@ describe.skipIf(!hasPostgres())("with PostgreSQL (needs PostgreSQL)", () => {
       for (const [id, digest] of inputs) {
         const { id: job } = await skein.client.changeNamedJob("echo", id, { at: "now" });
         expect(digestOf((await skein.client.task(job, 0)).input)).toBe(digest);
-        expect(digestOf(await skein.job("echo", id).result())).toBe(digest);
+        expect(digestOf(await createProducer({ skein }).job("echo", id).result())).toBe(digest);
       }
     }
   });
@@ -252,7 +255,8 @@ describe.skipIf(!hasPostgres())("with PostgreSQL (needs PostgreSQL)", () => {
         postgres.query(`set role shop;
           select skein.enqueue('length', to_json(repeat(n::text, ${chars})), '${name}' || n) from generate_series(1, 5) n`);
       await using skein = await cluster.connect();
-      const lengthOf = (id: string) => expect.poll(() => skein.job("length", id).result());
+      const lengthOf = (id: string) =>
+        expect.poll(() => createProducer({ skein }).job("length", id).result());
       const most = limits.enqueueInputBytesMax - 2;
 
       main = cli;
@@ -264,7 +268,7 @@ describe.skipIf(!hasPostgres())("with PostgreSQL (needs PostgreSQL)", () => {
       await startEchoApp(cluster, "w1", ["length"], "(input) => input.length");
       await expect.poll(() => enqueue("large", most)).toHaveLength(5);
       await lengthOf("large5").toBe(most);
-      await skein.enqueue("length", largest(), { id: "delayed", delay: "1d" });
+      await createProducer({ skein }).enqueue("length", largest(), { id: "delayed", delay: "1d" });
 
       await stepDown();
       await skein.client.changeNamedJob("length", "delayed", { at: "now" });

@@ -1,6 +1,7 @@
 // The real pg, Prisma, Drizzle, Kysely and Knex run the statement of `jobs.sql` in their transactions.
 
 import { expect, test } from "vitest";
+import { createProducer } from "skein/producer";
 import { installApp } from "../../tools/frameworks.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { Terminal } from "../../tools/terminal.ts";
@@ -32,7 +33,8 @@ test("each library's commit makes a job, and its rollback makes none", async ({ 
   const names = ["drizzle", "knex", "kysely", "pg", "prisma"];
   expect(await postgres.query("select id from orders order by id")).toEqual(names);
   await expect.poll(() => postgres.query("select id from skein.outbox")).toEqual([]);
-  for (const name of names) expect(await skein.job("echo", name).result()).toEqual(input);
+  for (const name of names)
+    expect(await createProducer({ skein }).job("echo", name).result()).toEqual(input);
   expect((await skein.client.jobs({})).items).toHaveLength(names.length);
   expect(await runsOf(input)).toBe(names.length);
 });

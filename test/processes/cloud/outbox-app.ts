@@ -6,6 +6,7 @@ import { linkSkein } from "../../tools/frameworks.ts";
 const source = `
 import { appendFileSync } from "node:fs";
 import { defineTask } from "skein";
+import { createProducer } from "skein/producer";
 
 export const echo = defineTask({
   name: "echo",
@@ -22,13 +23,13 @@ export const post = defineTask({
 export const key = defineTask({ name: "key", run: (_, ctx) => ctx.stepKey("charge") });
 export const relay = defineTask({
   name: "relay",
-  run: async (id, { skein }) => [(await skein.enqueue("echo", id, { id })).created, skein.sql("echo").values[0]],
+  run: async (id, { skein }) => [(await createProducer({ skein }).enqueue("echo", id, { id })).created, createProducer({ skein }).sql("echo").values[0]],
 });
 export const awaitEcho = defineTask({
   name: "awaitEcho",
   async run(options, { skein }) {
-    const { id } = await skein.enqueue("echo", "awaited", options);
-    return skein.job("echo", id).result().catch((error) => error.code);
+    const { id } = await createProducer({ skein }).enqueue("echo", "awaited", options);
+    return createProducer({ skein }).job("echo", id).result().catch((error) => error.code);
   },
 });
 `;

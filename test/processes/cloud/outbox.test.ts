@@ -74,13 +74,13 @@ const run = async ({ text, values }: SqlStatement, on: Pick<pg.Pool, "query"> = 
   String((await on.query(text, values)).rows[0].id);
 const call = (args: string) => db.query(`select "user".enqueue(${args})`);
 const rows = async () => (await db.query('select id, code from "user".outbox order by id')).rows;
-const jobOf = (id: string) => skein.job("echo", id);
+const jobOf = (id: string) => createProducer({ skein }).job("echo", id);
 const patient = { callTimeout: "1m" } as const;
 const problems = async () => JSON.stringify((await (await cluster.leader()).status())?.verdict);
 
 async function resultOf(id: string, task = "echo") {
-  await expect.poll(() => skein.job(task, id).view()).toBeDefined();
-  return skein.job(task, id).result(patient);
+  await expect.poll(() => createProducer({ skein }).job(task, id).view()).toBeDefined();
+  return createProducer({ skein }).job(task, id).result(patient);
 }
 
 /** A later row has made its job and that has run, so an earlier one would have too. */
@@ -115,8 +115,12 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
 
   test("an id makes one job, from SQL and over HTTP, and a statement without one makes a job each time", async () => {
     const once = jobs.sql("echo", "once", { id: "once" });
-    await Promise.all([run(once), run(once), skein.enqueue("echo", "once", { id: "once" })]);
-    const each = skein.sql("echo", "each", { schema: "user" });
+    await Promise.all([
+      run(once),
+      run(once),
+      createProducer({ skein }).enqueue("echo", "once", { id: "once" }),
+    ]);
+    const each = createProducer({ skein }).sql("echo", "each", { schema: "user" });
     for (const id of ["once", await run(each), await run(each)]) await resultOf(id);
     await settled();
     expect([await runsOf("once"), await runsOf("each")]).toEqual([1, 2]);
@@ -189,7 +193,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     await db.query('update "user".outbox set retry = now()');
     await resultOf("p3", "post");
     const [p1, p3, p4] = await Promise.all(
-      ["p1", "p3", "p4"].map((id) => skein.job("post", id).view()),
+      ["p1", "p3", "p4"].map((id) => createProducer({ skein }).job("post", id).view()),
     );
     expect(p1?.number).toBeLessThan(p3?.number ?? 0);
     expect([p1?.concurrencyKey, p4?.concurrencyKey]).toEqual([
@@ -254,7 +258,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
   test("the job has its options, and an owner who needs no token and can get none", async () => {
     const id = await run(jobs.sql("relay", "relayed", { labels: { a: "b" }, priority: 3 }));
     expect(await resultOf(id, "relay")).toEqual([true, "echo"]);
-    const view = await skein.job("relay", id).view();
+    const view = await createProducer({ skein }).job("relay", id).view();
     expect(view).toMatchObject({ by: ":outbox", labels: { a: "b" }, priority: 3 });
     const tokenFor = (name: string) =>
       skein.client.makeToken({ name, role: "submitter", hash: "ab".repeat(32) });

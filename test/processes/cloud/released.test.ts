@@ -4,6 +4,7 @@ import { join } from "node:path";
 import pg from "pg";
 import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { createProducer } from "skein/producer";
 import { Closer } from "../../../src/lib/closer.ts";
 import { installRelease, storedFile } from "../../released/releases.ts";
 import { expectShopToContinue, startShopWorker } from "../../released/shop.ts";
@@ -52,8 +53,8 @@ describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => 
 
     /** A job exists only once the leader has read its row. */
     async function jobOf(task: string, id: string) {
-      await expect.poll(() => skein.job(task, id).view()).toBeDefined();
-      return skein.job(task, id);
+      await expect.poll(() => createProducer({ skein }).job(task, id).view()).toBeDefined();
+      return createProducer({ skein }).job(task, id);
     }
     const greetingOf = async (id: string) => (await jobOf("greet", id)).result();
 
@@ -103,8 +104,10 @@ describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => 
       }
       expect(await greetingOf("last")).toBe("new hello Alan");
       expect(await greetingOf("once")).toBe("new hello Grace");
-      expect(await skein.job("greet", "once").view()).toMatchObject({ tenant: "acme" });
-      await expect(skein.job("greet", "undone").view()).rejects.toMatchObject({
+      expect(await createProducer({ skein }).job("greet", "once").view()).toMatchObject({
+        tenant: "acme",
+      });
+      await expect(createProducer({ skein }).job("greet", "undone").view()).rejects.toMatchObject({
         code: "not_found",
       });
     });
@@ -156,7 +159,9 @@ describe.skipIf(!hasPostgres())("a dump of PostgreSQL (needs PostgreSQL)", () =>
       const app = { release, file: "app.cjs" } as const;
       await using project = await projectWith(app);
       await runReader(project, app, { ...env, DATABASE_URL: journal });
-      expect(await skein.job("stamp", "row").result({ timeout: "1m" })).toBe("new 7");
+      expect(await createProducer({ skein }).job("stamp", "row").result({ timeout: "1m" })).toBe(
+        "new 7",
+      );
       expect(cluster.errors).toEqual([]);
     },
   );

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { defineCommand, type Skein } from "skein";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { createProducer } from "skein/producer";
 import { Random } from "../../simulator/random.ts";
 import { Terminal } from "../../tools/terminal.ts";
 import { ProcessCluster } from "../process-cluster.ts";
@@ -36,7 +37,7 @@ const shell = (script: string, env = {}) =>
 
 test("a named task has its devices before the import, and frees them when it is suspended", async () => {
   expect(read("imports")).toBe("[]");
-  await skein.enqueue("train", true);
+  await createProducer({ skein }).enqueue("train", true);
   await expect.poll(() => read("imports")).toBe("[][a,b]");
   expect(
     (await skein.run(shell("echo $SKEIN_DEVICES_GPU"), null, { needs: { gpu: 2 } })).stdout,
@@ -112,7 +113,7 @@ test("no name is held twice while commands, slots, members and the worker are ki
 });
 
 test("a shared slot and its worker show what they use beside what is reserved", async () => {
-  const enqueue = () => skein.enqueue("hold", file("measured"));
+  const enqueue = () => createProducer({ skein }).enqueue("hold", file("measured"));
   const [{ jobId }] = await Promise.all([enqueue(), enqueue(), enqueue()]);
   await skein.submit(shell(`until [ -e ${file("measured")} ]; do :; done`), null);
   const slots = async () => (await skein.client.apps()).items[0]?.slots;

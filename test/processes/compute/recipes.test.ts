@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { defineCommand, type Skein } from "skein";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { createProducer } from "skein/producer";
 import { folderWith } from "../../../src/files/folder.fixture.ts";
 import { condaLayer } from "../../../src/sdk/environments/conda.ts";
 import { sendEnvironment } from "../../../src/sdk/environments/send.ts";
@@ -162,7 +163,9 @@ test("a worker needs no uv if conda brings it", async () => {
 
 test("a named task takes no environment, and a revision needs something to build", async () => {
   const options = { queue: "default", environment: { conda: "ffmpeg" } };
-  await expect(skein.enqueue("mail", null, options)).rejects.toThrow("app's own installation");
+  await expect(createProducer({ skein }).enqueue("mail", null, options)).rejects.toThrow(
+    "app's own installation",
+  );
   await expect(skein.schedule("mail", { every: "1d" }, "mail", null, options)).rejects.toThrow(
     "app's own installation",
   );

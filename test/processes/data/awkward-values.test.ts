@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { build } from "esbuild";
 import { expect, onTestFinished, test } from "vitest";
+import { createProducer } from "../../../src/producer/index.ts";
 import { defineTask } from "../../../src/sdk/index.ts";
 import { startTestCluster } from "../../../src/testing/index.ts";
 import { root } from "../../suites/projects.ts";
@@ -60,16 +61,20 @@ test("every reader of a result that could not be stored is told why", async () =
   const why = /could not be stored: .*circular reference/;
   const warnings: string[] = [];
   worker.on("log", ({ message }) => warnings.push(message));
-  const { id, jobId } = await skein.enqueue("give", recipe);
+  const { id, jobId } = await createProducer({ skein }).enqueue("give", recipe);
   await expect(worker.jobs.job("give", id).result()).rejects.toThrow(why);
   expect(warnings).toEqual([expect.stringContaining("its result cannot be stored")]);
   await expect(skein.job(jobId).results()).rejects.toThrow(why);
   await expect(skein.job(jobId).results({ whole: true })).rejects.toThrow(why);
   await expect(skein.job(jobId).resultsInOrder().next()).rejects.toThrow(why);
-  expect((await skein.queue("default").list()).jobs).toMatchObject([
+  expect((await createProducer({ skein }).queue("default").list()).jobs).toMatchObject([
     { state: "succeeded", omitted: ["result"] },
   ]);
-  await expect(skein.job("chain", (await skein.enqueue("chain")).id).result()).rejects.toThrow(why);
+  await expect(
+    createProducer({ skein })
+      .job("chain", (await createProducer({ skein }).enqueue("chain")).id)
+      .result(),
+  ).rejects.toThrow(why);
 
   const headers = { authorization: `Bearer ${token}`, accept: "application/x-ndjson" };
   for (const path of ["outcomes", "tasks/0"]) {

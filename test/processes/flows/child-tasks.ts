@@ -52,7 +52,7 @@ const later = { delay: "1h" } as const;
 export const leaves = defineTask({
   name: "leaves",
   run: async (how: "throws" | "waits", { skein, signal, job }) => {
-    await skein.submit(idle, 0, { ...later, outlive: true, labels: { from: job } });
+    await skein.submit(idle, 0, { ...later, detached: true, labels: { from: job } });
     const child = await skein.submit(idle, 1, { ...later, signal });
     if (how === "throws") throw new Error("no good");
     await child.result();

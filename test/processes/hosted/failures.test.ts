@@ -38,7 +38,7 @@ test("close lets jobs finish, hands flows over between steps, and restarts the r
     [old, "old"],
     [next, "next"],
   ] as const) {
-    const acts: Record<string, (ctx: Required<TaskContext>) => unknown> = {
+    const acts: Record<string, (ctx: TaskContext) => unknown> = {
       finishes: () => gate.promise,
       obeys: ({ signal }) => name === "next" || untilAborted(signal),
       ignores: () => name === "next" || new Promise(() => {}),
@@ -47,7 +47,7 @@ test("close lets jobs finish, hands flows over between steps, and restarts the r
         await ctx.step("two", () => steps.push(`two ${name}`));
       },
     };
-    const run = async (act: string, ctx: Required<TaskContext>) => (
+    const run = async (act: string, ctx: TaskContext) => (
       await acts[act]?.(ctx),
       [name, ctx.failures]
     );
@@ -177,7 +177,7 @@ test("after a backup is restored, the attempts abort and a new incarnation start
 test("a job that ends with an unread event causes a problem, and one that has read its event does not", async () => {
   const { worker, seen } = watched(await stage.newApp());
   const sent = defer<void>();
-  const run = async (_: unknown, ctx: Required<TaskContext>) => {
+  const run = async (_: unknown, ctx: TaskContext) => {
     await sent.promise;
     return ctx.waitFor("paid", { timeout: "10ms" });
   };

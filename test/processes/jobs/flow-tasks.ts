@@ -3,6 +3,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask, type JobHookEvent, type TaskContext } from "skein";
+import { createProducer } from "skein/producer";
 import { note } from "../../../bench/lib/task-notes.ts";
 
 /** A number has a trait if it leaves this remainder. No job is both `failing` and declined. */
@@ -133,7 +134,9 @@ async function runOrder(n: number, ctx: TaskContext): Promise<number> {
   await ctx.step("carrier", () => failOnce(n));
   say("invoiced", n, ctx, await ctx.invoke("invoice", invoice, n));
   if (is("declined", n)) await ctx.step("approve", () => checkApproval(n, ctx));
-  await effect(ctx, n, "ship", () => ctx.skein.enqueue("receipt", n, { id: ctx.stepKey("ship") }));
+  await effect(ctx, n, "ship", () =>
+    createProducer({ skein: ctx.skein }).enqueue("receipt", n, { id: ctx.stepKey("ship") }),
+  );
   failIfMeant(n);
   return n;
 }

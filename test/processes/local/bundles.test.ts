@@ -19,9 +19,9 @@ const worker = createWorker({ app: "web" }).handle(parent).handle(child);
 await worker.start();
 const [producer, skein] = [createProducer(), await connect()];
 await producer.enqueue("parent", 1, { id: "a" });
-await skein.enqueue("parent", 2, { id: "b" });
+await createProducer({ skein }).enqueue("parent", 2, { id: "b" });
 await createClient({ masters: [url], token }).enqueue({ jobs: [{ task: "parent", id: "c", input: 3 }] });
-for (const [jobs, id] of [[producer, "a"], [skein, "b"], [worker.jobs, "c"]])
+for (const [jobs, id] of [[producer, "a"], [createProducer({ skein }), "b"], [worker.jobs, "c"]])
   console.log(await jobs.job("parent", id).result());
 await skein.run(child, 4).catch(({ message }) => console.log(message));
 await Promise.all([worker.close(), skein.close()]);

@@ -315,7 +315,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): voi
       labels: ["kind"],
     },
     () => {
-      const kinds: string[] = (master.journal.warnings ?? []).map((one) => one.topic ?? one.kind);
+      const kinds: string[] = (master.journal.warnings ?? []).map((one) => one.kind);
       if (master.loop.journalWatch.unknownCommits !== undefined) kinds.push("unknown_commits");
       return kinds.map((kind) => [1, kind]);
     },

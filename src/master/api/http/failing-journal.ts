@@ -15,7 +15,7 @@ const lookMs = 500;
 export function checkNotRefused(master: Master): void {
   const { loop, journal } = master;
   const wouldWait = loop.rebuilding || (!loop.leads && !freshLeader(master));
-  if (wouldWait && journal.warnings?.some(({ topic }) => topic === "refused")) throw stalled();
+  if (wouldWait && journal.warnings?.some(({ kind }) => kind === "refused")) throw stalled();
 }
 
 /** For the routes that diagnose a cluster. Their reads wait until the state is durable. @throws SkeinError `stalled` */

@@ -140,10 +140,10 @@ function ofCommits({ id, unknownCommits }: SelfFacts): Problem[] {
 
 /** All masters share the engine, so the leader speaks for them, except about their own credentials. */
 function ofEngine({ id, leads, warnings }: SelfFacts): Problem[] {
-  return warnings.map(({ text, todo, topic }) => {
-    const problem = (leads && topic === "refused" ? bad : warn)(`${text} ${todo}`, null, link);
+  return warnings.map(({ text, todo, kind }) => {
+    const problem = (leads && kind === "refused" ? bad : warn)(`${text} ${todo}`, null, link);
     const said = `The journal of ${id} needs attention. ${problem.text}`;
-    const isTrouble = leads || topic === "refused" || topic === "credentials";
+    const isTrouble = leads || kind === "refused" || kind === "credentials";
     return isTrouble
       ? asTrouble(problem, { name: "JournalEngine", about: id, text: said })
       : problem;

@@ -154,10 +154,7 @@ export class EngineWarnings {
 
   /** Call this after each poll of the journal's usage. */
   tell(): void {
-    const warnings = (this.#journal.warnings ?? []).map((one) => ({
-      ...one,
-      kind: one.topic ?? one.kind,
-    }));
+    const warnings = this.#journal.warnings ?? [];
     for (const { kind, text, todo } of warnings) {
       if (!this.#told.includes(kind)) this.#log.warn(text, { kind, todo });
     }

@@ -1,6 +1,7 @@
 // The `ctx` argument of a task's `run` in a call. Job, task and attempt are those of the replica.
 
 import { checkMethods } from "../../../protocol/calls/check-call.ts";
+import { removedMembers } from "../../../protocol/removed-names.ts";
 import { contextSignatures, logSignatures } from "../../../protocol/policy/context-signatures.ts";
 import {
   RetryAfter,
@@ -90,20 +91,12 @@ export class CallContext {
   }
 
   /** A call has no next attempt that could resume from a checkpoint. */
-  get save(): () => Promise<void> {
+  get checkpoint(): () => Promise<void> {
     return async () => {};
   }
 
-  get saved(): () => Promise<undefined> {
-    return async () => undefined;
-  }
-
-  get checkpoint(): () => Promise<void> {
-    return this.save;
-  }
-
   get lastCheckpoint(): () => Promise<undefined> {
-    return this.saved;
+    return async () => undefined;
   }
 
   /** Nor can a later attempt read a step, so it just runs. */
@@ -184,6 +177,7 @@ export class CallContext {
 
 makeAssignable(CallContext.prototype);
 checkMethods(CallContext.prototype, contextSignatures, "ctx.");
+Object.defineProperties(CallContext.prototype, removedMembers("ctx"));
 
 async function cannotWait(): Promise<never> {
   throw new SkeinError("cannot_wait", "A service call cannot be suspended, so it cannot wait.", {

@@ -12,6 +12,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ServedFunction } from "../../../protocol/model/services.ts";
 import { callHeaders } from "../../../protocol/services/calls.ts";
+import { contextFor } from "../../slots/child/old-bundles.ts";
 import { slotEnd, taskLog } from "../../slots/child/process-scope.ts";
 import { taskNamed } from "../../slots/child/slot-module.ts";
 import { ModuleProblem, type TaskDefinition } from "../../slots/child/slot-scope.ts";
@@ -118,11 +119,14 @@ export class FunctionCalls {
     request: IncomingMessage,
     response: ServerResponse,
   ): Promise<void> {
-    const context = new CallContext(
-      this.#order,
-      this.#access,
-      { name: task.name, setup },
-      request.headers["traceparent"],
+    const context = contextFor(
+      task,
+      new CallContext(
+        this.#order,
+        this.#access,
+        { name: task.name, setup },
+        request.headers["traceparent"],
+      ),
     );
     response.on("close", () => response.writableEnded || context.abort("the caller disconnected"));
     const expire = () => {

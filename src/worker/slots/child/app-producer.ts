@@ -11,7 +11,7 @@ import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import { type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
-import { type NamedCalls, namedStandIn, openForApp } from "./slot-skein.ts";
+import { type NamedCalls, namedCallsOf, namedStandIn, openForApp } from "./slot-skein.ts";
 import { checkList } from "../../../protocol/data/plain-json.ts";
 
 interface ProducerHost extends AttemptHost {
@@ -106,7 +106,7 @@ export class AppProducer {
       const made = await skein.produce(token, act);
       if (made) return made.value;
       // A task that waits for a result must still stop when it is cancelled, so this throws `attempt_over`.
-      if (isWait && attempt.abort) return await act(skein.skein);
+      if (isWait && attempt.abort) return await act(namedCallsOf(skein.skein));
     }
     (attempt ?? host.halted)?.abandoned?.acted();
     try {
@@ -121,7 +121,7 @@ export class AppProducer {
     const pass = await this.#pass();
     if (pass.token !== this.#lastPass) this.#connections.clear();
     this.#lastPass = pass.token;
-    const connection = this.#connections.get(token) ?? openForApp(pass, token);
+    const connection = this.#connections.get(token) ?? openForApp(pass, token).then(namedCallsOf);
     this.#connections.set(token, connection);
     return connection;
   }
@@ -155,7 +155,7 @@ function explainRefusal(error: unknown): unknown {
   if (!(error instanceof SkeinError) || error.code !== "unauthorized") return error;
   const message = "The leader rejected the pass that an app uses outside its attempts.";
   return new SkeinError("unauthorized", message, {
-    hint: "Upgrade the masters to Skein 0.8.0 or later, or pass a token to createProducer.",
+    hint: "Pass a token to createProducer.",
     cause: error,
   });
 }

@@ -76,7 +76,7 @@ const passOn: Wrap = (_, next) => next();
 describe.each<[string, Run]>([
   ["has read the signal before", (ctx, abort) => [ctx.signal, abort()]],
   ["reads the signal afterward", (ctx, abort) => [abort("runTimeout"), ctx.signal]],
-  ["catches a failed call of ctx.skein", (ctx, abort) => caught(ctx.saved(), abort)],
+  ["catches a failed call of ctx.skein", (ctx, abort) => caught(ctx.lastCheckpoint(), abort)],
   ["catches a failed read of a file", (ctx, abort) => caught(ctx.kept("a"), abort)],
   ["catches a refused step", (ctx, abort) => caught(ctx.step("b", Date.now), abort)],
   ["is told that its app exits", (_, abort) => abort("exit of the app")],

@@ -6,6 +6,7 @@ import type { StoredFile } from "../../../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../../../lib/log.ts";
 import { orElse } from "../../../lib/untrusted.ts";
 import { checked, checkMethods } from "../../../protocol/calls/check-call.ts";
+import { removedMembers } from "../../../protocol/removed-names.ts";
 import {
   attemptSignatures,
   contextSignatures,
@@ -17,8 +18,6 @@ import {
   type RetryAfterOptions,
   type RetryTime,
 } from "../../../protocol/data/retry-after.ts";
-import { stepOptionsMark } from "../../../protocol/data/slot-mark.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { makeAssignable } from "../common/assignable.ts";
 import { SlotGang } from "../gang/gang.ts";
@@ -112,15 +111,15 @@ export class SlotTaskContext {
   }
 
   get id(): string {
-    return known("id", this.#attempt.job.callerId) || this.job;
+    return known(this.#attempt.job.callerId) || this.job;
   }
 
   get queue(): string {
-    return known("queue", this.#attempt.job.queue);
+    return known(this.#attempt.job.queue);
   }
 
   get enqueuedAt(): Date {
-    return new Date(known("enqueuedAt", this.#attempt.job.createdWall));
+    return new Date(known(this.#attempt.job.createdWall));
   }
 
   get failures(): number {
@@ -129,7 +128,7 @@ export class SlotTaskContext {
 
   get maxAttempts(): number {
     const own = this.#attempt.steps?.currentStep?.ownAttempts;
-    return own ?? attemptsAsNumber(known("maxAttempts", this.#attempt.job.attemptsMax));
+    return own ?? attemptsAsNumber(known(this.#attempt.job.attemptsMax));
   }
 
   /** Aborted when the attempt is cancelled or times out. A grace period follows. */
@@ -255,7 +254,7 @@ export class SlotTaskContext {
     return never();
   }
 
-  get save(): (step: number, value: unknown) => Promise<void> {
+  get checkpoint(): (step: number, value: unknown) => Promise<void> {
     const save = async (step: number, value: unknown) => {
       const json = encodeSave(this.#definition, step, value, this.#runner.scope);
       await skeinOf(this.#runner, this.#attempt).save(step, json);
@@ -263,16 +262,8 @@ export class SlotTaskContext {
     return (step, value) => handledIfOver(save(step, value));
   }
 
-  get saved(): SlotSkein["saved"] {
-    return () => skeinOf(this.#runner, this.#attempt).saved();
-  }
-
-  get checkpoint(): SlotTaskContext["save"] {
-    return this.save;
-  }
-
   get lastCheckpoint(): SlotSkein["saved"] {
-    return this.saved;
+    return () => skeinOf(this.#runner, this.#attempt).saved();
   }
 
   get kept(): (name: string) => Promise<unknown> {
@@ -282,13 +273,13 @@ export class SlotTaskContext {
 
 makeAssignable(SlotTaskContext.prototype);
 checkMethods(SlotTaskContext.prototype, attemptSignatures, "ctx.");
-Object.defineProperty(SlotTaskContext.prototype, stepOptionsMark, { value: true });
+Object.defineProperties(SlotTaskContext.prototype, removedMembers("ctx"));
 
-/** @throws SkeinError `not_yet` */
-function known<T>(member: string, value: T | undefined): T {
-  if (value !== undefined) return value;
-  const message = `ctx.${member} requires version 0.8.0 on the leader and on this worker.`;
-  throw new SkeinError("not_yet", message, { hint: "Upgrade them, and restart the worker." });
+/** For the fields of a `SlotJob` that only a command lacks. */
+function known<T>(value: T | undefined): T {
+  if (value === undefined)
+    throw new Error("The worker has sent a function's job without its details.");
+  return value;
 }
 
 /** The context of `setup`. Its result outlives the first attempt, so the signal is the slot's. */

@@ -4,8 +4,8 @@ import type { RangeOrigin } from "../../../protocol/model.ts";
 import type { RunnerAttempt } from "./slot-attempt.ts";
 import { stepKeyOf } from "./slot-keys.ts";
 
-const attempt = (origin?: RangeOrigin, stepsVersion = 2) =>
-  ({ job: { job: "own", stepsVersion }, task: 2, origin }) as RunnerAttempt;
+const attempt = (origin?: RangeOrigin) =>
+  ({ job: { job: "own" }, task: 2, origin }) as RunnerAttempt;
 
 test("a task's keys come from its job's id, or from the task that it repeats", () => {
   expect(stepKeyOf(attempt(), "a")).toBe(stepKey({ seed: "own", task: 2 }, "a"));
@@ -15,7 +15,6 @@ test("a task's keys come from its job's id, or from the task that it repeats", (
 });
 
 test.each([
-  ["not_yet", attempt(undefined, 1), "a"],
   ["too_large", attempt({ seed: "", offset: 0 }), "a"],
   ["invalid", attempt(), ""],
 ])("a key that could change is refused with %s", (code, given, name) => {

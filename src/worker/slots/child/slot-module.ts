@@ -12,8 +12,9 @@ import { withFoundPackages } from "../../../files/bundle-packages.ts";
 import { calledWhileLoading } from "../../../protocol/apps/while-loading.ts";
 import { slotKey, type SlotMark } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { connectionFor, noteDefinition, oldSlotFlags } from "./old-bundles.ts";
 import { slotFolder } from "./own-folder.ts";
-import { type NamedCalls, namedCallsOver } from "./slot-skein.ts";
+import { type HasNamedCalls, namedCalls, namedCallsOver } from "./slot-skein.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { webhookTask } from "../../../protocol/model/hooks.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
@@ -38,11 +39,12 @@ const definedTasks: TaskDefinition[] = [];
 const mark: { -readonly [Name in keyof SlotMark]: SlotMark[Name] } = {
   loading: false,
   isApp: false,
-  codecs: true,
-  aliases: true,
-  stepOptions: true,
-  // Another slot would not find a definition that is made later.
-  note: (task) => void (mark.loading && !mark.isApp && definedTasks.push(task)),
+  ...oldSlotFlags,
+  note(task) {
+    noteDefinition(task);
+    // Another slot would not find a definition that is made later.
+    if (mark.loading && !mark.isApp) definedTasks.push(task);
+  },
 };
 Reflect.set(globalThis, slotKey, mark);
 
@@ -50,13 +52,15 @@ Reflect.set(globalThis, slotKey, mark);
 export function offerConnect(skein: () => unknown): void {
   const calls = namedCallsOver(async () => {
     // It is a `ctx.skein`.
-    if (!mark.loading) return skein() as NamedCalls;
+    if (!mark.loading) return ((await skein()) as HasNamedCalls)[namedCalls];
     throw calledWhileLoading();
   });
   mark.producer = () => calls;
-  mark.connect = async ({ url, token }) => {
+  mark.connect = async (options) => {
+    const { url, token } = options;
     const { SKEIN_URL, SKEIN_TOKEN } = process.env;
-    if ((url ?? SKEIN_URL) === SKEIN_URL && (token ?? SKEIN_TOKEN) === SKEIN_TOKEN) return skein();
+    if ((url ?? SKEIN_URL) === SKEIN_URL && (token ?? SKEIN_TOKEN) === SKEIN_TOKEN)
+      return connectionFor(options, await skein());
     throw new SkeinError(
       "inside_task",
       "Inside a task, connect() does not accept an address or token.",
@@ -76,7 +80,8 @@ export function offerToApp(
   inAttempt: () => unknown,
 ): void {
   mark.producer = (token) => producer.callsWith(token);
-  mark.connect = async ({ url, token }) => {
+  mark.connect = async (options) => {
+    const { url, token } = options;
     const { SKEIN_URL, SKEIN_TOKEN } = process.env;
     if (url && url !== SKEIN_URL) {
       const message = "Inside an app, connect() needs a token for another cluster.";
@@ -85,7 +90,10 @@ export function offerToApp(
       });
     }
     const ofAttempt = (token ?? SKEIN_TOKEN) === SKEIN_TOKEN && inAttempt();
-    return ofAttempt || producer.connect(token?.trim() || undefined);
+    return connectionFor(
+      options,
+      ofAttempt || (await producer.connect(token?.trim() || undefined)),
+    );
   };
 }
 

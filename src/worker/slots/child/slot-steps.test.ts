@@ -122,7 +122,7 @@ test("an attempt that returns to an open wait is suspended before its run timeou
     await ctx.step("remind", () => {});
     return paid;
   };
-  const end = await attempt((_, next) => next(), remind, { stepsVersion: 2, runMs: 100 });
+  const end = await attempt((_, next) => next(), remind, { runMs: 100 });
   expect(end.code).toBe(endReasons.suspended.code);
   expect(timers.mock.lastCall?.[0]).toBeLessThanOrEqual(50);
 });

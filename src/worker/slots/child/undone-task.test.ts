@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { decodeValue } from "../../../protocol/data/decode.ts";
+import { undoneFor } from "./old-bundles.ts";
 import { undoneTask } from "./undone-task.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
@@ -33,7 +34,7 @@ test("an undo gets the 64-bit id in an event with all its digits, as the task do
   expect(values).toEqual({ paid: { id: 9007199254740993n } });
 });
 
-test("an undo learns which steps with `once` have begun, with or without an outcome", async () => {
+test("the undo of an old bundle learns which steps with `once` have begun, with or without an outcome", async () => {
   const records = [
     { type: "value", name: "draft", value: "1" },
     { type: "started", name: "charge", value: "" },
@@ -41,8 +42,8 @@ test("an undo learns which steps with `once` have begun, with or without an outc
     { type: "started", name: "publish", value: "" },
   ] as const;
   const end = { state: "cancelled", error: { name: "cancelled", message: "" } } as const;
-  const { begun } = await undoneTask({ origin: { seed: "a", task: 0 }, ...end, records }, reader);
-  expect(begun).toEqual(["charge", "publish"]);
+  const undone = await undoneTask({ origin: { seed: "a", task: 0 }, ...end, records }, reader);
+  expect(undoneFor({}, undone, records)).toMatchObject({ begun: ["charge", "publish"] });
 });
 
 test.each([

@@ -2,11 +2,12 @@
 
 import type { KeySource } from "../../../lib/step-key.ts";
 import { checkMethods } from "../../../protocol/calls/check-call.ts";
+import { removedMembers } from "../../../protocol/removed-names.ts";
 import { undoneSignatures } from "../../../protocol/policy/context-signatures.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import { checkStepName } from "../../../protocol/apps/step-name.ts";
 import type { StepEvidence } from "../../../protocol/model/step-evidence.ts";
-import { begunIn, recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
+import { recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
 import { isSameSource } from "../steps/code-digest.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
 import { unusableValue } from "../steps/step-values.ts";
@@ -56,11 +57,10 @@ export async function undoneTask(work: UndoWork, reader: Reader) {
     error,
     values: Object.fromEntries(values),
     children: Object.fromEntries(children),
-    begun: begunIn(records),
     mayHaveRun: (name: string) => mayHaveRun(name, evidence, reader.code),
     keyOf: (name: string) => checkedKey(origin, name),
   };
-  return checkMethods(undone, undoneSignatures);
+  return Object.defineProperties(checkMethods(undone, undoneSignatures), removedMembers("undone"));
 }
 
 /** The step has `once` in the undo's own code, so an attempt of that code cannot have run it without a record (Q30). */
