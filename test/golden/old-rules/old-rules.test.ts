@@ -2,6 +2,7 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
+import { mayHoldData } from "../../../src/core/data/holders.ts";
 import { digestOf, renewDigestMemory } from "../../../src/core/digest.ts";
 import type { Effect } from "../../../src/core/effect.ts";
 import { bytesOfState } from "../../../src/core/footprint.ts";
@@ -84,6 +85,16 @@ describe("what the digest does not cover", () => {
     expect(jobOf(state, 1).backoffWalls).toBeUndefined();
     expect(jobOf(state, 2).ignoresWall).toBeFalsy();
     expect(state.wallDoubtedUntil).toBe(0);
+  });
+
+  it("records-holders: a lost worker of level 6 may hold data, even before the level has risen", () => {
+    const answers = afterEachBatch("records-holders", (state) => {
+      const worker = state.workers.get(1);
+      return worker?.state === "lost"
+        ? [`${state.featureLevel} ${mayHoldData(state, worker)}`]
+        : [];
+    });
+    expect(answers.flat()).toEqual(["6 true", "11 true", "11 true"]);
   });
 
   it("counts-packed-rows: packing changes neither the size nor the snapshot of a state of level 7", () => {
