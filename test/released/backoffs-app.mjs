@@ -47,5 +47,6 @@ export const wire = defineTask({
 export const reversibleWire = defineTask({
   name: "reversibleWire",
   run: wire.run,
-  undo: (input, _, { begun }) => note(input, `reversed ${begun.join()}`),
+  undo: (input, _, { mayHaveRun }) =>
+    note(input, `reversed ${["send", "other"].filter((name) => mayHaveRun(name)).join()}`),
 });

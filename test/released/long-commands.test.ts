@@ -1,10 +1,10 @@
-// Correct uses of `skein run` and `skein map` give the same stdout and exit code as with a release's own CLI, master and worker.
+// Correct uses of `skein run` and `skein map` give the same stdout and exit code as with the previous release's CLI, master and worker.
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { folderWith } from "../../src/files/folder.fixture.ts";
 import { cli, ProcessCluster } from "../processes/process-cluster.ts";
 import { runScript } from "../processes/user-shell.ts";
-import { installRelease, type Installed } from "./releases.ts";
+import { installRelease, previousRelease, type Installed } from "./releases.ts";
 
 const files = {
   "in/a b.txt": "one 1\ntwo 2\n",
@@ -17,7 +17,7 @@ const files = {
 
 type Program = readonly [script: string, code: number];
 
-const sinceNine: readonly Program[] = [
+const programs: readonly Program[] = [
   ["echo a | skein run -- sh -c 'cat; echo {} {2}; echo e >&2; exit 7'", 7],
   ["skein run -- sh -c 'seq 5000; printf \"\\377\\0\"' | cksum", 0],
   ["skein run echo --bash a", 0],
@@ -27,9 +27,6 @@ const sinceNine: readonly Program[] = [
   ["skein map --rows cities.csv --no-header -- printf '<%s>' {1}", 0],
   ["skein map --rows pairs.tsv --no-header -- printf '<%s>' {2} {1}", 0],
   ["skein map --rows rows.jsonl -- echo {n} {}", 0],
-];
-
-const sinceTen: readonly Program[] = [
   ["skein run --here -- ls in", 0],
   ["skein map --here --input 'in/*' --tag -- wc -l", 0],
   ["skein map --here --input 'in/*' --shell 'cd /; echo {} {//}; grep one {} | wc -l'", 0],
@@ -40,6 +37,8 @@ const sinceTen: readonly Program[] = [
   ["skein map --input 1..2 --shell 'echo {} & >/dev/null wait; ((echo aa) | grep -E a{2})'", 0],
   ["for n in 2 3; do skein map --input 1..$n --resume --shell 'seq {} | tail -1'; done", 0],
   [`skein map --rows samples.csv --dry-run --json --shell 'echo "{name}x" {2} | cat'`, 0],
+  ["skein map --here --input 'in/*' --bash 'wc -l < {} | tr -d \" \"; echo {/.}'", 0],
+  ["skein run --bash 'echo {a,b}; false | cat'", 1],
 ];
 
 let today: ProcessCluster;
@@ -48,14 +47,11 @@ beforeAll(async () => {
 });
 afterAll(() => today[Symbol.asyncDispose]());
 
-describe.each([
-  ["0.9.0", sinceNine],
-  ["0.10.0", [...sinceNine, ...sinceTen]],
-] as const)("with %s", (release, programs) => {
+describe(`with ${previousRelease}`, () => {
   let old: Installed;
   let cluster: ProcessCluster;
   beforeAll(async () => {
-    old = installRelease(release);
+    old = installRelease(previousRelease);
     cluster = await ProcessCluster.start({ workers: 1, cpus: 2, cli: () => old.cli });
   });
   afterAll(async () => {

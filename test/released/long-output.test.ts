@@ -1,11 +1,10 @@
-// What scripts and monitors read. Each release is compared with today's version.
+// What scripts and monitors read. The previous release is compared with today's version.
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { at, Said } from "../faults/tools.ts";
 import { cli, ProcessCluster } from "../processes/process-cluster.ts";
-import { installRelease, releases, type Installed } from "./releases.ts";
+import { installRelease, previousRelease, type Installed } from "./releases.ts";
 
-/** Every release has these commands. */
 const commands = [
   "version",
   "status",
@@ -29,10 +28,10 @@ beforeAll(async () => {
 });
 afterAll(() => today[Symbol.asyncDispose]());
 
-describe.for(releases)("since %s", (release) => {
+describe(`since ${previousRelease}`, () => {
   let old: Installed;
   beforeAll(() => {
-    old = installRelease(release);
+    old = installRelease(previousRelease);
   });
   afterAll(() => old[Symbol.dispose]());
 

@@ -1,33 +1,44 @@
+// The typical programs of the previous release, which are the code blocks of a page in its folder.
+
 import { execFile } from "node:child_process";
-import { symlinkSync } from "node:fs";
+import { readFileSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
-import { projectOf } from "../tools/document-programs.ts";
-import { asLibrary, programFilesOf } from "./programs.ts";
-import { releases } from "./releases.ts";
+import { programsIn, projectOf } from "../tools/document-programs.ts";
+import { fileOf, installRelease, previousRelease } from "./releases.ts";
+
+const files = programsIn(readFileSync(fileOf(previousRelease, "typical.md"), "utf8"));
 
 /** A file that prints this line is a program. The others are its modules, or only have to compile. */
 const lastLine = "all is as it was";
+const programs = [...files].filter(([, text]) => text.includes(lastLine)).map(([name]) => name);
 
-test.for(releases)("the programs of %s compile and run today", async (release) => {
-  const files = programFilesOf(release);
-  const programs = [...files].filter(([, text]) => text.includes(lastLine)).map(([name]) => name);
-  await using project = await projectOf(files);
+/** A library writes declarations, so every type that it infers needs a name that the package exports. */
+const asLibrary = ["--declaration", "--preserveSymlinks"];
+
+test(`the programs of ${previousRelease} use nothing that came later`, async () => {
+  using installed = installRelease(previousRelease);
+  await using project = await projectOf(files, installed.folder);
   expect(await project.compile(...asLibrary)).toBe("");
   expect(programs).not.toEqual([]);
+});
+
+test(`the programs of ${previousRelease} compile today`, async () => {
+  await using project = await projectOf(files);
+  expect(await project.compile(...asLibrary)).toBe("");
+});
+
+test.for(programs)(`%s of ${previousRelease} runs today`, async (file) => {
+  await using project = await projectOf(files);
   // A worker loads an app in TypeScript with the project's own tsx.
   const tsx = join("node_modules", "tsx");
   symlinkSync(join(import.meta.dirname, "..", "..", tsx), join(project.folder, tsx));
-  // The warning about a field that arrives empty has a test of its own.
-  const env = { NODE_OPTIONS: "--disable-warning=SKEIN_UNSENT" };
-  for (const file of programs) {
-    const output = file.endsWith(".cts")
-      ? runCommonJs(join(project.folder, file))
-      : project.run(file, env);
-    expect(await output, file).toBe(`${lastLine}\n`);
-  }
+  const output = file.endsWith(".cts")
+    ? runCommonJs(join(project.folder, file))
+    : project.run(file);
+  expect(await output).toBe(`${lastLine}\n`);
 });
 
 /** Uses Node's own `require`. The one that tsx gives to a .cts file cannot load an ES module on Node 20. */

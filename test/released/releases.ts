@@ -1,4 +1,5 @@
-// The released versions, to which every later one is held. Each has a folder here, which add-release.ts makes.
+// The released versions. Each has a folder here, which add-release.ts creates. The data of all of them must open. The
+// packages of the older ones serve only to write more such data, and to check that their processes are refused.
 
 import { execFileSync } from "node:child_process";
 import {
@@ -18,10 +19,10 @@ import { openJournal, type StoredBatch } from "skein/journal";
 export const releases = ["0.1.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0"] as const;
 export type Release = (typeof releases)[number];
 
-/** The release to which a cluster that caps its feature level can be rolled back. */
+/** The only release whose programs keep working, and whose processes may share a cluster with this version. */
 export const previousRelease: Release = "0.11.0";
 
-export const earlierReleases = releases.filter((release) => release !== previousRelease);
+export const releasesSince = (first: Release): Release[] => releases.slice(releases.indexOf(first));
 
 export interface Installed extends Disposable {
   /** A folder in which `import "skein"` loads the release. */

@@ -35,18 +35,19 @@ const trip = defineTask({
     await ctx.step("ship", () => effect(`ship ${id}`), { once: true, timeout: "1m" });
     return [key === ctx.stepKey("book"), size, paid];
   },
-  undo: ({ id }, _, { begun }) => effect(`undo ${id} ${begun.join()}`),
+  undo: ({ id }, _, { mayHaveRun }) =>
+    effect(`undo ${id} ${["book", "ship"].filter((name) => mayHaveRun(name)).join()}`),
   undoRetry: { attempts: Infinity },
 });
-// The deploy that enqueues it leaves it in its step's backoff.
+// The deploy that enqueues it leaves it in the backoff of a withdrawn `once` step.
 const quote = defineTask({
   name: "quote",
   run(n, ctx) {
-    const ask = () => {
+    const ask = ({ noEffect }) => {
       effect(`quote-${n} in ${deploy}`);
-      assert.notEqual(deploy, n);
+      if (deploy === n) throw noEffect(new Error("refused"));
     };
-    return ctx.step("ask", ask, { retry: { attempts: 2, backoff: ["1d"] } });
+    return ctx.step("ask", ask, { once: true, retry: { attempts: 2, backoff: ["1d"] } });
   },
 });
 

@@ -6,9 +6,9 @@ import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createProducer } from "skein/producer";
 import { Closer } from "../../../src/lib/closer.ts";
-import { installRelease, storedFile } from "../../released/releases.ts";
+import { installRelease, previousRelease, storedFile } from "../../released/releases.ts";
 import { expectShopToContinue, startShopWorker } from "../../released/shop.ts";
-import { projectWith, runReader } from "../../released/stored-apps.ts";
+import { dumpEnv, expectDumpToContinue } from "../../released/stored-dumps.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { ProcessCluster } from "../process-cluster.ts";
 
@@ -31,7 +31,7 @@ describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => 
     db = new pg.Client(postgres.tcpUrl());
     await db.connect();
     open.defer(() => db.end());
-    const release = installRelease("0.7.0");
+    const release = installRelease(previousRelease);
     open.defer(() => release[Symbol.dispose]());
     oldProducer = await import(join(release.folder, "dist", "producer", "index.js"));
   });
@@ -89,7 +89,7 @@ describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => 
       expect(await (await jobOf("charge", await enqueue("'charge'"))).result()).toBe("new new");
     });
 
-    test("a statement of that release's producer makes one job at a commit, and none at a rollback", async () => {
+    test("a statement of the previous release's producer creates one job at a commit, and none at a rollback", async () => {
       const jobs = oldProducer.createProducer({ schema });
       for (const [id, name, end] of [
         ["undone", "nobody", "rollback"],
@@ -144,25 +144,32 @@ describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => 
 
 describe.skipIf(!hasPostgres())("a dump of PostgreSQL (needs PostgreSQL)", () => {
   test.for([
-    { release: "0.9.0", env: {}, work: "ordered keys, large input and undo" },
-    { release: "0.10.0", env: { SKEIN_CLUSTER: "released" }, work: "once steps, backoff and undo" },
+    { release: "0.8.0", task: "greet", result: "new hello 7" },
+    { release: "0.9.0", task: "stamp", result: "new 7" },
+    { release: "0.10.0", task: "stamp", result: "new 7" },
   ] as const)(
-    "an application of $release with only the database's URL continues its $work",
-    async ({ release, env }) => {
+    "a master on an empty disk continues the work of $release, and reads its outbox",
+    async ({ release, task, result }) => {
       await using server = await Postgres.start();
       await server.restore(storedFile(release, "postgres.sql").toString());
-      await server.query(`select skein.enqueue('stamp', '7', id => 'row')`);
-      const journal = server.journalUrl({ schema: "skein" });
-      await using cluster = await ProcessCluster.start({ workers: 0, journal, env: () => env });
+      await server.query(`select skein.enqueue('${task}', '7', id => 'row')`);
+      const options = { journal: server.journalUrl({ schema: "skein" }), env: () => dumpEnv(release) };
+      await using cluster = await ProcessCluster.start({ workers: 0, ...options });
       await using skein = await cluster.connect();
-
-      const app = { release, file: "app.cjs" } as const;
-      await using project = await projectWith(app);
-      await runReader(project, app, { ...env, DATABASE_URL: journal });
-      expect(await createProducer({ skein }).job("stamp", "row").result({ timeout: "1m" })).toBe(
-        "new 7",
-      );
-      expect(cluster.errors).toEqual([]);
+      await expectDumpToContinue(release, cluster, server);
+      expect(await skein.job(task, "row").result({ timeout: "1m" })).toBe(result);
     },
   );
+
+  // Its application lists all effects, so it must get no other job.
+  test("a master on an empty disk continues the work of 0.11.0", async () => {
+    await using server = await Postgres.start();
+    await server.restore(storedFile("0.11.0", "postgres.sql").toString());
+    await server.query(`select skein.enqueue('label', '7', id => 'row', options => '{"delay": "1d"}')`);
+    const options = { journal: server.journalUrl({ schema: "skein" }), env: () => dumpEnv("0.11.0") };
+    await using cluster = await ProcessCluster.start({ workers: 0, ...options });
+    await using skein = await cluster.connect();
+    await expectDumpToContinue("0.11.0", cluster, server);
+    expect(await skein.job("label", "row").view()).toMatchObject({ state: "waiting", by: ":outbox" });
+  });
 });

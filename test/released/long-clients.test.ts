@@ -1,23 +1,11 @@
-// A cluster of each release is upgraded while it works. Its users upgrade later, or never.
+// Programs are upgraded after their cluster, or rolled back before it.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { at, Said } from "../faults/tools.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
-import { installRelease, releases } from "../released/releases.ts";
-import { expectLosslessUpgrade } from "./rolling-upgrade.ts";
-
-const orders = [
-  ["m2", "m1", "w1"],
-  ["w1", "m2", "m1"],
-];
-const upgrades = releases.flatMap((release) => orders.map((order) => ({ release, order })));
-
-test.for(upgrades)(
-  "an upgrade from $release under load, in the order $order, loses nothing",
-  ({ release, order }) => expectLosslessUpgrade(release, order),
-);
+import { installRelease, previousRelease } from "./releases.ts";
 
 const tasks = `import { defineTask } from "skein";
 export const square = defineTask({ name: "square", run: (n) => n * n });`;
@@ -32,10 +20,8 @@ const client = createClient({ masters: [process.env.SKEIN_URL], token: process.e
 console.log(JSON.stringify([results, await skein.run(square, 4), (await client.job(job.id)).state]));
 await skein.close();`;
 
-test.for(releases)(
-  "the SDK, the client and the command line of %s work with today's cluster",
-  async (release) => {
-    using old = installRelease(release);
+test(`the SDK, the client and the command line of ${previousRelease} work with today's cluster`, async () => {
+    using old = installRelease(previousRelease);
     const file = (name: string) => join(old.project, name);
     writeFileSync(file("tasks.js"), tasks);
     writeFileSync(file("main.js"), program);
@@ -59,5 +45,4 @@ test.for(releases)(
     expect(await skein("events")).toContain(job.slice(0, 8));
     expect(await skein("worker", "list")).toContain("w1");
     await expect.poll(() => skein("status")).toMatch(/^Healthy/);
-  },
-);
+});
