@@ -10,7 +10,7 @@ import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { Dialer } from "../../src/lib/tls/dialer.ts";
 import { routes } from "../../src/protocol/routes.ts";
 import { until } from "../processes/tools.ts";
-import { installRelease } from "../released/releases.ts";
+import { installRelease, previousRelease } from "../released/releases.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../tools/postgres.ts";
 import { Relay } from "../tools/relay.ts";
 import { hasNginx, routerIdleMs, startRouter, type Router } from "../tools/router.ts";
@@ -179,8 +179,8 @@ describe.skipIf(!hasPostgres() || !hasNginx())(
       },
     );
 
-    test("without a token, every route responds as on the proxy port of 0.8.0", async () => {
-      using release = installRelease("0.8.0");
+    test(`without a token, every route responds as on the proxy port of ${previousRelease}`, async () => {
+      using release = installRelease(previousRelease);
       const [old = 0] = await freePorts(1);
       const master = terminal.start(
         `node ${release.cli} master --data old --port 0 --proxy-port ${old}`,

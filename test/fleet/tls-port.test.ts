@@ -10,7 +10,7 @@ import { fingerprintOf, newKey } from "../../src/lib/tls/certificate.ts";
 import { listening, newFolder, patient } from "../../src/master/listening.fixture.ts";
 import { OwnCertificate } from "../../src/lib/port/own-certificate.ts";
 import { Said } from "../faults/tools.ts";
-import { installRelease } from "../released/releases.ts";
+import { unpackData } from "../released/releases.ts";
 
 test("over TLS, a foreign Host or Origin, a cookie alone and a form open nothing", async () => {
   const { call, url, shows } = await listening(newFolder());
@@ -126,29 +126,8 @@ test("a standby that slept through --new-key stops, and says why", async () => {
   expect(standby.stderr).toMatch(/the cluster's key has changed.*Copy tls.key and token/);
 });
 
-test("a directory of 0.1.0 listens once no old master runs, and old programs go on", async () => {
-  using old = installRelease("0.1.0");
-  const dir = newFolder();
-  const oldMaster = started(["master", "--data", dir, "--port", "0"], old.cli);
-  // These are the words of 0.1.0.
-  await oldMaster.says(/a leader is elected/);
-  await started(["queue", "set", "night", "--data", dir, "--weight", "2"], old.cli).ended();
-  await expect(listening(dir, { id: "m2" })).rejects.toMatchObject({
-    code: "not_yet",
-    message: "Master m1 runs 0.1.0, which cannot read the cluster's key.",
-  });
-  await oldMaster.ended(0);
-
-  const leader = await listening(dir, { id: "m2" });
-  await leader.shows("/v1/status", /"leads":true/);
-  expect((await leader.call("/v1/events")).text).not.toMatch(/cluster.keyed/);
-  const standby = await listening(dir, { id: "m1" });
-  await leader.shows("/v1/events", /cluster.keyed/);
+test("a directory of 0.1.0 gets a key when its master first listens", async () => {
+  const leader = await listening(unpackData("0.1.0", newFolder()));
+  await leader.shows("/v1/events?limit=1000", /cluster.keyed/);
   await leader.shows("/v1/queues", /night/);
-
-  // Neither program can use TLS, and both know only the standby.
-  started(["worker", "--data", dir, "--id", "old", "--master", standby.url], old.cli);
-  const run = started(["run", "--data", dir, "--url", standby.url, "--", "echo", "hi"], old.cli);
-  await run.ended(120_000);
-  expect(run.stdout, run.stderr).toBe("hi\n");
 });

@@ -31,8 +31,8 @@ export interface Setup {
   readonly disk?: boolean;
   /** The fault mounts a file system itself. */
   readonly mounts?: boolean;
-  /** Starts the cluster with the first released version. */
-  readonly firstVersion?: boolean;
+  /** Starts the cluster with the previous release. */
+  readonly previousRelease?: boolean;
 }
 
 /** The limits of the alerts and of waiting tasks, with time for the trouble to be recorded. */

@@ -38,8 +38,8 @@ export const healthyRounds: readonly Fault[] = [
   {
     name: "rolling-upgrade",
     family,
-    text: "a cluster of the first version is upgraded, one process after the other",
-    setup: { firstVersion: true },
+    text: "a cluster of the previous release is upgraded, one process after the other",
+    setup: { previousRelease: true },
     strike: async (scene) => {
       scene.install();
       await Promise.all([restartAll(scene), sleep(scene.lengthMs)]);

@@ -107,7 +107,7 @@ test("a master that lost its archive rebuilds it from its history, or else repor
   }
 });
 
-test("masters that 0.7.0 left with different gaps repair each other during the upgrade", async () => {
+test("masters that 0.7.0 left with different gaps repair each other after the upgrade", async () => {
   using old = installRelease("0.7.0");
   let current = old.cli;
   await using cluster = await ProcessCluster.start({
@@ -123,11 +123,9 @@ test("masters that 0.7.0 left with different gaps repair each other during the u
     await master.restart();
     expect((await master.status())?.verdict).toContain("The archive lacks batches");
   }
+  for (const master of cluster.masters) await master.stop();
   current = cli;
-  // The first has only masters of 0.7.0 to ask, and none of them has a complete archive.
-  for (const master of cluster.masters) {
-    await master.stop();
-    await master.restart();
-    await jobs.expectAllOn(master);
-  }
+  // None of them has a complete archive.
+  await cluster.startMasters();
+  for (const master of cluster.masters) await jobs.expectAllOn(master);
 });

@@ -28,7 +28,10 @@ test.for(releasesSince("0.8.0"))(
 
 test(`an application that still runs ${previousRelease} continues its flows under today's master`, async () => {
   using installed = installRelease(previousRelease);
-  await using cluster = await ProcessCluster.start({ workers: 0, dir: unpackData(previousRelease) });
+  await using cluster = await ProcessCluster.start({
+    workers: 0,
+    dir: unpackData(previousRelease),
+  });
   const app = { release: previousRelease, file: "app.cjs" } as const;
   await expectAppToContinue(app, cluster, { skein: installed.folder });
 });

@@ -1,4 +1,4 @@
-// Gives the same generated job options to this source and to the real 0.10.0. The results are compared as text,
+// Gives the same generated job options to this source and to the previous release. The results are compared as text,
 // because the order of fields determines hashes and stored bytes.
 
 import { afterAll, expect, test } from "vitest";
@@ -6,10 +6,10 @@ import { z } from "zod";
 import { Random } from "../simulator/random.ts";
 import { currentBuild, releasedBuild, type Build } from "./job-options/builds.ts";
 import { commandOf, routes } from "./job-options/routes.ts";
-import { installRelease } from "./releases.ts";
+import { installRelease, previousRelease } from "./releases.ts";
 
 const seeds = 1_000;
-const installed = installRelease("0.10.0");
+const installed = installRelease(previousRelease);
 afterAll(() => installed[Symbol.dispose]());
 const released = await releasedBuild(installed.folder);
 
@@ -36,28 +36,13 @@ function withAllDetails(this: Record<string, unknown>, key: string, json: unknow
   return { error: value.message, code, hint: parts.join(", "), fields };
 }
 
-/** 0.10.0 called an ordered key a "held key". */
-function withCurrentTerms(expected: string): string {
-  return expected
-    .replaceAll("a held key", "an ordered key")
-    .replaceAll(/held (concurrency )?key/g, "ordered key");
-}
-
-/** The other intended difference: for a misspelled option, the hint now picks one of the names that 0.10.0 listed. */
-function withSuggestion(expected: string, actual: string): string {
-  const [suggestion = "", name = ""] = /Did you mean (\w+)\?/.exec(actual) ?? [];
-  return expected.replace(/Use one of ([\w, ]+)\./, (hint, names: string) =>
-    names.split(", ").includes(name) ? suggestion : hint,
-  );
-}
-
-test.for(Object.entries(routes))("0.10.0 agrees on %s", ([name, route]) => {
+test.for(Object.entries(routes))(`${previousRelease} agrees on %s`, ([name, route]) => {
   let accepted = 0;
   for (let seed = 0; seed < seeds; seed++) {
     const outcome = (build: Build) =>
       outcomeOf(() => route(build, new Random(`${name}/${seed}`), released));
     const [expected, actual] = [outcome(released), outcome(currentBuild)];
-    expect(actual, `seed ${seed}`).toBe(withSuggestion(withCurrentTerms(expected), actual));
+    expect(actual, `seed ${seed}`).toBe(expected);
     if (!expected.includes('{"error":')) accepted++;
   }
   // Two builds that fail on everything would also agree.
@@ -65,15 +50,18 @@ test.for(Object.entries(routes))("0.10.0 agrees on %s", ([name, route]) => {
   expect(accepted).toBeLessThan(seeds);
 });
 
-test.for([false, true])("each flag of 0.10.0 keeps its help (many tasks: %s)", (manyTasks) => {
-  const helpOf = (build: Build) =>
-    commandOf(build, manyTasks).options.map((one) =>
-      [one.flags, one.description, one.hidden, one.helpGroupHeading].join(" | "),
-    );
-  expect(helpOf(currentBuild)).toEqual(expect.arrayContaining(helpOf(released)));
-});
+test.for([false, true])(
+  `each flag of ${previousRelease} keeps its help (many tasks: %s)`,
+  (manyTasks) => {
+    const helpOf = (build: Build) =>
+      commandOf(build, manyTasks).options.map((one) =>
+        [one.flags, one.description, one.hidden, one.helpGroupHeading].join(" | "),
+      );
+    expect(helpOf(currentBuild)).toEqual(expect.arrayContaining(helpOf(released)));
+  },
+);
 
-test("the API describes each option of a schedule as 0.10.0 did", () => {
+test(`the API describes each option of a schedule as ${previousRelease} did`, () => {
   const described = (build: Build) => z.toJSONSchema(build.scheduleSettingsSchema, { io: "input" });
   expect(described(currentBuild)).toMatchObject(described(released));
 });

@@ -67,59 +67,62 @@ export const order = defineTask({
   },
 });`;
 
-test.for(mixes)("under a master of $master, a flow that a worker of $first suspends is finished by one of $second", async ({ master, first, second }) => {
-  using installed = installRelease(old);
-  let starting: string = master;
-  const options = { workers: 0, cpus: 4, cli: () => (starting === old ? installed.cli : cli) };
-  await using cluster = await ProcessCluster.start(options);
-  await using skein = await cluster.connect();
-  expect(await skein.client.version()).toMatchObject({ version: master });
-  await linkSkein(cluster.dir);
-  const startWorker = async (id: string, version: string) => {
-    starting = version;
-    const folder = version === old ? installed.project : cluster.dir;
-    await writeFile(join(folder, "jobs.mjs"), app);
-    cluster.startWorker(id, ["--app", join(folder, "jobs.mjs"), "--app-dir", folder]);
-    const worker = async () => (await skein.client.workers()).items.find((one) => one.id === id);
-    await expect.poll(worker, patient).toMatchObject({ state: "active", version });
-  };
+test.for(mixes)(
+  "under a master of $master, a flow that a worker of $first suspends is finished by one of $second",
+  async ({ master, first, second }) => {
+    using installed = installRelease(old);
+    let starting: string = master;
+    const options = { workers: 0, cpus: 4, cli: () => (starting === old ? installed.cli : cli) };
+    await using cluster = await ProcessCluster.start(options);
+    await using skein = await cluster.connect();
+    expect(await skein.client.version()).toMatchObject({ version: master });
+    await linkSkein(cluster.dir);
+    const startWorker = async (id: string, version: string) => {
+      starting = version;
+      const folder = version === old ? installed.project : cluster.dir;
+      await writeFile(join(folder, "jobs.mjs"), app);
+      cluster.startWorker(id, ["--app", join(folder, "jobs.mjs"), "--app-dir", folder]);
+      const worker = async () => (await skein.client.workers()).items.find((one) => one.id === id);
+      await expect.poll(worker, patient).toMatchObject({ state: "active", version });
+    };
 
-  await startWorker("first", first);
-  // A slot of its own and a shared slot run steps differently.
-  const flows = await Promise.all(
-    [1, 10].map(async (perSlot) => {
-      const ledger = join(cluster.dir, `ledger-${perSlot}`);
-      const { id } = await skein.enqueue("order", { ledger }, { perSlot });
-      return { ledger, job: skein.job("order", id) };
-    }),
-  );
-  for (const { job } of flows) {
-    const waits = async () => (await job.view()).suspended?.waits;
-    await expect.poll(waits, patient).toMatchObject([{ name: "paid" }]);
-  }
-  if (second !== first) {
-    await endProcess(cluster.worker("first"), "SIGTERM");
-    await startWorker("second", second);
-  }
+    await startWorker("first", first);
+    // A slot of its own and a shared slot run steps differently.
+    const flows = await Promise.all(
+      [1, 10].map(async (perSlot) => {
+        const ledger = join(cluster.dir, `ledger-${perSlot}`);
+        const { id } = await skein.enqueue("order", { ledger }, { perSlot });
+        return { ledger, job: skein.job("order", id) };
+      }),
+    );
+    for (const { job } of flows) {
+      const waits = async () => (await job.view()).suspended?.waits;
+      await expect.poll(waits, patient).toMatchObject([{ name: "paid" }]);
+    }
+    if (second !== first) {
+      await endProcess(cluster.worker("first"), "SIGTERM");
+      await startWorker("second", second);
+    }
 
-  for (const { job } of flows) expect(await job.send("paid", { cents: 1200 })).toBe("accepted");
-  for (const { job, ledger } of flows) {
-    expect(await job.result({ timeout: "1m" })).toEqual({
-      reserved: first,
-      large: 60_000,
-      caught: { name: "CardError", message: "declined", code: "no_funds" },
-      reminded: first,
-      coupon: null,
-      paid: { cents: 1200 },
-      shipped: second,
-      thanked: second,
-    });
-    // The failing step uses both of its attempts before the `catch` may begin another.
-    const before = ["reserve", "large", "charge", "charge", "release", "remind"];
-    expect((await readFile(ledger, "utf8")).trimEnd().split("\n")).toEqual([
-      ...before.map((name) => `${name} ${first}`),
-      ...["ship", "thank"].map((name) => `${name} ${second}`),
-    ]);
-  }
-  expect(cluster.errors).toEqual([]);
-});
+    for (const { job } of flows) expect(await job.send("paid", { cents: 1200 })).toBe("accepted");
+    for (const { job, ledger } of flows) {
+      expect(await job.result({ timeout: "1m" })).toEqual({
+        reserved: first,
+        large: 60_000,
+        caught: { name: "CardError", message: "declined", code: "no_funds" },
+        reminded: first,
+        coupon: null,
+        paid: { cents: 1200 },
+        shipped: second,
+        thanked: second,
+      });
+      // The failing step uses both of its attempts before the `catch` may begin another.
+      const before = ["reserve", "large", "charge", "charge", "release", "remind"];
+      expect((await readFile(ledger, "utf8")).trimEnd().split("\n")).toEqual([
+        ...before.map((name) => `${name} ${first}`),
+        ...["ship", "thank"].map((name) => `${name} ${second}`),
+      ]);
+    }
+    expect(cluster.errors).toEqual([]);
+  },
+);

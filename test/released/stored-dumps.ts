@@ -27,7 +27,11 @@ export async function expectDumpToContinue(
     // This application cannot use the database's URL, and the dump has only the hash of its token.
     await using skein = await cluster.connect();
     await skein.client.revokeTokens("travel");
-    const { token } = await skein.client.createToken({ name: "travel", role: "app", queues: ["*"] });
+    const { token } = await skein.client.createToken({
+      name: "travel",
+      role: "app",
+      queues: ["*"],
+    });
     await expectAppToContinue(app, cluster, { token });
   } else {
     await using project = await projectWith(app);

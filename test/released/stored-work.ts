@@ -24,7 +24,10 @@ export const stories: Record<Release, (cluster: ProcessCluster) => Promise<void>
   "0.11.0": (cluster) => expectAppToContinue({ release: "0.11.0", file: "app.cjs" }, cluster),
 };
 
-export async function expectRecordedAnswers(release: Release, cluster: ProcessCluster): Promise<void> {
+export async function expectRecordedAnswers(
+  release: Release,
+  cluster: ProcessCluster,
+): Promise<void> {
   const { lastBatch, answers } = recordedFor(release);
   await cancelScheduledRuns(cluster);
   const now = await askAll(cluster, lastBatch);

@@ -88,3 +88,13 @@ describe("the sweep's shards", () => {
     }
   });
 });
+
+// The compiler checks no other test, so an assertion about types could not fail there.
+test("tsconfig.test.json lists exactly the tests that assert types", () => {
+  // A test compiles the programs in its template strings itself.
+  const withoutTemplates = (text: string) => text.replaceAll(/= `(?:\\.|[^`\\])*`;/gs, "");
+  const assertsTypes = (file: string) =>
+    /\bexpectTypeOf[(<]|^\s*\/\/ @ts-expect-error/m.test(withoutTemplates(read(file)));
+  const { files } = JSON.parse(read("tsconfig.test.json"));
+  expect([...gateFiles, ...sweepFiles].filter(assertsTypes).toSorted()).toEqual(files);
+});

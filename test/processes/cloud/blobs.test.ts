@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, test, type TestContext } from "v
 import { makeInvitation } from "../../../src/cli/connection/invitation.ts";
 import { storeSettings } from "../../../src/cli/daemon/store-flags.ts";
 import { filesOf } from "../../../src/master/storage/checkpoints/manifest.ts";
-import { installRelease } from "../../released/releases.ts";
+import { installRelease, previousRelease } from "../../released/releases.ts";
 import { away, bucketProxy, fails, only } from "../../tools/bucket-proxy.ts";
 import { EtcdCluster } from "../../tools/etcd.ts";
 import { findEtcd } from "../../tools/find-etcd.ts";
@@ -186,20 +186,17 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
   // These tests mostly wait for timers.
   test.concurrent("while the bucket refuses or is away, small jobs run, and large data waits and says why", async (context) => {
     using proxy = await bucketProxy(seaweed.port);
-    using old = installRelease("0.1.0");
-    const clis = [cli, cli, old.cli];
     const masterArgs = ["--store", seaweed.storeUrl({ port: proxy.port })];
     const machines = await start(context, {
       masterArgs,
       journal: postgres.journalUrl(),
-      cli: () => clis.shift() ?? cli,
     });
     const { skein, cluster } = machines;
-    cluster.startWorker("old", ["--label", "name=old"]);
+    cluster.startWorker("bare", ["--label", "name=bare", "--data-max", "0"]);
     proxy.fault = only(/^PUT/, fails(403, "AccessDenied"));
     const runs = machines.file("runs");
     const large = await Promise.all(
-      ["a", "old"].map((word) => skein.submit(make, { word, runs }, on(word))),
+      ["a", "bare"].map((word) => skein.submit(make, { word, runs }, on(word))),
     );
     const refused = "refused a write (403 AccessDenied)";
     await context.expect(fileOf(skein, mib, { retryMs: -1 })).rejects.toThrow(refused);
@@ -215,7 +212,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     await cluster.killMaster();
     await cluster.startMaster();
     await machines.made("a", { word: "small", length: 30_000 });
-    // The old worker's upload has been refused, and has come again.
+    // The upload of the worker without blobs has been refused, and has come again.
     await context.expect
       .poll(() => cluster.stderr.match(/answered 503.*not stored yet/g)?.length)
       .toBeGreaterThan(1);
@@ -224,9 +221,9 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     proxy.fault = undefined;
     expect(await Promise.all(large.map((one) => one.result()))).toEqual([
       textOf("a"),
-      textOf("old"),
+      textOf("bare"),
     ]);
-    expect(await skein.client.payloadCopies(hashOf("old"))).toMatchObject({ store: "bucket" });
+    expect(await skein.client.payloadCopies(hashOf("bare"))).toMatchObject({ store: "bucket" });
     expect(linesOf(runs)).toHaveLength(2);
     expect(cluster.stderr).not.toContain(bucketKeys.SKEIN_STORE_SECRET_KEY);
   });
@@ -293,8 +290,8 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     await context.expect(submit()).rejects.toMatchObject({ code: "worker_away" });
   });
 
-  test("on SQLite, workers of 0.6.0 make and read them, and a backup has them", async (context) => {
-    const old = installRelease("0.6.0");
+  test(`on SQLite, workers of ${previousRelease} create and read them, and a backup has them`, async (context) => {
+    const old = installRelease(previousRelease);
     context.onTestFinished(() => old[Symbol.dispose]());
     const clis = [cli, old.cli, cli, old.cli];
     const machines = await start(context, { cli: () => clis.shift() ?? cli });

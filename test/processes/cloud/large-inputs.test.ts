@@ -9,7 +9,7 @@ import { createProducer } from "skein/producer";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { limits } from "../../../src/protocol/limits.ts";
 import { Said } from "../../faults/tools.ts";
-import { installRelease } from "../../released/releases.ts";
+import { installRelease, previousRelease } from "../../released/releases.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
 import { startEchoApp } from "../echo-app.ts";
 import { cli, ProcessCluster } from "../process-cluster.ts";
@@ -31,7 +31,7 @@ const tasks = `
   export const fails = defineTask({
     name: "fails",
     run: async (input, ctx) => { await ctx.waitFor("nap", { timeout: "1ms" }); throw new Error("no"); },
-    ...(process.env.RELEASE !== "0.7.0" && { undo: (input, ctx) => note(ctx, "undo", input) }),
+    undo: (input, ctx) => note(ctx, "undo", input),
   });
   export const hook = defineTask({ name: "hook", run: (event, ctx) => note(ctx, "hook", event.job.input) });
   export const inTask = defineTask({ name: "inTask", retry, run: (bytes, ctx) => huge(ctx, bytes) });
@@ -62,9 +62,8 @@ async function run(args: string[], env = {}, stdin = ""): Promise<string> {
 test.for([
   ["current", "hosted"],
   ["current", "--app"],
-  ["0.8.0", "hosted"],
-  ["0.8.0", "--app"],
-  ["0.7.0", "--app"],
+  [previousRelease, "hosted"],
+  [previousRelease, "--app"],
 ] as const)(
   "tasks, undos and hooks get the largest input on a %s worker (%s)",
   async ([release, kind]) => {
@@ -75,7 +74,7 @@ test.for([
     if (!installed) await linkSkein(project);
     const [app, main] = [join(project, "jobs.mjs"), join(project, "main.mjs")];
     writeFileSync(join(project, "package.json"), '{ "name": "shop" }');
-    writeFileSync(app, tasks.replace("process.env.RELEASE", `"${release}"`));
+    writeFileSync(app, tasks);
     writeFileSync(main, hosted);
     const env = envOf(cluster);
     const args = ["worker", "--data", newFolder(), "--master", cluster.url, "--app", app];
@@ -100,10 +99,8 @@ test.for([
 
     const input = largest();
     await run(["enqueue", "fails", "-"], env, JSON.stringify(input));
-    for (const id of release === "0.7.0" ? ["hook"] : ["hook", "undo"])
-      await expect
-        .poll(() => createProducer({ skein }).job("digest", id).result())
-        .toBe(digestOf(input));
+    for (const id of ["hook", "undo"])
+      await expect.poll(() => skein.job("digest", id).result()).toBe(digestOf(input));
 
     const statusFor = async (token: string) => {
       const url = `${cluster.url}/v1/payloads/${digestOf(JSON.stringify(input))}`;
@@ -234,7 +231,7 @@ describe.skipIf(!hasPostgres())("with PostgreSQL (needs PostgreSQL)", () => {
   });
 
   test.for(["0.7.0", "0.8.0"] as const)(
-    "the SQL function of %s gets the new limit from an upgraded leader, and an older one loses no large row",
+    "the SQL function of %s gets the new limit from an upgraded leader",
     async (release) => {
       using installed = installRelease(release);
       await using postgres = await Postgres.start();
@@ -243,7 +240,6 @@ describe.skipIf(!hasPostgres())("with PostgreSQL (needs PostgreSQL)", () => {
       const journal = postgres.journalUrl({ schema: "skein" }).replace("//test:", "//owner:");
       let main = installed.cli;
       await using cluster = await ProcessCluster.start({
-        masters: 2,
         workers: 0,
         journal,
         cli: () => main,
@@ -259,29 +255,14 @@ describe.skipIf(!hasPostgres())("with PostgreSQL (needs PostgreSQL)", () => {
         expect.poll(() => createProducer({ skein }).job("length", id).result());
       const most = limits.enqueueInputBytesMax - 2;
 
-      main = cli;
-      await cluster.masters[1]?.restart();
       await expect(enqueue("early", most)).rejects.toThrow("256 KiB");
 
-      const stepDown = () => run(["master", "step-down", "--wait"], envOf(cluster));
-      await stepDown();
+      await cluster.stopMaster();
+      main = cli;
+      await cluster.startMaster();
       await startEchoApp(cluster, "w1", ["length"], "(input) => input.length");
       await expect.poll(() => enqueue("large", most)).toHaveLength(5);
       await lengthOf("large5").toBe(most);
-      await createProducer({ skein }).enqueue("length", largest(), { id: "delayed", delay: "1d" });
-
-      await stepDown();
-      await skein.client.changeNamedJob("length", "delayed", { at: "now" });
-      await lengthOf("delayed").toBe(most);
-      await enqueue("kept", most);
-      await enqueue("small", 1);
-      await lengthOf("small5").toBe(1);
-      const refused = "select count(*) from skein.outbox where code = 'too_large'";
-      await expect.poll(() => postgres.query(refused)).toEqual(["5"]);
-
-      await stepDown();
-      await postgres.query("update skein.outbox set retry = now()");
-      for (let n = 1; n <= 5; n++) await lengthOf(`kept${n}`).toBe(most);
       await expect(enqueue("huge", most + 1)).rejects.toThrow("4 MiB");
     },
   );

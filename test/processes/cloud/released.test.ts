@@ -153,7 +153,10 @@ describe.skipIf(!hasPostgres())("a dump of PostgreSQL (needs PostgreSQL)", () =>
       await using server = await Postgres.start();
       await server.restore(storedFile(release, "postgres.sql").toString());
       await server.query(`select skein.enqueue('${task}', '7', id => 'row')`);
-      const options = { journal: server.journalUrl({ schema: "skein" }), env: () => dumpEnv(release) };
+      const options = {
+        journal: server.journalUrl({ schema: "skein" }),
+        env: () => dumpEnv(release),
+      };
       await using cluster = await ProcessCluster.start({ workers: 0, ...options });
       await using skein = await cluster.connect();
       await expectDumpToContinue(release, cluster, server);
@@ -165,11 +168,19 @@ describe.skipIf(!hasPostgres())("a dump of PostgreSQL (needs PostgreSQL)", () =>
   test("a master on an empty disk continues the work of 0.11.0", async () => {
     await using server = await Postgres.start();
     await server.restore(storedFile("0.11.0", "postgres.sql").toString());
-    await server.query(`select skein.enqueue('label', '7', id => 'row', options => '{"delay": "1d"}')`);
-    const options = { journal: server.journalUrl({ schema: "skein" }), env: () => dumpEnv("0.11.0") };
+    await server.query(
+      `select skein.enqueue('label', '7', id => 'row', options => '{"delay": "1d"}')`,
+    );
+    const options = {
+      journal: server.journalUrl({ schema: "skein" }),
+      env: () => dumpEnv("0.11.0"),
+    };
     await using cluster = await ProcessCluster.start({ workers: 0, ...options });
     await using skein = await cluster.connect();
     await expectDumpToContinue("0.11.0", cluster, server);
-    expect(await skein.job("label", "row").view()).toMatchObject({ state: "waiting", by: ":outbox" });
+    expect(await skein.job("label", "row").view()).toMatchObject({
+      state: "waiting",
+      by: ":outbox",
+    });
   });
 });

@@ -5,20 +5,21 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { defineCommand, type Skein } from "skein";
 import { bundleFile } from "../../../src/sdk/bundling/bundle.ts";
-import { installRelease, type Installed } from "../../released/releases.ts";
+import { installRelease, previousRelease, type Installed } from "../../released/releases.ts";
 import { cli, ProcessCluster } from "../process-cluster.ts";
+import { runScript } from "../user-shell.ts";
 import { forgetful, look, samples, total, useFiles } from "./value-tasks.ts";
 
-let first: Installed;
+let old: Installed;
 let cluster: ProcessCluster;
 let skein: Skein;
 
 beforeAll(async () => {
-  first = installRelease("0.1.0");
+  old = installRelease(previousRelease);
   let main = cli;
   cluster = await ProcessCluster.start({ workers: 0, cli: () => main });
   cluster.startWorker("new", ["--label", "age=new"]);
-  main = first.cli;
+  main = old.cli;
   cluster.startWorker("old", ["--label", "age=old"]);
   await cluster.workersActive(2);
   skein = await cluster.connect();
@@ -27,7 +28,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await skein?.close();
   await cluster?.[Symbol.asyncDispose]();
-  first?.[Symbol.dispose]();
+  old?.[Symbol.dispose]();
 });
 
 const on = (age: string) => ({ needs: { labels: { required: { age } } } });
@@ -35,7 +36,7 @@ const cat = defineCommand({ name: "cat", argv: ["cat"], stdin: "input" });
 
 async function node(...args: string[]): Promise<string> {
   const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
-  return (await promisify(execFile)(process.execPath, args, { env, cwd: first.project })).stdout;
+  return (await promisify(execFile)(process.execPath, args, { env, cwd: old.project })).stdout;
 }
 
 describe.each(["new", "old"])("on the %s worker", (age) => {
@@ -93,12 +94,9 @@ test("a command reads the results of other jobs, and a user's own key, as plain 
   expect(stdout).toBe('[[["1","AACAPw=="]],{"$skein":0}]\n');
 });
 
-test("a stored input brings its 200 files, and an old worker asks to be updated", async () => {
+test.for(["new", "old"])("a stored input brings its 200 files to the %s worker", async (age) => {
   const files = await Promise.all(Array.from({ length: 200 }, (_, i) => skein.put(`file ${i}`)));
-  expect(await skein.run(useFiles, files, on("new"))).toBe("file 199");
-  for (const input of [files, []]) {
-    await expect(skein.run(useFiles, input, on("old"))).rejects.toThrow(/runs 0\.1\.0.*upgrade it/);
-  }
+  expect(await skein.run(useFiles, files, on(age))).toBe("file 199");
 });
 
 test("the CLI reads and prints plain JSON, and only the HTTP API shows tags", async () => {
@@ -113,7 +111,7 @@ test("the CLI reads and prints plain JSON, and only the HTTP API shows tags", as
     export const wrap = defineTask({ name: "wrap", run: (input) => new Set([input, 2n]) });`;
   const file = join(cluster.dir, "wrap.mjs");
   writeFileSync(file, module);
-  writeFileSync(join(first.project, "in.ndjson"), '{"$skein":0}\n{"$skein":"Set","of":[]}\n');
+  writeFileSync(join(old.project, "in.ndjson"), '{"$skein":0}\n{"$skein":"Set","of":[]}\n');
   expect(await node(cli, "map", file, "--input", "in.ndjson")).toBe(
     '[{"$skein":0},"2"]\n[{"$skein":"Set","of":[]},"2"]\n',
   );
@@ -141,26 +139,21 @@ test("a client of the HTTP API writes tags itself", async () => {
   });
 });
 
-test("a program of 0.1.0 gets from a new worker what it got before", async () => {
-  const module = `import { defineTask } from "skein";
-    export const old = defineTask({ name: "old", ...${JSON.stringify(on("new"))},
-      run: (input) => [input, new Map([[1, 2]]), NaN, Uint8Array.of(7), /a/] });`;
-  const program = `import { connect } from "skein";
-    import { old } from "./old.js";
-    const skein = await connect();
-    console.log(JSON.stringify(await skein.run(old, { $skein: "Set", of: [] })));
-    await skein.close();`;
-  writeFileSync(join(first.project, "old.js"), module);
-  writeFileSync(join(first.project, "main.js"), program);
-  expect(await node("main.js")).toBe('[{"$skein":"Set","of":[]},{},null,{"0":7},{}]\n');
-});
-
-test("a key of 0.1.0 still finds its job if the module has names that the codec has too", async () => {
+test("a stored key of 0.1.0 still finds its job if the module has names that the codec has too", async () => {
+  using first = installRelease("0.1.0");
+  let main = first.cli;
+  await using upgraded = await ProcessCluster.start({ workers: 0, cli: () => main });
   const module = `import { defineTask } from "skein";
     const read = (tag) => tag + 1;
     export const mark = defineTask({ name: "mark", run: (codec) => read(codec) });`;
   writeFileSync(join(first.project, "keyed.js"), module);
-  const args = ["map", "keyed.js", "--input", "1..2", "--key", "nightly", "--detach"];
-  const job = await node(first.cli, ...args);
-  expect(await node(cli, ...args)).toBe(job);
+  const script = "skein map keyed.js --input 1..2 --key nightly --detach";
+  const submit = () => runScript(script, { cli: main, cluster: upgraded, cwd: first.project });
+  const { stdout: job } = await submit();
+  expect(job).toMatch(/^\w{16}\n$/);
+
+  await upgraded.stopMaster();
+  main = cli;
+  await upgraded.startMaster();
+  expect(await submit()).toMatchObject({ code: 0, stdout: job });
 });

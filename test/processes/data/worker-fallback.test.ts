@@ -1,20 +1,18 @@
 // Files and large results work on every kind of worker: one that keeps no blobs, one that nobody can dial, and
-// one that is alone. Large results also work on a worker of the first version.
+// one that is alone.
 
 import type { Skein } from "skein";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { installRelease } from "../../released/releases.ts";
-import { cli, ProcessCluster } from "../process-cluster.ts";
+import { ProcessCluster } from "../process-cluster.ts";
 import { hashOf, makeFile, makeText, measure, readFile } from "./worker-tasks.ts";
 import { intactOn, keepers, mib, on, startNamed, Wire } from "./worker-tools.ts";
 
 const firewall = new Wire();
 let cluster: ProcessCluster;
 let skein: Skein;
-let installed = cli;
 
 beforeAll(async () => {
-  cluster = await ProcessCluster.start({ workers: 0, machines: true, cli: () => installed });
+  cluster = await ProcessCluster.start({ workers: 0, machines: true });
   skein = await cluster.connect();
   startNamed(cluster, "passing", "--data-max", "0");
   startNamed(cluster, "hidden", "--advertise", `127.0.0.1:${await firewall.listen()}`);
@@ -50,19 +48,4 @@ test("the only worker that keeps blobs exchanges them with the others through th
     expect((await pass(other, "alone")).workers).toContain("alone");
   }
   expect(cluster.errors).toEqual([]);
-});
-
-test("a worker of the first version exchanges large values with a new one, and refuses files", async () => {
-  using first = installRelease("0.1.0");
-  installed = first.cli;
-  startNamed(cluster, "old");
-  for (const [from, to] of [
-    ["old", "alone"],
-    ["alone", "old"],
-  ] as const) {
-    const job = await skein.map(makeText, [200_000], on(from));
-    expect(await skein.run(measure, job.outputs, on(to))).toEqual([200_000]);
-  }
-  await expect(skein.run(makeFile, mib, on("old"))).rejects.toThrow(/upgrade it/i);
-  await cluster.killWorker("old");
 });

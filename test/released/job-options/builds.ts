@@ -1,6 +1,5 @@
 // Loads the modules that handle job options, from this source and from a release.
 
-import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 
 const modules = {
@@ -8,7 +7,6 @@ const modules = {
   "client/named/sql": await import("../../../src/client/named/sql.ts"),
   "core/flows/children": await import("../../../src/core/flows/children.ts"),
   "core/machine": await import("../../../src/core/machine.ts"),
-  "core/masters/feature-level": await import("../../../src/core/masters/feature-level.ts"),
   "core/state": await import("../../../src/core/state.ts"),
   "core/undos/start": await import("../../../src/core/undos/start.ts"),
   "master/api/http/validation": await import("../../../src/master/api/http/validation.ts"),
@@ -38,11 +36,7 @@ export type Build = Intersection<(typeof modules)[keyof typeof modules]>;
 
 export const currentBuild: Build = Object.assign({}, ...Object.values(modules));
 
-/** `folder` has a temporary copy of 0.10.0, in which two of the functions are private. */
 export async function releasedBuild(folder: string): Promise<Build> {
-  const fileOf = (path: string) => join(folder, "dist", `${path}.js`);
-  appendFileSync(fileOf("core/undos/start"), "\nexport { specOf as specOfUndo };");
-  appendFileSync(fileOf("master/api/jobs/retry"), "\nexport { specOfRetry };");
-  const loaded = await Promise.all(Object.keys(modules).map((path) => import(fileOf(path))));
-  return Object.assign({}, ...loaded);
+  const loading = Object.keys(modules).map((path) => import(join(folder, "dist", `${path}.js`)));
+  return Object.assign({}, ...(await Promise.all(loading)));
 }

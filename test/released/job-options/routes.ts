@@ -3,6 +3,7 @@
 
 import { Command } from "commander";
 import type { Request } from "../../../src/core/machine.ts";
+import { lowestLevelCap } from "../../../src/core/masters/feature-level.ts";
 import type { JobSpec } from "../../../src/protocol/model.ts";
 import { ownTokenName } from "../../../src/protocol/model/cluster.ts";
 import { defineTask } from "../../../src/sdk/define-task.ts";
@@ -59,18 +60,6 @@ export const routes: Readonly<Record<string, Route>> = {
     const options = build.toSubmitOptions(command.opts());
     const spec = build.toSpec(task, random.chance(0.5) ? code : undefined, options);
     return [spec, options.key, options.after];
-  },
-
-  "the refusal at a lower feature level"(build, random) {
-    const state = build.createState("test");
-    state.featureLevel = random.between(1, 9);
-    state.masters.set("m2", { id: "m2", levels: [1, state.featureLevel] } as never);
-    const { spec } = parsedSubmit(build, random).head;
-    const named = random.chance(0.2) && {
-      code: { kind: "app", app: "shop", retry: spec.retry } as const,
-    };
-    const resumed = random.chance(0.1) && { resumes: "" };
-    return build.checkSpecLevel(state, { ...spec, ...named, ...resumed });
   },
 
   "an undo": (build, random) => build.specOfUndo(jobOf(storedSpec(build, random)), 0),
@@ -148,7 +137,7 @@ function scheduleOf(build: Build, fields: object) {
 }
 
 function entriesOf(build: Build, ...requests: Request[]) {
-  const state = Object.assign(build.createState("test"), { term: 1, featureLevel: 10 });
+  const state = Object.assign(build.createState("test"), { term: 1, featureLevel: lowestLevelCap });
   const turn = build.openTurn(state, 1, 1_000, wall);
   for (const request of requests) {
     const answer = build.decide(turn, request);
