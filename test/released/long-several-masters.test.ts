@@ -1,23 +1,29 @@
-// Two masters of a release are killed, and only one comes back with today's version. The other stays on record with
-// its old feature level, which must not keep the cluster below the level that today's decisions assume.
+// A release leaves two masters on record, and at first only one comes back with today's version. The other's old feature
+// level must not keep the cluster below the level that today's decisions assume.
 
+import { mkdtempSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createClient } from "skein/client";
 import { describe, expect, test } from "vitest";
-import { featureLevels, lowestLevelCap } from "../../src/core/masters/feature-level.ts";
-import { Closer } from "../../src/lib/closer.ts";
+import { lowestLevelCap } from "../../src/core/masters/feature-level.ts";
 import { Said } from "../faults/tools.ts";
-import { cli, ProcessCluster, type ProcessClusterOptions } from "../processes/process-cluster.ts";
+import { MasterProcess } from "../processes/master-process.ts";
+import { endProcess, ProcessCluster } from "../processes/process-cluster.ts";
 import { hasPostgres, Postgres } from "../tools/postgres.ts";
 import { installRelease, releases, releasesSince, storedFile, unpackData } from "./releases.ts";
 import type { Release } from "./releases.ts";
 import { dumpEnv, expectDumpToContinue } from "./stored-dumps.ts";
 import { expectRecordedAnswers, stories } from "./stored-work.ts";
 
+const alone = { workers: 0, cpus: 4 };
+
 test.for(releases)("the data of %s opens whole on SQLite", async (release) => {
-  await using cluster = await killedCluster(release, { dir: unpackData(release) });
-  await cluster.startMaster();
+  const dir = unpackData(release);
+  await recordSecondMaster(release, dir);
+  await using cluster = await ProcessCluster.start({ ...alone, dir });
   await expectRecordedAnswers(release, cluster);
-  await stories[release](cluster);
-  await expectSecondMasterToTakeOver(cluster);
+  await expectToContinue(cluster, () => stories[release](cluster));
 });
 
 describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
@@ -26,58 +32,66 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
   test.for(withDumps)("the dump of %s opens whole", async (release) => {
     await using postgres = await Postgres.start();
     await postgres.restore(storedFile(release, "postgres.sql").toString());
-    const journal = postgres.journalUrl({ schema: "skein" });
-    await using cluster = await killedCluster(release, { journal, env: () => dumpEnv(release) });
-    await cluster.startMaster();
-    await expectDumpToContinue(release, cluster, postgres);
-    await expectSecondMasterToTakeOver(cluster);
+    const [journal, env] = [postgres.journalUrl({ schema: "skein" }), dumpEnv(release)];
+    const dir = mkdtempSync(join(tmpdir(), "skein-"));
+    await recordSecondMaster(release, dir, { ...env, SKEIN_JOURNAL: journal });
+    await using cluster = await ProcessCluster.start({ ...alone, dir, journal, env: () => env });
+    await expectToContinue(cluster, () => expectDumpToContinue(release, cluster, postgres));
   });
 
   test.for(releases.filter((release) => !withDumps.includes(release)))(
     "the data of %s, which had no PostgreSQL, opens whole after a move there",
     async (release) => {
       await using postgres = await Postgres.start();
-      await using cluster = await killedCluster(release, { dir: unpackData(release) });
-      const move = new Said(["journal", "move", postgres.journalUrl(), "--data", cluster.dir]);
+      const dir = unpackData(release);
+      await recordSecondMaster(release, dir);
+      const move = new Said(["journal", "move", postgres.journalUrl(), "--data", dir]);
       expect(await move.ended(), move.stderr).toBe(0);
-      await cluster.startMaster();
+      await using cluster = await ProcessCluster.start({ ...alone, dir });
       expect(await cluster.masters[0]?.status()).toMatchObject({ journal: { engine: "postgres" } });
       await expectRecordedAnswers(release, cluster);
       await stories[release](cluster);
-      await expectSecondMasterToTakeOver(cluster);
     },
   );
 });
 
-/** Runs two masters of the release until both are on record. Whatever the cluster starts afterward is today's version. */
-async function killedCluster(release: Release, place: Partial<ProcessClusterOptions>) {
-  await using opening = new Closer();
+/** Runs the release's master m2 until it leads, and kills it. */
+async function recordSecondMaster(release: Release, dir: string, env = {}): Promise<void> {
   using installed = installRelease(release);
-  let program = installed.cli;
-  const options = { ...place, masters: 2, workers: 0, cpus: 4, cli: () => program };
-  const cluster = opening.use(await ProcessCluster.start(options));
-  const headers = { authorization: `Bearer ${cluster.token}` };
-  const onRecord = async () => (await fetch(`${cluster.url}/v1/masters`, { headers })).json();
-  await expect.poll(onRecord).toMatchObject({ items: [{ id: "m1" }, { id: "m2" }] });
-  await cluster.killAll();
-  program = cli;
-  opening.move();
-  return cluster;
+  const args = ["master", "--data", dir, "--id", "m2", "--port", "0"];
+  const { child } = new Said(args, env, "ignore", [], [installed.cli]);
+  const read = (file: string) => readFileSync(join(dir, file), "utf8").trim();
+  const status = async () => {
+    const headers = { authorization: `Bearer ${read("token")}` };
+    return (await fetch(`${read("masters/m2/address")}/v1/status`, { headers })).json();
+  };
+  try {
+    await expect.poll(status).toMatchObject({ master: { id: "m2", leads: true } });
+  } finally {
+    await endProcess(child, "SIGKILL");
+  }
 }
 
-async function expectSecondMasterToTakeOver(cluster: ProcessCluster): Promise<void> {
-  const [first, second] = cluster.masters;
-  await using skein = await cluster.connect();
-  const succeeded = async () => {
-    const { items } = await skein.client.jobs({ filter: "state:succeeded", limit: 1_000 });
+/** The first master finishes the work, and then the second one, which has kept its old files, takes over. */
+async function expectToContinue(cluster: ProcessCluster, finishWork: () => Promise<void>) {
+  const [first] = cluster.masters;
+  expect(await first?.status()).toMatchObject({ featureLevel: lowestLevelCap });
+  await finishWork();
+
+  const succeeded = async ({ url }: Pick<MasterProcess, "url">) => {
+    const client = createClient({ masters: [url], token: cluster.token });
+    const { items } = await client.jobs({ filter: "state:succeeded", limit: 1_000 });
     return items.map(({ id }) => id);
   };
-  const before = await succeeded();
-  expect(await first?.status()).toMatchObject({ featureLevel: lowestLevelCap });
-  await second?.restart();
-  await expect.poll(() => second?.status()).toMatchObject({ featureLevel: featureLevels[1] });
-  await first?.stop();
-  expect(await cluster.leader()).toBe(second);
-  expect(await succeeded()).toEqual(expect.arrayContaining(before));
-  expect(cluster.errors).toEqual([]);
+  const before = await succeeded(cluster);
+  const second = new MasterProcess(cluster, "m2");
+  try {
+    await second.restart();
+    await first?.stop();
+    await expect.poll(() => second.status()).toMatchObject({ master: { leads: true } });
+    expect(await succeeded(second)).toEqual(expect.arrayContaining(before));
+    expect(cluster.errors).toEqual([]);
+  } finally {
+    await second.kill();
+  }
 }

@@ -22,7 +22,7 @@ export async function expectAppToContinue(
   { token = storedToken(cluster), skein }: { token?: string; skein?: string } = {},
 ): Promise<void> {
   await using project = await projectWith(app, skein);
-  await runReader(project, app, { SKEIN_URL: cluster.url, SKEIN_TOKEN: token });
+  await runReader(project, app, { SKEIN_URL: cluster.url, SKEIN_TOKEN: token }, cluster);
   expect(cluster.errors).toEqual([]);
 }
 
@@ -35,10 +35,22 @@ export async function runReader(
   { folder }: Project,
   { file }: StoredApp,
   env: NodeJS.ProcessEnv,
+  cluster?: ProcessCluster,
 ): Promise<void> {
   const options = { cwd: folder, env: { ...process.env, ...env }, timeout: 120_000 };
   const output = await promisify(execFile)(process.execPath, [file, "read"], options);
-  expect(output).toEqual({ stdout: "", stderr: "" });
+  const stderr = cluster && (await hasAbsentMaster(cluster)) ? onlyUnreachable : "";
+  expect(output).toEqual({ stdout: "", stderr });
+}
+
+/** A worker reports a master that it cannot reach, and counts its further tries. */
+const onlyUnreachable = expect.stringMatching(
+  /^(\[skein\] Master unreachable .*\n(\[skein\] Omitted .* of the kind "warning" .*\n)?)*$/,
+);
+
+async function hasAbsentMaster(cluster: ProcessCluster): Promise<boolean> {
+  await using skein = await cluster.connect();
+  return (await skein.client.masters()).items.length > cluster.masters.length;
 }
 
 /** The token that the release's local master gave to its only application. */

@@ -36,7 +36,7 @@ export async function expectDumpToContinue(
   } else {
     await using project = await projectWith(app);
     const DATABASE_URL = postgres.journalUrl({ schema: "skein" });
-    await runReader(project, app, { ...dumpEnv(release), DATABASE_URL });
+    await runReader(project, app, { ...dumpEnv(release), DATABASE_URL }, cluster);
   }
   expect(cluster.errors).toEqual([]);
 }
