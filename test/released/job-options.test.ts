@@ -5,7 +5,7 @@ import { afterAll, expect, test } from "vitest";
 import { z } from "zod";
 import { Random } from "../simulator/random.ts";
 import { currentBuild, releasedBuild, type Build } from "./job-options/builds.ts";
-import { commandOf, routes } from "./job-options/routes.ts";
+import { commandOf, routes, shownOptions } from "./job-options/routes.ts";
 import { installRelease, previousRelease } from "./releases.ts";
 
 const seeds = 1_000;
@@ -54,8 +54,8 @@ test.for([false, true])(
   `each flag of ${previousRelease} keeps its help (many tasks: %s)`,
   (manyTasks) => {
     const helpOf = (build: Build) =>
-      commandOf(build, manyTasks).options.map((one) =>
-        [one.flags, one.description, one.hidden, one.helpGroupHeading].join(" | "),
+      shownOptions(commandOf(build, manyTasks)).map((one) =>
+        [one.flags, one.description, one.helpGroupHeading].join(" | "),
       );
     expect(helpOf(currentBuild)).toEqual(expect.arrayContaining(helpOf(released)));
   },

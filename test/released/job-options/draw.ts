@@ -16,14 +16,14 @@ const policy: Choices = {
   queue: ["default", "mail"],
   priority: [0, -3, 7],
   needs: [{}, { cpu: "500m", memory: "1GiB" }, { gpu: 1, labels: { required: { os: "linux" } } }],
-  timeouts: [{ run: "10m" }, { idle: 500, queued: "1h" }, { silence: "3s" }],
+  timeouts: [{ run: "10m" }, { idle: 500, queued: "1h" }],
   retry: [{ attempts: 3, backoffMax: "1h" }, { backoff: ["1s", "1m"] }, { finalErrors: ["Gone"] }],
   concurrency: [
     { key: "api", limit: 2 },
     { key: "api", rate: "5/1s" },
     { key: "account", hold: true },
   ],
-  onFailure: ["continue", "stop", "hold", "ask"],
+  onFailure: ["continue", "stop", "hold"],
   fenced: booleans,
   scratch: booleans,
   perSlot: [1, 4],
@@ -45,7 +45,7 @@ const ofUnique: Choices = {
   delayMax: durations,
 };
 const names = Object.keys({ ...policy, ...rarePolicy, ...ofJob, ...ofUnique, unique: [] });
-const otherNames = ["dealy", "delayMs", "delayMaxMs", "by", "key", "detached", "outlive", "at"];
+const otherNames = ["dealy", "delayMs", "delayMaxMs", "by", "key", "detached", "at"];
 const oddValues = [null, undefined, "", "soon", "1 mon", -1, 7, 1e15, true, [], { toString: 1 }];
 
 export function drawOptions(random: Random): Drawn {
@@ -56,6 +56,12 @@ export function drawOptions(random: Random): Drawn {
     ...(isUnique && { unique: "user-7" }),
     ...some(random, isUnique ? 0.5 : 0.02, ofUnique),
   });
+}
+
+/** JSON also has the spellings that stored specs use. */
+export function drawJsonOptions(random: Random): Drawn {
+  const spellings = { timeouts: [{ silence: "3s" }], onFailure: ["ask"] };
+  return { ...drawOptions(random), ...some(random, 0.1, spellings) };
 }
 
 export function drawDefinition(random: Random): Drawn {
@@ -104,7 +110,7 @@ const flagValues: Readonly<Record<string, readonly string[]>> = {
   "<key=n>": ["api=2"],
   "<key=n/time>": ["api=5/1s"],
   "<scope>": ["task", "submitter"],
-  "<what>": ["follow", "skip", "stop", "hold", "ask"],
+  "<what>": ["follow", "skip", "stop", "hold"],
 };
 
 export function drawArguments(random: Random, usages: readonly string[]): string[] {

@@ -13,6 +13,7 @@ import {
   drawArguments,
   drawDefinition,
   drawInternalFields,
+  drawJsonOptions,
   drawOptions,
   earlierJob,
 } from "./draw.ts";
@@ -44,7 +45,7 @@ export const routes: Readonly<Record<string, Route>> = {
   },
 
   "an enqueue over HTTP"(build, random) {
-    const body = { jobs: [{ task: "send", ...drawOptions(random) }] };
+    const body = { jobs: [{ task: "send", ...drawJsonOptions(random) }] };
     return build.readMembers(Buffer.from(JSON.stringify(body)), wall, memory)[0];
   },
 
@@ -55,7 +56,7 @@ export const routes: Readonly<Record<string, Route>> = {
   },
 
   "the request of a command line"(build, random, released) {
-    const usages = commandOf(released).options.map(({ flags }) => flags);
+    const usages = shownOptions(commandOf(released)).map(({ flags }) => flags);
     const command = commandOf(build).parse(drawArguments(random, usages), { from: "user" });
     const options = build.toSubmitOptions(command.opts());
     const spec = build.toSpec(task, random.chance(0.5) ? code : undefined, options);
@@ -104,6 +105,8 @@ export function commandOf(build: Build, manyTasks = false): Command {
   for (const option of build.cacheOptions()) command.addOption(option);
   return build.jobOptions(command, { manyTasks });
 }
+
+export const shownOptions = ({ options }: Command) => options.filter(({ hidden }) => !hidden);
 
 function sentSpec(build: Build, random: Random, isNamed = false) {
   const options = drawOptions(random);
