@@ -2,7 +2,6 @@
 
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { Closer } from "../../src/lib/closer.ts";
 import { startUpgradeSite } from "./upgrade-site.ts";
@@ -20,11 +19,9 @@ const wires = { caught: "wire", retried: "wire", undone: "reversibleWire" };
 
 const open = new Closer();
 let site: Awaited<ReturnType<typeof startUpgradeSite>>;
-let skein: Skein;
 
 beforeAll(async () => {
   site = open.use(await startUpgradeSite("0.10.0", "backoffs-app.mjs"));
-  skein = open.use(await site.cluster.connect());
   const { folder } = site;
   await site.startWorker({ isApp: true });
   const ids: string[] = [];
@@ -33,7 +30,7 @@ beforeAll(async () => {
       const id = `${owner}-${name}`;
       const policy = { retry: { attempts: 3, backoff: [backoff, 1] } };
       const [ofStep, ofTask] = owner === "step" ? [policy, {}] : [{}, policy];
-      await skein.enqueue(
+      await site.jobs.enqueue(
         "pay",
         { folder, id, ...input, ...ofStep },
         { id, perSlot: 20, ...ofTask },
@@ -42,26 +39,27 @@ beforeAll(async () => {
     }
   }
   for (const [id, task] of Object.entries(wires))
-    await skein.enqueue(task, { folder, id, catches: id === "caught" }, { id, perSlot: 20 });
+    await site.jobs.enqueue(task, { folder, id, catches: id === "caught" }, { id, perSlot: 20 });
   await vi.waitFor(
     async () => expect(await site.ledger()).toHaveLength(ids.length + Object.keys(wires).length),
     patient,
   );
 
   // The pause keeps the release from beginning a second try, however slow the machine is.
-  await skein.queue("default").set({ paused: true });
+  await site.jobs.queue("default").set({ paused: true });
   await writeFile(join(folder, "paused"), "");
   for (const id of ids) {
-    const { id: jobId } = await skein.job("pay", id).view();
+    const { id: jobId } = await site.jobs.job("pay", id).view();
     await vi.waitFor(
-      async () => expect((await skein.client.task(jobId, 0)).state).toMatch(/^(backoff|waiting)$/),
+      async () =>
+        expect((await site.skein.client.task(jobId, 0)).state).toMatch(/^(backoff|waiting)$/),
       patient,
     );
     expect(await effectsOf(id)).toEqual(["refused", "reserved"]);
   }
   await site.upgrade();
   await site.startWorker({ isApp: true });
-  await skein.queue("default").set({ paused: false });
+  await site.jobs.queue("default").set({ paused: false });
 }, 180_000);
 
 afterAll(async () => {
@@ -70,7 +68,7 @@ afterAll(async () => {
 });
 
 describe.for(owners)("a step that 0.10.0 left in a backoff of the %s's policy", (owner) => {
-  const job = (name: string) => skein.job("pay", `${owner}-${name}`);
+  const job = (name: string) => site.jobs.job("pay", `${owner}-${name}`);
   const effects = (name: string) => effectsOf(`${owner}-${name}`);
 
   test("is tried again, and the finished step before it is not", async () => {
@@ -107,14 +105,14 @@ describe("a once step in which 0.10.0 was killed", () => {
   const unknown = "may have taken effect";
 
   test("throws outcome_unknown instead of running again", async () => {
-    expect(await skein.job("wire", "caught").result(patient)).toBe("outcome_unknown");
+    expect(await site.jobs.job("wire", "caught").result(patient)).toBe("outcome_unknown");
     expect(await effectsOf("caught")).toEqual(["wired"]);
   });
 
   test("runs again only in a retry by id that starts over", async () => {
-    const job = skein.job("wire", "retried");
+    const job = site.jobs.job("wire", "retried");
     await expect(job.result(patient)).rejects.toThrow(unknown);
-    expect(await skein.where({ task: "wire" }).retry({ fromStart: true })).toMatchObject({
+    expect(await site.jobs.where({ task: "wire" }).retry({ fromStart: true })).toMatchObject({
       done: 0,
       refused: [{}],
     });
@@ -127,7 +125,9 @@ describe("a once step in which 0.10.0 was killed", () => {
   });
 
   test("counts as begun for the undo", async () => {
-    await expect(skein.job("reversibleWire", "undone").result(patient)).rejects.toThrow(unknown);
+    await expect(site.jobs.job("reversibleWire", "undone").result(patient)).rejects.toThrow(
+      unknown,
+    );
     await expect.poll(() => effectsOf("undone"), patient).toEqual(["reversed send", "wired"]);
   });
 });

@@ -3,13 +3,12 @@
 
 import type { Skein } from "skein";
 import { expect, test } from "vitest";
-import { releases, type Release } from "./releases.ts";
+import { releasesSince, type Release } from "./releases.ts";
 import { startUpgradeSite } from "./upgrade-site.ts";
 
 const patient = { timeout: 60_000 };
 const sent = ["ann", "ann", "bob", "kim"];
 const siteOf = (release: Release) => startUpgradeSite(release, "children-app.mjs");
-const since = (release: Release) => releases.slice(releases.indexOf(release));
 
 const campaigns = [
   { id: "resumed", stop: "suspended", isBroken: false },
@@ -19,37 +18,45 @@ const campaigns = [
   { id: "interrupted-in-bulk", stop: "inStep", isBroken: true },
 ];
 
-test.for(since("0.7.0"))(
+test.for(releasesSince("0.7.0"))(
   "a workflow of %s keeps its children, keys and defaults when it resumes, and when it is retried",
   async (release) => {
     await using site = await siteOf(release);
     const { cluster, folder } = site;
-    await using skein = await cluster.connect();
     await site.startWorker({ isApp: true });
     for (const campaign of campaigns)
-      await skein.enqueue("campaign", { folder, ...campaign }, { id: campaign.id, perSlot: 10 });
+      await site.jobs.enqueue(
+        "campaign",
+        { folder, ...campaign },
+        { id: campaign.id, perSlot: 10 },
+      );
     const expected = linesOf(campaigns, [...sent, "sue", "draft"]);
     await expect.poll(site.ledger, patient).toEqual(expected);
-    await expect.poll(() => suspended(skein, "reminder"), patient).toHaveLength(campaigns.length);
-    await expect.poll(() => suspended(skein, "campaign"), patient).toHaveLength(3);
-    await expectNoMailRunning(skein);
+    await expect
+      .poll(() => suspended(site.skein, "reminder"), patient)
+      .toHaveLength(campaigns.length);
+    await expect.poll(() => suspended(site.skein, "campaign"), patient).toHaveLength(3);
+    await expectNoMailRunning(site.skein);
 
     await site.upgrade();
     await site.startWorker({ isApp: true });
     for (const { id, stop, isBroken } of campaigns) {
-      if (stop === "suspended") await skein.job("campaign", id).send("approved");
-      if (isBroken) await expect(skein.job("campaign", id).result()).rejects.toThrow("has failed");
+      if (stop === "suspended") await site.jobs.job("campaign", id).send("approved");
+      if (isBroken)
+        await expect(site.jobs.job("campaign", id).result()).rejects.toThrow("has failed");
     }
     await site.repair();
-    await skein.job("campaign", "by-id").retry();
-    expect(await skein.queue("default").retry({ task: "campaign" })).toMatchObject({ done: 2 });
+    await site.jobs.job("campaign", "by-id").retry();
+    expect(await site.jobs.queue("default").retry({ task: "campaign" })).toMatchObject({ done: 2 });
     // The failure of a parent has cancelled its reminder, which the retry continues.
-    await expect.poll(() => suspended(skein, "reminder"), patient).toHaveLength(campaigns.length);
-    for (const { id } of await suspended(skein, "reminder"))
-      await skein.client.sendEvent(id, "due", { value: true });
+    await expect
+      .poll(() => suspended(site.skein, "reminder"), patient)
+      .toHaveLength(campaigns.length);
+    for (const { id } of await suspended(site.skein, "reminder"))
+      await site.skein.client.sendEvent(id, "due", { value: true });
 
     for (const { id } of campaigns) {
-      expect(await skein.job("campaign", id).result({ timeout: "1m" }), id).toEqual({
+      expect(await site.jobs.job("campaign", id).result({ timeout: "1m" }), id).toEqual({
         sent,
         reminder: { hasSameKey: true },
         hasSameKey: true,
@@ -67,51 +74,48 @@ test.for(["0.7.0", "0.8.0", "0.9.0"] as const)(
   "a bulk retry does not repeat the children of a workflow that failed on %s",
   async (release) => {
     await using site = await siteOf(release);
-    await using skein = await site.cluster.connect();
     await site.startWorker({ isApp: true });
     const input = { folder: site.folder, id: "failed", isBroken: true };
-    await skein.enqueue("campaign", input, { id: "failed" });
-    await expect(skein.job("campaign", "failed").result()).rejects.toThrow("has failed");
+    await site.jobs.enqueue("campaign", input, { id: "failed" });
+    await expect(site.jobs.job("campaign", "failed").result()).rejects.toThrow("has failed");
 
     await site.upgrade();
-    expect(await skein.queue("default").retry({ task: "campaign" })).toMatchObject({
+    expect(await site.jobs.queue("default").retry({ task: "campaign" })).toMatchObject({
       done: 0,
       refused: [{ message: expect.stringContaining("cannot reuse its child") }],
     });
   },
 );
 
-test.for(since("0.10.0"))(
+test.for(releasesSince("0.10.0"))(
   "a bulk retry reuses the children of a workflow that failed on %s",
   async (release) => {
     await using site = await siteOf(release);
-    await using skein = await site.cluster.connect();
     await site.startWorker({ isApp: true });
     const input = { folder: site.folder, id: "failed", stop: "suspended", isBroken: true };
-    await skein.enqueue("campaign", input, { id: "failed" });
-    const job = skein.job("campaign", "failed");
-    await expect.poll(() => suspended(skein, "reminder"), patient).toHaveLength(1);
+    await site.jobs.enqueue("campaign", input, { id: "failed" });
+    const job = site.jobs.job("campaign", "failed");
+    await expect.poll(() => suspended(site.skein, "reminder"), patient).toHaveLength(1);
     await job.send("approved");
     await expect(job.result()).rejects.toThrow("has failed");
 
     await site.upgrade();
     await site.repair();
     await site.startWorker({ isApp: true });
-    expect(await skein.queue("default").retry({ task: "campaign" })).toMatchObject({ done: 1 });
-    await expect.poll(() => suspended(skein, "reminder"), patient).toHaveLength(1);
-    for (const { id } of await suspended(skein, "reminder"))
-      await skein.client.sendEvent(id, "due", { value: true });
+    expect(await site.jobs.queue("default").retry({ task: "campaign" })).toMatchObject({ done: 1 });
+    await expect.poll(() => suspended(site.skein, "reminder"), patient).toHaveLength(1);
+    for (const { id } of await suspended(site.skein, "reminder"))
+      await site.skein.client.sendEvent(id, "due", { value: true });
     expect(await job.result({ timeout: "1m" })).toMatchObject({ sent });
     expect(await site.ledger()).toEqual(linesOf([input], [...sent, "sue", "draft"]));
   },
 );
 
-test.for(since("0.6.0"))(
+test.for(releasesSince("0.6.0"))(
   "a submitted function of %s keeps its children in its next attempt, and when it is retried",
   async (release) => {
     await using site = await siteOf(release);
     const { cluster, folder } = site;
-    await using skein = await cluster.connect();
     await site.startWorker({ isApp: false });
     const batches = [{ id: "restarted" }, { id: "retried", isBroken: true }];
     const [restarted = "", retried = ""] = await Promise.all(
@@ -119,14 +123,14 @@ test.for(since("0.6.0"))(
     );
     const expected = linesOf(batches, sent);
     await expect.poll(site.ledger, patient).toEqual(expected);
-    await expectNoMailRunning(skein);
+    await expectNoMailRunning(site.skein);
 
     await site.upgrade();
     await site.startWorker({ isApp: false });
-    expect(await skein.job(restarted).results()).toEqual([sent]);
-    await expect(skein.job(retried).results()).rejects.toThrow("has failed");
+    expect(await site.skein.job(restarted).results()).toEqual([sent]);
+    await expect(site.skein.job(retried).results()).rejects.toThrow("has failed");
     await site.repair();
-    expect(await (await skein.job(retried).retry()).results()).toEqual([sent]);
+    expect(await (await site.skein.job(retried).retry()).results()).toEqual([sent]);
     expect(await site.ledger()).toEqual(expected);
     expect(cluster.errors).toEqual([]);
   },

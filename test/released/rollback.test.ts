@@ -4,6 +4,7 @@ import { execFile } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { createProducer } from "skein/producer";
 import { afterAll, expect, test } from "vitest";
 import { lowestLevelCap } from "../../src/core/masters/feature-level.ts";
 import { version } from "../../src/lib/version.ts";
@@ -62,6 +63,7 @@ test.for(["SQLite", "PostgreSQL (needs PostgreSQL)"])(
       env: () => ({ SKEIN_FEATURE_LEVEL: stage.cap, SKEIN_SNAPSHOT_BATCHES: "20" }),
     });
     await using skein = await cluster.connect();
+    const jobs = createProducer({ skein });
     const ledger = join(cluster.dir, "ledger");
     const token = await cluster.appToken("travel");
     const env = { LEDGER: ledger, SKEIN_URL: cluster.url, SKEIN_TOKEN: token };
@@ -86,12 +88,12 @@ test.for(["SQLite", "PostgreSQL (needs PostgreSQL)"])(
       await deploy(n + 1, apps[n] ?? stage, derived || env);
       // The next master then depends on a snapshot or a cluster checkpoint that this one has written.
       const trimmed = async () => {
-        await skein.enqueue("measure", "", { delay: "1d" });
+        await jobs.enqueue("measure", "", { delay: "1d" });
         return (await skein.client.status()).journal.trimmed;
       };
       await expect.poll(trimmed, patient).toBeGreaterThan(status.journal.index);
       if (!postgres) continue;
-      if (n > 0) expect(await skein.job("measure", `row-${n - 1}`).result()).toBe(300_000 + n - 1);
+      if (n > 0) expect(await jobs.job("measure", `row-${n - 1}`).result()).toBe(300_000 + n - 1);
       await enqueue(300_000 + n, `row-${n}`);
     }
     expectEffects(ledger, apps);

@@ -3,6 +3,7 @@
 import { copyFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Skein, StoredFile } from "skein";
+import { createProducer } from "skein/producer";
 import { expect } from "vitest";
 import type { ProcessCluster } from "../processes/process-cluster.ts";
 import { linkSkein } from "../tools/frameworks.ts";
@@ -21,9 +22,10 @@ export async function startShopWorker(cluster: ProcessCluster): Promise<void> {
 /** Checks all that both engines hold, and finishes the work that was left. It needs a worker with the app. */
 export async function expectShopToContinue(cluster: ProcessCluster): Promise<void> {
   await using skein = await cluster.connect();
+  const jobs = createProducer({ skein });
   await expectStoredData(skein);
 
-  const order = skein.job("order", "7");
+  const order = jobs.job("order", "7");
   expect((await order.view()).suspended?.waits).toMatchObject([{ name: "paid", kind: "event" }]);
   expect(await order.send("paid", { sum: 42 })).toBe("accepted");
   expect(await order.result()).toBe("old|old|60000|old hello buyer 7|42|new");
@@ -32,13 +34,13 @@ export async function expectShopToContinue(cluster: ProcessCluster): Promise<voi
   expect(reserve?.tries).toMatchObject([{ attempt: 1 }]);
   expect(reserve?.tries?.[0]).not.toHaveProperty("runMs");
 
-  const charge = skein.job("charge", "c1");
+  const charge = jobs.job("charge", "c1");
   await expect(charge.result()).rejects.toThrow("declined");
   await charge.retry();
   expect(await charge.result()).toBe("old new");
 
   // `greet` cannot read this input. The hook's task returns the id of the job that has failed.
-  await skein.enqueue("greet", null, { id: "broken", retry: { attempts: 1 } });
+  await jobs.enqueue("greet", null, { id: "broken", retry: { attempts: 1 } });
   const noted = async () => {
     const { items } = await skein.client.jobs({ filter: "task:noted state:succeeded" });
     return (await Promise.all(items.map(({ id }) => skein.job(id).results()))).flat();
@@ -48,14 +50,15 @@ export async function expectShopToContinue(cluster: ProcessCluster): Promise<voi
 
 async function expectStoredData(skein: Skein): Promise<void> {
   const { client } = skein;
-  const greeting = await skein.job("greet", "g1").view();
-  const repeat = await skein.enqueue("greet", { name: "again" }, { id: "g1" });
+  const jobs = createProducer({ skein });
+  const greeting = await jobs.job("greet", "g1").view();
+  const repeat = await jobs.enqueue("greet", { name: "again" }, { id: "g1" });
   expect(repeat).toMatchObject({ jobId: greeting.id, created: false, state: "succeeded" });
-  expect(await skein.job("greet", "g1").result()).toBe("old hello Zoë");
+  expect(await jobs.job("greet", "g1").result()).toBe("old hello Zoë");
   expect((await client.jobLogs(greeting.id)).items).toMatchObject([{ text: "greeting Zoë" }]);
 
   const dayMs = 86_400_000;
-  const { state, created, due = "" } = await skein.job("greet", "later").view();
+  const { state, created, due = "" } = await jobs.job("greet", "later").view();
   expect(state).toBe("waiting");
   expect((Date.parse(due) - Date.parse(created)) / dayMs).toBeCloseTo(1_800, 3);
 

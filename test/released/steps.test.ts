@@ -3,6 +3,7 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { createProducer } from "skein/producer";
 import { expect, test } from "vitest";
 import { version as today } from "../../src/lib/version.ts";
 import { cli, endProcess, ProcessCluster } from "../processes/process-cluster.ts";
@@ -75,6 +76,7 @@ test.for(mixes)(
     const options = { workers: 0, cpus: 4, cli: () => (starting === old ? installed.cli : cli) };
     await using cluster = await ProcessCluster.start(options);
     await using skein = await cluster.connect();
+    const jobs = createProducer({ skein });
     expect(await skein.client.version()).toMatchObject({ version: master });
     await linkSkein(cluster.dir);
     const startWorker = async (id: string, version: string) => {
@@ -91,8 +93,8 @@ test.for(mixes)(
     const flows = await Promise.all(
       [1, 10].map(async (perSlot) => {
         const ledger = join(cluster.dir, `ledger-${perSlot}`);
-        const { id } = await skein.enqueue("order", { ledger }, { perSlot });
-        return { ledger, job: skein.job("order", id) };
+        const { id } = await jobs.enqueue("order", { ledger }, { perSlot });
+        return { ledger, job: jobs.job("order", id) };
       }),
     );
     for (const { job } of flows) {

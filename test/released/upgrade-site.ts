@@ -4,6 +4,9 @@ import { execFile } from "node:child_process";
 import { copyFile, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import type { Skein } from "skein";
+import { createProducer, type Producer } from "skein/producer";
+import { expect } from "vitest";
 import { cli, ProcessCluster } from "../processes/process-cluster.ts";
 import { linkSkein } from "../tools/frameworks.ts";
 import { installRelease, type Release } from "./releases.ts";
@@ -14,6 +17,10 @@ export async function startUpgradeSite(release: Release, appFile: string) {
   let now = { cli: installed.cli, project: installed.project };
   const cluster = await ProcessCluster.start({ workers: 0, cpus: 4, cli: () => now.cli });
   const folder = cluster.dir;
+  // Today's SDK refuses an older master. A release's own connection has the methods of a producer.
+  const sdk = await import(join(installed.folder, "dist", "sdk", "index.js"));
+  let skein: Skein = await sdk.connect({ url: cluster.url, token: cluster.token });
+  let jobs = skein as unknown as Producer;
   await linkSkein(folder);
   await writeFile(join(folder, "ledger"), "");
   for (const project of [installed.project, folder])
@@ -21,12 +28,19 @@ export async function startUpgradeSite(release: Release, appFile: string) {
   return {
     cluster,
     folder,
+    get skein() {
+      return skein;
+    },
+    get jobs() {
+      return jobs;
+    },
     ledger: async () =>
       (await readFile(join(folder, "ledger"), "utf8")).trimEnd().split("\n").toSorted(),
     async startWorker({ isApp }: { isApp: boolean }) {
       const app = ["--app", join(now.project, "app.mjs"), "--app-dir", now.project];
       cluster.startWorker("w1", isApp ? app : []);
-      await cluster.workersActive(1);
+      const workers = async () => (await skein.client.workers()).items;
+      await expect.poll(workers).toMatchObject([{ state: "active", connected: true }]);
     },
     async submitBatch(input: object) {
       const script = `import { connect } from "skein";
@@ -40,13 +54,17 @@ export async function startUpgradeSite(release: Release, appFile: string) {
       return (await run).stdout.trim();
     },
     async upgrade() {
+      await skein.close();
       await cluster.killAll();
       now = { cli, project: folder };
       await cluster.startMaster();
+      skein = await cluster.connect();
+      jobs = createProducer({ skein });
       await writeFile(join(folder, "upgraded"), "");
     },
     repair: () => writeFile(join(folder, "repaired"), ""),
     async [Symbol.asyncDispose]() {
+      await skein.close();
       await cluster[Symbol.asyncDispose]();
       installed[Symbol.dispose]();
     },

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import pg from "pg";
 import type { Skein } from "skein";
+import { createProducer } from "skein/producer";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createProducer } from "skein/producer";
 import { Closer } from "../../../src/lib/closer.ts";
@@ -160,7 +161,9 @@ describe.skipIf(!hasPostgres())("a dump of PostgreSQL (needs PostgreSQL)", () =>
       await using cluster = await ProcessCluster.start({ workers: 0, ...options });
       await using skein = await cluster.connect();
       await expectDumpToContinue(release, cluster, server);
-      expect(await skein.job(task, "row").result({ timeout: "1m" })).toBe(result);
+      expect(await createProducer({ skein }).job(task, "row").result({ timeout: "1m" })).toBe(
+        result,
+      );
     },
   );
 
@@ -178,7 +181,7 @@ describe.skipIf(!hasPostgres())("a dump of PostgreSQL (needs PostgreSQL)", () =>
     await using cluster = await ProcessCluster.start({ workers: 0, ...options });
     await using skein = await cluster.connect();
     await expectDumpToContinue("0.11.0", cluster, server);
-    expect(await skein.job("label", "row").view()).toMatchObject({
+    expect(await createProducer({ skein }).job("label", "row").view()).toMatchObject({
       state: "waiting",
       by: ":outbox",
     });
