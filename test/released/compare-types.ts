@@ -1,45 +1,19 @@
-// Compares every exported type of a release with today's, in both directions. The programs cover the classes.
+// Compares every exported type of a release with today's. The programs cover the classes.
 
 import { readFileSync } from "node:fs";
 import { mkdir, symlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { expect } from "vitest";
 import { projectOf } from "../tools/document-programs.ts";
+import type { Break } from "./breaks.ts";
 import { entryPointsOf, installRelease, publicTypesOf, type Release } from "./releases.ts";
+
+type Cut = NonNullable<Break["declaration"]>;
 
 const root = join(import.meta.dirname, "..", "..");
 
-/** The breaks that could not be mended. docs/reference/compatibility.md lists them. Do not add one. */
-const known: Record<Release, readonly string[]> = {
-  "0.1.0": [
-    // `concurrency.limit` may be absent, and `onFailure` may be "ask".
-    ...[
-      "use defineCommand",
-      "use defineTask",
-      "use isTask",
-      "use loadTasks",
-      "read CommandOptions",
-    ],
-    ...[
-      "read Task",
-      "read TaskOptions",
-      "read TaskPolicy",
-      "read MapOptions",
-      "read SubmitOptions",
-    ],
-    // There are more kinds of events.
-    ...["use createClient", "read Client", "read ClusterEvent", "write ClusterEventData"],
-    // An input may be a promise, and `workers` may be a list.
-    ...["read MapInputs", "read TestClusterOptions"],
-  ],
-  // A `run` of that release may insist on the members that `TaskContext` gained after 0.1.0.
-  "0.6.0": ["write TaskOptions"],
-  "0.7.0": [],
-  "0.8.0": [],
-  "0.9.0": [],
-  "0.10.0": [],
-  "0.11.0": [],
-};
+/** Programs write the types with these names. They only read the others, which may therefore gain members. */
+const written = /(Options|Input|Policy|Needs|Retry|Timeouts|Concurrency|Selection|Settings)$/;
 
 /** The arguments of the generic types, unless they are one object. */
 const typeArguments: Readonly<Record<string, string>> = {
@@ -65,15 +39,17 @@ const plainAppTypes = `import type { JobToEnqueue, NamedJob } from "../client/na
   export type InputAnd<Input, Options> = [input: Input, options?: Options];
   export type JobOf<App> = JobToEnqueue<string, App>;`;
 
-export async function expectTypesToHold(release: Release): Promise<void> {
+/** Returns the uses that no longer compile, such as "read JobView", with the compiler's output. */
+export async function brokenTypes(release: Release, cuts: readonly Cut[]) {
   using installed = installRelease(release);
-  const entryPoints = [...entryPointsOf(installed.folder)];
+  const entryPoints = [...entryPointsOf(installed.folder)].filter(([name]) => name !== "./journal");
   expect([...entryPointsOf(root)]).toEqual(expect.arrayContaining(entryPoints));
   const paths = entryPoints.map(([, path]) => path);
-  const then = declarationsOf(installed.folder);
+  const then = withCuts(declarationsOf(installed.folder), cuts);
   const checks = paths.flatMap((path) => checksOf(path, then));
+  expect(checks.length).toBeGreaterThan(200);
   const imports = paths.flatMap((path) =>
-    ["then", "now", "thenFull", "nowFull"].map(
+    ["then", "now"].map(
       (age) =>
         `import type * as ${age}_${identifierOf(path)} from "./${age}/${path.replace(".d.ts", ".js")}";`,
     ),
@@ -81,46 +57,27 @@ export async function expectTypesToHold(release: Release): Promise<void> {
   const text = [...checks.map(({ line }) => line), ...imports].join("\n");
   await using project = await projectOf(new Map([["checks.ts", text]]));
   await symlink(join(root, "node_modules", "zod"), join(project.folder, "node_modules", "zod"));
-  const ages = new Map([
-    ["then", then],
-    ["now", declarationsOf(root)],
-  ]);
-  for (const [age, files] of ages) {
-    await write(join(project.folder, age), files);
-    const full = new Map(files).set("protocol/added.d.ts", asRead(then));
-    // `Required` would also require the members that a program of the release cannot know.
-    for (const [path, text] of full)
-      full.set(path, text.replace("Required<TaskContext<unknown>>", "TaskContext<unknown>"));
-    await write(join(project.folder, `${age}Full`), full);
-  }
+  await write(join(project.folder, "then"), then);
+  await write(join(project.folder, "now"), declarationsOf(root));
 
-  const said = await project.compile();
-  expect(said.match(/^(?!checks\.ts| |$).*/gm)).toBeNull();
-  const lines = [...said.matchAll(/^checks\.ts\((\d+),/gm)].map(([, line]) => Number(line));
-  expect(checks.length).toBeGreaterThan(200);
-  expect(new Set(lines.map((line) => checks[line - 1]?.name)), said).toEqual(
-    new Set(known[release]),
-  );
+  const output = await project.compile();
+  expect(output.match(/^(?!checks\.ts| |$).*/gm)).toBeNull();
+  const lines = [...output.matchAll(/^checks\.ts\((\d+),/gm)].map(([, line]) => Number(line));
+  return { output, broken: [...new Set(lines.map((line) => checks[line - 1]?.name))] };
 }
 
-/** A program reads the added members that its release has as if they were required. It knows no others. */
-function asRead(release: ReadonlyMap<string, string>): string {
-  const namesIn = (text: string) => {
-    const members = [...text.matchAll(/^ +(?:readonly )?(\w+)[?:(<]/gm)];
-    return [...new Set(members.map(([, name]) => `"${name}"`))].join(" | ") || "never";
-  };
-  // The context has gained members whose names a release uses for other things, such as `name` and `step`.
-  const context = release.get("sdk/task-context.d.ts") ?? release.get("sdk/task.d.ts");
-  const steps = release.get("sdk/step-context.d.ts");
-  return `type Known<T> = "lastCheckpoint" extends keyof T
-      ? ${namesIn([context, steps].join(""))}
-      : ${namesIn([...release.values()].join(""))};
-    export type Added<T> = Partial<Omit<T, Known<T>>> & Pick<T, keyof T & Known<T>>;
-    export type AddedList<T> = T;`;
+function withCuts(files: Map<string, string>, cuts: readonly Cut[]) {
+  for (const [path, text] of cuts) {
+    expect(files.get(path), path).toMatch(text);
+    files.set(path, files.get(path)?.replace(text, "") ?? "");
+  }
+  // In 0.11.0, these types let a mock omit members that a program could read without a check.
+  const always = "export type Added<T> = T; export type AddedList<T> = T;";
+  return files.set("protocol/added.d.ts", always);
 }
 
 /** The declarations that the entry points reach, by path. */
-function declarationsOf(folder: string): ReadonlyMap<string, string> {
+function declarationsOf(folder: string): Map<string, string> {
   const read = (path: string) => readFileSync(join(folder, "dist", path), "utf8");
   const files = new Map(publicTypesOf(folder).map((path) => [path, comparable(read(path))]));
   return files.set("producer/app-types.d.ts", plainAppTypes);
@@ -159,14 +116,13 @@ function checksOf(path: string, files: ReadonlyMap<string, string>) {
         line: `{ const _: ${to} = null! as ${from}; }`,
       });
       const valueIn = (age: string) => `typeof ${age}_${entry}.${name}`;
-      if (!isType) return [check("use", valueIn("nowFull"), valueIn("thenFull"))];
+      if (!isType) return [check("use", valueIn("now"), valueIn("then"))];
       const given = `<${typeArguments[name] ?? "{ a: number[] }"}>`;
       const type = isGeneric(name, path, files) ? name + given : name;
       const typeIn = (age: string) => `${age}_${entry}.${type}`;
-      return [
-        check("read", typeIn("nowFull"), typeIn("thenFull")),
-        check("write", typeIn("then"), typeIn("now")),
-      ];
+      return written.test(name)
+        ? [check("write", typeIn("then"), typeIn("now"))]
+        : [check("read", typeIn("now"), typeIn("then"))];
     }),
   );
 }
@@ -177,7 +133,8 @@ function isGeneric(name: string, path: string, files: ReadonlyMap<string, string
   const reexport = new RegExp(`export type \\{[^}]*\\b${name}\\b[^}]*\\} from "(.+)\\.[jt]s"`);
   const [, from] = reexport.exec(text) ?? [];
   if (from !== undefined) return isGeneric(name, join(dirname(path), `${from}.d.ts`), files);
-  return new RegExp(`export (interface|type) ${name}<`).test(text);
+  // A parameter with a default needs no argument.
+  return new RegExp(`export (interface|type) ${name}<(?![^,>]* = )`).test(text);
 }
 
 async function write(folder: string, files: ReadonlyMap<string, string>): Promise<void> {

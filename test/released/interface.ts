@@ -5,16 +5,16 @@ import { fakeIo } from "../../src/cli/fakes.fixture.ts";
 type Json = Readonly<Record<string, unknown>>;
 
 export interface Interface {
-  /** The available commands, flags, codes, routes and fields. Later versions must keep every line. */
+  /** The available commands, flags, codes, routes and fields. The next version must keep every line. */
   readonly offers: readonly string[];
-  /** The required parameters and fields. Later versions must not add any to existing routes. */
+  /** The required parameters and fields. It must not add any to existing routes. */
   readonly asks: readonly string[];
 }
 
 /** Imports the module with this name from a layer of some version. */
 type Load = (layer: string, name: string) => Promise<unknown>;
 
-/** What `interfaceOf` needs. It has been the same in every version. */
+/** What `interfaceOf` needs. It is the same in both versions. */
 type Modules = typeof import("../../src/cli/invocation/cli.ts") &
   typeof import("../../src/cli/program.ts") &
   typeof import("../../src/cli/process/exit-codes.ts") &

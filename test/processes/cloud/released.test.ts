@@ -3,7 +3,6 @@
 import { join } from "node:path";
 import pg from "pg";
 import type { Skein } from "skein";
-import { createProducer } from "skein/producer";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createProducer } from "skein/producer";
 import { Closer } from "../../../src/lib/closer.ts";

@@ -9,7 +9,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { run } from "../../src/cli/fakes.fixture.ts";
 import { createClient } from "../../src/client/index.ts";
 import { createProducer } from "../../src/producer/index.ts";
-import { earlierReleases, installRelease, previousRelease, type Release } from "./releases.ts";
+import { installRelease, previousRelease, releases, type Release } from "./releases.ts";
 
 async function masterOf(release: Release) {
   const installed = installRelease(release);
@@ -33,7 +33,7 @@ function spyOnRequests(): () => string[] {
   return () => spy.mock.calls.map(([url]) => new URL(new Request(url).url).pathname);
 }
 
-test.for(earlierReleases)("a master of %s is refused with the step to take", async (release) => {
+test.for(releases.slice(0, -1))("a master of %s is refused with the step to take", async (release) => {
   const { url, token } = await masterOf(release);
   const message = `The master at ${url} runs Skein ${release}, but this client needs ${previousRelease} or later.`;
   const refusal = {
