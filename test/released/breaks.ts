@@ -7,8 +7,8 @@ export interface Break {
   readonly offers?: RegExp;
   /** The uses of types that no longer compile, as compare-types.ts names them. */
   readonly types?: readonly string[];
-  /** What to cut from a file of the release's declarations. It would break every type that contains it, and so hide other changes. */
-  readonly declaration?: readonly [path: string, text: RegExp];
+  /** What to replace in a file of the release's declarations. It would otherwise break every type that contains it, and so hide other changes. */
+  readonly declaration?: readonly [path: string, text: RegExp, by?: string];
 }
 
 const ofSkein = (start: string) => ["sdk/skein.d.ts", new RegExp(`^ +${start}.*`, "m")] as const;
@@ -38,6 +38,15 @@ export const breaks: readonly Break[] = [
   { name: "skein.job(task, id)", declaration: ofSkein("job<.*\\(task") },
   { name: "skein.payload()", declaration: ofSkein("payload\\(") },
   { name: "ProducerOptions", declaration: ["producer/producer.d.ts", /readonly skein\?.*/] },
+  { name: "DefinedPolicy", declaration: ["sdk/task.d.ts", /(?<=readonly policy:).*/, "any;"] },
+  {
+    name: "CommandResult",
+    declaration: [
+      "sdk/values/types.d.ts",
+      /(?<=type BothSides =).*/,
+      "Readonly<Record<string, StoredFile>>;",
+    ],
+  },
 
   { name: "BufferJson", types: ["read BufferJson"] },
   { name: "EventName", types: ["read EventName"] },

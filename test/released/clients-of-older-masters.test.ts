@@ -33,34 +33,37 @@ function spyOnRequests(): () => string[] {
   return () => spy.mock.calls.map(([url]) => new URL(new Request(url).url).pathname);
 }
 
-test.for(releases.slice(0, -1))("a master of %s is refused with the step to take", async (release) => {
-  const { url, token } = await masterOf(release);
-  const message = `The master at ${url} runs Skein ${release}, but this client needs ${previousRelease} or later.`;
-  const refusal = {
-    code: "not_yet",
-    message,
-    hint: expect.stringContaining("Upgrade the masters"),
-  };
-  const sent = spyOnRequests();
+test.for(releases.slice(0, -1))(
+  "a master of %s is refused with the step to take",
+  async (release) => {
+    const { url, token } = await masterOf(release);
+    const message = `The master at ${url} runs Skein ${release}, but this client needs ${previousRelease} or later.`;
+    const refusal = {
+      code: "not_yet",
+      message,
+      hint: expect.stringContaining("Upgrade the masters"),
+    };
+    const sent = spyOnRequests();
 
-  const client = createClient({ masters: [url], token });
-  await expect(client.jobs({})).rejects.toMatchObject(refusal);
-  await expect(client.setQueue("mail", { paused: true })).rejects.toMatchObject(refusal);
-  expect(sent()).toEqual(["/v1/jobs", "/v1/version", "/v1/version"]);
-  expect(await client.version()).toMatchObject({ version: release });
+    const client = createClient({ masters: [url], token });
+    await expect(client.jobs({})).rejects.toMatchObject(refusal);
+    await expect(client.setQueue("mail", { paused: true })).rejects.toMatchObject(refusal);
+    expect(sent()).toEqual(["/v1/jobs", "/v1/version", "/v1/version"]);
+    expect(await client.version()).toMatchObject({ version: release });
 
-  const change = createClient({ masters: [url], token }).setQueue("mail", { paused: true });
-  await expect(change).rejects.toThrow(`${message} The request may have taken effect.`);
-  await expect(createProducer({ url, token }).enqueue("mail")).rejects.toThrow(message);
+    const change = createClient({ masters: [url], token }).setQueue("mail", { paused: true });
+    await expect(change).rejects.toThrow(`${message} The request may have taken effect.`);
+    await expect(createProducer({ url, token }).enqueue("mail")).rejects.toThrow(message);
 
-  const env = { SKEIN_URL: url, SKEIN_TOKEN: token };
-  for (const line of ["status", "status --at 1s", "job list", "events -f"]) {
-    const stderr = expect.stringContaining(`runs Skein ${release}`);
-    expect(await run(line, { env }), line).toMatchObject({ code: 5, stdout: "", stderr });
-  }
-  const stdout = expect.stringContaining(release);
-  expect(await run("version", { env })).toMatchObject({ code: 0, stdout });
-});
+    const env = { SKEIN_URL: url, SKEIN_TOKEN: token };
+    for (const line of ["status", "status --at 1s", "job list", "events -f"]) {
+      const stderr = expect.stringContaining(`runs Skein ${release}`);
+      expect(await run(line, { env }), line).toMatchObject({ code: 5, stdout: "", stderr });
+    }
+    const stdout = expect.stringContaining(release);
+    expect(await run("version", { env })).toMatchObject({ code: 0, stdout });
+  },
+);
 
 test("a master of the previous release is asked for its version once", async () => {
   const { url, token } = await masterOf(previousRelease);

@@ -8,7 +8,7 @@ import { projectOf } from "../tools/document-programs.ts";
 import type { Break } from "./breaks.ts";
 import { entryPointsOf, installRelease, publicTypesOf, type Release } from "./releases.ts";
 
-type Cut = NonNullable<Break["declaration"]>;
+type Edit = NonNullable<Break["declaration"]>;
 
 const root = join(import.meta.dirname, "..", "..");
 
@@ -40,12 +40,12 @@ const plainAppTypes = `import type { JobToEnqueue, NamedJob } from "../client/na
   export type JobOf<App> = JobToEnqueue<string, App>;`;
 
 /** Returns the uses that no longer compile, such as "read JobView", with the compiler's output. */
-export async function brokenTypes(release: Release, cuts: readonly Cut[]) {
+export async function brokenTypes(release: Release, edits: readonly Edit[]) {
   using installed = installRelease(release);
   const entryPoints = [...entryPointsOf(installed.folder)].filter(([name]) => name !== "./journal");
   expect([...entryPointsOf(root)]).toEqual(expect.arrayContaining(entryPoints));
   const paths = entryPoints.map(([, path]) => path);
-  const then = withCuts(declarationsOf(installed.folder), cuts);
+  const then = withEdits(declarationsOf(installed.folder), edits);
   const checks = paths.flatMap((path) => checksOf(path, then));
   expect(checks.length).toBeGreaterThan(200);
   const imports = paths.flatMap((path) =>
@@ -66,10 +66,10 @@ export async function brokenTypes(release: Release, cuts: readonly Cut[]) {
   return { output, broken: [...new Set(lines.map((line) => checks[line - 1]?.name))] };
 }
 
-function withCuts(files: Map<string, string>, cuts: readonly Cut[]) {
-  for (const [path, text] of cuts) {
+function withEdits(files: Map<string, string>, edits: readonly Edit[]) {
+  for (const [path, text, by = ""] of edits) {
     expect(files.get(path), path).toMatch(text);
-    files.set(path, files.get(path)?.replace(text, "") ?? "");
+    files.set(path, files.get(path)?.replace(text, by) ?? "");
   }
   // In 0.11.0, these types let a mock omit members that a program could read without a check.
   const always = "export type Added<T> = T; export type AddedList<T> = T;";

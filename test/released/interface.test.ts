@@ -34,8 +34,8 @@ test(`every command, flag, exit code, route and field of ${previousRelease} is t
 });
 
 test(`a program can use the types of ${previousRelease} as it did`, async () => {
-  const cuts = breaks.flatMap(({ declaration }) => (declaration ? [declaration] : []));
-  const { broken, output } = await brokenTypes(previousRelease, cuts);
+  const edits = breaks.flatMap(({ declaration }) => (declaration ? [declaration] : []));
+  const { broken, output } = await brokenTypes(previousRelease, edits);
   expect(new Set(broken), output).toEqual(new Set(breaks.flatMap(({ types }) => types ?? [])));
 });
 

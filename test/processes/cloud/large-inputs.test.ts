@@ -100,7 +100,9 @@ test.for([
     const input = largest();
     await run(["enqueue", "fails", "-"], env, JSON.stringify(input));
     for (const id of ["hook", "undo"])
-      await expect.poll(() => createProducer({ skein }).job("digest", id).result()).toBe(digestOf(input));
+      await expect
+        .poll(() => createProducer({ skein }).job("digest", id).result())
+        .toBe(digestOf(input));
 
     const statusFor = async (token: string) => {
       const url = `${cluster.url}/v1/payloads/${digestOf(JSON.stringify(input))}`;
