@@ -7,6 +7,7 @@ import type { AttemptName } from "../../../src/core/flows/flow.ts";
 import { isSuspended } from "../../../src/core/steps/steps.ts";
 import { endReason, endReasons } from "../../../src/protocol/model.ts";
 import {
+  isOfBackoff,
   isWaitType,
   type EventOutcome,
   type StepRecord,
@@ -45,7 +46,13 @@ interface Flow {
 const forgottenTypes: readonly StepRecord["type"][] = ["failed", "reset", "woken", "child"];
 
 /** A name may have several of these. */
-const repeatedTypes: readonly StepRecord["type"][] = ["failed", "began", "woken", "skipped"];
+const repeatedTypes: readonly StepRecord["type"][] = [
+  "failed",
+  "began",
+  "dropped",
+  "woken",
+  "skipped",
+];
 
 function slotOf({ type }: StepRecord): string {
   if (type === "value" || type === "error") return "step";
@@ -154,12 +161,14 @@ export class StepChecker {
     const { records, attempts } = flow;
     const { type, name, value } = record;
     const n = records.size + 1;
-    const key = `${slotOf(record)} ${name}${repeatedTypes.includes(type) ? ` ${n}` : ""}`;
+    const isRepeated = repeatedTypes.includes(type) || isOfBackoff(record);
+    const key = `${slotOf(record)} ${name}${isRepeated ? ` ${n}` : ""}`;
     this.#check(!records.has(key), `Q2: job ${job} records "${key}" twice`);
     const leftMs = Math.min(Number(value) - wall, record.call?.waitMs ?? Infinity);
     records.set(key, { ...record, n, attempts, dueTime: time + leftMs });
     const begun = records.get(`begun ${name}`);
     if (type !== "event" && type !== "over") return;
+    if (isOfBackoff(record)) return this.#backoffEnded(job, name);
     const isBoth = records.has(`event ${name}`) && records.has(`over ${name}`);
     this.#check(!isBoth, `Q4: job ${job} gets both the event ${name} and its timeout`);
     this.#check(
@@ -174,6 +183,19 @@ export class StepChecker {
     if (value === "wait") counts.timeouts++;
   }
 
+  /** The end of a step's backoff is no progress, so it resets no failures (Q23). */
+  #backoffEnded(job: number, step: string): void {
+    const { time, wall } = this.#apps.world.checker.shadow;
+    const { records, attempts } = this.#flowOf(job);
+    // A retry copies its records before the first attempt.
+    if (attempts === 0) return;
+    const begun = [...records.values()].findLast(
+      ({ type, name }) => type === "backoff" && name === step,
+    );
+    const isDue = begun !== undefined && (time >= begun.dueTime || wall >= Number(begun.value));
+    this.#check(isDue, `Q23: the backoff of ${step} of job ${job} ends before its deadline`);
+  }
+
   /** A retry begins with all events of the job that it repeats, and with all finished steps and its keys, or neither (Q9, Q13). */
   copied(from: number, to: number, isAnew: boolean): void {
     const kept = (job: number, slot: string) =>
@@ -185,9 +207,8 @@ export class StepChecker {
     const seed = this.#flowOf(from).seed ?? jobs.get(from)?.id;
     const flow = this.#flowOf(to);
     flow.seed = shadow.jobs.get(to)?.spec.origin?.seed;
-    const keepsKeys = !isAnew;
-    this.#flowOf(from).isCopied = keepsKeys;
-    this.#check(flow.seed === (keepsKeys ? seed : undefined), `Q13: job ${to} has the wrong seed`);
+    this.#flowOf(from).isCopied = !isAnew;
+    this.#check(flow.seed === (isAnew ? undefined : seed), `Q13: job ${to} has the wrong seed`);
     this.#copies.push(() => {
       const stale = [...flow.records.values()].find(({ type }) => forgottenTypes.includes(type));
       this.#check(!stale, `Q9: job ${to} begins with a record of type ${stale?.type}`);
