@@ -19,6 +19,7 @@ import type {
   FunctionEnd,
 } from "../../../src/worker/slots/steps/step-port.ts";
 import type { StepPort, StepRequest } from "../../../src/worker/slots/steps/step-port.ts";
+import { droppedTries } from "../../../src/worker/slots/steps/step-texts.ts";
 import { StepRun } from "../../../src/worker/slots/steps/step-run.ts";
 import { partInput } from "../clients.ts";
 import type { SimInput } from "../executor.ts";
@@ -54,6 +55,8 @@ export class SimFlow {
   readonly #caller: SimCaller;
   readonly #run: StepRun;
   #submits = 0;
+  /** The calls that the function may have left behind, in a race or beside a caught error. */
+  readonly #unawaited: string[] = [];
 
   constructor(apps: SimApps, options: FlowOptions) {
     const { job, task, attempt } = options.given;
@@ -74,7 +77,7 @@ export class SimFlow {
       attemptsMax: job.attemptsMax,
       lingerMs: () => limits.stepLingerMs,
       quietMs: limits.stepQuietMs,
-      warn: (text) => apps.world.fail(`a function that keeps the rules is warned: ${text}`),
+      warn: (text) => this.#warned(text),
       onFail: (error) => apps.world.fail(`a function keeps calling after ${String(error)}`),
       onLate: (name) => this.#followUp("late", name),
       isLast: () => failures + 1 >= (job.attemptsMax ?? Infinity),
@@ -91,6 +94,12 @@ export class SimFlow {
     const kind = random.float() < 0.9 ? "idle" : "unconfirmed";
     const ms = random.float() * 10_000;
     this.#o.process.clock.after(ms, () => this.#followUp(kind, ""));
+  }
+
+  /** A step that was left behind loses its remaining tries, and the slot says so (Q23). */
+  #warned(text: string): void {
+    if (this.#unawaited.some((name) => text === droppedTries(name))) return;
+    this.#apps.world.fail(`a function that keeps the rules is warned: ${text}`);
   }
 
   #followUp(kind: FollowUp["kind"], name: string): void {
@@ -127,6 +136,7 @@ export class SimFlow {
     const stages = drawStages(input.flow ?? given.job.id, input.isChild ?? !input.flow);
     await this.#pause(this.#apps.random.float() * 50);
     for (const { acts, isRace, isCaught } of stages) {
+      if (isRace || isCaught) this.#unawaited.push(...acts.map(({ name }) => name));
       const all = acts.map((act) => this.#act(act));
       await (isRace ? Promise.race(all) : Promise.all(all)).catch((error: unknown) => {
         if (!isCaught) throw error;

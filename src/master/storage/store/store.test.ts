@@ -2,9 +2,8 @@ import { createHash } from "node:crypto";
 import { buffer } from "node:stream/consumers";
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { Cluster } from "../../../core/cluster.fixture.ts";
+import { Cluster, newestState } from "../../../core/cluster.fixture.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
-import { createState } from "../../../core/state.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { MemoryStore } from "../../../lib/objects/memory-store.fixture.ts";
@@ -21,12 +20,12 @@ const body = { size: bytes.length, chunks: [bytes] };
 /** The real store and core, with a journal in which every entry is durable at once. */
 function leader(
   place: "database" | "bucket",
-  { clock = new HandClock(), memory = new MemoryStore(), state = createState("j") } = {},
+  { clock = new HandClock(), memory = new MemoryStore(), state = newestState("j") } = {},
 ) {
   const cluster = new Cluster(state);
   const term = state.elections.length + 1;
   state.elections.push({ term, index: ++state.index, incarnation: `life${term}` });
-  Object.assign(state, { term });
+  state.term = term;
   const rows = { read: async (): Promise<string[]> => [] };
   const now = () => Object.assign(cluster, { time: clock.now() });
   const store = new Store({
@@ -98,7 +97,7 @@ test("a bucket that takes no write is not recorded, so its address can still be 
 });
 
 test("after a move, the leader counts the named payloads until the store has them", async () => {
-  const state = createState("j");
+  const state = newestState("j");
   state.payloads.set(hash, { uses: 1, freeSince: -1, bundle: false });
   state.payloads.set("blob", { uses: 1, freeSince: -1, bundle: false, copies: 2 });
   const { store, secure, pass } = leader("database", { state });
