@@ -44,7 +44,7 @@ export class SubmitGroups {
     },
     send: (group, release) => void this.#send(group, release),
   });
-  /** False once a master has shown that it is too old for groups. */
+  /** False once the route has turned out to be blocked, as by a proxy. */
   #isOffered = true;
 
   constructor(ask: AskRoute) {

@@ -109,8 +109,7 @@ function isRestricted({ versionRank, hasOnce, retries, suspects }: Job): boolean
 const splitMark = "\n+";
 const versionMark = `${splitMark}version `;
 
-/** Gangs are never split, because each is placed by itself. */
-/** No worker is excluded for `once`, but snapshots store the keys of classes, so the split remains. */
+/** No worker is excluded for `once`, but snapshots store the keys of classes. Gangs are never split. */
 function onceKey({ hasOnce, gang }: Job): string {
   return hasOnce && !gang ? `${splitMark}once` : "";
 }

@@ -81,7 +81,7 @@ describe("map", () => {
     const { master, skein } = await connected();
     const handle = await skein.map(echo, numbers(5), { queue: "film", priority: 3 });
     expect(await handle.results()).toEqual(numbers(5));
-    // This master is too old for a shared wait.
+    // This master has no route for a shared wait.
     expect(master.paths()).toEqual([
       "POST /v1/jobs",
       "POST /v1/jobs:wait?wait=25000",

@@ -28,6 +28,13 @@ try {
 }
 await skein.close();`;
 
+const submitting = (perSlot: number) => `
+import { connect } from "skein";
+import { double } from "./tasks.mjs";
+const skein = await connect();
+console.log((await skein.submit(double, 21, { perSlot: ${perSlot} })).id);
+await skein.close();`;
+
 const hosting = `
 import { defineTask } from "skein";
 import { createWorker } from "skein/worker";
@@ -88,17 +95,30 @@ test("a worker exits before it runs anything if a master of 0.11.0 is held below
   expect(existsSync(mark)).toBe(false);
 });
 
-test("a running worker of 0.10.0 runs no function after its package is upgraded under it", async () => {
-  using old = installRelease("0.10.0");
-  using client = installRelease("0.10.0");
-  await using cluster = await ProcessCluster.start({ workers: 0, cli: () => old.cli });
-  cluster.startWorker("old");
-  expect(await run(cluster, [client.cli, "run", "--", "true"])).toMatchObject({ code: 0 });
-  await rm(join(old.folder, "dist"), { recursive: true });
-  await symlink(dirname(dirname(cli)), join(old.folder, "dist"));
-  const { stdout } = await runProgram(cluster, client, mapping);
-  expect(stdout).toContain("Upgrade the masters, and restart the worker.");
-});
+test.for([1, 10])(
+  "a function waits, and uses no attempt, if the package was upgraded under a worker of 0.10.0 (perSlot %i)",
+  async (perSlot) => {
+    using old = installRelease("0.10.0");
+    using client = installRelease("0.10.0");
+    let main = old.cli;
+    await using cluster = await ProcessCluster.start({ workers: 0, cli: () => main });
+    cluster.startWorker("w1");
+    expect(await run(cluster, [client.cli, "run", "--", "true"])).toMatchObject({ code: 0 });
+    await rm(join(old.folder, "dist"), { recursive: true });
+    await symlink(dirname(dirname(cli)), join(old.folder, "dist"));
+    const job = (await runProgram(cluster, client, submitting(perSlot))).stdout.trim();
+    const attempts = async () =>
+      (await run(cluster, [client.cli, "task", "get", `${job}/0`, "--json"])).stdout;
+    await expect.poll(attempts).toContain("Upgrade the masters, and restart the worker.");
+
+    await cluster.killAll();
+    main = cli;
+    await cluster.startMaster();
+    cluster.startWorker("w1");
+    await using skein = await cluster.connect();
+    expect(await skein.job(job).results()).toEqual([42]);
+  },
+);
 
 // Stored bundles contain old clients, and those before 0.10.0 name no version. So the API serves them like any caller.
 test.each(["0.1.0", "0.10.0"] as const)(

@@ -153,7 +153,7 @@ async function resultOf(
 
 /**
  * Waits for the job's end, and reads its current state if `timeoutMs` passes first. Returns undefined if a long
- * poll is needed: the masters are too old, the job is missing, or its result is large.
+ * poll is needed: the stream is blocked, the job is missing, or its result is large.
  */
 async function fromStream(
   { wait }: Line,

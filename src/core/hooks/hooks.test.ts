@@ -367,7 +367,7 @@ describe("a webhook", () => {
     expect(cluster.jobsOf("chat").map((job) => cluster.letters(job))).toEqual(["a"]);
   });
 
-  test("does not go to a worker of an older release", () => {
+  test("does not go to a worker that lacks the hidden labels", () => {
     const cluster = new FlowCluster();
     cluster.join("old", { cpu: 1_000, memory: 999_000 });
     const settings = { on: ["job.failed"], tasks: [], by: "token", ...webhook } as const;
@@ -376,7 +376,7 @@ describe("a webhook", () => {
     cluster.end(cluster.submit(), failed);
     const job = cluster.job(2);
     expect([job.spec.task, cluster.letters(job)]).toEqual([webhookTask, "r"]);
-    expect(JSON.stringify(explain(cluster.state, job, 0, cluster.time))).toContain("too old");
+    expect(JSON.stringify(explain(cluster.state, job, 0, cluster.time))).toContain("does not support this job");
   });
 });
 

@@ -56,9 +56,9 @@ test("suspects are in the digest, and survive a snapshot", () => {
   expect(digestOf(decodeState(encodeState(cluster.state)))).not.toBe(digestOf(loaded));
 });
 
-test("a job with perSlot says that it waits for a newer worker", () => {
+test("a job with perSlot says that it waits for a worker that shares slots", () => {
   const { cluster } = sharing(200);
   cluster.worker("w1");
   const needs = { ...plainSpec.needs, required: { [sharingLabel.name]: sharingLabel.value } };
-  expect(cluster.why(cluster.submit({ spec: { perSlot: 200, needs } }))).toContain("too old");
+  expect(cluster.why(cluster.submit({ spec: { perSlot: 200, needs } }))).toContain("no label skein.sharing");
 });

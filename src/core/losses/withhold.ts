@@ -1,8 +1,8 @@
 // Keeps exposed jobs from beginning steps with `once`, and wakes them after the acknowledgement (X31).
 //
-// The leader records `withheld` in place of `started`, and the slot then treats the step like a wait. A slot of 0.10.0
-// would call the function after any successful response. So its request is refused with `archive_gone`, which ends its
-// attempt without a charge, and that end counts as a suspension. An undo whose job exists already waits in the same way.
+// The leader records `withheld` in place of `started`, and the slot then treats the step like a wait. A member of a gang
+// cannot wait. So its request is refused with `archive_gone`, which ends its attempt without a charge. An undo whose job
+// exists already waits in the same way.
 
 import { endReasons } from "../../protocol/model.ts";
 import { isStart, releaseRecord, undoWithheld, type StepAsk } from "../../protocol/model/steps.ts";

@@ -5,7 +5,7 @@ import { Cluster, plainSpec } from "../cluster.fixture.ts";
 import type { Entry } from "../entry.ts";
 import { openTurn } from "../machine.ts";
 import { emit } from "../turn.ts";
-import { featureLevels } from "./feature-level.ts";
+import { featureLevels, lowestLevelCap } from "./feature-level.ts";
 import { canRead, entryLevels, specLevel, specVersion } from "./level-table.ts";
 
 function clusterAt(level: number): Cluster {
@@ -64,6 +64,13 @@ test("some version of kindAdded can hold each field of a kind", () => {
     return typeof level === "number" && level > newest;
   });
   expect(tooNew).toEqual([]);
+});
+
+test("no field of a job needs the newest level, for which neither submits nor schedules check", () => {
+  const isNewest = ({ level }: (typeof jobFields)[keyof typeof jobFields]) =>
+    typeof level === "number" && level > lowestLevelCap;
+  const remedy = "Refuse it with checkLevel in both, cover it in entryLevel, and replace this test.";
+  expect(Object.values(jobFields).filter(isNewest), remedy).toEqual([]);
 });
 
 test("this build reads only the kinds and versions of the table", () => {

@@ -3,7 +3,7 @@
 //
 // - The waits are only in this master's memory. Their clients repeat them, so a new leader soon learns them again.
 // - A wait ends with its attempt or its job, or when its client withdraws it.
-// - A withdrawal may be lost, and older clients send none. So a cycle is at first only suspected, and counts once all
+// - A withdrawal may be lost, and the clients in old bundles send none. So a cycle is at first only suspected, and counts once all
 //   its other waits have been repeated.
 // - A wait is compared only with older ones, so each cycle has one victim.
 
@@ -22,7 +22,7 @@ import { jobsAbove } from "../../core/settling/settled.ts";
 import type { Job, State } from "../../core/state.ts";
 import { taskState } from "../../protocol/model.ts";
 
-/** Older clients name only the job. That stands for the current attempt of its first task. */
+/** The clients in old bundles name only the job. That stands for the current attempt of its first task. */
 export interface Waiter {
   readonly job: number;
   readonly task?: number | undefined;

@@ -122,7 +122,7 @@ test("a result above 16 MiB is a success that cannot be read", async () => {
   expect([reason, value.unusable]).toEqual(["succeeded", expect.stringContaining("16 MiB")]);
 });
 
-test("a result that cannot be stored fails its job while a master is too old to serve it", async () => {
+test("a result that cannot be stored fails its job unless the result is optional", async () => {
   await using trial = await hosted();
   const { reason, value } = await trial.one("huge");
   expect([reason, value.message]).toEqual(["bad_result", expect.stringContaining("16 MiB")]);

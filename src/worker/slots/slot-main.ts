@@ -13,13 +13,13 @@ import { Worker } from "node:worker_threads";
 import { immediateWriter } from "../../lib/platform/pipes.ts";
 import { isInstance, orElse } from "../../lib/untrusted.ts";
 import { isAttemptOver, SkeinError } from "../../protocol/errors.ts";
-import { orderLevelMin, releaseMin } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { cleanUp, hasCleanUp, withholdSignals } from "./child/app-clean-up.ts";
 import { AppProducer } from "./child/app-producer.ts";
 import { reportInspector } from "./child/inspector-beats.ts";
 import { killSlot } from "./common/kill-slot.ts";
 import { MemoryHeadroom } from "./child/memory-headroom.ts";
+import { refusalIfOutdated } from "./child/outdated-worker.ts";
 import { loadApp, takeAppOrder } from "./child/slot-app.ts";
 import { serveProducers, skeinOf } from "./child/slot-attempt.ts";
 import { ProcessCensus } from "./commands/process-census.ts";
@@ -68,7 +68,7 @@ const socket = new Socket({ fd: 3, readable: true, writable: true });
 const outbox = new SlotOutbox(immediateWriter(socket), rows);
 const wake = () => thread.postMessage("look");
 const runner = isShared
-  ? new SharedRunner(outbox, rows, { scope: processScope, wake, isUsedUp: () => room.isUsedUp() })
+  ? new SharedRunner(outbox, rows, { scope: processScope, wake, isUsedUp: () => room.isUsedUp(), refusalOf: refusalIfOutdated })
   : new Runner(outbox, rows, { wake, performerOf, between: replaceIfUnfit });
 // If the task sets no memory limit, use V8's heap limit for the whole process.
 const memoryMiB = Number(limitMiB ?? getHeapStatistics().heap_size_limit / mib);
@@ -141,7 +141,8 @@ function take(message: ToSlot): void {
 
 function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
   const { code } = job;
-  if (isOutdated(job)) return refuser(of);
+  const refusal = refusalIfOutdated(job);
+  if (refusal) return { perform: (one) => of.end(one, refusal.code, errorJson(refusal.error)) };
   if (code.kind === "function") return new FunctionPerformer(job, code.file, of, prepared);
   const onGroup = (pid: number) => {
     Atomics.store(rows.cells, cell.group, pid);
@@ -149,18 +150,6 @@ function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
     else outbox.send({ kind: "group", pid });
   };
   return new CommandPerformer(job, code, of, { print, pipes, census, onGroup, onBroken: leave });
-}
-
-/** Whether the package was upgraded under a worker, or in a cluster, that lacks what this slot relies on. */
-function isOutdated({ code, answers, featureLevel = 0 }: SlotJob): boolean {
-  return code.kind === "command" ? !answers : featureLevel < orderLevelMin;
-}
-
-/** After a load error, the leader tries other workers first. */
-function refuser(of: Runner): AttemptPerformer {
-  const message = `Skein was upgraded under this worker, but the worker's process is older than ${releaseMin}, or its cluster is below feature level ${orderLevelMin}. Upgrade the masters, and restart the worker.`;
-  const error = errorJson({ name: "SkeinError", message });
-  return { perform: (attempt) => of.end(attempt, endReasons.load.code, error) };
 }
 
 function isLoading(): boolean {

@@ -52,7 +52,7 @@ test("a job shows its layers, fails with the installer's lines, and its retry ke
   expect((await world.get(`/v1/jobs/${job}`)).text).toContain('"layers":[{"name":"conda","hash"');
   await world.register("old");
   expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).text).toContain(
-    "too old for environments",
+    "does not build environments",
   );
   const info = {
     ...workerInfo("new", { cpu: 1_000 }),

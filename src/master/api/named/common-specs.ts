@@ -10,12 +10,7 @@ import { toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { Member } from "./members.ts";
 
-interface CommonSpec {
-  readonly spec: JobSpec;
-  readonly featureLevel: number;
-}
-
-const known = new WeakMap<GivenOptions, WeakMap<Definition, CommonSpec>>();
+const known = new WeakMap<GivenOptions, WeakMap<Definition, JobSpec>>();
 
 /** The member's spec without its own options. */
 export function commonSpecOf(
@@ -24,14 +19,13 @@ export function commonSpecOf(
   by: string,
 ): JobSpec | SkeinError {
   return loop.peek((state) => {
-    const { definitions, featureLevel } = state;
-    const definition = definitions.get(task);
-    const ofPolicy = known.get(policy) ?? new WeakMap<Definition, CommonSpec>();
+    const definition = state.definitions.get(task);
+    const ofPolicy = known.get(policy) ?? new WeakMap<Definition, JobSpec>();
     const last = definition && ofPolicy.get(definition);
-    if (last?.spec.by === by && last.featureLevel === featureLevel) return last.spec;
+    if (last?.by === by) return last;
     const named = namedSpec(state, task, policy, by);
     if (!named.ok) return toError(named);
-    if (definition) known.set(policy, ofPolicy.set(definition, { spec: named.spec, featureLevel }));
+    if (definition) known.set(policy, ofPolicy.set(definition, named.spec));
     return named.spec;
   });
 }

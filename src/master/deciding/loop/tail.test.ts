@@ -87,7 +87,7 @@ test.each([0, 150, 450])(
   },
 );
 
-test("a standby keeps polling if its leader is too old to say that it is idle", () => {
+test("a standby keeps polling until its leader says that it is idle", () => {
   const { clock, journal, loop, tail } = master();
   for (let renewals = 0; renewals < 3; renewals++) {
     clock.pass(limits.renewMs);

@@ -43,7 +43,7 @@ async function listOf(address: string, { token, dialer }: PeerAccess): Promise<s
   try {
     return await text(await openFromPeer(address, peerBlobsPath, { token, dialer }));
   } catch {
-    // That master is away or older than 0.7.0. The leader's repair still finds what it alone has.
+    // That master is away. The leader's repair still finds what it alone has.
     return "";
   }
 }

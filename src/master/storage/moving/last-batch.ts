@@ -1,5 +1,5 @@
 // Prepares a move: wins an election in the old engine, brings every master's folder up to that batch, and
-// composes the first batch of the new one. Masters of any version can still continue from what this writes.
+// composes the first batch of the new one. Masters of the previous release can still continue from what this writes.
 //
 // The new engine gets none of the earlier batches, so each folder needs a snapshot and a complete archive. The
 // snapshot stops before the last batch, so every master that starts from it must understand `moved`.

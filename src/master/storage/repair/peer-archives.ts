@@ -1,5 +1,4 @@
-// Asks masters which batches their archives are missing, and compares the responses. It uses the status route,
-// because released versions serve that too.
+// Asks masters which batches their archives are missing, and compares the responses.
 
 import { json } from "node:stream/consumers";
 import { statusSchema } from "../../../protocol/views.ts";
