@@ -135,7 +135,7 @@ export class Caller {
     this.#retryMs = retryMs ?? retryMsDefault;
     const { aside } = transport;
     // All other connections may be busy with responses that wait for the version.
-    const get = (url: string) => this.#get(aside ?? transport, url);
+    const get = (url: string, signal: AbortSignal) => this.#get(aside ?? transport, url, signal);
     this.#versions = this.hasPass ? undefined : new MasterVersions(get);
     this.#liveness =
       aside &&

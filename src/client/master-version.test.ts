@@ -34,11 +34,19 @@ test("a proxy that blocks the question does not fail the call, and is asked once
   expect(get).toHaveBeenCalledOnce();
 });
 
-test("a question that has met an outage is asked again", async () => {
+test("a question that has met an outage discards no response, and is asked again", async () => {
   const get = vi.fn(async () => running("0.10.0"));
   get.mockRejectedValueOnce(new Error("reset")).mockResolvedValueOnce(response(503, {}));
   const versions = new MasterVersions(get);
-  await expect(versions.afterResponse(origin, read, unversioned)).rejects.toThrow("reset");
+  await versions.afterResponse(origin, read, unversioned);
   await versions.afterResponse(origin, read, unversioned);
   await expect(versions.afterResponse(origin, read, unversioned)).rejects.toThrow("Skein 0.10.0");
+});
+
+test("an outage does not clear a master that was too old", async () => {
+  const get = vi.fn(async () => running("0.10.0"));
+  const versions = new MasterVersions(get);
+  await expect(versions.afterResponse(origin, read, unversioned)).rejects.toThrow("Skein 0.10.0");
+  get.mockResolvedValueOnce(response(503, {}));
+  await expect(versions.beforeRequest(origin, read)).rejects.toThrow("Skein 0.10.0");
 });

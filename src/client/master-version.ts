@@ -2,7 +2,7 @@
 //
 // Masters since 0.12.0 name their version in every response, so they cost nothing here. One that does not is either
 // 0.11.0 or too old, and is asked once, before its response is used. Asking before the first request would add a round
-// trip to every short program, so that one request does reach an old master. No further one is sent to it.
+// trip to every short program, so the first requests do reach an old master. No later one is sent to it.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { versionHeader } from "../protocol/headers/own-headers.ts";
@@ -13,7 +13,13 @@ const versionMin = "0.11.0";
 /** A copy, to keep the table of routes out of the producer. */
 const versionPath = "/v1/version";
 
-type Get = (url: string) => Promise<Pick<TransportResponse, "status" | "header" | "text">>;
+/** The response that waits for this question is complete, so a master that hangs must not delay it for long. */
+const askMs = 2_000;
+
+type Get = (
+  url: string,
+  signal: AbortSignal,
+) => Promise<Pick<TransportResponse, "status" | "header" | "text">>;
 
 interface Request {
   readonly method: string;
@@ -22,9 +28,10 @@ interface Request {
 
 export class MasterVersions {
   readonly #get: Get;
-  /** The questions that are open, or have found nothing wrong. Each resolves to the version if that is too old. */
-  readonly #asked = new Map<string, Promise<string | undefined>>();
-  readonly #tooOld = new Set<string>();
+  /** The questions that are open, or have found nothing wrong. */
+  readonly #asked = new Map<string, Promise<void>>();
+  /** The version of each master that was too old when it last responded. */
+  readonly #tooOld = new Map<string, string>();
 
   constructor(get: Get) {
     this.#get = get;
@@ -46,13 +53,11 @@ export class MasterVersions {
     if (path.startsWith(versionPath)) return;
     const asked = this.#asked.get(origin) ?? this.#ask(origin);
     this.#asked.set(origin, asked);
-    const version = await asked.catch((error: unknown) => {
-      this.#asked.delete(origin);
-      throw error;
-    });
-    if (version === undefined) return void this.#tooOld.delete(origin);
+    // An outage shows nothing, and must not discard a response that has arrived. The next call asks again.
+    await asked.catch(() => this.#asked.delete(origin));
+    const version = this.#tooOld.get(origin);
+    if (version === undefined) return;
     this.#asked.delete(origin);
-    this.#tooOld.add(origin);
     const effect = wasAccepted ? " The request may have taken effect." : "";
     const message = `The master at ${origin} runs Skein ${version}, but this client needs ${versionMin} or later.`;
     throw new SkeinError("not_yet", message + effect, {
@@ -60,13 +65,15 @@ export class MasterVersions {
     });
   }
 
-  async #ask(origin: string): Promise<string | undefined> {
-    const response = await this.#get(origin + versionPath);
+  async #ask(origin: string): Promise<void> {
+    const response = await this.#get(origin + versionPath, AbortSignal.timeout(askMs));
     const text = await response.text();
-    if (response.status >= 500) this.#asked.delete(origin);
+    if (response.status >= 500) throw new Error(text);
     // A proxy may block the route, and a token may lack the right to it. Neither shows that the master is too old.
-    if (!isSuccess(response)) return undefined;
+    if (!isSuccess(response)) return;
     const { version }: { version: string } = JSON.parse(text);
-    return version.localeCompare(versionMin, "en", { numeric: true }) < 0 ? version : undefined;
+    const isTooOld = version.localeCompare(versionMin, "en", { numeric: true }) < 0;
+    if (isTooOld) this.#tooOld.set(origin, version);
+    else this.#tooOld.delete(origin);
   }
 }

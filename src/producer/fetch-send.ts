@@ -147,9 +147,8 @@ export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
 }
 
 function withVersionCheck(token: string, exchange: Exchange): Exchange {
-  const versions = new MasterVersions(async (url) => {
+  const versions = new MasterVersions(async (url, signal) => {
     const headers = withUserAgent({ authorization: `Bearer ${token}` });
-    const signal = AbortSignal.timeout(overdueMsMax);
     const response = await fetch(url, { headers, signal, ...always });
     return { ...headOf(response), text: () => response.text() };
   });

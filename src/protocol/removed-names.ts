@@ -16,8 +16,6 @@ const replacements = {
   "skein.where": "createProducer({ skein }).where",
   "skein.payload": "bytes() of a StoredFile, or skein.client.payload(hash),",
   "undone.begun": "mayHaveRun(name)",
-  // A received Buffer had `type` too. That cannot throw, because libraries read it from any value.
-  "buffer.data": "the Buffer itself",
   "skein.job(task, id)": "createProducer({ skein }).job(task, id)",
 };
 
@@ -37,9 +35,7 @@ export function refuseRemovedOptions(options: unknown): void {
 }
 
 /** Hidden properties that throw when they are read. A program may still assign its own values to them. */
-export function removedMembers(
-  owner: "ctx" | "skein" | "undone" | "buffer",
-): PropertyDescriptorMap {
+export function removedMembers(owner: "ctx" | "skein" | "undone"): PropertyDescriptorMap {
   const members: PropertyDescriptorMap = {};
   // Object.keys loses the types of the keys.
   for (const name of Object.keys(replacements) as RemovedName[]) {

@@ -25,7 +25,8 @@ const serve = {
 const { unschedule, schedules } = namedSignatures("validate");
 
 export const skeinSignatures = {
-  job: ["scalar"],
+  // With a second argument, it throws instead of ignoring that.
+  job: ["scalar", "scalar"],
   unschedule,
   schedules,
   submit: ["data", "data", submit],

@@ -14,7 +14,7 @@ export async function refusalOf(act: () => unknown): Promise<string | undefined>
 
 export const reader = defineTask({
   name: "reader",
-  async run(bytes: Buffer, ctx) {
+  async run(_: null, ctx) {
     const reads = [
       () => Object(ctx).save,
       () => Object(ctx).saved,
@@ -23,7 +23,6 @@ export const reader = defineTask({
       ),
       () => Object(ctx.skein).job("mail", "7"),
       async () => Object(await connect()).enqueue,
-      () => Object(bytes).data,
     ];
     return Promise.all(reads.map(refusalOf));
   },

@@ -64,10 +64,9 @@ test("a task that reads a removed member gets an error, in a slot and in runTask
     use("bytes()"),
     use("createProducer({ skein }).job"),
     use("createProducer({ skein }).enqueue "),
-    use("the Buffer itself"),
   ];
-  expect(await cluster.skein.run(reader, Buffer.from("a"))).toEqual(expected);
-  expect((await runTask(reader, Buffer.from("a"))).result).toEqual(expected);
+  expect(await cluster.skein.run(reader, null)).toEqual(expected);
+  expect((await runTask(reader, null)).result).toEqual(expected);
 });
 
 test("an undo that reads `begun` fails, instead of skipping its work", async () => {

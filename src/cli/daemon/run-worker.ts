@@ -181,7 +181,7 @@ function drainRequester(
     const { masters, token, dialer } = current();
     const client = createClient({ masters, token, transport: httpTransportBy(dialer) });
     const { id, incarnation } = worker.info;
-    // Only a shared token needs the incarnation, and leaders before 0.10.0 reject it.
+    // Only a shared token needs the incarnation.
     const { shared } = await client.whoami({ signal });
     const body = { deadlineMs, exit: true, reason, ...(shared && { incarnation }) };
     return client.drainWorker(id, body, { signal });

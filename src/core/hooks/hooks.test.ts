@@ -376,7 +376,9 @@ describe("a webhook", () => {
     cluster.end(cluster.submit(), failed);
     const job = cluster.job(2);
     expect([job.spec.task, cluster.letters(job)]).toEqual([webhookTask, "r"]);
-    expect(JSON.stringify(explain(cluster.state, job, 0, cluster.time))).toContain("does not support this job");
+    expect(JSON.stringify(explain(cluster.state, job, 0, cluster.time))).toContain(
+      "does not support this job",
+    );
   });
 });
 

@@ -60,5 +60,7 @@ test("a job with perSlot says that it waits for a worker that shares slots", () 
   const { cluster } = sharing(200);
   cluster.worker("w1");
   const needs = { ...plainSpec.needs, required: { [sharingLabel.name]: sharingLabel.value } };
-  expect(cluster.why(cluster.submit({ spec: { perSlot: 200, needs } }))).toContain("no label skein.sharing");
+  expect(cluster.why(cluster.submit({ spec: { perSlot: 200, needs } }))).toContain(
+    "no label skein.sharing",
+  );
 });

@@ -69,7 +69,8 @@ test("some version of kindAdded can hold each field of a kind", () => {
 test("no field of a job needs the newest level, for which neither submits nor schedules check", () => {
   const isNewest = ({ level }: (typeof jobFields)[keyof typeof jobFields]) =>
     typeof level === "number" && level > lowestLevelCap;
-  const remedy = "Refuse it with checkLevel in both, cover it in entryLevel, and replace this test.";
+  const remedy =
+    "Refuse it with checkLevel in both, cover it in entryLevel, and replace this test.";
   expect(Object.values(jobFields).filter(isNewest), remedy).toEqual([]);
 });
 

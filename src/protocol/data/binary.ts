@@ -1,7 +1,6 @@
 // Converts typed arrays to and from base64. It uses Node's Buffer, which is many times as fast as `atob`.
 // A browser may load this module, but it reads values only as plain JSON, which leaves base64 as it is.
 
-import { removedMembers } from "../removed-names.ts";
 import { BadValue } from "./values.ts";
 
 interface NodeBuffer extends Uint8Array {
@@ -16,9 +15,9 @@ declare const Buffer: {
 
 type View = (new (buffer: ArrayBuffer) => unknown) & { readonly BYTES_PER_ELEMENT?: number };
 
-let bufferFields = removedMembers("buffer");
+let bufferFields: PropertyDescriptorMap = {};
 
-/** Replaces the hidden fields of the Buffers that this module decodes. Only the slot of an old bundle does that. */
+/** Adds hidden fields to the Buffers that this module decodes. Only the slot of an old bundle does that. */
 export function setBufferFields(fields: PropertyDescriptorMap): void {
   bufferFields = fields;
 }

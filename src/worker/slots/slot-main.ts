@@ -68,7 +68,12 @@ const socket = new Socket({ fd: 3, readable: true, writable: true });
 const outbox = new SlotOutbox(immediateWriter(socket), rows);
 const wake = () => thread.postMessage("look");
 const runner = isShared
-  ? new SharedRunner(outbox, rows, { scope: processScope, wake, isUsedUp: () => room.isUsedUp(), refusalOf: refusalIfOutdated })
+  ? new SharedRunner(outbox, rows, {
+      scope: processScope,
+      wake,
+      isUsedUp: () => room.isUsedUp(),
+      refusalOf: refusalIfOutdated,
+    })
   : new Runner(outbox, rows, { wake, performerOf, between: replaceIfUnfit });
 // If the task sets no memory limit, use V8's heap limit for the whole process.
 const memoryMiB = Number(limitMiB ?? getHeapStatistics().heap_size_limit / mib);

@@ -57,7 +57,9 @@ describe("the files of a command", () => {
     await world.call("PUT", `/v1/payloads/${file.hash}`, { body: "x", type });
     const job = await world.submit([null], {}, { code: { ...code, files: [file] } });
     expect(world.master.loop.peek((state) => state.payloads.get(file.hash)?.uses)).toBe(1);
-    expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).text).toContain("does not support this job");
+    expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).text).toContain(
+      "does not support this job",
+    );
   });
 
   test.each([

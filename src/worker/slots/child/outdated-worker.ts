@@ -7,7 +7,11 @@ import type { SlotJob } from "../common/wire.ts";
 import type { Failure } from "./slot-result.ts";
 
 /** The job is not at fault, so it uses no attempt, and is tried again until a worker can run it. */
-export function refusalIfOutdated({ code, answers, featureLevel = 0 }: SlotJob): Failure | undefined {
+export function refusalIfOutdated({
+  code,
+  answers,
+  featureLevel = 0,
+}: SlotJob): Failure | undefined {
   if (code.kind === "command" ? answers : featureLevel >= orderLevelMin) return undefined;
   const message = `Skein was upgraded under this worker, but the worker's process is older than ${releaseMin}, or its cluster is below feature level ${orderLevelMin}. Upgrade the masters, and restart the worker.`;
   return { code: endReasons.noInput.code, error: { name: "SkeinError", message } };
