@@ -25,8 +25,7 @@ const serve = {
 const { unschedule, schedules } = namedSignatures("validate");
 
 export const skeinSignatures = {
-  // With a second argument, it throws instead of ignoring that.
-  job: ["scalar", "scalar"],
+  job: ["scalar"],
   unschedule,
   schedules,
   submit: ["data", "data", submit],
