@@ -14,7 +14,8 @@ import { createState } from "../../src/core/state.ts";
 import { foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import { startGatewayProcess } from "../processes/gateway-process.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
-import { unpack } from "./releases.ts";
+import { installRelease, previousRelease, unpack } from "./releases.ts";
+import { current } from "./stored-bundles.fixture.ts";
 
 const tasks = {
   double: defineTask({ name: "double", run: (n: number) => 2 * n }),
@@ -165,4 +166,16 @@ test("the bundle of a stored service has the old names", async () => {
     .toEqual({ saved: "nothing", type: "Buffer", data: [97, 98] });
   for (const id of ["call", "call-connected"])
     expect(await app.jobs.job("double", id).result()).toBe(42);
+});
+
+test("a bundle of today runs on the previous release, as after a rollback", async () => {
+  using release = installRelease(previousRelease);
+  await using old = await ProcessCluster.start({ workers: 1, cpus: 2, cli: () => release.cli });
+  await using connection = await old.connect();
+  expect(await connection.run(current, null)).toEqual({
+    saved: { step: 1, value: new Set([2]) },
+    queues: ["default", "default", "default"],
+    once: false,
+    child: 3,
+  });
 });

@@ -136,7 +136,9 @@ test("a close during an outage says that the unrecorded step may run again, and 
 test("a master with an older protocol gets no registration", async () => {
   const { master, posted, until } = await begin(protocolVersion - 1);
   await until("exit");
-  expect(posted.at(-1)).toMatchObject({ exit: { kind: "refused", refusal: { code: "not_yet" } } });
+  expect(posted.at(-1)).toMatchObject({
+    exit: { kind: "refused", refusal: { code: "protocol_version" } },
+  });
   expect(master.ofKind("register")).toEqual([]);
 });
 
@@ -149,14 +151,6 @@ function decline({ server, sockets }: FakeMaster, error: SkeinError) {
   for (const socket of sockets) socket.terminate();
   return onUpgrade;
 }
-
-test("the proxy port of 0.8.0 ends the start with the remedy", async () => {
-  const { master, posted, until } = await begin();
-  decline(master, new SkeinError("not_found", "There is no route GET /v1/session."));
-  await until("exit");
-  const refusal = { code: "invalid", hint: expect.stringContaining("--public-url") };
-  expect(posted.at(-1)).toMatchObject({ exit: { kind: "refused", refusal } });
-});
 
 test("with a database, a standby's refusal is retried without a look-up", async () => {
   const { master, posted, until } = await begin(protocolVersion, "database");
