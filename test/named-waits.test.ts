@@ -6,7 +6,7 @@ import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { fail, running, viewOf } from "../src/master/api/jobs/flow-world.fixture.ts";
 import { holder, passOf } from "../src/master/api/tokens/holders.fixture.ts";
 import { createProducer, type Producer } from "../src/producer/index.ts";
-import { SkeinError, toProblem } from "../src/protocol/errors.ts";
+import { SkeinError } from "../src/protocol/errors.ts";
 import { defer } from "../src/sdk/deferred.ts";
 import { openForAttempt } from "../src/sdk/flows/attempt-client.ts";
 import { connect } from "../src/sdk/index.ts";

@@ -33,7 +33,11 @@ export const approve = defineTask({
 export const count = defineTask({
   name: "count",
   run: (queue: string, ctx) =>
-    Promise.all([ctx.skein, createProducer()].map((jobs) => jobs.queue(queue).counts())),
+    Promise.all(
+      [createProducer({ skein: ctx.skein }), createProducer()].map((jobs) =>
+        jobs.queue(queue).counts(),
+      ),
+    ),
 });
 
 export const render = defineTask({

@@ -30,7 +30,7 @@ export const reader = defineTask({
 
 export const refund = defineTask({
   name: "refund",
-  run: (_: null): null => {
+  run: (_input: null): null => {
     throw new Error("out of stock");
   },
   undo(_input, _ctx, undone) {

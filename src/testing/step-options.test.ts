@@ -273,7 +273,7 @@ test.each([
       await ctx.step("draft", () => 1);
       await ctx.step("publish", aborted, { once: true });
     },
-    undo: (_, _ctx, { mayHaveRun }) => void (found = ["draft", "publish"].filter(mayHaveRun)),
+    undo: (_, _ctx, { mayHaveRun }) => void (found = ["publish"].filter(mayHaveRun)),
   });
   await expect(runTask(task, null, { cancelAt })).rejects.toMatchObject({ code: "task_failed" });
   expect(found).toEqual(expected);

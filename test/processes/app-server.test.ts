@@ -64,7 +64,7 @@ test.each(perSlots)("an app enqueues at any time, with perSlot %i", async (perSl
       name: "late",
       async setup() {
         await jobs.enqueue("note", 0, { id: "setup" });
-        await (await connect()).enqueue("note", 0, { id: "connect" });
+        await createProducer({ skein: await connect() }).enqueue("note", 0, { id: "connect" });
       },
       async run(how, ctx) {
         if (how === "returns") await jobs.enqueue("note", 0, { id: "run" });

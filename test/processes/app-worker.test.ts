@@ -21,6 +21,7 @@ await terminal.write("price.js", "export const price = 1;");
 await terminal.write(
   "jobs.js",
   `import { connect, defineApp, defineTask } from "skein";
+  import { createProducer } from "skein/producer";
   import { writeSync } from "node:fs";
   import { price } from "./price.js";
   const wrapped = new WeakMap();
@@ -48,7 +49,7 @@ await terminal.write(
   async function wrap(ctx, next) {
     wrapped.set(ctx, ctx.name);
     await next();
-    if (ctx.signal.aborted) await (await connect()).enqueue("shared", null, { id: ctx.job });
+    if (ctx.signal.aborted) await createProducer({ skein: await connect() }).enqueue("shared", null, { id: ctx.job });
   }
   export default defineApp({ perSlot: 10, wrap });`,
 );

@@ -61,7 +61,7 @@ export function taskOf({ name, retry, calls }: Program, seen: Observations): Tas
     },
     undo(_input, _ctx, { mayHaveRun, values, error }) {
       const undone = {
-        mayHaveRun: calls.flatMap(stepNames).filter(mayHaveRun),
+        mayHaveRun: calls.flatMap(onceSteps).filter(mayHaveRun),
         values: { ...values },
         error: error?.message,
       };
@@ -71,10 +71,11 @@ export function taskOf({ name, retry, calls }: Program, seen: Observations): Tas
   return { task, all: [task, ...children.values()] };
 }
 
-function stepNames(call: Call): string[] {
-  if (call.kind === "step") return [call.name, ...(call.nested ? stepNames(call.nested) : [])];
-  if (call.kind === "race") return stepNames(call.step);
-  return call.kind === "parallel" ? call.steps.flatMap(stepNames) : [];
+function onceSteps(call: Call): string[] {
+  if (call.kind === "step")
+    return [...(call.isOnce ? [call.name] : []), ...(call.nested ? onceSteps(call.nested) : [])];
+  if (call.kind === "race") return onceSteps(call.step);
+  return call.kind === "parallel" ? call.steps.flatMap(onceSteps) : [];
 }
 
 async function runRace({ step, rival, rivalMs, afterwards }: Race, scope: Scope): Promise<unknown> {

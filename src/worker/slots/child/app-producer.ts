@@ -56,8 +56,8 @@ export class AppProducer {
   /** Each job gets its id and its key here, so that repeating a call cannot create it twice. */
   callsWith(token: Token): NamedCalls {
     return {
-      enqueue: async (task, value, given = {}) => {
-        const [input, options] = [capture(value), capture(given)];
+      enqueue: async (task, value, given?: JobOptions) => {
+        const [input, options] = [capture(value), capture(given ?? {})];
         const own = withId(options);
         const result = await this.#change(token, (jobs) => jobs.enqueue(task, input, own));
         return asFirstTry(result, options);
