@@ -375,7 +375,7 @@ describe("a request's body", () => {
 });
 
 describe("the mount", () => {
-  test("fails closed with a master that does not know it", async () => {
+  test("fails closed if the master has no such route", async () => {
     const paths: (string | undefined)[] = [];
     const url = await listen((request, response) => {
       paths.push(request.url);
@@ -383,8 +383,8 @@ describe("the mount", () => {
       response.writeHead(404).end(JSON.stringify(toProblem(error)));
     });
     const to = mount(admit, { url });
-    expect(await (await to.GET(new Request(page))).text()).toContain("older than 0.10.0");
-    expect((await call("GET", "/v1/jobs", { to })).text).toContain("older than 0.10.0");
+    expect((await to.GET(new Request(page))).status).toBe(404);
+    expect((await call("GET", "/v1/jobs", { to })).status).toBe(404);
     expect(paths).toEqual(["/v1/mounted/read-only", "/v1/mounted/v1/jobs"]);
   });
 

@@ -110,10 +110,10 @@ export const seriesSchema = lazyObject(() => ({
   /** The remaining columns are sampled at each point. */
   waiting: z.array(z.int()),
   assigned: z.array(z.int()),
-  /** Parts of `waiting`. Only the ready tasks are a backlog. Masters up to 0.7.0 omit these. */
-  ready: z.array(z.int()).optional(),
-  delayed: z.array(z.int()).optional(),
-  suspended: z.array(z.int()).optional(),
+  /** Parts of `waiting`. Only the ready tasks are a backlog. */
+  ready: z.array(z.int()),
+  delayed: z.array(z.int()),
+  suspended: z.array(z.int()),
   used: z.array(z.number()),
   total: z.array(z.number()),
   oldestWaitMs: z.array(z.int()),

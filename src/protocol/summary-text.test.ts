@@ -16,9 +16,10 @@ test("a steady rate does not drop while the last step is not over", () => {
     failed: jobs,
     cancelled: jobs,
     backlog: jobs,
+    ready: jobs,
   };
   const totals = { unfinished: 0, succeeded: 0, failed: 0, cancelled: 0 };
-  const activity = { queue: "mail", totals, from: 0, stepMs: 10_000, ...columns };
+  const activity = { queue: "mail", totals, stillFailed: 0, from: 0, stepMs: 10_000, ...columns };
   expect(paceOf(activity, "failed", 25_000)).toEqual({ points: [10, 10, 10], now: 10, total: 250 });
   // The reader's clock may be wrong in either direction.
   expect(paceOf(activity, "failed", 0).points).toEqual([10, 10, 10]);

@@ -129,5 +129,5 @@ export function paceText(perSecond: number): string {
 
 /** A queue's counts of jobs, without the failures that a retry has replaced. */
 export function shownTotals({ totals, stillFailed }: QueueActivity): QueueActivity["totals"] {
-  return { ...totals, failed: stillFailed ?? totals.failed };
+  return { ...totals, failed: stillFailed };
 }

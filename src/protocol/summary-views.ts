@@ -19,13 +19,13 @@ export type JobFailure = z.infer<typeof jobFailureSchema>;
 
 const ended = { succeeded: z.int(), failed: z.int(), cancelled: z.int() };
 
-/** The failed jobs that no retry has replaced. Masters before 0.10.0 omit it. */
-const stillFailed = z.int().optional();
+/** The failed jobs that no retry has replaced. */
+const stillFailed = z.int();
 
 const phaseCounts = z.record(z.enum(jobPhases), z.int());
 
-/** The unfinished jobs and tasks by their phase. Masters up to 0.7.0 omit it. */
-export const workSchema = z.object({ jobs: phaseCounts, tasks: phaseCounts }).optional();
+/** The unfinished jobs and tasks by their phase. */
+export const workSchema = z.object({ jobs: phaseCounts, tasks: phaseCounts });
 
 export const jobCountsSchema = lazyObject(() => ({
   total: z.int(),
@@ -75,7 +75,7 @@ export const queueActivitySchema = lazyObject(() => ({
       /** The unfinished jobs at the end of each step, including delayed and running ones. */
       backlog: column,
       /** The most tasks that were ready in each step, and in the last step those that are ready now. */
-      ready: column.optional(),
+      ready: column,
     }),
   ),
   /** The reason that queues are missing, or null. */

@@ -289,7 +289,7 @@ export const whySchema = lazyObject(() => ({
   line: z.object({ tasks: z.int(), jobs: z.int(), text: z.string() }).nullable(),
   /** The estimated time until the task starts. `ms` is null if nothing has been measured. */
   forecast: z.object({ ms: z.number().nullable(), text: z.string() }).nullable(),
-  /** True if the task will not start without intervention. Older masters omit it. */
+  /** True if the task will not start without intervention. Absent once it has ended. */
   stuck: z.boolean().optional(),
   /** The smallest set of changes that would let the task run. Empty if waiting is enough. */
   change: z.array(z.object({ text: z.string(), command: z.string() })),
@@ -434,8 +434,8 @@ export const statusSchema = z.object({
   }),
   /** A description of the failures that the cluster can survive. */
   survives: z.string(),
-  /** The journal's feature level. Since 0.9.0. */
-  featureLevel: z.int().optional(),
+  /** The journal's feature level. */
+  featureLevel: z.int(),
   /** Set while `masters` keep the feature level from rising, so that the cluster can be rolled back to `release`. */
   levelHold: z
     .object({ level: z.int(), release: z.string(), masters: z.array(z.string()) })
@@ -452,27 +452,27 @@ export const statusSchema = z.object({
   /** The held tasks, with the ids of at most 5 of their jobs. `tasks` includes them under `backoff`. */
   asks: z.object({ tasks: z.int(), jobs: z.array(z.string()) }).optional(),
   stateBytes: z.number(),
-  /** The state's memory, and the limit at which new jobs are rejected. Older masters do not report it. */
-  memory: memorySchema.optional(),
+  /** The state's memory, and the limit at which new jobs are rejected. */
+  memory: memorySchema,
   snapshot: z.object({ index: z.int() }).nullable(),
-  /** Older masters report only the watermark. */
   archive: z.object({
     watermark: z.int(),
-    bytes: z.int().optional(),
-    bytesMax: z.int().optional(),
+    bytes: z.int(),
+    bytesMax: z.int(),
     /** Every job that ended after this time is kept. Absent while no job has been deleted. */
     since: z.string().optional(),
     /** True if the lack of space makes the archive cover less time than `archiveMs`. */
-    cutBySize: z.boolean().optional(),
-    /** Null if the archive is complete. Masters up to 0.7.0 omit it. */
-    gaps: archiveGapsSchema.nullable().optional(),
+    cutBySize: z.boolean(),
+    /** Null if the archive is complete. */
+    gaps: archiveGapsSchema.nullable(),
     /** The size that the archive can really reach, if the database or the disk has less space than `bytesMax`. */
     fits: z.object({ bytes: z.int(), in: z.enum(["database", "disk"]) }).optional(),
   }),
   /** How long the id of a finished job prevents duplicates at present, and the queues that keep ids for less. */
-  ids: z
-    .object({ keptMs: z.int(), queues: z.array(z.object({ name: z.string(), keptMs: z.int() })) })
-    .optional(),
+  ids: z.object({
+    keptMs: z.int(),
+    queues: z.array(z.object({ name: z.string(), keptMs: z.int() })),
+  }),
   /** The earliest time that this master can rebuild, and the disk space used by its history. */
   history: historySchema.optional(),
   /** Only the leader of a cluster on PostgreSQL reports this. */

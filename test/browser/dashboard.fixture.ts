@@ -63,7 +63,7 @@ export class Dashboard implements AsyncDisposable {
       if (message.type() === "error" && !isAnswer) this.#complain(text);
     });
     page.on("response", (response) => {
-      // The page tolerates 404, because an older master may lack a route.
+      // The page tolerates 404, as for a job that has been deleted.
       if (response.status() < 400 || response.status() === 404) return;
       const head = `${response.status()} ${new URL(response.url()).pathname}`;
       this.#complaints.push(

@@ -120,7 +120,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
   const series = data ?? nothing;
   const { from, stepMs } = series;
   const { used, total } = view.cpu;
-  const ready = view.phases?.tasks.ready ?? view.tasks.waiting;
+  const ready = view.phases.tasks.ready;
   const failing = view.rates.failed / Math.max(view.rates.failed + view.rates.succeeded, 1e-9);
   const ofNamedTasks = useNamedFailures(span, failing);
   const common = { from, stepMs };
@@ -139,7 +139,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
         title="Ready"
         value={count(ready)}
         {...(ready > 0 && { note: `oldest waiting ${duration(view.oldestWaitMs)}` })}
-        points={series.ready ?? series.waiting}
+        points={series.ready}
         tone="idle"
         format={count}
       />
@@ -191,6 +191,9 @@ const nothing: SeriesView = {
   failed: [],
   waiting: [],
   assigned: [],
+  ready: [],
+  delayed: [],
+  suspended: [],
   used: [],
   total: [],
   oldestWaitMs: [],

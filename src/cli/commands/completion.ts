@@ -131,7 +131,8 @@ const asked: Readonly<
     return items.map(({ name, on }) => ({ value: name, text: `hook on ${on.join(", ")}` }));
   },
   jobsAndServices: async (...call) =>
-    (await Promise.all([asked.jobs(...call), asked.services(...call)])).flat(),
+    // An app's token may list jobs, but not services.
+    (await Promise.all([asked.jobs(...call), asked.services(...call).catch(() => [])])).flat(),
   callables: async (client, signal) => {
     const { items } = await client.services({ signal });
     return items.flatMap(({ name, functions }) => [

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { MastersView } from "../../protocol/masters/master-views.ts";
-import type { StatusView } from "../../protocol/views.ts";
-import { counts, fakeCluster, problem } from "../fakes.fixture.ts";
+import { fakeArchive, fakeStatus } from "../doctor/cluster.fixture.ts";
+import { counts, fakeCluster, problem, work } from "../fakes.fixture.ts";
 
 type Master = MastersView["items"][number];
 
@@ -44,7 +44,7 @@ const away: Master = {
 const survives = "Can lose 1 of 2 masters, and no machine: all masters share one disk.";
 const view: MastersView = { items: [leader, standby, away], term: 3, survives };
 
-const status: StatusView = {
+const status = fakeStatus({
   verdict: "Healthy: 2 workers, 3 tasks running.",
   journal: { id: "a", engine: "sqlite", index: 4_711, trimmed: 0, bytes: 1_234_567 },
   master: {
@@ -65,10 +65,11 @@ const status: StatusView = {
   slots: { cpu: 8, used: 3 },
   jobs: { unfinished: 1, finished: 12 },
   tasks: counts({ assigned: 3, succeeded: 1_200 }),
-  stateBytes: 2_345_678,
+  phases: work({ running: 1 }, { running: 3 }),
+  memory: { bytes: 2_345_678, bytesMax: 2 ** 30, bound: "memory", master: "m1" },
   snapshot: { index: 4_000 },
-  archive: { watermark: 4_700 },
-};
+  archive: fakeArchive({ watermark: 4_700 }),
+});
 
 describe("masters", () => {
   test("as a table, and as JSON", async () => {
@@ -161,13 +162,14 @@ describe("the status of a cluster", () => {
 
       workers   2 active
       cpu       3 of 8 in use
-      jobs      1 unfinished, 12 finished
+      jobs      1 unfinished (1 running), 12 finished
       tasks     3 running, 1,200 succeeded
       leader    m1 at http://127.0.0.1:7420, elected 2m ago in term 3
       masters   m2, m4 on standby; m3 unreachable
       version   0.1.0 (node v20.20.2, pid 4711)
       journal   sqlite, 4,711 batches, 1.2 MiB, snapshot at 4,000
-      memory    2.2 MiB of state
+      ids       remembered for 30d, or until the archive is full (8.0 KiB of 2.0 GiB)
+      memory    2.2 MiB of 1.0 GiB for state, limited by the memory of m1
       survives  Can lose 1 of 2 masters, and no machine: all masters share one disk.
 
       workers: skein worker list   jobs: skein job list

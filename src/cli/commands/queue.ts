@@ -27,7 +27,7 @@ import { parseDuration } from "../../protocol/data/duration.ts";
 import { limits } from "../../protocol/limits.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
 import { stallAfterText } from "../../protocol/apps/stall-after-text.ts";
-import { countsText, notReadyPhases, unfinishedTasks } from "../../protocol/states/shown-states.ts";
+import { countsText, notReadyPhases, countsIn } from "../../protocol/states/shown-states.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
   described(queue, "Inspect and manage queues.", [
@@ -93,10 +93,9 @@ function queueTable(queues: readonly QueueView[], cli: Cli): string {
 
 /** The ready and the running tasks, and a column for each other state that any queue has. */
 function taskColumns(queues: readonly QueueView[]): Column<QueueView>[] {
-  const tasksOf = (queue: QueueView) => new Map(unfinishedTasks(queue, queue.phases));
-  const always = [queues.every(({ phases }) => phases) ? "ready" : "waiting", "running"];
+  const tasksOf = (queue: QueueView) => new Map(countsIn(queue.phases.tasks));
   const used = notReadyPhases.filter((phase) => queues.some((queue) => tasksOf(queue).has(phase)));
-  return [...always, ...used].map((word) => ({
+  return ["ready", "running", ...used].map((word) => ({
     title: word.toUpperCase(),
     cell: (queue) => count(tasksOf(queue).get(word) ?? 0),
     align: "right",
@@ -126,9 +125,7 @@ function defineGet(get: Command, cli: Cli): void {
     if (options.json) return cli.json({ ...queue, activity });
     const jobs: Suggestion = ["jobs", `skein job list --queue ${name}`];
     const errors: Suggestion = ["errors", `skein job errors --queue ${name}`];
-    const steps = cli.steps(
-      (activity?.stillFailed ?? activity?.totals.failed) ? [jobs, errors] : [jobs],
-    );
+    const steps = cli.steps(activity?.stillFailed ? [jobs, errors] : [jobs]);
     cli.print(`${queuePage(queue, activity, cli.out, cli.now())}\n${steps}`);
   });
 }
@@ -285,7 +282,7 @@ async function change(
     const queue = items.find((one) => one.name === name);
     if (options.json) return cli.json({ dryRun: true, change: body, queue: queue ?? null });
     const known = queue
-      ? `tasks: ${countsText(unfinishedTasks(queue, queue.phases)) || "none"}`
+      ? `tasks: ${countsText(countsIn(queue.phases.tasks)) || "none"}`
       : "no such queue yet";
     return cli.say(`Would change queue ${name}: ${what} (${known}).`);
   }

@@ -15,7 +15,7 @@ import {
 } from "../../protocol/text.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
-import { jobCountsText, paintedCounts, unfinishedText } from "../text/job-text.ts";
+import { paintedCounts, unfinishedText } from "../text/job-text.ts";
 import { wrapped, type Suggestion } from "../text/wrap.ts";
 import type { WaitOptions } from "../watch/until-whole.ts";
 import { countsIn } from "../../protocol/states/shown-states.ts";
@@ -54,7 +54,7 @@ const errorsWaitMs = 2_000;
 
 /** The newest error of each of the worst named tasks. They come from the archive, which has no past. */
 async function taskErrors(view: Status, ask: Ask, cli: Cli): Promise<string[]> {
-  if (cli.past || view.tasks.failed + (view.phases?.tasks.retrying ?? 0) === 0) return [];
+  if (cli.past || view.tasks.failed + view.phases.tasks.retrying === 0) return [];
   const signal = AbortSignal.any([cli.io.signal, AbortSignal.timeout(errorsWaitMs)]);
   try {
     const query = { limit: errorsMax };
@@ -125,8 +125,7 @@ function levelCapText({ levelHold }: Status): string | undefined {
   return `held at ${level} by ${listed(masters)}, for a rollback to ${release}. ${raiseLevelAdvice}`;
 }
 
-function tasksText({ tasks, asks, phases }: Status, { out }: Cli): string {
-  if (!phases) return jobCountsText({ counts: tasks, asks }, out);
+function tasksText({ tasks, phases }: Status, { out }: Cli): string {
   const ended = endStates.map((word) => [word, tasks[word]] as const).filter(([, n]) => n > 0);
   return paintedCounts([...countsIn(phases.tasks), ...ended], out);
 }
@@ -152,10 +151,10 @@ function servicesText({ services = {} }: Status): string {
     .join(", ");
 }
 
-/** Empty if the master does not say. */
+/** Empty for a past moment. */
 function idsText({ ids, archive }: Status): string {
   if (!ids || !archive) return "";
-  const { bytes = 0, bytesMax = 0, fits, cutBySize } = archive;
+  const { bytes, bytesMax, fits, cutBySize } = archive;
   const space = `${sizeText(bytes)} of ${sizeText(fits?.bytes ?? bytesMax)}`;
   const bound = fits ? `, limited by the ${fits.in}` : "";
   const why = cutBySize ? "because the archive is full" : "or until the archive is full";
@@ -164,7 +163,7 @@ function idsText({ ids, archive }: Status): string {
   return `remembered for ${duration(ids.keptMs)}, ${why} (${space}${bound})${shorter}`;
 }
 
-/** Empty if the master does not say. */
+/** Empty for a past moment, and if the master has no history. */
 function historyText({ history }: Status, cli: Cli): string {
   if (!history) return "";
   const space = `${sizeText(history.bytes)} of ${sizeText(history.bytesMax)}`;

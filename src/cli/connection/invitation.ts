@@ -12,8 +12,8 @@ import { shortAddress } from "../../sdk/address.ts";
 type Terms = Omit<Parameters<Client["makeToken"]>[0], "hash" | "invitation">;
 
 export interface Invitation extends TokenView {
-  /** Installs Skein from the master. It has no secret, and is null if the master does not serve its package. */
-  readonly install: string | null;
+  /** Installs Skein from the master. It has no secret. */
+  readonly install: string;
   /** `skein join ADDRESS TOKEN`. */
   readonly line: string;
   readonly address: string;
@@ -44,8 +44,7 @@ export async function makeInvitation(
 }
 
 /** curl checks the cluster's key, which no authority has signed. It checks that also with -k. */
-function installLine(url: string, { fingerprint, package: served }: WhoamiView): string | null {
-  if (!served || fingerprint === null) return null;
+function installLine(url: string, { fingerprint, package: served }: WhoamiView): string {
   const from = served.needsFixedName
     ? byFixedName(url, packagePath).join(" ")
     : shellWord(url + packagePath);
@@ -63,7 +62,7 @@ export function byFixedName(url: string, path: string): [option: string, url: st
 
 /** The lines to paste, in their order. */
 export function linesOf({ install, line }: Invitation): string[] {
-  return install === null ? [line] : [install, line];
+  return [install, line];
 }
 
 /** Returns where an invitation leads. @throws SkeinError `conflict` if no master listens for other machines */

@@ -32,7 +32,7 @@ export function saySaved(files: readonly SavedFile[], folder: string, cli: Cli):
   cli.say(`${cli.err.symbols.ok} Saved ${oneLine(what)} (${sizeText(size)}).`);
 }
 
-/** Workers before 0.3.0 wrote the files of a command's result without tags. */
+/** In a command's result that was stored before 0.3.0, the files have no tags. */
 export function withOutputsAsFiles(json: string): string {
   if (!/^\{"exitCode":0,"stdout":.*"outputs":\{".*":\{"hash":/s.test(json.slice(0, 65_536)))
     return json;

@@ -2,9 +2,10 @@
 
 import type { MasterView, OverviewView, StatusView } from "../../client/index.ts";
 import { version } from "../../lib/version.ts";
+import { limits } from "../../protocol/limits.ts";
 import { clientProtocol } from "../../protocol/messages.ts";
 import type { FakeRoutes } from "../fakes.fixture.ts";
-import { counts, fakeWorker, noon, page } from "../fakes.fixture.ts";
+import { counts, fakeWorker, noon, page, work } from "../fakes.fixture.ts";
 
 export function fakeMaster(more: Partial<MasterView> = {}): MasterView {
   return {
@@ -34,6 +35,7 @@ export function fakeOverview(more: Partial<OverviewView> = {}): OverviewView {
     master: "m1",
     rates: { succeeded: 12, failed: 0 },
     tasks: { waiting: 30, assigned: 3 },
+    phases: work({ running: 1 }, { ready: 30, running: 3 }),
     jobs: { unfinished: 1, finished: 7 },
     cpu: { used: 3, total: 8 },
     oldestWaitMs: 1_200,
@@ -43,6 +45,10 @@ export function fakeOverview(more: Partial<OverviewView> = {}): OverviewView {
     attention: [],
     ...more,
   };
+}
+
+export function fakeArchive(more: Partial<StatusView["archive"]> = {}): StatusView["archive"] {
+  return { watermark: 40, bytes: 8_192, bytesMax: 2 ** 31, cutBySize: false, gaps: null, ...more };
 }
 
 export function fakeStatus(more: Partial<StatusView> = {}): StatusView {
@@ -59,9 +65,13 @@ export function fakeStatus(more: Partial<StatusView> = {}): StatusView {
     slots: { cpu: 8, used: 0 },
     jobs: { unfinished: 0, finished: 0 },
     tasks: counts({}),
+    phases: work({}),
+    featureLevel: 11,
     stateBytes: 4_096,
+    memory: { bytes: 4_096, bytesMax: 2 ** 30, bound: "memory", master: "m1" },
     snapshot: null,
-    archive: { watermark: 40 },
+    archive: fakeArchive(),
+    ids: { keptMs: limits.archiveMs, queues: [] },
     ...more,
   };
 }
@@ -73,6 +83,7 @@ export function wellRoutes(url: () => string, more: FakeRoutes = {}): FakeRoutes
     "GET /v1/status": () => fakeStatus(),
     "GET /v1/overview": () => fakeOverview(),
     "GET /v1/workers": () => page([fakeWorker({ version, address: new URL(url()).host })]),
+    "GET /v1/schedules": () => page([]),
     "GET /v1/masters": () => ({
       items: [fakeMaster({ address: url() })],
       term: 1,

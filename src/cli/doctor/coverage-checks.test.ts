@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { fakeStatus } from "./cluster.fixture.ts";
+import { fakeArchive, fakeStatus } from "./cluster.fixture.ts";
 import { checkCoverage } from "./coverage-checks.ts";
 
 const now = Date.parse("2030-01-02T00:00:00Z");
@@ -7,7 +7,7 @@ const full = { since: "2030-01-01T00:00:00Z", bytes: 2 ** 31, bytesMax: 2 ** 31 
 
 test("an archive and a history that their size cuts are warnings that name the room they need", () => {
   const cut = { ...full, cutBySize: true };
-  const status = fakeStatus({ archive: { watermark: 40, ...cut }, history: { batch: 9, ...cut } });
+  const status = fakeStatus({ archive: fakeArchive(cut), history: { batch: 9, ...cut } });
   const found = checkCoverage(status, now);
   expect(found.map(({ check, level, what }) => [check, level, what])).toEqual([
     ["archive's reach", "warn", "1d instead of 30 days"],
@@ -18,7 +18,7 @@ test("an archive and a history that their size cuts are warnings that name the r
   expect(found[1]?.todo).toContain("`--history 14GiB`");
 });
 
-test("a young cluster and an old master are no finding", () => {
-  const young = fakeStatus({ archive: { watermark: 40, ...full }, history: { batch: 1, ...full } });
+test("a young cluster and a master without a history are no finding", () => {
+  const young = fakeStatus({ archive: fakeArchive(full), history: { batch: 1, ...full } });
   expect([checkCoverage(young, now), checkCoverage(fakeStatus(), now)]).toEqual([[], []]);
 });

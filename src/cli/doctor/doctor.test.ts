@@ -6,7 +6,13 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { counts, fakeCluster, fakeWorker, run, type FakeRoutes } from "../fakes.fixture.ts";
 import { plainText } from "../text/style.ts";
 import * as cluster from "./cluster-checks.ts";
-import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "./cluster.fixture.ts";
+import {
+  fakeArchive,
+  fakeMaster,
+  fakeOverview,
+  fakeStatus,
+  wellRoutes,
+} from "./cluster.fixture.ts";
 import { newestBackup } from "./backups.ts";
 import { worstOf, type Finding, type Level } from "./finding.ts";
 import * as local from "./local-checks.ts";
@@ -294,13 +300,13 @@ const rows: readonly Row[] = [
   ["an archive", reported.checkArchive(fakeStatus()), "ok", "2 batches behind"],
   [
     "an archive that is behind",
-    reported.checkArchive({ journal, archive: { watermark: 1_950_000 } }),
+    reported.checkArchive({ journal, archive: fakeArchive({ watermark: 1_950_000 }) }),
     "warn",
     "50,000 batches behind",
   ],
   [
     "an archive that is far behind",
-    reported.checkArchive({ journal, archive: { watermark: 0 } }),
+    reported.checkArchive({ journal, archive: fakeArchive({ watermark: 0 }) }),
     "bad",
     "2,000,000 batches behind",
   ],

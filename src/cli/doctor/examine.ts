@@ -299,12 +299,8 @@ async function ask(client: Client, wish: Pick<CallOptions, "strong">, io: Io) {
     client.overview(how),
     client.version({ signal }),
   ]);
-  // A master that names no time zone data may be too old to have schedules.
-  const isAsked = view.items.some(({ tzdata }) => tzdata !== undefined);
-  const page = isAsked
-    ? await take(schedulesMax, (part) => client.schedules(part, { signal }))
-    : undefined;
-  const schedules = checkSchedules(view.items, page?.items ?? [], io.now());
+  const page = await take(schedulesMax, (part) => client.schedules(part, { signal }));
+  const schedules = checkSchedules(view.items, page.items, io.now());
   // A drill must not set off an alarm that relies on this command.
   const regular = workers.items.filter(({ id }) => !isDrillWorker(id));
   const replicas = await examineReplicas(client, status, signal);

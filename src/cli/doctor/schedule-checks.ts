@@ -8,7 +8,7 @@ type Masters = readonly Pick<MasterView, "id" | "tzdata">[];
 type Schedules = readonly Pick<ScheduleView, "name" | "timezone" | "warning">[];
 
 export function checkSchedules(masters: Masters, schedules: Schedules, now: number): Finding[] {
-  // Masters before 0.7.0 do not name their data.
+  // The data of an absent master is unknown.
   const known = masters.filter(({ tzdata }) => tzdata !== undefined);
   const doubts = schedules.flatMap(({ name, warning }) => (warning ? [`${name}: ${warning}`] : []));
   const what = `${plural(doubts.length, "schedule")} may run at unintended times`;

@@ -1,17 +1,30 @@
 import { expect, test } from "vitest";
 import type { StatusView } from "../../client/index.ts";
+import { fakeArchive } from "./cluster.fixture.ts";
 import { checkStore } from "./store-checks.ts";
 
-const sizes = { bytes: 1, bytesMax: 9, journalBytes: 1, objectBytes: 0, leavingBytes: 0 };
+const sizes = {
+  bytes: 1,
+  committedBytes: 1,
+  bytesMax: 9,
+  journalBytes: 1,
+  objectBytes: 0,
+  leavingBytes: 0,
+};
 const setup = { security: "verified", hasSynchronousStandby: true, hasSecrets: false } as const;
 const database = { address: "postgres://db", logBytes: 0, logBytesMax: 1, ...sizes, ...setup };
 const alone = { standingBy: [], away: ["m2"], unknown: [] };
 const well = {
   database,
-  archive: { watermark: 1, bytes: 2e9 },
+  archive: fakeArchive({ bytes: 2e9 }),
   masters: { ...alone, standingBy: ["m3"] },
 };
-const bucket = { address: "s3://b", bytes: 0, failure: { why: "It refuses.", todo: "Allow it." } };
+const bucket = {
+  address: "s3://b",
+  bytes: 0,
+  graceMs: 1,
+  failure: { why: "It refuses.", todo: "Allow it." },
+};
 
 function problems(change: Partial<StatusView>): string[] {
   const found = checkStore({ ...well, ...change }).filter(({ level }) => level !== "ok");

@@ -61,8 +61,8 @@ export function checkStore(
   const findings = database ? checkDatabase(database) : [];
   const failure = store?.bucket?.failure;
   if (failure) findings.push(bad("leader's bucket", "cannot be used", failure.why, failure.todo));
-  if (database && masters.standingBy.length === 0 && (archive.bytes ?? 0) >= largeArchiveBytes) {
-    const what = `one master, with an archive of ${sizeText(archive.bytes ?? 0)}`;
+  if (database && masters.standingBy.length === 0 && archive.bytes >= largeArchiveBytes) {
+    const what = `one master, with an archive of ${sizeText(archive.bytes)}`;
     const why =
       "A new master on an empty disk must download the archive first, so no task starts for several minutes.";
     findings.push(warn("restart time", what, why, "Start a second master with the same URL."));

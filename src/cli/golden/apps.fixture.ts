@@ -57,7 +57,7 @@ const sound: AppActivityView["items"][number] = {
 const activity: AppActivityView = {
   from: Date.parse(before(15)),
   stepMs: 450_000,
-  coveredMs: sound.enqueued.length * 450_000,
+  coveredMs: 900_000,
   items: [
     {
       ...sound,

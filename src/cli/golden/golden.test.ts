@@ -65,13 +65,13 @@ beforeAll(async () => {
     ...enqueueRoutes,
     ...dataRoutes,
     ...appRoutes,
-    ...scheduleRoutes,
     ...hookRoutes,
     ...stepRoutes,
     ...incidentRoutes,
     ...whatIfRoutes,
     ...serviceRoutes(() => places.fake.url),
     ...withMail(withFlows(worldRoutes(() => places.fake.url))),
+    ...scheduleRoutes,
   };
   const fake = closer.use(await fakeCluster(routes));
   places.hostile.url = closer.use(await fakeCluster(withHostileText(routes))).url;

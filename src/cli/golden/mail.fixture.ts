@@ -65,6 +65,7 @@ const lately = (...steps: number[]) => [
 const activity: QueueActivityView["items"][number] = {
   queue: "mail",
   totals: { unfinished: 1, succeeded: 2_969, failed: 30, cancelled: 0 },
+  stillFailed: 30,
   from: Date.parse(noon) - 900_000,
   stepMs: 10_000,
   submitted: lately(2_000, 800, 100, 50, 20, 10, 10, 5, 3, 2),

@@ -142,6 +142,7 @@ export function serviceRoutes(url: () => string): FakeRoutes {
               "api v1 did not start: it ended 3 times, last with `Cannot find module`.",
             ),
             hint: "skein logs api --version 1",
+            failure: "ended",
           },
     "DELETE /v1/services/web": () => ({ name: "web", done: true }),
     "DELETE /v1/services/what": unknown("what"),

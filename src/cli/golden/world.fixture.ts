@@ -339,7 +339,10 @@ function jobRoutes(job: JobView): FakeRoutes {
   const more = (path: string, answer: FakeRoutes[string]) =>
     ids.map((id) => [`GET /v1/jobs/${id}${path}`, answer] as const);
   return Object.fromEntries([
-    ...more("", () => job),
+    ...more("", ({ query }) => ({
+      ...job,
+      ...(query.has("deletion") && { deletion: { jobs: 3, runs: [] } }),
+    })),
     ...more("/tasks", () => page(rows, Math.max(rows.length, job.tasks))),
     ...more("/grid", () => gridOf(job)),
     ...more("/errors", () => (job === render ? errors : { ...errors, groups: [] })),
@@ -432,8 +435,7 @@ export function worldRoutes(url: () => string): FakeRoutes {
         masters: { standingBy: ["m2"], away: [], unknown: [] },
         survives,
       }),
-    "GET /v1/overview": () =>
-      fakeOverview({ phases: work({ running: 1 }, { ready: 30, running: 3 }) }),
+    "GET /v1/overview": () => fakeOverview(),
     ...jobsRoutes,
     "GET /v1/workers": () => page(workers(own())),
     "GET /v1/workers/gpu-1": () => ({
@@ -462,6 +464,8 @@ export function worldRoutes(url: () => string): FakeRoutes {
       failed: [0, 0, 0, 3],
       waiting: [500, 400, 300, 31],
       ready: [500, 400, 300, 31],
+      delayed: [0, 0, 0, 0],
+      suspended: [0, 0, 0, 0],
       assigned: [8, 8, 8, 2],
       used: [8, 8, 8, 2],
       total: [8, 8, 8, 8],

@@ -51,19 +51,6 @@ test("a value finds ids and tenants too, but the JSON that scripts pipe into cha
   expect(stderr).toMatch(/id or tenant of 1 other job.*--filter search:acme --json/s);
 });
 
-test("a master that cannot search for tenants lists by label, and the user is told", async () => {
-  const errors = [{ pointer: "/filter", detail: "unknown field" }];
-  await using old = await fakeCluster({
-    "GET /v1/jobs": ({ query }) =>
-      query.get("filter") === "label.*=acme"
-        ? page([fakeJob()])
-        : { ...problem("bad_request", "filter: unknown field."), errors },
-  });
-  const { stdout, stderr } = await old.run("job list acme");
-  expect(stdout).toContain("4f2a91c0");
-  expect(stderr).toMatch(/Only labels were searched.*--filter tenant:acme/s);
-});
-
 test.each([60, 80, 120, 200])("small jobs are told apart within %d columns", async (columns) => {
   const error = { task: 0, reason: "error", name: null, message: "満杯".repeat(100), group: "a" };
   const inputText = JSON.stringify({ to: "🧵".repeat(150) });

@@ -34,7 +34,7 @@ export function whyIncomplete(outcome: Outcome<unknown>, delivered: Delivered): 
   // A function, or a task that an operator has marked as succeeded, may have any value.
   const result = outcome.state === "succeeded" ? (outcome.value as CommandResult | null) : null;
   if (!result?.stdout && !result?.stdoutBytes) return undefined;
-  // Workers up to 0.9.0 do not report the size of a long stdout.
+  // A result that a worker up to 0.9.0 has stored lacks the size of a long stdout.
   const size = result.stdoutBytes ?? wholeStdoutOf(result)?.length;
   if (size !== undefined && delivered.stdout >= size) return undefined;
   const bytes = delivered.stdout + delivered.stderr;

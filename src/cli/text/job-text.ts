@@ -49,9 +49,9 @@ export function jobCountsText(job: Parameters<typeof shownCounts>[0], style: Sty
   return paintedCounts(shownCounts(job), style);
 }
 
-/** "93 unfinished (3 ready, 90 suspended)". A master of 0.7.0 sends no phases. */
+/** "93 unfinished (3 ready, 90 suspended)". */
 export function unfinishedText(jobs: number, phases: QueueView["phases"], style: Style): string {
-  const parts = phases && jobs > 0 ? ` (${paintedCounts(countsIn(phases.jobs), style)})` : "";
+  const parts = jobs > 0 ? ` (${paintedCounts(countsIn(phases.jobs), style)})` : "";
   return `${count(jobs)} unfinished${parts}`;
 }
 

@@ -8,7 +8,7 @@ import { fieldList, sparkline, state, table } from "./render.ts";
 import type { Style } from "./style.ts";
 import { keepText } from "../../protocol/apps/keep-text.ts";
 import { paintedCounts, unfinishedText } from "./job-text.ts";
-import { unfinishedTasks } from "../../protocol/states/shown-states.ts";
+import { countsIn } from "../../protocol/states/shown-states.ts";
 
 /** Without `activity`, the page has only what the state knows. */
 export function queuePage(
@@ -36,7 +36,7 @@ export function queuePage(
       ["limits", limits.join(", ")],
       ["retention", (queue.keepMs ?? queue.keepFailedMs) ? keepText(queue) : undefined],
       ["stall after", queue.stallAfterMs ? duration(queue.stallAfterMs) : undefined],
-      ["tasks", paintedCounts(unfinishedTasks(queue, queue.phases), style)],
+      ["tasks", paintedCounts(countsIn(queue.phases.tasks), style)],
       ["jobs", [unfinishedText(queue.jobs, queue.phases, style), ...ended].join(", ")],
     ],
     style,
@@ -67,9 +67,8 @@ function activityTable(
       return { name, ...paceOf(activity, name, now), format: paceText };
     }),
     { name: "unfinished", points: backlog, now: activity.totals.unfinished, format: count },
+    { name: "ready tasks", points: ready, now: phases.tasks.ready, format: count },
   ];
-  if (phases && ready)
-    rows.push({ name: "ready tasks", points: ready, now: phases.tasks.ready, format: count });
   const room = Math.max(16, Math.min(48, style.width - besideChart));
   const width = Math.ceil(backlog.length / Math.ceil(backlog.length / room));
   const since = `${age(backlog.length * stepMs)} ago`;

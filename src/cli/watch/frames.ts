@@ -76,15 +76,13 @@ function sparks(
   style: Style,
 ): string[] {
   const { rates, tasks, phases, cpu, places } = view;
-  const others = phases ? countsText(countsIn(phases.tasks, notReadyPhases)) : "";
+  const others = countsText(countsIn(phases.tasks, notReadyPhases));
   const assigned = `${plural(tasks.assigned, "task")} assigned`;
   const wait = view.oldestWaitMs > 0 ? `, the oldest ${duration(view.oldestWaitMs)}` : "";
   const failed = rates.failed > 0 ? style.red(`, ${perSecondText(rates.failed)} failed`) : "";
   const rows: readonly (readonly [string, readonly number[] | undefined, string])[] = [
     ["done", series?.succeeded, `${perSecondText(rates.succeeded)}${failed}`],
-    phases
-      ? ["ready", series?.ready, `${count(phases.tasks.ready)}${wait}${others && `; ${others}`}`]
-      : ["waiting", series?.waiting, `${count(tasks.waiting)}${wait}`],
+    ["ready", series?.ready, `${count(phases.tasks.ready)}${wait}${others && `; ${others}`}`],
     places && cpu.total === 0
       ? ["places", series?.assigned, `${places.used} of ${places.total}, ${assigned}`]
       : ["cpu", series?.used, `${cpu.used} of ${cpu.total}, ${assigned}`],

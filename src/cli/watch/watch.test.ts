@@ -50,6 +50,9 @@ const series = {
   succeeded: [0, 0, 10, 40, 120],
   failed: [0, 0, 0, 0, 0],
   waiting: [0, 500, 400, 300, 140],
+  ready: [0, 500, 400, 300, 140],
+  delayed: [0, 0, 0, 0, 0],
+  suspended: [0, 0, 0, 0, 0],
   assigned: [0, 8, 8, 8, 8],
   used: [0, 8, 8, 8, 3],
   total: [8, 8, 8, 8, 8],
@@ -116,7 +119,7 @@ describe("the picture of a cluster", () => {
         via m1, term 1, batch 42
 
       done                                       ▁▁▂▃█  12/s
-      waiting                                    ▁█▇▅▃  30, the oldest 1.2 s
+      ready                                      ▁█▇▅▃  30, the oldest 1.2 s
       cpu                                        ▁███▄  3 of 8, 3 tasks assigned
 
       ! w3 is suspect.  It was silent for 6 s.
@@ -179,7 +182,7 @@ describe("the picture of a cluster", () => {
         via m1, term 1, batch 42
 
       done                                       __.-#  12/s
-      waiting                                    _#*=-  30, the oldest 1.2 s
+      ready                                      _#*=-  30, the oldest 1.2 s
       cpu                                        _###:  3 of 8, 3 tasks assigned
 
       JOBS      1 unfinished

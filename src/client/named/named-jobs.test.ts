@@ -47,7 +47,9 @@ function inTask(errors: readonly SkeinError[], answer: (body: string | undefined
   };
   const patience: OutageTolerance = { during: (wait) => wait, failed: () => {} };
   const task = { patience, token: "pass", url: "", over: new AbortController().signal };
-  return { sent, jobs: namedJobsOf({ request: send }, { ...task, track: (change) => change }) };
+  // These tests read no stream.
+  const client = { request: send } as Parameters<typeof namedJobsOf>[0];
+  return { sent, jobs: namedJobsOf(client, { ...task, track: (change) => change }) };
 }
 
 const outage = (["unreachable", "outcome_unknown", "journal_full"] as const).map(

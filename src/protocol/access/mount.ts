@@ -1,8 +1,8 @@
 // The names that a mounted dashboard shares with its page and with the masters (D23).
 
 /**
- * A master serves the rest of such a path as the app in `appHeader`. An older master would ignore a header alone, and
- * use all rights of the token. It has no route under this prefix.
+ * A master serves the rest of such a path as the app in `appHeader`. With a header alone, a request that had lost it
+ * would use all rights of the token.
  */
 export const mountedPrefix = "/v1/mounted";
 export const appHeader = "skein-app";

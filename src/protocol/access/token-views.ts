@@ -54,10 +54,10 @@ export const whoamiSchema = lazyObject(() => ({
   /** The `--public-url` of the responding master. */
   publicUrl: z.string().optional(),
   /**
-   * Present if the responding master serves /skein.tgz, as all do from 0.7.0 on. With `needsFixedName`, the
-   * first https address may present the pinned key only to a client that asks for master.skein.internal.
+   * How to download /skein.tgz. With `needsFixedName`, the first https address may present the pinned key only to a
+   * client that asks for master.skein.internal.
    */
-  package: z.object({ needsFixedName: z.boolean() }).optional(),
+  package: z.object({ needsFixedName: z.boolean() }),
 }));
 export type WhoamiView = z.output<typeof whoamiSchema>;
 

@@ -10,7 +10,7 @@ export const databaseSchema = lazyObject(() => ({
   bytes: z.number(),
   bytesMax: z.number(),
   /** The bytes that cannot be evicted, including what unfinished work will take in checkpoints. Submits are admitted by this. */
-  committedBytes: z.number().optional(),
+  committedBytes: z.number(),
   journalBytes: z.number(),
   /** Values, checkpoints and history, including `leavingBytes`. */
   objectBytes: z.number(),
@@ -40,7 +40,7 @@ export const storeSchema = lazyObject(() => ({
       bytes: z.number(),
       failure: z.object({ why: z.string(), todo: z.string() }).optional(),
       /** How long freed data stays in the bucket. */
-      graceMs: z.number().optional(),
+      graceMs: z.number(),
       /** Present for a versioned bucket. Old versions are `kept` unless a lifecycle rule is known to expire them. */
       versioning: z.enum(["kept", "expiring"]).optional(),
     })

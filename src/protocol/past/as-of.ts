@@ -3,7 +3,7 @@
 
 import { exactTime } from "../data/time.ts";
 
-/** Every answer about a moment has this header, with `AsOf.time`. */
+/** Every answer about a moment has this header, with `AsOf.time`. Clients of 0.11.0 require it. */
 export const atHeader = "skein-at";
 
 /** A time in ms since 1970, which means the last batch at or before it, or a batch. */

@@ -183,15 +183,13 @@ export const stepRoutes = {
       records: z.array(recordSchema),
       /** The job is exposed to an unacknowledged loss, so the undo must not run if its task uses `once`. */
       isExposed: z.boolean().optional(),
-      /** Which steps may have run. Masters before 0.11.0 do not say. */
-      evidence: z
-        .object({
-          steps: z.array(z.string()).readonly(),
-          gaps: z
-            .array(z.object({ code: z.string(), once: z.array(z.string()).readonly() }))
-            .readonly(),
-        })
-        .optional(),
+      /** Which steps may have run. */
+      evidence: z.object({
+        steps: z.array(z.string()).readonly(),
+        gaps: z
+          .array(z.object({ code: z.string(), once: z.array(z.string()).readonly() }))
+          .readonly(),
+      }),
     }),
   },
 } as const satisfies Record<string, Route>;

@@ -1,5 +1,5 @@
 // The one word for each state in all text for people (docs/states.md). The API's `state` keeps its released values,
-// some of which cover several of these. A master of 0.7.0 sends no `phase`, so its jobs get the best word that is known.
+// some of which cover several of these. A view without a `phase` gets the best word that is known.
 
 import { endStates, jobPhases } from "../model.ts";
 import type { JobPhase, PhaseCounts, TaskCounts } from "../model.ts";
@@ -91,13 +91,4 @@ export function countsIn(
 /** "3 ready, 90 suspended". */
 export function countsText(counts: ShownCounts, paint = (state: string) => state): string {
   return counts.map(([state, n]) => `${count(n)} ${paint(state)}`).join(", ");
-}
-
-/** The unfinished tasks of a queue or the cluster. A master of 0.7.0 only knows that the unassigned ones wait. */
-export function unfinishedTasks(
-  { waiting, assigned }: { readonly waiting: number; readonly assigned: number },
-  phases: { readonly tasks: PhaseCounts } | undefined,
-): ShownCounts {
-  if (phases) return countsIn(phases.tasks);
-  return Object.entries({ waiting, running: assigned }).filter(([, n]) => n > 0);
 }

@@ -87,8 +87,8 @@ export function JobFilter(props: {
 
 /** A failure that a retry has replaced counts only if the filter asks for it. */
 export function failedAmong(filter: string, counts: JobCountsView | undefined): number {
-  const all = counts?.states.failed ?? 0;
-  return unreplaced(filter) === filter ? all : (counts?.stillFailed ?? all);
+  if (!counts) return 0;
+  return unreplaced(filter) === filter ? counts.states.failed : counts.stillFailed;
 }
 
 function TermInput({ onAdd }: { readonly onAdd: (terms: string) => void }) {

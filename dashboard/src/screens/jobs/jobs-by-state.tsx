@@ -12,7 +12,7 @@ export function JobsByState(props: {
   readonly queue?: string;
 }) {
   const { phases, queue } = props;
-  const counts = phases ? countsIn(phases.jobs) : [];
+  const counts = countsIn(phases.jobs);
   if (counts.length === 0) return null;
   // The counts include children, which the list would fold.
   const scope = `${queue === undefined ? "" : isTerm("queue", queue)} child:true,false`.trim();

@@ -95,7 +95,7 @@ export function Charts({
         title="Backlog"
         value={count(ready)}
         note="ready tasks"
-        points={activity.ready ?? []}
+        points={activity.ready}
         tone="idle"
         format={count}
       />

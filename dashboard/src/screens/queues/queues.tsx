@@ -93,7 +93,7 @@ export function Queues() {
   );
 }
 
-const readyIn = ({ phases, waiting }: QueueView): number => phases?.tasks.ready ?? waiting;
+const readyIn = ({ phases }: QueueView): number => phases.tasks.ready;
 const isBusy = (queue: QueueView): boolean =>
   queue.assigned > 0 || (readyIn(queue) > 0 && !queue.paused);
 

@@ -24,8 +24,6 @@ interface InviteOptions extends ClusterOptions {
 const roles = [...tokenRoles, "master"];
 const firstLineInstalls =
   "The first line installs Skein, if it is not installed yet. npm may need sudo.";
-const manualInstall =
-  "This master is too old to serve its package, so install Skein on the new machine manually (docs/fleet.md).";
 const privateOnly =
   "An invitation works only on the masters' private network. For the public URL, use `skein token create NAME`.";
 
@@ -70,7 +68,7 @@ export function defineInvite(invite: Command, cli: Cli): void {
           ? ""
           : ` It can be used ${made.usesLeft === 1 ? "once" : plural(made.usesLeft, "time")}.`;
       cli.say(`${who} It expires in ${between(made.created, made.expires, cli.io.now())}.${often}`);
-      cli.say(made.install === null ? manualInstall : firstLineInstalls);
+      cli.say(firstLineInstalls);
       if ((await client.whoami()).publicUrl !== undefined) cli.say(privateOnly);
       cli.print(`${linesOf(made).join("\n")}\n`);
     }

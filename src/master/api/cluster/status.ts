@@ -98,7 +98,7 @@ export function recordedStatus(state: State): Omit<StateView<"status">, "verdict
   };
 }
 
-export function archiveView(master: Master): StatusView["archive"] {
+export function archiveView(master: Master): Omit<StatusView["archive"], "gaps"> {
   const { archive, archiveBytesMax: bytesMax, retentionClock } = master;
   const { bytes, prunedUntil } = archive.extent;
   const limit = archiveLimit(master);

@@ -157,16 +157,19 @@ export async function handleQueueActivity(
   const found = await searches.run(() =>
     master.archive.queueActivity({ queues, span: query.span, now: clock.wall() }),
   );
-  const stillFailed: number[] = [];
-  for (const { queue, totals } of found) {
-    stillFailed.push(await countStillFailed(context, [fieldIs("queue", queue)], totals.failed));
+  const counted: QueueActivityView["items"] = [];
+  for (const one of found) {
+    const terms = [fieldIs("queue", one.queue)];
+    counted.push({
+      ...one,
+      stillFailed: await countStillFailed(context, terms, one.totals.failed),
+    });
   }
   // The current step may have no sample yet.
   const items = await readState(master, (state) =>
-    found.map((one, i) => ({
+    counted.map((one) => ({
       ...one,
-      stillFailed: stillFailed[i],
-      ready: one.ready?.with(-1, workInQueue(state, one.queue).tasks.ready),
+      ready: one.ready.with(-1, workInQueue(state, one.queue).tasks.ready),
     })),
   );
   const left = `Only the first ${queues.length} of ${count(all.length)} queues are shown. Request the others in ?queues=.`;

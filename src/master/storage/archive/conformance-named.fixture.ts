@@ -126,8 +126,8 @@ export const namedCases: readonly ArchiveCase[] = [
       for (const ready of [2, 7, 3]) archive.sampleBacklogs(noon, [], [["mail", ready]]);
       const query = { queues: ["mail", "idle"], span: "15m", now: noon + 10_000 } as const;
       const [mail, idle] = await archive.queueActivity(query);
-      deepEqual(mail?.ready?.slice(-3), [0, 7, 0]);
-      deepEqual(idle?.ready?.slice(-3), [0, 0, 0]);
+      deepEqual(mail?.ready.slice(-3), [0, 7, 0]);
+      deepEqual(idle?.ready.slice(-3), [0, 0, 0]);
     },
   },
   {

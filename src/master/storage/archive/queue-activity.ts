@@ -16,7 +16,7 @@ export interface ActivityQuery {
   readonly now: number;
 }
 
-export type QueueActivity = QueueActivityView["items"][number];
+export type QueueActivity = Omit<QueueActivityView["items"][number], "stillFailed">;
 
 const columns = ["submitted", "succeeded", "failed", "cancelled"] as const;
 

@@ -38,7 +38,7 @@ export function rowsOf(flow: Flow): FlowRows {
 }
 
 function tryRows(step: StepView, attempts: ReadonlyMap<number, Attempt>): Row[] {
-  // A master of 0.7.0 lists no tries.
+  // A step that has only been deferred has no tries.
   const tries: readonly TryView[] = step.tries ?? [
     { recorded: step.ended ?? "", error: step.error },
   ];
