@@ -7,11 +7,11 @@
 import { SkeinError } from "../protocol/errors.ts";
 import { versionHeader } from "../protocol/headers/own-headers.ts";
 import { isSuccess, type Head } from "../protocol/responses.ts";
+import { producerPaths } from "./paths.ts";
 import type { TransportResponse } from "./transport.ts";
 
 const versionMin = "0.11.0";
-/** A copy, to keep the table of routes out of the producer. */
-const versionPath = "/v1/version";
+const versionPath = producerPaths.version;
 
 /** The response that waits for this question is complete, so a master that hangs must not delay it for long. */
 const askMs = 2_000;

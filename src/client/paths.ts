@@ -11,6 +11,7 @@ type Address<Name extends RouteName> = readonly [
 
 /** The producer's bundle has only these paths, and leaves out the whole table. */
 export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["path"] } = {
+  version: "/v1/version",
   enqueue: "/v1/enqueue",
   namedJob: "/v1/tasks/:task/jobs/:id",
   waitJobs: "/v1/jobs:wait",
@@ -24,6 +25,7 @@ export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["pa
   schedules: "/v1/schedules",
 };
 type ProducerRoute =
+  | "version"
   | "enqueue"
   | "namedJob"
   | "waitJobs"
