@@ -31,6 +31,7 @@ export const refund = defineTask({
 });`;
 
 const lookalikeApp = `import { defineApp, defineTask } from "${sdk}";
+import { createProducer } from "${producer}";
 export default defineApp({ name: "shop" });
 export const order = defineTask({ name: "order", run: () => { throw new Error("declined"); } });
 export const echo = defineTask({ name: "echo", run: (input) => input });
