@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { StepCluster } from "../src/core/steps/steps.fixture.ts";
 import { isSuspended } from "../src/core/steps/steps.ts";
 import { lossTrouble } from "../src/core/troubles/trouble.ts";
-import { onceProtocol, type StepRecord } from "../src/protocol/model/steps.ts";
+import { type StepRecord } from "../src/protocol/model/steps.ts";
 import type { StepArgument } from "../src/sdk/step-context.ts";
 import { never, type StepPort } from "../src/worker/slots/steps/step-port.ts";
 import { StepRun } from "../src/worker/slots/steps/step-run.ts";
@@ -13,7 +13,7 @@ import { StepRun } from "../src/worker/slots/steps/step-run.ts";
 type Flow = (run: StepRun) => Promise<unknown>;
 
 class Payout extends StepCluster {
-  readonly only = this.worker("w", { cpu: 16_000 }, { protocol: onceProtocol });
+  readonly only = this.worker("w", { cpu: 16_000 });
   readonly payout = this.submit();
   readonly log: StepRecord[] = [];
   readonly problems: string[] = [];

@@ -1,6 +1,6 @@
 // A leading master, the application's processes and a client, with the operations that affect all jobs.
 
-import { createClient, type WholeClient } from "../../src/client/client.ts";
+import { createClient, type Client } from "../../src/client/client.ts";
 import { namedCalls } from "../../src/client/named/named-calls.ts";
 import { namedJobsOf } from "../../src/client/named/over-client.ts";
 import { MemoryJournal, MemoryStore } from "../../src/journal/memory.ts";
@@ -17,7 +17,7 @@ import { pause } from "./virtual-time.ts";
 interface Connected {
   readonly store: MemoryStore;
   readonly master: RunningMaster;
-  readonly client: WholeClient;
+  readonly client: Client;
   readonly jobs: Producer;
 }
 
@@ -46,7 +46,7 @@ export class Cluster {
     this.#report = report;
   }
 
-  get client(): WholeClient {
+  get client(): Client {
     return this.#now.client;
   }
 

@@ -11,7 +11,7 @@ import { recordsForRetry } from "../../src/core/steps/copy.ts";
 import { StepCluster } from "../../src/core/steps/steps.fixture.ts";
 import { nextTimerAt } from "../../src/core/timers.ts";
 import { suspensionIn } from "../../src/protocol/apps/suspension.ts";
-import { endReason, endReasons, flowsProtocol, stepsLabel } from "../../src/protocol/model.ts";
+import { endReason, endReasons, stepsLabel } from "../../src/protocol/model.ts";
 import { stepLabel, type StepRecord } from "../../src/protocol/model/steps.ts";
 import type { JobSpec } from "../../src/protocol/model.ts";
 import { decodeOutcomes, encodeOutcomes, outcomeItem } from "../../src/protocol/outcome-block.ts";
@@ -66,11 +66,7 @@ export class Leader {
     this.#clock = clock;
     this.#events = events;
     const labels = { [stepsLabel.name]: stepsLabel.value };
-    this.#worker = this.cluster.worker(
-      "w",
-      { cpu: 1_000_000 },
-      { protocol: flowsProtocol, labels },
-    );
+    this.#worker = this.cluster.worker("w", { cpu: 1_000_000 }, { labels });
   }
 
   workOf({ job, task }: Pick<AttemptName, "job" | "task">): Work | undefined {

@@ -13,7 +13,7 @@ import { warningChannelName, type CallWarning } from "../../src/protocol/calls/w
 import { readPublicCalls, type Parameter, type PublicCall } from "../reference/calls.ts";
 
 const skippedTypes = [
-  // These have the calls of `WholeClient` and `TaskContext`.
+  // These have the calls of `Client` and `TaskContext`.
   ...["Client", "PastClient", "skein/testing.fakeTaskContext()"],
   // Skein or a framework calls these.
   ...["Task", "AppOptions", "Transport", "TransportResponse", "MountedDashboard"],
@@ -54,7 +54,7 @@ test("no call of a program ignores an option in silence", async () => {
     "skein/worker": [hosted],
     "skein/testing": [testing],
     Skein: [skein],
-    WholeClient: [skein.client, client.createClient({ masters: [url], token })],
+    Client: [skein.client, client.createClient({ masters: [url], token })],
     TaskHandle: [handle],
     JobHandle: [handle.job],
     Producer: [jobs, worker.jobs],

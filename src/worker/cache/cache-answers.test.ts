@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { CacheQuestion } from "../../protocol/compute/cache-routes.ts";
 import { trialJob as job } from "../health.ts";
 import { CacheAnswers, type CacheAnswersOptions } from "./cache-answers.ts";
-import { cacheKey, questionOf } from "./cache-key.ts";
+import { questionOf } from "./cache-key.ts";
 
 const attemptOf = (task: number, input = `${task}`) => ({
   job,
@@ -31,8 +31,8 @@ function leader({ refusals = 0, value = "" } = {}) {
   // These are all the calls that it makes.
   const answers = new CacheAnswers(options as unknown as CacheAnswersOptions);
   const find = async (...attempts: ReturnType<typeof attemptOf>[]) => {
-    const questions = attempts.map((one) => questionOf(one, cacheKey));
-    const found = await answers.find(questions, cacheKey, new AbortController().signal);
+    const questions = attempts.map((one) => questionOf(one));
+    const found = await answers.find(questions, new AbortController().signal);
     return found.map((answer) => answer && "origin" in answer && answer.origin.task);
   };
   return { asked, queue, find, expire: () => timers.forEach((fire) => fire()) };

@@ -1,7 +1,7 @@
 // The processes of one seed, and what a user can ask them. The user's requests arrive on a second port of each master,
 // as if from its own machine, so that no partition affects them.
 
-import { createClient, type WholeClient } from "../../../src/client/client.ts";
+import { createClient, type Client } from "../../../src/client/client.ts";
 import { namedCalls } from "../../../src/client/named/named-calls.ts";
 import { namedJobsOf } from "../../../src/client/named/over-client.ts";
 import { Dialer } from "../../../src/lib/tls/dialer.ts";
@@ -32,7 +32,7 @@ export class Site {
   /** The first one is elected first. */
   readonly masters: RunningMaster[] = [];
   readonly hosts: Host[] = [];
-  readonly client: WholeClient;
+  readonly client: Client;
   readonly jobs: Producer;
   readonly #localUrls: string[] = [];
   readonly #transport = nodeTransport(new Dialer(), 8).transport;
@@ -148,6 +148,6 @@ export class Site {
   }
 }
 
-function producerOn(client: WholeClient): Producer {
+function producerOn(client: Client): Producer {
   return createProducer({ skein: { [namedCalls]: namedJobsOf(client) }, callTimeout: "30m" });
 }

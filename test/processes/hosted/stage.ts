@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { createClient, type WholeClient } from "../../../src/client/index.ts";
+import { createClient, type Client } from "../../../src/client/index.ts";
 import { silentLog } from "../../../src/lib/log.ts";
 import { startMaster } from "../../../src/master/master.ts";
 import type { RunningMaster } from "../../../src/master/running-master.ts";
@@ -41,7 +41,7 @@ export class Stage implements AsyncDisposable {
   }
 
   /** A new client each time, so that none remembers a position in the journal. */
-  get admin(): WholeClient {
+  get admin(): Client {
     return createClient({ masters: [this.url], token: this.token });
   }
 
