@@ -23,7 +23,7 @@ const patterns = {
 
   /** The gate: the programs, types and data of each release. */
   releases: [
-    "test/released/{data,hosted,interface,job-options,packed-jobs,program,steps}.test.ts",
+    "test/released/{data,hosted,interface,job-options,packed-jobs,program,steps,stored-bundles}.test.ts",
     "test/processes/cloud/released.test.ts",
   ],
 
