@@ -2,10 +2,9 @@
 
 import type { JobFailure, QueueActivityView } from "./summary-views.ts";
 import { count, duration, shortId } from "./text.ts";
-import type { JobView, TaskDetailView, TaskView } from "./views.ts";
+import type { JobView, TaskDetailView } from "./views.ts";
 import { visibleText, withoutColours } from "./visible-text.ts";
 import { placeholderText } from "./data/command-input.ts";
-import { inputLabel } from "./data/input-label.ts";
 
 /** The longest `inputText`. */
 export const previewCharsMax = 200;
@@ -56,11 +55,6 @@ export function waitingText(job: JobView, now: number): string | undefined {
 function dueText(time: string, now: number): string {
   const leftMs = Date.parse(time) - now;
   return leftMs > 0 ? `due in ${duration(leftMs)}` : "due now";
-}
-
-/** The input by which people know a task of a list. Masters up to version 0.9.0 send only the start of its JSON. */
-export function labelOf(task: Pick<TaskView, "inputLabel" | "inputText">): string | undefined {
-  return task.inputLabel ?? inputLabel(task.inputText ?? "");
 }
 
 /** One line, such as "TypeError: x is not a function". */

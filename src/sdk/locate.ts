@@ -37,7 +37,7 @@ export function hostOf(env: Environment): string {
   return (env["SKEIN_HOSTNAME"] || hostname()).replace(/[^\w.-]/g, "-");
 }
 
-/** The file of the first worker that joined in a data directory. Releases before 0.10.0 read only this one. */
+/** The file of the first worker that joined in a data directory. */
 export function firstWorkerFile(dataDir: string): string {
   return join(dataDir, "joined");
 }

@@ -6,7 +6,6 @@ import { devicesText } from "../../protocol/compute/devices.ts";
 import { shownLine } from "../../protocol/shown-command.ts";
 import { placeholderText } from "../../protocol/data/command-input.ts";
 import { isFullTail } from "../../protocol/data/command-result.ts";
-import { labelOf } from "../../protocol/summary-text.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -87,14 +86,14 @@ function taskTable(tasks: readonly AnyItem<"tasks">[], cli: Cli): string {
     at ? `${Math.round(at.percent)} % ${at.message ?? ""}`.trimEnd() : "";
   const input = {
     title: "INPUT",
-    cell: (task: AnyItem<"tasks">) => labelOf(task) ?? "",
+    cell: (task: AnyItem<"tasks">) => task.inputLabel ?? "",
     shrinks: "middle" as const,
   };
   return table<AnyItem<"tasks">>(
     [
       { title: "TASK", cell: (task) => `${shortId(task.job)}/${task.task}` },
       { title: "STATE", cell: (task) => state(shownState(task), style) },
-      ...(tasks.some((task) => labelOf(task) !== undefined) ? [input] : []),
+      ...(tasks.some((task) => task.inputLabel !== undefined) ? [input] : []),
       { title: "ATTEMPT", cell: (task) => String(task.attempt || ""), align: "right" },
       { title: "WORKER", cell: (task) => task.worker ?? "", shrinks: true },
       {

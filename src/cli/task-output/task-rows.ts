@@ -2,7 +2,7 @@
 
 import type { Client, TaskView } from "../../client/index.ts";
 import { isEndState } from "../../protocol/model.ts";
-import { labelOf, previewCharsMax } from "../../protocol/summary-text.ts";
+import { previewCharsMax } from "../../protocol/summary-text.ts";
 import type { TaskAddress } from "./follow-task.ts";
 
 export interface TaskRow extends TaskView {
@@ -50,6 +50,5 @@ export async function fetchLabel(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const page = await client.tasks(job, { from: task, limit: 1 }, { signal }).catch(() => undefined);
-  const item = page?.items.find((one) => one.task === task);
-  return item && labelOf(item);
+  return page?.items.find((one) => one.task === task)?.inputLabel;
 }

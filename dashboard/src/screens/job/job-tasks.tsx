@@ -4,7 +4,6 @@ import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
 import type { AnyItem, JobView } from "../../../../src/client/index.ts";
 import { endStates } from "../../../../src/protocol/model.ts";
-import { labelOf } from "../../../../src/protocol/summary-text.ts";
 import { count, duration, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { valuesOf, withValues } from "../../api/filter.ts";
@@ -182,7 +181,7 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
     head: "Input",
     width: "minmax(110px, 3fr)",
     cell: (task) => {
-      const label = labelOf(task);
+      const label = task.inputLabel;
       if (label === undefined) return <span className="dim">–</span>;
       // Paths differ at the end, and a right-to-left box puts its ellipsis at the start.
       const isPath = /^[^=]*\//.test(label);
