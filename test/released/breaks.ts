@@ -23,6 +23,7 @@ export const breaks: readonly Break[] = [
   { name: "skein incident ID", offers: /^skein incident argument id$/ },
   { name: "skein incident --list", offers: /^skein incident --list$/ },
   { name: "spec.group", offers: / takes .* \.spec \.group is / },
+  { name: "spec.parent" },
 
   { name: "begun", declaration: ["sdk/undone-task.d.ts", /readonly begun.*/] },
   { name: "ctx.save", declaration: ["sdk/task-context.d.ts", /readonly saved?:.*/g] },

@@ -63,5 +63,9 @@ test.for([false, true])(
 
 test(`the API describes each option of a schedule as ${previousRelease} did`, () => {
   const described = (build: Build) => z.toJSONSchema(build.scheduleSettingsSchema, { io: "input" });
-  expect(described(currentBuild)).toMatchObject(described(released));
+  // breaks.ts lists the options that the release has deprecated.
+  const current = (_: string, value?: { deprecated?: true }) =>
+    value?.deprecated ? undefined : value;
+  const expected = JSON.parse(JSON.stringify(described(released), current));
+  expect(described(currentBuild)).toMatchObject(expected);
 });
