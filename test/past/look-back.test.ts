@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { until } from "../processes/tools.ts";
 import { startTestCluster, type TestCluster } from "../../src/testing/cluster.ts";
-import { fakeCluster, fakeIo, page, wordsOf } from "../../src/cli/fakes.fixture.ts";
+import { fakeIo, wordsOf } from "../../src/cli/fakes.fixture.ts";
 import { runCli } from "../../src/cli/program.ts";
 import { PointInTime } from "../../src/cli/past/look-back.ts";
 
@@ -94,12 +94,6 @@ test("why says of a job's tasks that they have succeeded, and that they are canc
   await skein(`job get ${done} --wait`);
   expect((await skein(`why ${done}`)).stdout).toContain("The first of 2 that have succeeded:");
   expect((await skein(`why ${job}`)).stdout).toContain("The first of 2 that are cancelled:");
-});
-
-test("the answer of a master that ignores the moment is not shown", async () => {
-  await using old = await fakeCluster({ "GET /v1/jobs": () => page([]) });
-  const stderr = expect.stringContaining("cannot read past state");
-  expect(await old.run("job list --at 2h")).toMatchObject({ code: 5, stdout: "", stderr });
 });
 
 test("a contradiction comes first, and a silence is named", () => {

@@ -10,10 +10,10 @@ type Way = (typeof ways)[number];
 
 test("neither the holder of a key nor an undo can wait for a job behind it", async () => {
   const ends: Record<string, unknown> = {};
-  const awaitNew = async (way: Way, pass: Skein, id: string, options: object): Promise<void> => {
+  const awaitNew = async (way: Way, skein: Skein, id: string, options: object): Promise<void> => {
     const { url, token, worker } = cluster;
     const producer = createProducer({ url, token });
-    const jobs = { pass, worker: worker.jobs, producer }[way] as typeof producer;
+    const jobs = { pass: createProducer({ skein }), worker: worker.jobs, producer }[way];
     await jobs.enqueue("trip", null, { id, ...options });
     const result = jobs.job("trip", id).result();
     ends[id] = await result.catch(({ code }: SkeinError) => code);
@@ -50,7 +50,7 @@ test("of two holders that wait behind each other's key, one is refused and the o
     name: "transfer",
     async run({ way, to }: { way: string; to: string }, { skein }): Promise<unknown> {
       const own = cluster.worker.jobs;
-      const jobs = (way === "pass" ? skein : own) as typeof own;
+      const jobs = way === "pass" ? createProducer({ skein }) : own;
       await jobs.enqueue("credit", null, { id: to, ...ordered(to) });
       const job = jobs.job("credit", to);
       const waiting =
