@@ -1,7 +1,6 @@
 // A leading master, the application's processes and a client, with the operations that affect all jobs.
 
 import { createClient, type Client } from "../../src/client/client.ts";
-import { namedCalls } from "../../src/client/named/named-calls.ts";
 import { namedJobsOf } from "../../src/client/named/over-client.ts";
 import { MemoryJournal, MemoryStore } from "../../src/journal/memory.ts";
 import { Dialer } from "../../src/lib/tls/dialer.ts";
@@ -196,6 +195,6 @@ async function connect(store: MemoryStore, master: RunningMaster): Promise<Conne
   const { transport } = nodeTransport(new Dialer(), 8);
   const client = createClient({ masters: [master.url], token, transport });
   // A retry waits until the job's attempts have stopped, which takes over a minute if most workers vanished (L8).
-  const jobs = createProducer({ skein: { [namedCalls]: namedJobsOf(client) }, callTimeout: "5m" });
+  const jobs = createProducer({ skein: Object(namedJobsOf(client)), callTimeout: "5m" });
   return { store, master, client, jobs };
 }

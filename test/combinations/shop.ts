@@ -1,7 +1,6 @@
 // The application, written as docs/steps.md recommends. An order holds a seat, takes its payments, has a model write
 // a ticket, and ships that.
 
-import { skeinCurrent } from "../../src/protocol/data/slot-mark.ts";
 import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
@@ -53,7 +52,8 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
     }),
   ];
   // The undos of posts read `begun`, which only the definitions of a stored bundle get.
-  if (has(given, "once")) for (const task of tasks) Reflect.deleteProperty(task, skeinCurrent);
+  if (has(given, "once"))
+    for (const task of tasks) Reflect.deleteProperty(task, Symbol.for("skein.current"));
   return tasks;
 }
 

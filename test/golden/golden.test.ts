@@ -52,7 +52,7 @@ describe("golden journals", () => {
     }
   });
 
-  it.for(releases)("a snapshot of any state that %s wrote has its digest", (release) => {
+  it.for(releases)("a snapshot of any state that %s wrote has its digest", (release: string) => {
     const batches = unpackBatches(read(`${release}.journal`));
     const state = createState(batches[0]?.journalId ?? "");
     for (const batch of batches) {

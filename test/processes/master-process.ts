@@ -2,7 +2,7 @@
 import type { ChildProcess } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { createClient, type StatusView } from "skein/client";
+import type { StatusView } from "skein/client";
 import { endProcess, hasEnded, until } from "./tools.ts";
 
 export interface MasterOwner {
@@ -74,9 +74,12 @@ export class MasterProcess {
 
   /** Returns this master's own status, or undefined if the request fails or times out. */
   async status(): Promise<StatusView | undefined> {
-    const client = createClient({ masters: [this.#url], token: this.#owner.token });
+    // A client would refuse the masters of older releases.
+    const headers = { authorization: `Bearer ${this.#owner.token}` };
     const signal = AbortSignal.timeout(askMs);
-    return client.status({ signal, retryMs: 0 }).catch(() => undefined);
+    return fetch(`${this.#url}/v1/status`, { headers, signal })
+      .then((response) => (response.ok ? (response.json() as Promise<StatusView>) : undefined))
+      .catch(() => undefined);
   }
 
   /** Sends SIGKILL and waits for the exit. */

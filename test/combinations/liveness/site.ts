@@ -2,7 +2,6 @@
 // as if from its own machine, so that no partition affects them.
 
 import { createClient, type Client } from "../../../src/client/client.ts";
-import { namedCalls } from "../../../src/client/named/named-calls.ts";
 import { namedJobsOf } from "../../../src/client/named/over-client.ts";
 import { Dialer } from "../../../src/lib/tls/dialer.ts";
 import { nodeTransport } from "../../../src/link/node-transport.ts";
@@ -149,5 +148,5 @@ export class Site {
 }
 
 function producerOn(client: Client): Producer {
-  return createProducer({ skein: { [namedCalls]: namedJobsOf(client) }, callTimeout: "30m" });
+  return createProducer({ skein: Object(namedJobsOf(client)), callTimeout: "30m" });
 }

@@ -214,7 +214,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     await machines.made("a", { word: "small", length: 30_000 });
     // The upload of the worker without blobs has been refused, and has come again.
     await context.expect
-      .poll(() => cluster.stderr.match(/answered 503.*not stored yet/g)?.length)
+      .poll(() => cluster.stderr.match(/responded with 503.*not stored yet/g)?.length)
       .toBeGreaterThan(1);
     for (const { id } of large) expect((await skein.client.job(id)).state).toBe("running");
 

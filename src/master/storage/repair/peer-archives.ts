@@ -30,7 +30,7 @@ async function ask(
     .pick({ journal: true, master: true, archive: true })
     .parse(await json(body));
   if (journal.id !== journalId) throw new Error(`${address} belongs to journal ${journal.id}`);
-  const { gaps, bytes = 0 } = archive;
+  const { gaps, bytes } = archive;
   const missing = gaps?.missing ?? [];
   const { id, incarnation, leads } = master;
   return { id, incarnation, address, leads, missing, bytes };
