@@ -94,10 +94,10 @@ test.for(releasesSince("0.10.0"))(
     await site.startWorker({ isApp: true });
     const input = { folder: site.folder, id: "failed", stop: "suspended", isBroken: true };
     await site.jobs.enqueue("campaign", input, { id: "failed" });
-    const job = site.jobs.job("campaign", "failed");
+    const job = () => site.jobs.job("campaign", "failed");
     await expect.poll(() => suspended(site.skein, "reminder"), patient).toHaveLength(1);
-    await job.send("approved");
-    await expect(job.result()).rejects.toThrow("has failed");
+    await job().send("approved");
+    await expect(job().result()).rejects.toThrow("has failed");
 
     await site.upgrade();
     await site.repair();
@@ -106,7 +106,7 @@ test.for(releasesSince("0.10.0"))(
     await expect.poll(() => suspended(site.skein, "reminder"), patient).toHaveLength(1);
     for (const { id } of await suspended(site.skein, "reminder"))
       await site.skein.client.sendEvent(id, "due", { value: true });
-    expect(await job.result({ timeout: "1m" })).toMatchObject({ sent });
+    expect(await job().result({ timeout: "1m" })).toMatchObject({ sent });
     expect(await site.ledger()).toEqual(linesOf([input], [...sent, "sue", "draft"]));
   },
 );
