@@ -58,7 +58,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/steps/record.ts",
     "steps.attempt === attempt && steps.request >= request.request",
     "false",
-    6_000_003,
+    6_000_004,
   ),
   one(
     "wait: a master that starts from a snapshot forgets the deadline",
