@@ -20,7 +20,7 @@ import { gated } from "../processes/ledger-tasks.ts";
 import { readLedger } from "../processes/ledger.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { askAll, recordedFor } from "../released/ask.ts";
-import { installRelease, unpackData } from "../released/releases.ts";
+import { installRelease, previousRelease, unpackData } from "../released/releases.ts";
 import { EtcdCluster } from "../tools/etcd.ts";
 import { findEtcd } from "../tools/find-etcd.ts";
 import { tsx } from "../tools/machine.ts";
@@ -196,8 +196,9 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     await expect(move(`${url}-other`)).rejects.toThrow("already in etcd");
   });
 
-  test("version 0.1.0 runs until SQLite is closed, and then starts on neither side", async () => {
+  test("the previous release runs until SQLite is closed, and 0.1.0 then starts on neither side", async () => {
     using old = installRelease("0.1.0");
+    using previous = installRelease(previousRelease);
     const { dataDir, url, sqlite, move, start, stored } = oldCluster();
     const master = ["master", "--data", dataDir, "--port", "0", "--id", "m1"];
     await run([dataDir, url, "prepared"], {}, killedMove);
@@ -207,11 +208,11 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
       dir,
       workers: 0,
       masters: 2,
-      cli: () => old.cli,
+      cli: () => previous.cli,
     });
     await eventually(async () => (await clientOf(still).masters()).items.length === 2);
     for (const { child } of still.masters) child.kill("SIGKILL");
-    // The second master is on record as 0.1.0, which must not hold up a move. It can then lead alone.
+    // The second master is on record with that release, which must not hold up a move. It can then lead alone.
     await moveJournal({ dataDir: dir, url: etcd.url(dir), log });
     await using second = await start({ dataDir: dir, id: "m2" });
     await clientOf(second).setQueue("night", { paused: false });

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { cli, ProcessCluster } from "../processes/process-cluster.ts";
+import { startOldWorkers } from "../released/old-cluster.ts";
 import { installRelease } from "../released/releases.ts";
 import { changing, Fuzzer } from "./fuzzer.ts";
 import { startEchoApp } from "../processes/echo-app.ts";
@@ -28,7 +29,8 @@ test("after odd requests to every changing route, a restarted master has the sam
 
 test("the fuzzer finds the fault of 0.6.0", async () => {
   using old = installRelease("0.6.0");
-  await using cluster = await ProcessCluster.start({ workers: 2, cpus: 4, cli: () => old.cli });
+  await using cluster = await ProcessCluster.start({ workers: 0, cpus: 4, cli: () => old.cli });
+  await startOldWorkers(cluster, ["w1", "w2"]);
   const fuzzer = new Fuzzer(cluster, 1);
   await fuzzer.run(3);
   expect(fuzzer.faults.join("\n")).toMatch(/changed or lost|does not start/);

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { createClient, type Client } from "skein/client";
 import { expect, test } from "vitest";
+import { clientFactoryOf } from "../released/old-cluster.ts";
 import { installRelease } from "../released/releases.ts";
 import type { MasterProcess } from "./master-process.ts";
 import { cli, ProcessCluster, until } from "./process-cluster.ts";
@@ -16,12 +17,14 @@ class Jobs {
   readonly ids: string[] = [];
   readonly #cluster: ProcessCluster;
 
+  createClient = createClient;
+
   constructor(cluster: ProcessCluster) {
     this.#cluster = cluster;
   }
 
   clientOf({ url }: MasterProcess): Client {
-    return createClient({ masters: [url], token: this.#cluster.token });
+    return this.createClient({ masters: [url], token: this.#cluster.token });
   }
 
   /** Returns when the journal no longer has the batches that an absent master needs. */
@@ -117,6 +120,7 @@ test("masters that 0.7.0 left with different gaps repair each other after the up
     cli: () => current,
   });
   const jobs = new Jobs(cluster);
+  jobs.createClient = await clientFactoryOf(old);
   for (const master of cluster.masters) {
     await master.stop();
     await jobs.pastTrim();
@@ -125,6 +129,7 @@ test("masters that 0.7.0 left with different gaps repair each other after the up
   }
   for (const master of cluster.masters) await master.stop();
   current = cli;
+  jobs.createClient = createClient;
   // None of them has a complete archive.
   await cluster.startMasters();
   for (const master of cluster.masters) await jobs.expectAllOn(master);

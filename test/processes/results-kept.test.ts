@@ -1,13 +1,15 @@
 /** A leader dies and loses its payloads after a result is uploaded, but before the outcome is recorded. */
 import { DatabaseSync } from "@photostructure/sqlite";
-import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFailed, test } from "vitest";
 import type { Skein } from "skein";
+import { startOldWorkers } from "../released/old-cluster.ts";
 import { installRelease } from "../released/releases.ts";
 import { gatedLarge, gatedOutput } from "./ledger-tasks.ts";
 import { readLedger } from "./ledger.ts";
 import { cli, ProcessCluster, until } from "./process-cluster.ts";
+import { runScript } from "./user-shell.ts";
 
 const withoutBlobs = { workers: 1, workerArgs: ["--data-max", "0"] };
 
@@ -60,14 +62,22 @@ test.for(["this version", "the first version"])(
     using first = version === "this version" ? undefined : installRelease("0.1.0");
     let installed = first?.cli ?? cli;
     await using cluster = await ProcessCluster.start({
-      workers: 1,
+      workers: 0,
       machines: !first,
       cli: () => installed,
     });
     onTestFailed(() => console.log(cluster.stderr));
-    await using skein = await cluster.connect();
+    await startOldWorkers(cluster, ["w1"]);
     const { ledger, gate } = at(cluster);
-    const task = await skein.submit(gatedLarge, { gate, ledger });
+    // Each version submits with its own SDK.
+    const cwd = first?.project ?? cluster.dir;
+    for (const file of ["ledger-tasks.ts", "ledger.ts"])
+      copyFileSync(join(import.meta.dirname, file), join(cwd, file));
+    writeFileSync(join(cwd, "one.ts"), 'export { gatedLarge } from "./ledger-tasks.ts";');
+    writeFileSync(join(cwd, "input.ndjson"), `${JSON.stringify({ gate, ledger })}\n`);
+    const submit = "skein map one.ts --input input.ndjson --detach";
+    const { stdout: job, stderr } = await runScript(submit, { cli: installed, cluster, cwd });
+    expect(job, stderr).toMatch(/^\w{16}\n$/);
     await loseAfterUpload(cluster);
     await cluster.killWorker("w1");
     expect(keptBy(cluster)).toHaveLength(first ? 1 : 0);
@@ -75,7 +85,8 @@ test.for(["this version", "the first version"])(
     installed = cli;
     await cluster.startMaster();
     cluster.startWorker("w1");
-    expect(await task.result()).toBe("large ".repeat(50_000));
+    await using skein = await cluster.connect();
+    expect(await skein.job(job.trim()).results()).toEqual(["large ".repeat(50_000)]);
     expect(readLedger(ledger).length).toBe(1);
   },
 );

@@ -6,7 +6,6 @@ const suspensions = "src/core/steps/suspensions.ts";
 const record = "src/core/steps/record.ts";
 const run = "src/worker/slots/steps/step-run.ts";
 const work = "src/worker/slots/steps/step-work.ts";
-const recorder = "src/worker/slots/steps/step-recorder.ts";
 const order = "src/worker/slots/steps/call-order.ts";
 const patience = "src/worker/slots/steps/suspension-delay.ts";
 
@@ -62,7 +61,6 @@ export const stepMutants: readonly Mutant[] = [
     "false",
     3046,
   ),
-  one("the loser of a race leaves no trace", recorder, "other.hasRecord ||", "true ||", 147_238),
   one(
     "a poll overtakes the response to a record",
     run,
@@ -85,7 +83,7 @@ export const stepMutants: readonly Mutant[] = [
     work,
     "return attempts === undefined ?",
     "return true ?",
-    100,
+    30,
   ),
   one(
     "a replayed error has no class",

@@ -323,3 +323,12 @@ test("an overdue step whose try cannot be recorded does not override the task's 
   await expect(step).rejects.toMatchObject({ name: "StepOverdue" });
   expect(run.needsRetry).toBe(false);
 });
+
+test("a step that has lost a race and is still running gets a record with the next call", async () => {
+  const records: StepRecord[] = [];
+  const { run } = attempt(records);
+  await Promise.race([run.step("slow", () => new Promise(() => {})), run.step("fast", () => 1)]);
+  await run.step("next", () => 2);
+  const written = records.map(({ type, name }) => `${type} ${name}`);
+  expect(written).toEqual(["value fast", "began slow", "value next"]);
+});
