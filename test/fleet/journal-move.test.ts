@@ -218,7 +218,9 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     await clientOf(second).setQueue("night", { paused: false });
 
     const { index } = await move();
-    expect((await run([...master, "--journal", url], {}, [old.cli])).text).toContain("entry moved");
+    expect((await run([...master, "--journal", url], {}, [old.cli])).text).toContain(
+      "Run the version of Skein that wrote it",
+    );
     const snapshots = () => listSnapshots(join(dataDir, "masters", "m1", "snapshots"));
     {
       await using current = await start({ snapshotEvery: { batches: 2 } });

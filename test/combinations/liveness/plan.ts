@@ -18,7 +18,7 @@ export const stalls = ["hung handler", "cycle of waits", "idle worker"] as const
 /** With these, jobs keep leaving the bottleneck, and those that follow meet the same fault. */
 const turnovers = ["renewed pauses", "timeouts", "cancels"] as const;
 /** What a hung handler does, or what happens to it. None of these is an advance. */
-export const signsOfLife = ["logs", "unchanged progress", "retries", ...turnovers] as const;
+const signsOfLife = ["logs", "unchanged progress", "retries", ...turnovers] as const;
 /** This work ends without intervention. It is reported only while it exceeds a limit. */
 export const patientWork = [
   ...signs,
