@@ -6,8 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Skein } from "skein";
 import { createProducer, type Producer } from "skein/producer";
-import { expect } from "vitest";
-import { cli, ProcessCluster } from "../processes/process-cluster.ts";
+import { cli, ProcessCluster, until } from "../processes/process-cluster.ts";
 import { linkSkein } from "../tools/frameworks.ts";
 import { installRelease, type Release } from "./releases.ts";
 
@@ -40,7 +39,9 @@ export async function startUpgradeSite(release: Release, appFile: string) {
       const app = ["--app", join(now.project, "app.mjs"), "--app-dir", now.project];
       cluster.startWorker("w1", isApp ? app : []);
       const workers = async () => (await skein.client.workers()).items;
-      await expect.poll(workers).toMatchObject([{ state: "active", connected: true }]);
+      await until(async () =>
+        (await workers()).some((one) => one.state === "active" && one.connected),
+      );
     },
     async submitBatch(input: object) {
       const script = `import { connect } from "skein";
