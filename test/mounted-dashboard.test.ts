@@ -14,7 +14,7 @@ import type { Shop } from "../src/master/api/tokens/app-role.fixture.ts";
 import { holder, stateOf, waiting } from "../src/master/api/tokens/holders.fixture.ts";
 import { SkeinError, toProblem } from "../src/protocol/errors.ts";
 import { endReasons } from "../src/protocol/model.ts";
-import { noRouteText } from "../src/protocol/old-messages.ts";
+import { noRouteText } from "../src/protocol/responses.ts";
 import { routes, type RouteName } from "../src/protocol/routes.ts";
 import { createWorker, type DashboardOptions } from "../src/worker/hosted/index.ts";
 import type { HostedWorkerOptions, MountedDashboard } from "../src/worker/hosted/index.ts";

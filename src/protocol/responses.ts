@@ -7,7 +7,6 @@
 // The tunnel's probe and the ports of workers have no Skein-Index, so their callers check a success by its text or hash.
 
 import { fromProblem, SkeinError, type Problem } from "./errors.ts";
-import { wasPathDecoded } from "./old-messages.ts";
 
 export interface Head {
   readonly status: number;
@@ -108,4 +107,18 @@ function problemIn(body: string): Partial<Problem> | undefined {
   } catch {
     return undefined; // It is a page, or was truncated.
   }
+}
+
+/** By these words, a client recognizes a path that a proxy has changed. So masters must keep them. */
+export const noRouteText = "There is no route";
+
+/** Masters quote the first 200 characters of the path that has reached them. */
+function wasPathDecoded(error: SkeinError, path: string): boolean {
+  const hasEncodedSlash = (text: string) => /^[^?]*%2F/i.test(text);
+  const { message } = error;
+  return (
+    message.startsWith(noRouteText) &&
+    hasEncodedSlash(path.slice(0, 200)) &&
+    !hasEncodedSlash(message)
+  );
 }

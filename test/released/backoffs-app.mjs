@@ -48,5 +48,5 @@ export const reversibleWire = defineTask({
   name: "reversibleWire",
   run: wire.run,
   undo: (input, _, { mayHaveRun }) =>
-    note(input, `reversed ${["send", "other"].filter((name) => mayHaveRun(name)).join()}`),
+    note(input, `reversed ${["send"].filter((name) => mayHaveRun(name)).join()}`),
 });

@@ -12,7 +12,7 @@ import type { FastifyInstance } from "fastify";
 import type { RequestListener, Server } from "node:http";
 import { SkeinError, type Problem } from "../../protocol/errors.ts";
 import { sessionPath } from "../../protocol/messages.ts";
-import { noRouteText } from "../../protocol/old-messages.ts";
+import { noRouteText } from "../../protocol/responses.ts";
 import { TokenAuthenticator } from "../access/bearers.ts";
 import { DerivedTokens } from "../access/derived-tokens.ts";
 import { DerivedRoute } from "./tokens/derived.ts";
