@@ -18,7 +18,7 @@ test("an archive and a history that their size cuts are warnings that name the r
   expect(found[1]?.todo).toContain("`--history 14GiB`");
 });
 
-test("a young cluster and a master without a history are no finding", () => {
+test("nothing is reported for a new cluster or for a master without history", () => {
   const young = fakeStatus({ archive: fakeArchive(full), history: { batch: 1, ...full } });
   expect([checkCoverage(young, now), checkCoverage(fakeStatus(), now)]).toEqual([[], []]);
 });

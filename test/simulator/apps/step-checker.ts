@@ -183,7 +183,7 @@ export class StepChecker {
     if (value === "wait") counts.timeouts++;
   }
 
-  /** The end of a step's backoff is no progress, so it resets no failures (Q23). */
+  /** Ending a step's backoff is not progress, so the failure count is not reset (Q23). */
   #backoffEnded(job: number, step: string): void {
     const { time, wall } = this.#apps.world.checker.shadow;
     const { records, attempts } = this.#flowOf(job);
