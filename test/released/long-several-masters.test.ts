@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createClient } from "skein/client";
 import { describe, expect, test } from "vitest";
-import { lowestLevelCap } from "../../src/core/masters/feature-level.ts";
+import { featureLevels, lowestLevelCap } from "../../src/core/masters/feature-level.ts";
 import { Said } from "../faults/tools.ts";
 import { MasterProcess } from "../processes/master-process.ts";
 import { endProcess, ProcessCluster } from "../processes/process-cluster.ts";
@@ -89,6 +89,7 @@ async function expectToContinue(cluster: ProcessCluster, finishWork: () => Promi
     await second.restart();
     await first?.stop();
     await expect.poll(() => second.status()).toMatchObject({ master: { leads: true } });
+    await expect.poll(() => second.status()).toMatchObject({ featureLevel: featureLevels[1] });
     expect(await succeeded(second)).toEqual(expect.arrayContaining(before));
     expect(cluster.errors).toEqual([]);
   } finally {
