@@ -84,7 +84,9 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   cannot_wait:
     "By job id, a function may wait only for its own children. No task may wait for a job that its ordered key or its undo blocks. No child may need a device, a license or a concurrency key that one of its ancestors is using. The members of a gang may not wait.",
   replay_diverged:
-    "A `catch` block checked for a class or field that the step's recorded error lacks, and then skipped calls that it had made in the original run.",
+    "A replay did not repeat a call that the job has recorded, usually because a deploy has inserted, renamed or removed a step. The job is parked.",
+  unrecorded_await:
+    "A step, wait or invoke followed I/O or a timer that Skein cannot record, so a replay could take another path. The job is parked.",
   too_deep:
     "A task submitted a child beyond the maximum nesting depth, usually because of unbounded recursion.",
   unknown_service:

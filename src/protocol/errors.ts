@@ -259,8 +259,15 @@ export const errorKinds = {
     409,
     5,
     false,
-    "A replay diverged from the original run",
-    "Declare the error classes that the task catches, deploy, and retry the job.",
+    "A replay diverged from the job's history",
+    "Declare the change in the task's `changes`, or roll the deploy back.",
+  ),
+  unrecorded_await: kind(
+    409,
+    5,
+    false,
+    "A workflow awaited something outside its steps",
+    "Move that await into a step, or into ctx.unrecorded.",
   ),
   too_deep: kind(
     409,
