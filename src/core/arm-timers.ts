@@ -1,7 +1,7 @@
 // Rebuilds the timers from the state, after a snapshot is loaded or when stale timers pile up.
 
 import { taskState } from "../protocol/model.ts";
-import { isParked } from "./columns.ts";
+import { isDormant } from "./columns.ts";
 import { freeAt } from "./data/payload-uses.ts";
 import { armBuilds } from "./environments/pauses.ts";
 import { isHeld } from "./flows/held.ts";
@@ -64,7 +64,7 @@ export function armTimers(state: State): void {
 /** Arms the same timers as `armJob` would. A million rows must not hold up the loop, so it decodes little else. */
 function armPacked({ timers, wallTimers, time: now }: State, packed: PackedJob): void {
   const job = packed.number;
-  const isStep = isParked(packed);
+  const isStep = isDormant(packed);
   const timerAt = (at: number): Timer =>
     isStep ? { at, kind: "step", job, task: 0 } : { at, kind: "wake", job };
   for (const { time, wall } of packed.deadlines) {

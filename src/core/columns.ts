@@ -108,23 +108,23 @@ export function oneTask(isReady: boolean): Columns {
 }
 
 /** Sharing only saves memory, so this cache may be emptied at any time. */
-const parked = new Map<number, Columns>();
-const parkedMax = 4_096;
+const dormant = new Map<number, Columns>();
+const dormantMax = 4_096;
 
 /** The columns of a job whose only task is suspended (see steps/hold.ts). */
-export function parkedColumns(attempt: number, failures: number): Columns {
+export function dormantColumns(attempt: number, failures: number): Columns {
   const key = attempt * 0x1_0000 + failures;
-  const known = parked.get(key);
+  const known = dormant.get(key);
   if (known) return known;
-  if (parked.size >= parkedMax) parked.clear();
+  if (dormant.size >= dormantMax) dormant.clear();
   const columns = sharedColumns(taskState.backoff);
   const run = runColumns(columns);
   [run.attempt[0], run.failures[0]] = [attempt, failures];
-  parked.set(key, columns);
+  dormant.set(key, columns);
   return columns;
 }
 
-export function isParked({ tasks }: Pick<Job, "tasks">): boolean {
+export function isDormant({ tasks }: Pick<Job, "tasks">): boolean {
   return tasks.shared && tasks.run !== null;
 }
 

@@ -572,9 +572,9 @@ export interface Queue {
   terminating: number;
   /** Derived: assigned tasks that sleep. They do not count toward `runningMax`. */
   asleep: number;
-  /** Derived: waiting tasks that are suspended, and so do not count toward `queuedMax`. Most of them are parked. */
+  /** Derived: waiting tasks that are suspended, and so do not count toward `queuedMax`. Most of them are dormant. */
   suspended: number;
-  parked: number;
+  dormant: number;
   waiting: number;
   jobs: number;
 }

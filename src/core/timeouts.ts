@@ -13,7 +13,7 @@ import { forgetHosted, forgetWorkers } from "./workers/forget-worker.ts";
 import { finishDrains } from "./workers/worker.ts";
 import { expireNames } from "./data/names.ts";
 import { freePayloads } from "./data/payloads.ts";
-import { sinceOf, isParked, stateOf } from "./columns.ts";
+import { sinceOf, isDormant, stateOf } from "./columns.ts";
 import { noteHolders } from "./data/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
 import { isHeld } from "./flows/held.ts";
@@ -157,7 +157,7 @@ function endOverdue(turn: Turn, timer: QueuedTimer, slice: Slice): void {
   const { timers } = turn.state;
   const job = turn.state.jobs.peek(timer.job);
   if (job && isPacked(job)) {
-    if (!isParked(job)) addTimer(timers, { ...timer, at: recheckTime(turn, job) });
+    if (!isDormant(job)) addTimer(timers, { ...timer, at: recheckTime(turn, job) });
     return;
   }
   const part = job && partOf(job, timer.first);

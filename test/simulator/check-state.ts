@@ -6,7 +6,7 @@ import { hasEnoughAsleep, parentKeyOf } from "../../src/core/flows/crowds.ts";
 import {
   stateOf,
   isTerminating,
-  isParked,
+  isDormant,
   sumTask,
   workerOf,
   bytesOfColumns,
@@ -157,12 +157,12 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
   const over = !job.open && unended === 0;
   holds((job.ended !== "") === over, `job ${job.number}: ended "${job.ended}", ${unended} are not`);
   holds(state.finished.has(job.number) === over, `job ${job.number} in finished`);
-  const isUnderway = !over && !isParked(job) && (job.open || job.tasks.run !== null);
+  const isUnderway = !over && !isDormant(job) && (job.open || job.tasks.run !== null);
   holds(state.underway.has(job) === isUnderway, `job ${job.number} in underway`);
   // The status and the lists look only there for these.
   const hasBegun = job.startedWall !== 0 || (counts[taskState.backoff] ?? 0) > 0;
   holds(
-    over || isUnderway || isParked(job) || !hasBegun,
+    over || isUnderway || isDormant(job) || !hasBegun,
     `job ${job.number} has begun and is not under way`,
   );
   if (over) {

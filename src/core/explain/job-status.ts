@@ -1,7 +1,7 @@
 // A job's state and task counts as users see them.
 
 import { taskState, type JobState, type TaskCounts } from "../../protocol/model.ts";
-import { isParked, unended } from "../columns.ts";
+import { isDormant, unended } from "../columns.ts";
 import { isPacked } from "../packing/scanned.ts";
 import type { Job, ScannedJob } from "../state.ts";
 
@@ -20,7 +20,7 @@ export function countsOf(job: Job): TaskCounts {
 
 export function jobStateOf(job: ScannedJob): JobState {
   if (job.ended !== "") return job.ended;
-  if (isPacked(job) || isParked(job)) return "waiting";
+  if (isPacked(job) || isDormant(job)) return "waiting";
   if (job.startedWall !== 0) return job.open && unended(job) === 0 ? "open" : "running";
   return job.open ? "open" : "waiting";
 }

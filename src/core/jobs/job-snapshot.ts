@@ -3,7 +3,7 @@
 
 import { taskState, type JobSpec } from "../../protocol/model.ts";
 import { copyAs } from "../arrays.ts";
-import { isParked, oneTask, parkedColumns, sumTask } from "../columns.ts";
+import { isDormant, oneTask, dormantColumns, sumTask } from "../columns.ts";
 import { decodeFlow, encodeFlow } from "../flows/snapshot.ts";
 import { noDeaths, noJobs, noNumbers, setOf } from "../lean.ts";
 import { plain, pairs, type Loose, type Plain } from "../plain.ts";
@@ -32,7 +32,7 @@ type Row = readonly [
 ];
 
 // oxfmt-ignore
-type ParkedRow = readonly [
+type DormantRow = readonly [
   row: Row, attempt: number, failures: number, startedWall: number, attempts: number,
   attemptsLost: number, runMicros: number, runCount: number, steps: unknown,
   versionRank?: number, hasOnce?: 1,
@@ -70,13 +70,13 @@ export function encodeJob(job: Job): Plain {
       part.bytes,
     ];
     if (job.callerId !== "") row.push(job.callerId);
-    if (!isParked(job)) return row;
+    if (!isDormant(job)) return row;
     const past = [job.startedWall, job.attempts, job.attemptsLost, job.runMicros, job.runCount];
-    return [row, ...parkingOf(job), ...past, encodeSteps(job), ...restrictionsOf(job)];
+    return [row, ...dormancyOf(job), ...past, encodeSteps(job), ...restrictionsOf(job)];
   }
   const stored: Loose = {
     ...job,
-    tasks: isParked(job) ? parkingOf(job) : encodeColumns(job.tasks),
+    tasks: isDormant(job) ? dormancyOf(job) : encodeColumns(job.tasks),
   };
   if (job.steps) stored["steps"] = encodeSteps(job);
   else delete stored["steps"];
@@ -108,7 +108,7 @@ export function isSimple(job: Job): boolean {
   if (job.waitsFor.size + job.pairedWith.length + job.dependents.size > 0) return false;
   if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
   if ((job.suspects ?? job.laterRetries ?? job.raisedMemory) || job.deaths.size > 0) return false;
-  if ((job.steps ?? job.versionRank ?? job.hasOnce) && !isParked(job)) return false;
+  if ((job.steps ?? job.versionRank ?? job.hasOnce) && !isDormant(job)) return false;
   if (job.closedBySilence) return false;
   if (job.waivesUndos || job.holdsKey || job.failingSince !== undefined) return false;
   return part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
@@ -125,7 +125,7 @@ export function restrict(job: Job, versionRank = 0, hasOnce = 0): void {
   if (hasOnce !== 0) job.hasOnce = true;
 }
 
-function parkingOf({ tasks: { run } }: Job): [attempt: number, failures: number] {
+function dormancyOf({ tasks: { run } }: Job): [attempt: number, failures: number] {
   return [run?.attempt[0] ?? 0, run?.failures[0] ?? 0];
 }
 
@@ -152,23 +152,23 @@ function encodeColumns({ count, state, counts, terminating, readyFrom, run }: Co
 export function decodeJob(state: State, item: Plain): Job {
   if (!Array.isArray(item)) return decodeWhole(state, item as Loose);
   return Array.isArray(item[0])
-    ? decodeParked(state, item as unknown as ParkedRow)
+    ? decodeDormant(state, item as unknown as DormantRow)
     : decodeRow(state, item as unknown as Row);
 }
 
-function decodeParked(state: State, [row, attempt, failures, ...past]: ParkedRow): Job {
+function decodeDormant(state: State, [row, attempt, failures, ...past]: DormantRow): Job {
   const job = decodeRow(state, row);
   [job.startedWall, job.attempts, job.attemptsLost, job.runMicros, job.runCount] = past;
-  park(job, attempt, failures);
+  makeDormant(job, attempt, failures);
   restoreSteps(job, past[5]);
   restrict(job, past[6], past[7]);
   return job;
 }
 
 /** Gives a job from `decodeRow` the columns of a suspended one. */
-export function park(job: Job, attempt: number, failures: number): void {
+export function makeDormant(job: Job, attempt: number, failures: number): void {
   sumTask(job, 0, -1);
-  job.tasks = parkedColumns(attempt, failures);
+  job.tasks = dormantColumns(attempt, failures);
   sumTask(job, 0, 1);
 }
 
@@ -214,7 +214,7 @@ function decodeWhole(state: State, item: Loose): Job {
     deaths: deaths.length === 0 ? noDeaths : new Map(deaths),
     parts: (item["parts"] as Loose[]).map(decodePart),
     tasks: Array.isArray(tasks)
-      ? parkedColumns(...(tasks as [number, number]))
+      ? dormantColumns(...(tasks as [number, number]))
       : decodeColumns(tasks as Loose),
   });
   if (retries) restoreRetries(job, retries);

@@ -6,7 +6,7 @@
 // would not start any other.
 
 import { jobPhases, taskState, type JobPhase, type PhaseCounts } from "../../protocol/model.ts";
-import { isParked, stateOf } from "../columns.ts";
+import { isDormant, stateOf } from "../columns.ts";
 import { isHeld } from "../flows/held.ts";
 import { isChild, isPacked } from "../packing/scanned.ts";
 import type { Job, JobSettings, Kind, Kinds, ScannedJob, State, Tally } from "../state.ts";
@@ -83,7 +83,7 @@ export function phaseOfTask(job: ScannedJob, task: number): JobPhase | undefined
 
 /** Of several tasks, the one that is furthest along decides. */
 function placeOf(job: ScannedJob): number {
-  if (isPacked(job)) return isParked(job) ? suspended : delayed;
+  if (isPacked(job)) return isDormant(job) ? suspended : delayed;
   const { counts } = job.tasks;
   if ((counts[taskState.assigned] ?? 0) > 0) return running;
   if ((counts[taskState.ready] ?? 0) > 0) return ready;

@@ -4,7 +4,7 @@
 
 import { taskState } from "../../protocol/model.ts";
 import { ByteWriter } from "../../protocol/varint.ts";
-import { isParked } from "../columns.ts";
+import { isDormant } from "../columns.ts";
 import { settleHash } from "../digest.ts";
 import { isSimple } from "../jobs/job-snapshot.ts";
 import type { Job, PackedJob, State } from "../state.ts";
@@ -27,7 +27,7 @@ const soonMs = 10_000;
 export function packWaiting(state: State): boolean {
   const { duePages } = state.jobs;
   if (duePages.size <= pagesLeft) return false;
-  const waitsLong = (job: Job) => isParked(job) || job.wakeTime > state.time + soonMs;
+  const waitsLong = (job: Job) => isDormant(job) || job.wakeTime > state.time + soonMs;
   packPages(state, Math.min(duePages.size - pagesLeft, pagesPerBatch), waitsLong);
   return duePages.size > pagesLeft;
 }
@@ -55,8 +55,8 @@ function packPage(state: State, page: Page<Job, PackedJob>, wanted: (job: Job) =
       layout.push(item);
       continue;
     }
-    mayHave.delayed ||= isRun(item) ? item.mayHave.delayed : !isParked(item);
-    mayHave.suspended ||= isRun(item) ? item.mayHave.suspended : isParked(item);
+    mayHave.delayed ||= isRun(item) ? item.mayHave.delayed : !isDormant(item);
+    mayHave.suspended ||= isRun(item) ? item.mayHave.suspended : isDormant(item);
     const last = layout.at(-1);
     if (Array.isArray(last)) last[1] = writer.length;
     else layout.push([start, writer.length]);

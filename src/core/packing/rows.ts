@@ -3,7 +3,7 @@
 //
 // A row has five sections, so that a scan decodes only the fields that it reads:
 //
-//   head       number, kind, parking (0 if delayed, or else the attempt + 1), failures, the sizes of the other sections
+//   head       number, kind, dormancy (0 if delayed, or else the attempt + 1), failures, the sizes of the other sections
 //   deadlines  the cluster time and the wall-clock time of each. They repeat parts of `rest`, to arm timers cheaply.
 //   texts      id, caller's id, labels, rare fields as JSON
 //   rest       the `numberNames`, the steps of a suspended job, the input's checksum, and since version 9 `restrictionsOf`
@@ -13,9 +13,9 @@
 
 import { ByteReader, ByteWriter } from "../../protocol/varint.ts";
 import type { WaitType } from "../../protocol/model/steps.ts";
-import { oneTask, parkedColumns } from "../columns.ts";
+import { oneTask, dormantColumns } from "../columns.ts";
 import { present } from "../invariants.ts";
-import { decodeRow, park, restrict } from "../jobs/job-snapshot.ts";
+import { decodeRow, makeDormant, restrict } from "../jobs/job-snapshot.ts";
 import { kindNumbered } from "../jobs/kind-table.ts";
 import { noLabels, withRare } from "../jobs/kinds.ts";
 import type { RareFields } from "../jobs/rare-fields.ts";
@@ -155,7 +155,7 @@ class Row implements PackedJob {
   readonly #state: Kinds;
   readonly #rows: Uint8Array;
   readonly #kind: number;
-  readonly #parking: number;
+  readonly #dormancy: number;
   readonly #failures: number;
   readonly #deadlinesAt: number;
   readonly #textsAt: number;
@@ -169,7 +169,7 @@ class Row implements PackedJob {
     this.#state = state;
     this.#rows = rows;
     this.#kind = reader.varint();
-    this.#parking = reader.varint();
+    this.#dormancy = reader.varint();
     this.#failures = reader.varint();
     const deadlinesBytes = reader.varint();
     const textsBytes = reader.varint();
@@ -187,7 +187,7 @@ class Row implements PackedJob {
   }
 
   get isSuspended() {
-    return this.#parking > 0;
+    return this.#dormancy > 0;
   }
 
   get spec() {
@@ -199,11 +199,11 @@ class Row implements PackedJob {
   }
 
   get tasks() {
-    return this.#parking > 0 ? parkedColumns(this.#parking - 1, this.#failures) : oneTask(false);
+    return this.#dormancy > 0 ? dormantColumns(this.#dormancy - 1, this.#failures) : oneTask(false);
   }
 
   get steps() {
-    return this.#parking > 0 ? readSteps(this.#atNumber(numberNames.length)) : undefined;
+    return this.#dormancy > 0 ? readSteps(this.#atNumber(numberNames.length)) : undefined;
   }
 
   get deadlines() {
@@ -303,7 +303,7 @@ class Row implements PackedJob {
   toJob(): Job {
     const reader = this.#atNumber(0);
     const numbers = numberNames.map(() => reader.zigzag());
-    const steps = this.#parking > 0 && readSteps(reader);
+    const steps = this.#dormancy > 0 && readSteps(reader);
     const { createdTime: time, createdWall: wall, delayMs } = this;
     // oxfmt-ignore
     const job = decodeRow(this.#state, [
@@ -314,7 +314,7 @@ class Row implements PackedJob {
     const writable: Record<(typeof numberNames)[number], number> = job;
     for (const [i, name] of numberNames.entries()) writable[name] = numbers[i] ?? 0;
     if (steps) {
-      park(job, this.#parking - 1, this.#failures);
+      makeDormant(job, this.#dormancy - 1, this.#failures);
       job.steps = steps;
     }
     const next = () => (reader.offset < this.#inputAt ? reader.zigzag() : 0);

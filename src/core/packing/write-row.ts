@@ -1,7 +1,7 @@
 // Writes a job as a row of bytes, in the layout that rows.ts defines.
 
 import { ByteWriter } from "../../protocol/varint.ts";
-import { isParked } from "../columns.ts";
+import { isDormant } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { restrictionsOf } from "../jobs/job-snapshot.ts";
 import { noLabels, rareOf } from "../jobs/kinds.ts";
@@ -57,7 +57,7 @@ export function writeRow(out: ByteWriter, job: Job): boolean {
   texts.text(job.labels === noLabels ? "" : job.labels);
   texts.text(rare ? JSON.stringify(rare) : "");
   for (const name of numberNames) rest.integer(job[name]);
-  if (isParked(job)) writeSteps(present(stepsOf(job, 0), "the steps of a parked job"));
+  if (isDormant(job)) writeSteps(present(stepsOf(job, 0), "the steps of a dormant job"));
   rest.integer(part.sum);
   for (const one of restrictionsOf(job)) rest.integer(one);
   if (typeof line !== "string") input.bytes(line);

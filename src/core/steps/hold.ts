@@ -1,9 +1,9 @@
 // Changes what a job holds about its steps, and keeps the memory, the digest and the counts in step with that.
 //
 // The columns of a task that has run take more memory than all the rest of its job. So a job whose only task is
-// suspended is parked: it shares its columns with all such jobs that have had as many attempts and failures (Q8).
+// suspended is dormant: it shares its columns with all such jobs that have had as many attempts and failures (Q8).
 
-import { bytesOfColumns, isLean, isParked, ownColumns, parkedColumns } from "../columns.ts";
+import { bytesOfColumns, isLean, isDormant, ownColumns, dormantColumns } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { countPhase } from "../jobs/phases.ts";
 import { noteUnderway } from "../jobs/underway.ts";
@@ -97,7 +97,7 @@ export function enterSuspension(state: State, job: Job, task: number): void {
   const { count: tasks, run } = job.tasks;
   if (tasks > 1 || job.open || !isLean(job) || !run) return;
   swapColumns(state, job, 1, () => {
-    job.tasks = parkedColumns(run.attempt[0] ?? 0, run.failures[0] ?? 0);
+    job.tasks = dormantColumns(run.attempt[0] ?? 0, run.failures[0] ?? 0);
   });
 }
 
@@ -105,7 +105,7 @@ export function enterSuspension(state: State, job: Job, task: number): void {
 export function leaveSuspension(state: State, job: Job, task: number): void {
   if (!stepsOf(job, task)?.isSuspended) return;
   setSuspended(state, job, task, false);
-  if (isParked(job)) swapColumns(state, job, -1, () => void ownColumns(job));
+  if (isDormant(job)) swapColumns(state, job, -1, () => void ownColumns(job));
 }
 
 function setSuspended(state: State, job: Job, task: number, is: boolean): void {
@@ -120,11 +120,11 @@ function setSuspended(state: State, job: Job, task: number, is: boolean): void {
   present(state.queues.get(job.spec.queue), "queue").suspended += sign;
 }
 
-function swapColumns(state: State, job: Job, parked: 1 | -1, swap: () => void): void {
+function swapColumns(state: State, job: Job, dormant: 1 | -1, swap: () => void): void {
   state.bytes -= bytesOfColumns(job);
   swap();
   state.bytes += bytesOfColumns(job);
-  present(state.queues.get(job.spec.queue), "queue").parked += parked;
+  present(state.queues.get(job.spec.queue), "queue").dormant += dormant;
   noteUnderway(state, job);
 }
 

@@ -3,7 +3,7 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import type { StepRecord } from "../../protocol/model/steps.ts";
 import { lines, plainSpec } from "../cluster.fixture.ts";
-import { attemptOf, isParked } from "../columns.ts";
+import { attemptOf, isDormant } from "../columns.ts";
 import { digestOf } from "../digest.ts";
 import { jobStateOf } from "../explain/job-status.ts";
 import { attempts, command } from "../flows/flows.fixture.ts";
@@ -171,7 +171,7 @@ describe("a suspended task", () => {
     plain.cluster.end(plain.job);
     plain.cluster.wait(2 * day);
     expect(cluster.state.bytes).toBe(plain.cluster.state.bytes);
-    expect(cluster.state.queues.get("q")).toMatchObject({ suspended: 0, parked: 0, waiting: 0 });
+    expect(cluster.state.queues.get("q")).toMatchObject({ suspended: 0, dormant: 0, waiting: 0 });
   });
 
   test("costs about 300 bytes more than a job that has never run, and is a short row in a snapshot", () => {
@@ -207,8 +207,8 @@ describe("a suspended task", () => {
     const copy = new StepCluster();
     copy.state = decodeState(structuredClone(encodeState(cluster.state)));
     copy.time = cluster.time;
-    expect(copy.state.queues.get("q")).toMatchObject({ suspended: 4, parked: 2 });
-    expect([job, parent].map(({ number }) => isParked(copy.job(number)))).toEqual([true, true]);
+    expect(copy.state.queues.get("q")).toMatchObject({ suspended: 4, dormant: 2 });
+    expect([job, parent].map(({ number }) => isDormant(copy.job(number)))).toEqual([true, true]);
     for (let days = 0; days < 3; days++) {
       expect(digestOf(copy.state)).toBe(digestOf(cluster.state));
       for (const one of [cluster, copy]) one.wait(day);

@@ -1,6 +1,6 @@
 // Recounts what apps add to a state: steps, suspensions, phases, callers' ids and the tickets of tenants.
 
-import { isTerminating, isParked, stateOf } from "../../../src/core/columns.ts";
+import { isTerminating, isDormant, stateOf } from "../../../src/core/columns.ts";
 import { jobsInPhase, noPhaseCounts, phaseOf, phaseOfTask } from "../../../src/core/jobs/phases.ts";
 import { workInQueue, workOfNamedTask, type Work } from "../../../src/core/jobs/phases.ts";
 import { callerKey } from "../../../src/core/packing/job-index.ts";
@@ -20,7 +20,7 @@ export function recountApps(state: State): number {
     const own = jobs.filter(({ spec }) => spec.queue === queue.name);
     const suspended = own.flatMap((job) => [...allSteps(job)].filter((one) => one.isSuspended));
     same(queue.suspended, suspended.length, `queue ${queue.name} suspended`);
-    same(queue.parked, own.filter(isParked).length, `queue ${queue.name} parked`);
+    same(queue.dormant, own.filter(isDormant).length, `queue ${queue.name} dormant`);
     checkTickets(queue, own);
     checkWork(workInQueue(state, queue.name), own, `queue ${queue.name}`);
   }
