@@ -66,6 +66,7 @@ function callsOf(
     deleteJobs: () => client.deleteJobs({ filter: "state:failed" }),
     cancelJobs: () => client.cancelJobs({ filter: "state:waiting" }),
     retryJobs: () => client.retryJobs({ filter: "state:failed" }),
+    releaseJobs: () => client.releaseJobs({ filter: "state:parked" }),
     jobLogs: () => client.jobLogs("4f2a"),
     taskStream: () => first(client.taskStream("4f2a", 0)),
     namedStream: () => first(client.namedStream("order", "7")),

@@ -202,7 +202,7 @@ export function counts(more: Partial<JobView["counts"]>): JobView["counts"] {
 /** The unfinished jobs and tasks by their phase. By default, each job has one task. */
 export function work(jobs: Partial<PhaseCounts>, tasks = jobs) {
   // oxfmt-ignore
-  const none = { ready: 0, running: 0, delayed: 0, retrying: 0, suspended: 0, held: 0, blocked: 0, open: 0 };
+  const none = { ready: 0, running: 0, delayed: 0, retrying: 0, suspended: 0, held: 0, parked: 0, blocked: 0, open: 0 };
   return { jobs: { ...none, ...jobs }, tasks: { ...none, ...tasks } };
 }
 

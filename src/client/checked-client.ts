@@ -137,6 +137,7 @@ const signatures: AnySignatures = {
   queue: ["scalar", read],
   queueActivity: [query("queues", "span"), call],
   queues: [page, read],
+  releaseJobs: ["json", call],
   removeApp: ["scalar", call],
   removeHook: ["scalar", call],
   removeName: ["scalar", call],

@@ -69,6 +69,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   deleteJobs: ["POST", "/v1/jobs:delete"],
   cancelJobs: ["POST", "/v1/jobs:cancel"],
   retryJobs: ["POST", "/v1/jobs:retry"],
+  releaseJobs: ["POST", "/v1/jobs:release"],
   jobAttempts: ["GET", "/v1/jobs/:job/attempts"],
   outcomes: ["GET", "/v1/jobs/:job/outcomes"],
   results: ["GET", "/v1/jobs/:job/results"],

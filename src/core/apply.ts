@@ -52,6 +52,7 @@ import { applyUndosWaived } from "./undos/waive.ts";
 import { applyJobBlocked } from "./settling/retried-undos.ts";
 import { applyPlaceLent } from "./flows/loans.ts";
 import { applyWorkerProbed } from "./retries/streaks.ts";
+import { applyParking } from "./parking/apply.ts";
 
 // oxlint-disable-next-line max-lines-per-function -- It only dispatches, with one case per kind of entry.
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
@@ -195,6 +196,10 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyStepsAdded(state, entry, effects);
     case "suspensionsSet":
       return applySuspensionsSet(state, entry);
+    case "tasksParked":
+    case "trialSet":
+    case "tasksUnparked":
+      return applyParking(state, entry);
     case "undosWaived":
       return applyUndosWaived(state, entry);
     case "troubleSet":

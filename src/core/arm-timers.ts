@@ -18,6 +18,7 @@ import { hasOutgrown } from "./memory/outgrown.ts";
 import { armForgetting } from "./workers/forget-worker.ts";
 import { isAway } from "./workers/worker.ts";
 import { keyBlockerOf } from "./settling/ordered-keys.ts";
+import { isParked } from "./parking/parking.ts";
 
 /** A heap smaller than this is never rebuilt. */
 const staleMin = 10_000;
@@ -43,6 +44,8 @@ export function armTimers(state: State): void {
     if (isPacked(job)) armPacked(state, job);
     else if (job.ended === "") armJob(state, job);
   }
+  // The review arms its own timers.
+  state.parking.areAllDue = true;
   armRates(state);
   for (const { nextTime: at } of state.hooks.values())
     if (at > state.time) addTimer(timers, { at, kind: "hook" });
@@ -106,7 +109,7 @@ function armTasks(state: State, job: Job): void {
   if (run === null || (job.tasks.counts[taskState.backoff] ?? 0) === 0) return;
   for (let task = 0; task < job.tasks.count; task++) {
     if (job.tasks.state[task] !== taskState.backoff || isHeld(job, task)) continue;
-    if (isSuspended(job, task) || hasOutgrown(job, task)) continue;
+    if (isSuspended(job, task) || hasOutgrown(job, task) || isParked(job, task)) continue;
     const at = job.createdTime + (run.since[task] ?? 0);
     addTimer(state.timers, { at, kind: "backoff", job: job.number, task });
   }

@@ -15,6 +15,7 @@ import { isDraining, type DrainRequest } from "./workers/worker.ts";
 import type { ChangeJobRequest } from "./ids/change.ts";
 import type { MarkTaskRequest } from "./jobs/mark.ts";
 import type { AppScope } from "../protocol/access/app-scope.ts";
+import type { ReleaseParkedRequest } from "./parking/park.ts";
 
 /** The holder of the token that a request came with. */
 export interface Actor {
@@ -29,6 +30,7 @@ export interface Actor {
 
 type Audited =
   | RetryHeldRequest
+  | ReleaseParkedRequest
   | CancelJobRequest
   | ChangeJobRequest
   | CancelTaskRequest
@@ -84,6 +86,7 @@ function actionOf(
     return { what: request.kind, on: `${job.id}/${request.task}` };
   if (request.kind === "cancelJob") return { what: "cancelJob", on: job.id };
   if (request.kind === "changeJob") return { what: "changeJob", on: job.id };
+  if (request.kind === "releaseParked") return { what: "releaseJob", on: job.id };
   if (request.kind === "retryHeld") {
     return { what: "answer", on: request.count === 1 ? `${job.id}/${request.first}` : job.id };
   }

@@ -4,7 +4,7 @@
 // Placement tries only the first jobs of a class, because the others would fit no better. That is not true of
 // parents that a worker has enough of (F8). So they are set apart, in a class that lasts while any of them is ready.
 //
-// Nor is it true of jobs that may not use an older version (U11), or of retries that avoid
+// Nor is it true of jobs that may not use an older version (U11), of trials (Q32), or of retries that avoid
 // workers (S16). Those are split off into one class per restriction. Its key extends their `parentKey`, so they never
 // need to be set apart as well.
 
@@ -92,8 +92,11 @@ function shapeOf(job: Job): string {
   if (waitsAsSuspect(job)) return keyOfClass(job);
   const spec = raisedSpec(job);
   const version = isSplit(job, versionMark) ? [{ versionRank: job.versionRank }] : [];
-  const isLikeKind = spec === job.kind.spec && version.length === 0;
-  return (isLikeKind ? job.kind.shape : shapeFor(spec, version)) + onceKey(job);
+  const restrictions = job.parking?.trialOn
+    ? [...version, { trialOn: job.parking.trialOn }]
+    : version;
+  const isLikeKind = spec === job.kind.spec && restrictions.length === 0;
+  return (isLikeKind ? job.kind.shape : shapeFor(spec, restrictions)) + onceKey(job);
 }
 
 /** The JSON of what decides which workers suit a job. The API shows it as a class's needs. */
@@ -102,8 +105,8 @@ export function shapeFor(spec: JobSettings, restrictions: readonly object[] = []
 }
 
 /** Whether anything in the job's past may limit its workers. */
-function isRestricted({ versionRank, hasOnce, retries, suspects }: Job): boolean {
-  return (versionRank ?? hasOnce ?? retries ?? suspects) !== undefined;
+function isRestricted({ versionRank, hasOnce, retries, suspects, parking }: Job): boolean {
+  return (versionRank ?? hasOnce ?? retries ?? suspects ?? parking) !== undefined;
 }
 
 const splitMark = "\n+";
@@ -175,7 +178,9 @@ export function restrictedKey(state: State, job: Job): string | undefined {
   if (!isRestricted(job)) return undefined;
   const version = hasOlderVersion(state, job) ? `${versionMark}${job.versionRank}` : "";
   const groups = groupsKey(job);
-  const split = version + onceKey(job) + (groups === "" ? "" : `${splitMark}failed on ${groups}`);
+  const trial = job.parking?.trialOn ? `${splitMark}trial on ${job.parking.trialOn}` : "";
+  const split =
+    version + onceKey(job) + trial + (groups === "" ? "" : `${splitMark}failed on ${groups}`);
   if (split === "") return suspectsKey(job, job.classKey);
   return suspectsKey(job, job.parentKey + split) ?? job.parentKey + split;
 }

@@ -28,6 +28,7 @@ import type { StoreEntry } from "./store/list.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
 import type { AppScope } from "../protocol/access/app-scope.ts";
 import type { WorkerProbed } from "./retries/records.ts";
+import type { ParkingEntry } from "./parking/parking.ts";
 
 export type { RequestKey };
 
@@ -437,6 +438,7 @@ export interface Asked {
     | "markTask"
     | "closeJob"
     | "changeJob"
+    | "releaseJob"
     | "answer" // a retry of held tasks
     | "setQueue"
     | "pauseQueue"
@@ -612,6 +614,7 @@ export type Entry =
   | StepsAdded
   | SuspensionsSet
   | UndosWaived
+  | ParkingEntry
   | JobBlocked
   | ServiceSet
   | ReplicaChanged

@@ -86,6 +86,7 @@ import { recordSteps, type RecordStepsRequest } from "./steps/record.ts";
 import { changeStore, type ChangeStoreRequest } from "./store/change.ts";
 import { declareTasks, type DeclareTasksRequest } from "./apps/declare.ts";
 import { removeApp, type RemoveAppRequest } from "./apps/remove.ts";
+import { releaseParked, type ReleaseParkedRequest } from "./parking/park.ts";
 
 /** `actor` identifies the sender of a request that came through the API. */
 export type Request = Command & { readonly actor?: Actor | undefined };
@@ -107,6 +108,7 @@ type Command =
   | ProgressRequest
   | ResultsWaitRequest
   | RetryHeldRequest
+  | ReleaseParkedRequest
   | CancelJobRequest
   | CancelTaskRequest
   | MarkTaskRequest
@@ -186,6 +188,7 @@ export interface Answers {
   readonly close: Answer;
   readonly wait: ReturnType<typeof wait>;
   readonly retryHeld: ReturnType<typeof retryHeld>;
+  readonly releaseParked: ReturnType<typeof releaseParked>;
   readonly save: Answer;
   readonly recordSteps: ReturnType<typeof recordSteps>;
   readonly sendEvent: ReturnType<typeof sendEvent>;
@@ -274,6 +277,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return addProgress(turn, request);
     case "retryHeld":
       return audited(turn, request, retryHeld);
+    case "releaseParked":
+      return audited(turn, request, releaseParked);
     case "cancelJob":
       return audited(turn, request, cancelJob);
     case "markTask":

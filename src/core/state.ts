@@ -25,6 +25,7 @@ import type { JobSteps, OnceUse, TaskSteps } from "./steps/steps.ts";
 import { createStoreList, type StoreList } from "./store/list.ts";
 import type { JobRetries, Streaks } from "./retries/records.ts";
 import type { Losses } from "./losses/loss.ts";
+import type { Parking, ParkingIndex } from "./parking/parking.ts";
 
 export interface State {
   readonly journalId: string;
@@ -162,6 +163,7 @@ export interface State {
   readonly callerIds: JobIndex;
   /** Derived: the id of a job → the unfinished jobs that come after it (see deletion/readers.ts). */
   readonly readers: Map<string, Set<Job>>;
+  readonly parking: ParkingIndex;
   /** Derived: the gangs that are ready, and the one that reserves. */
   readonly gangs: Gangs;
   /** Derived: the jobs, workers, tokens, names and schedules that must be rehashed for the digest. */
@@ -369,6 +371,8 @@ export interface Job {
   suspects?: Map<number, Suspect>;
   /** Set while one of its unfinished tasks has failed on a worker. */
   retries?: JobRetries | undefined;
+  /** Set while one of its tasks is parked or on trial. */
+  parking?: Parking | undefined;
   /** By task. Absent until an attempt was told to retry later. */
   laterRetries?: Map<number, LaterRetries>;
   /** The tasks that wait for more memory. With `halts`, no other task starts either (see memory/raise.ts). */
@@ -575,6 +579,8 @@ export interface Queue {
   /** Derived: waiting tasks that are suspended, and so do not count toward `queuedMax`. Most of them are dormant. */
   suspended: number;
   dormant: number;
+  /** Derived: waiting tasks that are parked. They do not count toward `queuedMax` either. */
+  parked: number;
   waiting: number;
   jobs: number;
 }
@@ -870,6 +876,7 @@ function createDerived() {
     unique: new Map(),
     definitions: new Map(),
     readers: new Map(),
+    parking: { byName: new Map(), due: new Set(), areAllDue: false },
     gangs: createGangs(),
     touched: {
       jobs: new Set(),

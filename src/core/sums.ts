@@ -6,6 +6,7 @@ import type { Job, KeyUse, State, MissingInput, LaterRetries, Part, Suspect } fr
 import type { Save } from "./saves/entry.ts";
 import { allSteps, type TaskSteps } from "./steps/steps.ts";
 import type { TaskRetry } from "./retries/records.ts";
+import type { Parking, Refusals } from "./parking/parking.ts";
 
 type Sign = 1 | -1;
 
@@ -74,6 +75,16 @@ export function sumRetry(job: Job, task: number, retry: TaskRetry, sign: Sign): 
   sumPayload(job, `${task} failed on ${failedOn.join()}/${repeats}`, readyTime, sign);
 }
 
+/** The texts of the cause are copied verbatim, so only a length counts. */
+export function sumParking(job: Job, { trialOn, onTrial, cause }: Parking, sign: Sign): void {
+  sumPayload(job, `${onTrial.size} on trial ${trialOn} ${cause.task}`, cause.message.length, sign);
+}
+
+export function sumRefusals(job: Job, task: number, refusals: Refusals, sign: Sign): void {
+  const { by, upTo, sinceWall } = refusals;
+  sumPayload(job, `${task} refused by ${by.join()} ${upTo} ${sinceWall}`, 1, sign);
+}
+
 export function sumVersionRank(job: Job, sign: Sign): void {
   if (job.versionRank !== undefined) add(job, Math.imul(job.versionRank, 0x27d4eb2f), sign);
 }
@@ -106,6 +117,8 @@ export function recomputeSums(job: Job): void {
   for (const [task, suspect] of job.suspects ?? []) sumSuspect(job, task, suspect, 1);
   for (const [task, retries] of job.laterRetries ?? []) sumLaterRetries(job, task, retries, 1);
   for (const [task, retry] of job.retries?.byTask ?? []) sumRetry(job, task, retry, 1);
+  if (job.parking) sumParking(job, job.parking, 1);
+  for (const [task, refusals] of job.parking?.byTask ?? []) sumRefusals(job, task, refusals, 1);
   for (const steps of allSteps(job)) sumSteps(job, steps, 1);
   for (const [task, saves] of job.saves?.byTask ?? []) {
     for (const save of saves) sumSave(job, task, save, 1);

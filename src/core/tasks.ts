@@ -42,6 +42,8 @@ import { countTasks } from "./footprint.ts";
 import { overtakePredecessors } from "./settling/successors.ts";
 import { pinByAttempt } from "./apps/pins.ts";
 import { forgetRetry, noteRetryReady } from "./retries/history.ts";
+import { isParked } from "./parking/parking.ts";
+import { forgetRefusals } from "./parking/records.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -62,12 +64,13 @@ export function addTasks(state: State, job: Job, added: number, areReady: boolea
   for (let task = first; task < first + added; task++) sumTask(job, task, 1);
 }
 
-/** Waiting or backed-off tasks in the range become ready; others stay as they are. */
+/** Waiting or backed-off tasks in the range become ready, unless they are parked. Others stay as they are. */
 export function wake(state: State, job: Job, first: number, count: number): number {
   let woken = 0;
   for (let task = first; task < first + count; task++) {
     const before = stateOf(job.tasks, task);
     if (before !== taskState.waiting && before !== taskState.backoff) continue;
+    if (job.parking && isParked(job, task)) continue;
     if (job.steps) leaveSuspension(state, job, task);
     move(job, task, before, taskState.ready);
     // A suspension or a hold has no date, so only now is it known when the wait for a worker begins.
@@ -89,6 +92,13 @@ export function startHold(state: State, job: Job, task: number, reason: number):
   move(job, task, before, taskState.backoff);
   if (before === taskState.ready)
     readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
+}
+
+/** A ready task goes into a backoff without a timer, in which it is parked (Q31). */
+export function setAside(state: State, job: Job, task: number): void {
+  if (stateOf(job.tasks, task) !== taskState.ready) broken(`task ${job.id}/${task} is not ready`);
+  move(job, task, taskState.ready, taskState.backoff);
+  readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
 }
 
 /** A held task becomes ready. */
@@ -176,6 +186,7 @@ export function assign(
   if (worker.loans && loanOf(worker, job)?.task === range.first) bookBorrower(state, worker, job);
   else book(state, worker, job, range.count);
   addTasksOn(state, worker, { job: job.number, first: range.first, count: range.count });
+  if (job.parking) state.parking.due.add(job);
   job.attempts += range.count;
   state.totals.attempts += range.count;
   if (job.startedWall === 0) {
@@ -273,6 +284,7 @@ export function endTask(
   const terminating = before === taskState.assigned && !end.attemptOver;
   const isUndone = end.state !== taskState.succeeded && markUndoDue(state, job, task);
   if (isUndone && !isUnstartedEnd(end.reason)) pinByAttempt(state, job, task, end.reason);
+  if (job.parking) forgetRefusals(state, job, task);
   if (job.steps) endSteps(state, job, task, terminating);
   if (job.flow !== null) leaveFlow(state, job, task);
   endBackoff(job, task);
@@ -391,6 +403,7 @@ function runOf(state: State, job: Job): RunColumns {
 
 function becameReady(state: State, job: Job, first: number, added: number, isBack = false): void {
   if (added === 0) return;
+  if (job.parking) state.parking.due.add(job);
   if (job.gang && job.gang.since < 0) job.gang.since = state.time;
   job.tasks.readyFrom = Math.min(job.tasks.readyFrom, first);
   readyChanged(state, job, added, job.tasks.counts[taskState.ready] ?? 0, isBack);

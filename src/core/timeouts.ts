@@ -38,6 +38,8 @@ import { raiseMemory } from "./memory/raise.ts";
 import { startUndos } from "./undos/start.ts";
 import { hasTooManyFinished } from "./memory-limits.ts";
 import { reviewLosses } from "./losses/withhold.ts";
+import { reviewTrials } from "./parking/trials.ts";
+import { isParked } from "./parking/parking.ts";
 
 const timersPerTurn = 5_000;
 
@@ -75,7 +77,8 @@ export function expire(turn: Turn): boolean {
   for (const effect of turn.effects) if (effect.kind === "jobEnded") fresh.add(effect.job);
   retireSome(turn, fresh);
   const hasMoreHooks = turn.state.hooks.size > 0 && fireHooks(turn);
-  if (finishDeletions(turn, fresh) || hasMoreHooks) return true;
+  const hasMoreTrials = turn.state.parking.byName.size > 0 && reviewTrials(turn);
+  if (finishDeletions(turn, fresh) || hasMoreHooks || hasMoreTrials) return true;
   const { timers, sweeping, wakeChecks, orphans, rested, undosReady } = turn.state;
   if (hasMoreWaits || turn.state.losses.needsReview || rested.size + undosReady.size > 0)
     return true;
@@ -94,7 +97,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
     const job = state.jobs.get(timer.job);
     if (!job || stateOf(job.tasks, timer.task) !== taskState.backoff) return;
     if (isHeld(job, timer.task) || isSuspended(job, timer.task)) return;
-    if (hasOutgrown(job, timer.task)) return;
+    if (hasOutgrown(job, timer.task) || isParked(job, timer.task)) return;
     if (sinceOf(job, timer.task) <= turn.time) {
       emit(turn, { kind: "woken", v: 1, job: timer.job, ...wholeIfGang(job, timer.task, 1) });
     }
@@ -110,6 +113,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "pause") resumeKey(turn, timer.key);
   else if (timer.kind === "build") resumeBuilds(turn, timer.worker);
   else if (timer.kind === "forget") forgetHosted(turn, timer.worker);
+  else if (timer.kind === "trial") state.parking.areAllDue = true;
   // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
   // A "hook" or "probation" timer only brings about a turn.
 }

@@ -12,6 +12,7 @@ export type Timer =
   | WakeTimer
   | { readonly at: number; readonly kind: "hook" }
   | { readonly at: number; readonly kind: "probation" }
+  | { readonly at: number; readonly kind: "trial" }
   | { readonly at: number; readonly kind: "drain"; readonly worker: number }
   | { readonly at: number; readonly kind: "build"; readonly worker: number }
   | { readonly at: number; readonly kind: "forget"; readonly worker: number }

@@ -267,6 +267,20 @@ export const routes = {
     }),
     answer: bulkSchema,
   },
+  releaseJobs: {
+    method: "POST",
+    path: "/v1/jobs:release",
+    may: may.changeOwn,
+    only: ownJobs,
+    summary: "Let every version try the parked tasks of all jobs that match a filter again",
+    body: z.strictObject({
+      ...bulkBody,
+      filter: bulkBody.filter.optional(),
+      ids: recoveryFields.ids,
+      ...bulkRange,
+    }),
+    answer: bulkSchema,
+  },
   deleteJob: {
     method: "DELETE",
     path: "/v1/jobs/:job",

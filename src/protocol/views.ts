@@ -18,6 +18,7 @@ import { historySchema, memorySchema } from "./data/usage-views.ts";
 import { attemptUseSchema } from "./compute/use-view.ts";
 import type { jobLogsSchema, logLineSchema } from "./data/log-views.ts";
 import { placeCountsSchema, placesSchema } from "./apps/place-views.ts";
+import { parkedSchema } from "./apps/parked-view.ts";
 
 export const counts = lazyObject(() => ({
   waiting: z.int(),
@@ -122,6 +123,8 @@ export const jobSchema = z.object({
   asleep: z.int().optional(),
   /** The suspended tasks, and up to 10 waits of one of them. `counts` includes them under `backoff`. */
   suspended: z.object({ tasks: z.int(), task: z.int(), waits: z.array(waitSchema) }).optional(),
+  /** Set while any of its tasks is parked. */
+  parked: parkedSchema.optional(),
   /** The requested delay, which ends at `due`. Both are absent if the job has no delay. */
   delayMs: z.int().optional(),
   due: z.string().optional(),
@@ -243,6 +246,8 @@ export const taskSchema = lazyObject(() => ({
   asleep: z.literal(true).optional(),
   /** Set if the task is in `backoff` because it is suspended. Lists up to 10 of its waits. */
   suspended: z.array(waitSchema).optional(),
+  /** Set if the task is in `backoff` because it is parked. */
+  parked: parkedSchema.optional(),
   /** Only in the response to a mark: work that continues although the task has ended. */
   warnings: z.array(z.string()).optional(),
 }));

@@ -30,6 +30,7 @@ const zeros = {
   retrying: 0,
   suspended: 0,
   held: 0,
+  parked: 0,
   blocked: 0,
   open: 0,
   succeeded: 0,

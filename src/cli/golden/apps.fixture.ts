@@ -36,7 +36,7 @@ const shop: AppView = {
 
 const lately = (value: number) => [0, value];
 // oxfmt-ignore
-const idle = { ready: 0, running: 0, delayed: 0, retrying: 0, suspended: 0, held: 0, blocked: 0, open: 0 };
+const idle = { ready: 0, running: 0, delayed: 0, retrying: 0, suspended: 0, held: 0, parked: 0, blocked: 0, open: 0 };
 
 const sound: AppActivityView["items"][number] = {
   task: "order",

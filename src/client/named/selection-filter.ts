@@ -11,7 +11,7 @@ import { selectionNames } from "./signatures.ts";
 
 // Importing these lists would add the entire model to the producer's bundle.
 // oxfmt-ignore
-export const phases: typeof jobPhases = ["ready", "running", "delayed", "retrying", "suspended", "held", "blocked", "open"];
+export const phases: typeof jobPhases = ["ready", "running", "delayed", "retrying", "suspended", "held", "parked", "blocked", "open"];
 const endStates = ["failed", "cancelled", "succeeded"];
 export const allStates: readonly string[] = [...phases, ...endStates];
 

@@ -62,6 +62,7 @@ function isServing({ state, drainDeadline }: Worker): boolean {
 
 /** Called before an entry changes the worker's state or version. */
 export function noteServing(state: State, worker: Worker): void {
+  state.parking.areAllDue = true;
   const version = notesServedTime(state) && isServing(worker) && versionOf(state, worker);
   if (version) version.servedTime = state.time;
 }

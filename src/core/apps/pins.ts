@@ -33,6 +33,8 @@ export function pinByRecords(state: State, job: Job, entry: StepsAdded): readonl
 
 /** Called before an attempt that may have started is taken off its worker. It may have run a step without recording it. */
 export function pinByAttempt(state: State, job: Job, task: number, reason: number): void {
+  // A refusal has recorded all that it ran, and a pin would keep the job from the version that can finish it.
+  if (reason === endReasons.parked.code) return;
   if (mayPin(state, job) && mayHaveRunSteps(state, job, task, reason))
     pin(state, job, rankOfAttempt(state, job, task));
 }

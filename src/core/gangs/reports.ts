@@ -38,6 +38,7 @@ export function memberEnded(
 
 function codeOf(item: CheckedItem): number {
   if (isSuccess(item) || item.code === endReasons.startsOver.code) return item.code;
+  if (item.code === endReasons.parked.code) return item.code;
   // A verdict stops a member without saying that its round is over.
   const { state, code } = endReason(item.code & ~storedBit);
   return state === "cancelled" ? endReasons.roundOver.code : code;

@@ -19,6 +19,7 @@ import { backOffAll, chargeFailure, touch } from "../tasks.ts";
 import type { GangEntry, GangReserved, MemberEnd, MemberEnded } from "./gang.ts";
 import type { RoundStarted, RoundVerdict } from "./gang.ts";
 import { applyEndFacts } from "../jobs/facts.ts";
+import { forgetRefusals } from "../parking/records.ts";
 
 export function applyGang(state: State, entry: GangEntry, effects: Effect[]): void {
   if (entry.kind === "gangReserved") return applyGangReserved(state, entry);
@@ -91,6 +92,7 @@ function applyRoundEnded(state: State, job: Job, verdict: RoundVerdict, effects:
     for (const end of ends) {
       effects.push(endedAttempt(job, end, end.task === verdict.blamed));
       if (verdict.blamed !== null) chargeFailure(state, job, end.task);
+      if (job.parking) forgetRefusals(state, job, end.task);
       job.runMicros += end.micros;
       if (end.micros > 0) job.runCount++;
     }

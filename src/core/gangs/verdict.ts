@@ -16,12 +16,22 @@ import { emit, type Turn } from "../turn.ts";
 import type { MemberEnd, RoundVerdict } from "./gang.ts";
 import { policyOf } from "../apps/policy.ts";
 import { asciiJson } from "../ascii-json.ts";
+import { parkingEntry } from "../parking/park.ts";
 
 export function endRound(turn: Turn, job: Job): void {
   // The sweep ends the tasks of a job that is being stopped.
   if (job.stopping !== null) return;
-  const verdict = judge(turn, job);
   const entry = { kind: "roundEnded", v: 1, job: job.number } as const;
+  const refused = gangOf(job).ends.find(({ code }) => code === endReasons.parked.code);
+  if (refused) {
+    const parking = parkingEntry(turn, job, refused);
+    emit(turn, {
+      ...entry,
+      verdict: { kind: "again", until: turn.time, blamed: null, setbacks: 0 },
+    });
+    return emit(turn, parking);
+  }
+  const verdict = judge(turn, job);
   if (verdict.kind !== "failed" || !mayHold(job)) return emit(turn, { ...entry, verdict });
   const blamed = endReason(verdict.reason).charged ? verdict.rank : null;
   emit(turn, { ...entry, verdict: { kind: "again", until: turn.time, blamed, setbacks: 0 } });

@@ -75,6 +75,7 @@ function checkTime(job: Job): Refusal | undefined {
   }
   if (isSuspended(job, 0))
     return only("is suspended", "A wait that has already started keeps its deadline.");
+  if (job.parking) return only("is parked", "Release it to run it now.");
   if (isHeld(job, 0)) return only("is held after a failure", "Retry it to run it now.");
   return undefined;
 }

@@ -14,6 +14,7 @@ import type { RareFields } from "./rare-fields.ts";
 import { newJob, type SplitSpec } from "./new-job.ts";
 import { encodeSteps, restoreSteps } from "../steps/snapshot.ts";
 import { restoreRetries } from "../retries/history.ts";
+import { decodeParking } from "../parking/records.ts";
 
 type Row = readonly [
   number: number,
@@ -82,6 +83,7 @@ export function encodeJob(job: Job): Plain {
   else delete stored["steps"];
   if (job.retries) stored["retries"] = job.retries.byTask;
   else delete stored["retries"];
+  if (!job.parking) delete stored["parking"];
   for (const name of derived) delete stored[name];
   if (job.ticket === 0) delete stored["ticket"];
   if (!job.holdsKey) delete stored["holdsKey"];
@@ -192,7 +194,10 @@ function decodeWhole(state: State, item: Loose): Job {
       ? takeApart(state, spec as JobSpec)
       : ({ kind: kindNumbered(state, of as number), labels, delayMs, rare } as SplitSpec);
   const job = newJob(0, "", split, state);
-  const { data, saves, flow, pairedWith, outgrown } = item as Record<string, Loose | undefined>;
+  const { data, saves, flow, pairedWith, outgrown, parking } = item as Record<
+    string,
+    Loose | undefined
+  >;
   const [payloads, deaths] = [pairs<string, number>(item["payloads"]), pairs(item["deaths"])];
   const isUsual = ([hash, uses]: [string, number]) => job.payloads.get(hash) === uses;
   const hasUsual = payloads.length === job.payloads.size && payloads.every(isUsual);
@@ -211,6 +216,7 @@ function decodeWhole(state: State, item: Loose): Job {
     ...("laterRetries" in item && { laterRetries: new Map(pairs(item["laterRetries"])) }),
     ...("suspects" in item && { suspects: new Map(pairs(item["suspects"])) }),
     ...(outgrown && { outgrown: { ...outgrown, tasks: new Set(outgrown["tasks"] as number[]) } }),
+    ...(parking && { parking: decodeParking(parking) }),
     deaths: deaths.length === 0 ? noDeaths : new Map(deaths),
     parts: (item["parts"] as Loose[]).map(decodePart),
     tasks: Array.isArray(tasks)

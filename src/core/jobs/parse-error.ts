@@ -2,7 +2,7 @@
 
 export function parseError(
   bytes: Uint8Array,
-): Partial<Record<"name" | "message" | "tail" | "fields" | "stepRetry", unknown>> {
+): Partial<Record<"name" | "message" | "hint" | "tail" | "fields" | "stepRetry", unknown>> {
   try {
     // The core has no TextDecoder, but percent-decoding is also UTF-8 decoding.
     const escaped = Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, "0")}`);

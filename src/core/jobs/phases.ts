@@ -14,6 +14,7 @@ import { isSuspended, suspendedIn } from "../steps/steps.ts";
 import { setOf } from "../lean.ts";
 import { keyBlockerOf } from "../settling/ordered-keys.ts";
 import { awaitedUndoIn } from "../settling/successors.ts";
+import { isParked, parkedIn } from "../parking/parking.ts";
 
 /** Unfinished jobs and their unfinished tasks. A running task is any that is assigned to a worker. */
 export interface Work {
@@ -49,7 +50,7 @@ function sumOf(tallies: readonly Tally[]): Work {
 
 export function noPhaseCounts(): PhaseCounts {
   // oxfmt-ignore
-  return { ready: 0, running: 0, delayed: 0, retrying: 0, suspended: 0, held: 0, blocked: 0, open: 0 };
+  return { ready: 0, running: 0, delayed: 0, retrying: 0, suspended: 0, held: 0, parked: 0, blocked: 0, open: 0 };
 }
 
 export function jobsInPhase({ phases }: Kind, phase: JobPhase, areChildren: boolean): number {
@@ -64,6 +65,7 @@ const delayed = jobPhases.indexOf("delayed");
 const retrying = jobPhases.indexOf("retrying");
 const suspended = jobPhases.indexOf("suspended");
 const held = jobPhases.indexOf("held");
+const parked = jobPhases.indexOf("parked");
 const blocked = jobPhases.indexOf("blocked");
 const open = jobPhases.indexOf("open");
 
@@ -78,6 +80,7 @@ export function phaseOfTask(job: ScannedJob, task: number): JobPhase | undefined
   if (state === taskState.waiting) return isBlocked(job) ? "blocked" : "delayed";
   if (state !== taskState.backoff) return undefined;
   if (isHeld(job, task)) return "held";
+  if (isParked(job, task)) return "parked";
   return isSuspended(job, task) ? "suspended" : "retrying";
 }
 
@@ -87,6 +90,7 @@ function placeOf(job: ScannedJob): number {
   const { counts } = job.tasks;
   if ((counts[taskState.assigned] ?? 0) > 0) return running;
   if ((counts[taskState.ready] ?? 0) > 0) return ready;
+  if (job.parking && parkedIn(job) > 0) return parked;
   if ((job.flow?.held ?? 0) > 0) return held;
   if (suspendedIn(job) > 0) return suspended;
   if ((counts[taskState.backoff] ?? 0) > 0) return retrying;
@@ -163,7 +167,8 @@ function countTasks(tasks: number[], job: ScannedJob, sign: 1 | -1): void {
   const suspendedTasks = suspendedIn(job);
   add(tasks, held, sign * heldTasks);
   add(tasks, suspended, sign * suspendedTasks);
-  add(tasks, retrying, sign * (backoff - heldTasks - suspendedTasks));
+  add(tasks, parked, sign * parkedIn(job));
+  add(tasks, retrying, sign * (backoff - heldTasks - suspendedTasks - parkedIn(job)));
 }
 
 function add(counts: number[], place: number, change: number): void {

@@ -83,6 +83,7 @@ const optionalNames = Object.keys({
   retriedBy: 0, idReusedBy: 0, ignoresWall: 0, backoffWalls: 0, gang: 0, saves: 0, waivesUndos: 0,
   suspects: 0, laterRetries: 0, outgrown: 0, raisedMemory: 0, cached: 0, hasUpstreamEnded: 0,
   overtakenBy: 0, holdsKey: 0, retries: 0, failingSince: 0, lateCancel: 0, closedBySilence: 0,
+  parking: 0,
 } satisfies Record<OptionalName, 0>) as OptionalName[];
 
 /**

@@ -16,6 +16,7 @@ import { replicaStopped } from "../services/replica-ends.ts";
 import { runningRecord, serviceOf } from "../services/service-record.ts";
 import { giveBack } from "../jobs/give-back.ts";
 import { isNewEnough } from "../placement/filters.ts";
+import { isOnTrialElsewhere } from "../parking/parking.ts";
 
 export interface HeldRange {
   readonly job: number;
@@ -132,7 +133,8 @@ export function releaseForgotten(turn: Turn, request: ReleaseForgottenRequest): 
 function withdrawFromOlder(turn: Turn, worker: Worker, held: readonly HeldRange[]): void {
   const { state, time } = turn;
   for (const range of reconcile(state, worker, held).resend) {
-    if (!isNewEnough(state, jobNumbered(state, range.job), worker, time))
+    const job = jobNumbered(state, range.job);
+    if (!isNewEnough(state, job, worker, time) || isOnTrialElsewhere(job, worker))
       giveBack(turn, worker, range);
   }
 }

@@ -104,6 +104,7 @@ import { handleFindCached } from "./tasks/cached.ts";
 import { handleUndoWork } from "./steps/undo-work.ts";
 import { handleDeclareTasks, handleRemoveApp } from "./apps/change.ts";
 import { guardScope } from "./apps/scope-guard.ts";
+import { handleReleaseJobs } from "./jobs/release.ts";
 
 const handlers = {
   submit: handleSubmit,
@@ -120,6 +121,7 @@ const handlers = {
   deleteJob: handleDeleteJob,
   deleteJobs: handleDeleteJobs,
   cancelJobs: handleCancelJobs,
+  releaseJobs: handleReleaseJobs,
   retryJobs: handleRetryJobs,
   outcomes: handleOutcomes,
   results: handleResults,

@@ -37,6 +37,7 @@ const taskSchema = lazyObject(() => ({
     retrying: z.int(),
     suspended: z.int(),
     held: z.int(),
+    parked: z.int(),
     blocked: z.int(),
     open: z.int(),
   }),

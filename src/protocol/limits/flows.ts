@@ -187,6 +187,21 @@ export const flowLimits = {
    */
   versionWaitMs: 60_000,
   /**
+   * Maximum number of versions, or processes without a version, that a parked task remembers as having refused it.
+   * @reached Those without workers are forgotten first. After that, only newer processes try the task.
+   */
+  refusalsMax: 8,
+  /**
+   * Maximum length of the message, and of the hint, that a parked job keeps in memory.
+   * @reached The text is truncated. The attempt's error has all of it.
+   */
+  parkedCauseMax: 1_000,
+  /**
+   * Delay before a refused workflow runs again below feature level 12, at which it cannot be parked.
+   * @reached The task becomes ready again.
+   */
+  refusalDelayMs: 300_000,
+  /**
    * Delay before retrying an input that one of two live versions rejected.
    * @reached The task becomes ready again.
    */

@@ -45,6 +45,7 @@ const unbounded = new Set<RouteName>([
   "save",
   "retryJob",
   "cancelJobs",
+  "releaseJobs",
   "retryJobs",
   "deleteJob",
   "deleteJobs",

@@ -68,6 +68,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   retryJob: "retry a job",
   cancelJobs: "cancel jobs",
   retryJobs: "retry jobs",
+  releaseJobs: "release jobs",
   deleteJob: "delete a job",
   deleteJobs: "delete jobs",
   cancelTask: "cancel a task",

@@ -283,10 +283,10 @@ export function planned(items: BulkItem[]): BulkView {
   return { matched: items.length, done: 0, dryRun: true, items };
 }
 
-export async function changeAll(
-  jobs: readonly Match[],
+export async function changeAll<Job extends Pick<Match, "id">>(
+  jobs: readonly Job[],
   lanes: number,
-  change: (job: Match) => Promise<Partial<BulkItem>>,
+  change: (job: Job) => Promise<Partial<BulkItem>>,
 ): Promise<BulkItem[]> {
   const items: BulkItem[] = [];
   const rest = jobs.entries();
@@ -297,9 +297,9 @@ export async function changeAll(
   return items;
 }
 
-export async function tried(
-  job: Match,
-  change: (job: Match) => Promise<Partial<BulkItem>>,
+export async function tried<Job extends Pick<Match, "id">>(
+  job: Job,
+  change: (job: Job) => Promise<Partial<BulkItem>>,
 ): Promise<BulkItem> {
   const { id } = job;
   try {

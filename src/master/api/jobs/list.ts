@@ -356,7 +356,7 @@ function matcherOf(state: State, terms: readonly Term[], states: readonly JobSta
 }
 
 /** All jobs in these phases are in `state.underway`. */
-const underwayPhases = new Set<JobPhase>(["running", "retrying", "held", "open"]);
+const underwayPhases = new Set<JobPhase>(["running", "retrying", "held", "parked", "open"]);
 
 /** Counts the unfinished jobs that match without visiting any. Returns undefined if the filter needs more than their kinds. */
 export function phasesByKind(

@@ -12,10 +12,12 @@ import type { JobView } from "../../../protocol/views.ts";
 import type { JobRow } from "../../storage/archive/archive.ts";
 import { decodeJob, jobRecord } from "../../storage/archive/job-json.ts";
 import { suspensionOf } from "../records/wait-views.ts";
+import { parkedView } from "../records/parked-view.ts";
 
 /** The view for responses to changes. */
 export function jobView(job: Job): JobView {
   const phase = phaseOf(job);
+  const parked = job.parking && parkedView(job);
   return Object.assign(
     withoutResumeLabels(jobRecord(job)),
     phase && { phase },
@@ -24,12 +26,14 @@ export function jobView(job: Job): JobView {
     delayOf(job, job.createdWall),
     waitingOf(job),
     suspensionOf(job),
+    parked && { parked },
   );
 }
 
 /** The view for lists. It adds what only the rest of the state can tell about a job that waits. */
 export function currentView(state: State, job: Job): JobView {
   const view = jobView(job);
+  if (view.parked) view.parked = parkedView(job, state);
   if (view.phase === "blocked") {
     const paired = job.pairedWith.map((number) => state.jobs.peek(number));
     const blocker = blockerOf(state, job) ?? paired.find((one) => one?.ended === "");

@@ -38,7 +38,7 @@ type Fit = "all" | "none" | "some";
 
 const phasesOf: Partial<Record<TaskState, readonly JobPhase[]>> = {
   waiting: ["delayed", "blocked"],
-  backoff: ["retrying", "suspended", "held"],
+  backoff: ["retrying", "suspended", "held", "parked"],
 };
 
 export class TaskFilter {

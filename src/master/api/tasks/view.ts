@@ -17,6 +17,7 @@ import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 import { isSuspended } from "../../../core/steps/steps.ts";
 import { waitViews } from "../records/wait-views.ts";
 import { phaseOfTask } from "../../../core/jobs/phases.ts";
+import { parkedView } from "../records/parked-view.ts";
 
 /** How a list sees the tasks in the state. Only a running master has the reports of workers. */
 export interface TaskSight {
@@ -44,6 +45,7 @@ export function liveTaskView(master: Master, state: State, job: Job, task: numbe
 export function recordedTaskView(state: State, job: Job, task: number): TaskView {
   const view = { ...taskView(state, job, task), ...phaseView(job, task) };
   if (isHeld(job, task)) return { ...view, asks: true };
+  if (view.phase === "parked") return { ...view, parked: parkedView(job, state, task) };
   if (isSuspended(job, task)) return { ...view, suspended: waitViews(job, task) };
   return view.state === "assigned" && isAsleep(job, task) ? { ...view, asleep: true } : view;
 }

@@ -15,7 +15,7 @@ import { stateOf, upgrade, type Holder } from "./holders.fixture.ts";
 
 // Before you admit an app to a route, make sure that it cannot name another's job, task or payload there.
 const admitted = {
-  both: `version whoami queue schedules jobs jobCounts jobErrors waitJobs cancelJobs retryJobs deleteJobs
+  both: `version whoami queue schedules jobs jobCounts jobErrors waitJobs cancelJobs retryJobs deleteJobs releaseJobs
     enqueue namedJob namedResult namedResults cancelNamedJob retryNamedJob changeNamedJob sendNamedEvent
     job errors jobAttempts jobUse jobLogs outcomes results steps tasks task why logs taskStream namedStream
     changeJob cancelJob retryJob deleteJob cancelTask retryTask sendEvent
@@ -46,6 +46,7 @@ const bodies: Partial<Record<RouteName, object>> = {
   namedResults: json({ jobs: [] }),
   waitJobs: json({ jobs: [] }),
   cancelJobs: json({ filter: "queue:none" }),
+  releaseJobs: json({ filter: "queue:none" }),
   retryJobs: json({ filter: "queue:none" }),
   deleteJobs: json({ filter: "queue:none" }),
   changeJob: json({ priority: 1 }),

@@ -15,6 +15,7 @@ const actions = {
   markTask: ["set the outcome of task", "job"],
   closeJob: ["closed job", "job"],
   changeJob: ["changed job", "job"],
+  releaseJob: ["released the parked job", "job"],
   answer: ["retried held tasks in", "job"],
   setQueue: ["changed queue", "queue"],
   pauseQueue: ["paused queue", "queue"],
