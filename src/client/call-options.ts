@@ -29,6 +29,8 @@ export interface OutcomesOptions extends CallOptions {
   readonly after?: string | undefined;
   /** Keep streaming until the job has ended. */
   readonly follow?: boolean | undefined;
+  /** Throw `parked` instead of waiting for a parked job that no live version is left to try. */
+  readonly unlessParked?: boolean | undefined;
 }
 
 export interface LogsOptions extends CallOptions {

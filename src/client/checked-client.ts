@@ -121,7 +121,7 @@ const signatures: AnySignatures = {
   namedStream: ["scalar", "scalar", { ...call, ...names("after", "onEnd") }],
   names: [query("limit", "cursor", "fields", "prefix"), call],
   openapi: [call],
-  outcomes: ["scalar", { ...call, ...names("after", "follow") }],
+  outcomes: ["scalar", { ...call, ...names("after", "follow", "unlessParked") }],
   overview: [call],
   part: ["scalar", "scalar", "scalar", { ...call, payloads: "list", first: true }],
   passed: ["data", call],

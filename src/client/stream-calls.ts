@@ -19,7 +19,10 @@ export function streamCalls(caller: Caller) {
     outcomes: (job, given) =>
       closable(given, (options) => {
         const follow = options.follow ?? false;
-        const query = { follow: follow ? "1" : "0" };
+        const query = {
+          follow: follow ? "1" : "0",
+          ...(options.unlessParked && { unlessParked: "1" }),
+        };
         return outcomeEvents(
           (after) =>
             open(pathOf("outcomes", { job }, { after, ...query }), options, {

@@ -12,11 +12,18 @@
 // poll per job, because an overloaded master looks the same as such a proxy, and would be flooded with connections.
 
 import { SkeinError } from "../protocol/errors.ts";
-import type { EndedLine, WaitLine, NamedWait, ResultLine } from "../protocol/job-lines.ts";
+import type {
+  EndedLine,
+  WaitLine,
+  NamedWait,
+  ParkedLine,
+  ResultLine,
+} from "../protocol/job-lines.ts";
 import { BlockedRoute, hasGivenUp, onGone, type Participant } from "./participant.ts";
 import { backoffMs, retryDelayMs } from "./retry.ts";
 import type { OpenWait, WaitBody } from "./wait-stream.ts";
 import { abortReason, pause, timerMsMax } from "./wait.ts";
+import { parkedError } from "../protocol/apps/parked-error.ts";
 
 /** A copy of the master's limit, to keep the table of limits out of the producer. A test checks that they match. */
 export const waitJobsMax = 1_000;
@@ -38,6 +45,8 @@ export interface WaitOptions {
   readonly timeoutMs?: number | undefined;
   /** How long to retry during an outage, in addition to any retries of `openWait`. */
   readonly retryMs?: number | undefined;
+  /** Rejects with `parked` if the job cannot finish until somebody acts. */
+  readonly unlessParked?: boolean | undefined;
 }
 
 /** Undefined means that the caller must send a request of its own, which also reports any error. */
@@ -49,6 +58,7 @@ interface Waiter {
   readonly key: string;
   readonly since: number;
   readonly retryMs: number;
+  readonly unlessParked: boolean;
   readonly resolve: (line: Waited<EndedLine | ResultLine>) => void;
   readonly reject: (error: Error) => void;
   /** The set that contains it: the unsent waiters, or those of one stream. */
@@ -97,7 +107,7 @@ export class WaitMultiplexer {
   async wait(
     participant: WaitParticipant,
     job: string | NamedWait,
-    { signal, timeoutMs = Infinity, retryMs = 0 }: WaitOptions,
+    { signal, timeoutMs = Infinity, retryMs = 0, unlessParked = false }: WaitOptions,
   ): Promise<Waited<EndedLine | ResultLine>> {
     if (signal?.aborted) throw abortReason(signal);
     const key = keyOf(job);
@@ -108,7 +118,8 @@ export class WaitMultiplexer {
       return await new Promise((resolve, reject) => {
         const since = performance.now();
         const owner = this.#unsent;
-        const waiter = { participant, job, key, since, retryMs, resolve, reject, owner, stream: 0 };
+        // oxfmt-ignore
+        const waiter = { participant, job, key, since, retryMs, unlessParked, resolve, reject, owner, stream: 0 };
         owner.add(waiter);
         this.#byKey.set(key, (this.#byKey.get(key) ?? new Set<Waiter>()).add(waiter));
         this.#sendSoon();
@@ -261,6 +272,7 @@ export class WaitMultiplexer {
     if (line.kind === "ended") this.#settle(line.id, stream, line);
     else if (line.kind === "result") this.#settle(keyOf(line.job), stream, line);
     else if (line.kind === "dropped") this.#settle(line.id, stream);
+    else if (line.kind === "parked") this.#rejectParked(line, stream);
     if (line.kind !== "opened") return;
     stream.name = line.stream;
     this.#newest = stream;
@@ -281,6 +293,15 @@ export class WaitMultiplexer {
       if (waiter.stream === 0 || waiter.stream > stream.number) continue;
       this.#remove(waiter);
       waiter.resolve(line);
+    }
+  }
+
+  #rejectParked({ job, parked }: ParkedLine, stream: Stream): void {
+    for (const waiter of this.#byKey.get(keyOf(job)) ?? []) {
+      if (!waiter.unlessParked || waiter.stream === 0 || waiter.stream > stream.number) continue;
+      this.#hasLeftovers = true;
+      this.#remove(waiter);
+      waiter.reject(parkedError(parked));
     }
   }
 

@@ -85,6 +85,8 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "By job id, a function may wait only for its own children. No task may wait for a job that its ordered key or its undo blocks. No child may need a device, a license or a concurrency key that one of its ancestors is using. The members of a gang may not wait.",
   replay_diverged:
     "A replay did not repeat a call that the job has recorded, usually because a deploy has inserted, renamed or removed a step. The job is parked.",
+  parked:
+    "The awaited job, or a child that it waits for, is parked, and no live version is left to try it. It has neither failed nor been cancelled, and its result can be awaited again after a fix.",
   unrecorded_await:
     "A step, wait or invoke followed I/O or a timer that Skein cannot record, so a replay could take another path. The job is parked.",
   too_deep:

@@ -262,6 +262,13 @@ export const errorKinds = {
     "A replay diverged from the job's history",
     "Declare the change in the task's `changes`, or roll the deploy back.",
   ),
+  parked: kind(
+    409,
+    5,
+    false,
+    "The job is parked",
+    "Deploy a version that can replay it, or cancel it. `skein why` shows the cause.",
+  ),
   unrecorded_await: kind(
     409,
     5,

@@ -9,7 +9,7 @@ import type { EndState, JobState, TaskError } from "./model.ts";
 export type JobLine = AcceptedLine | RefusedLine | OpenedLine | EndedLine | DroppedLine;
 
 /** A wait that lists named jobs also gets their results. `JobLine` is public, so it keeps its released kinds. */
-export type WaitLine = JobLine | ResultLine;
+export type WaitLine = JobLine | ResultLine | ParkedLine;
 
 /** The job of a member is stored. `member` counts from 0. */
 export interface AcceptedLine {
@@ -54,6 +54,22 @@ export interface NamedResult {
   readonly state: JobState;
   readonly result?: unknown;
   readonly error?: TaskError;
+  readonly parked?: ParkedNotice | undefined;
+}
+
+/** A job cannot finish until somebody acts, because `job`, which is itself or a descendant, is parked. */
+export interface ParkedNotice {
+  readonly job: string;
+  readonly message: string;
+  readonly hint: string;
+}
+
+/** The job has not ended, and the master keeps waiting for it. */
+export interface ParkedLine {
+  readonly kind: "parked";
+  /** The entry of the request. */
+  readonly job: string | NamedWait;
+  readonly parked: ParkedNotice;
 }
 
 export interface ResultLine {

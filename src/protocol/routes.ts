@@ -322,7 +322,14 @@ export const routes = {
     may: may.viewOwn,
     summary: "Outcomes in the order recorded, starting at a given position",
     params: jobPath,
-    query: z.object({ after: z.string().optional(), follow: z.enum(["0", "1"]).default("0") }),
+    query: z.object({
+      after: z.string().optional(),
+      follow: z.enum(["0", "1"]).default("0"),
+      unlessParked: z.enum(["0", "1"]).default("0").meta({
+        description:
+          "Ends the stream instead of waiting for a parked job that no live version is left to try. The next request fails with parked.",
+      }),
+    }),
     gives: [outcomeStreamType, "application/x-ndjson"],
   },
   results: {

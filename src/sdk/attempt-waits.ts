@@ -9,17 +9,17 @@ export function whileWaiting<T>(client: Client, job: string, wait: () => Promise
   return stop ? wait().finally(stop) : wait();
 }
 
-/** The wait begins with the first read. */
+/** The wait begins with the first read. `read` is told whether an attempt is the reader. */
 export function whileReading<Item>(
   client: Client,
   job: string,
-  items: AsyncGenerator<Item, void, undefined>,
+  read: (isInAttempt: boolean) => AsyncGenerator<Item, void, undefined>,
 ): AsyncGenerator<Item, void, undefined> {
-  if (client.hasPass || !waitChannel?.hasSubscribers) return items;
+  if (client.hasPass || !waitChannel?.hasSubscribers) return read(client.hasPass === true);
   return (async function* () {
     const stop = beginWait(client, job);
     try {
-      yield* items;
+      yield* read(stop !== undefined);
     } finally {
       stop?.();
     }

@@ -43,6 +43,7 @@ import { waitsAsSuspect } from "../../src/core/hosted/suspects.ts";
 import type { Timer } from "../../src/core/timers.ts";
 import { recountSettling } from "./check-settling.ts";
 import { bytesOfRetries } from "../../src/core/retries/records.ts";
+import { isParked } from "../../src/core/parking/parking.ts";
 
 export { digestOf } from "../../src/core/digest.ts";
 
@@ -415,7 +416,12 @@ function checkProgress(state: State, job: Job, timers: readonly Timer[], isBlock
     return;
   }
   for (let task = 0; task < job.tasks.count; task++) {
-    if (stateOf(job.tasks, task) !== taskState.backoff || isSuspended(job, task)) continue;
+    if (
+      stateOf(job.tasks, task) !== taskState.backoff ||
+      isSuspended(job, task) ||
+      isParked(job, task)
+    )
+      continue;
     if (job.outgrown?.tasks.has(task) && state.outgrown.has(job)) continue;
     if (isHeld(job, task)) {
       const isArmed = timers.some((timer) => timer.kind === "held" && timer.job === job.number);

@@ -53,6 +53,7 @@ export function offerAttempts(find: FindAttempt): () => void {
 function lineDuring(attempt: CallingAttempt, line: Line): Line {
   return {
     ...line,
+    isDuringAttempt: true,
     track: (change) => attempt.track(attempt.patience.during(change)),
     limitOf: (options) => pausedInOutages(attempt, line.limitOf(options)),
     async send(request, signal) {

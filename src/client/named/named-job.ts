@@ -20,6 +20,7 @@ import { isRetried } from "./tries.ts";
 import { newKey } from "../retry.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
 import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts";
+import { parkedError } from "../../protocol/apps/parked-error.ts";
 
 export interface Line {
   readonly send: Send;
@@ -34,6 +35,8 @@ export interface Line {
   readonly limitOf: (options: NamedCallOptions) => Limit;
   /** The line belongs to one attempt or replica, whichever code makes the call. */
   readonly isOfAttempt?: boolean;
+  /** The line belongs to a producer, but an attempt makes the call. */
+  readonly isDuringAttempt?: boolean;
 }
 
 /** Proxies commonly end a request that is silent for 30 s or more. */
@@ -126,7 +129,8 @@ async function resultOf(
   };
   for (;;) {
     const known = await fromStream(line, job, end - performance.now(), limit);
-    const { jobId, state, result = null, error } = known ?? (await poll());
+    const { jobId, state, result = null, error, parked } = known ?? (await poll());
+    if (parked && isOutside(line)) throw parkedError(parked);
     if (state === "succeeded") return result;
     if (state === "failed" || state === "cancelled") {
       // The message of a cancellation already says what happened.
@@ -151,23 +155,31 @@ async function resultOf(
   }
 }
 
+/** A task keeps waiting for a parked job, because an error could fail it and start its undo (Q34). */
+function isOutside({ isOfAttempt, isDuringAttempt }: Line): boolean {
+  return !isOfAttempt && !isDuringAttempt;
+}
+
 /**
  * Waits for the job's end, and reads its current state if `timeoutMs` passes first. Returns undefined if a long
  * poll is needed: the stream is blocked, the job is missing, or its result is large.
  */
 async function fromStream(
-  { wait }: Line,
+  over: Line,
   job: NamedWait,
   timeoutMs: number,
   limit: Limit,
 ): Promise<NamedResult | undefined> {
   const { signal, ms: retryMs } = limit;
+  const [{ wait }, unlessParked] = [over, isOutside(over)];
   try {
-    let line = timeoutMs > 0 ? await wait(job, { signal, timeoutMs, retryMs }) : "timeout";
+    let line =
+      timeoutMs > 0 ? await wait(job, { signal, timeoutMs, retryMs, unlessParked }) : "timeout";
     if (line === "timeout")
       line = await wait({ ...job, waits: false }, { signal, timeoutMs: retryMs, retryMs });
     if (line !== "timeout") return line?.item;
   } catch (error) {
+    if (error instanceof SkeinError && error.code === "parked") throw error;
     throw unanswered("GET", limit, isRetried(error) ? error : undefined, job);
   }
   throw unanswered("GET", limit, undefined, job);

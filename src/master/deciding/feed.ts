@@ -13,6 +13,7 @@ import { measuresOf, type Measure } from "../storage/archive/named/measures.ts";
 import { noteWords } from "../storage/archive/timeline/timeline-words.ts";
 import type { OutcomeHub } from "./hub.ts";
 import { discardsOf } from "./discards.ts";
+import { withAncestors } from "../../core/parking/stuck.ts";
 
 export interface FedBatch {
   readonly index: number;
@@ -145,4 +146,11 @@ export function notifyHub(state: State, batch: FedBatch, hub: OutcomeHub): void 
       if (ended) hub.end(effect.job, { index: batch.index, n }, ended);
     }
   }
+  if (state.parking.byName.size === 0 || hub.size === 0) return;
+  const ends = batch.effects.filter((one) => one.kind === "attempt" || one.kind === "outcomes");
+  for (const job of withAncestors(
+    state,
+    ends.map((one) => one.job),
+  ))
+    hub.parking(job);
 }

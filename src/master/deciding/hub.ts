@@ -17,6 +17,8 @@ export interface HubListener {
   readonly onSteps?: (task: number) => void;
   /** An attempt of one of the job's tasks has begun, or has ended without an outcome. */
   readonly onAttempt?: () => void;
+  /** The job may have become stuck, because it or a descendant is parked. */
+  readonly onParking?: () => void;
   /** Notifications may have been missed. The listener must check the state and the archive. */
   readonly onMissed?: () => void;
 }
@@ -91,6 +93,10 @@ export class OutcomeHub {
   attempt(job: JobNumber): void {
     const listeners = this.#listeners.get(job);
     if (listeners) for (const listener of listeners) listener.onAttempt?.();
+  }
+
+  parking(job: JobNumber): void {
+    for (const listener of this.#listeners.get(job) ?? []) listener.onParking?.();
   }
 
   /** Keeps the block for a while, if it is small. */

@@ -111,6 +111,10 @@ const resultSchema = z.object({
   state: z.enum(jobStates),
   result: z.unknown().optional(),
   error: z.unknown().optional(),
+  parked: z.object({ job: z.string(), message: z.string(), hint: z.string() }).optional().meta({
+    description:
+      "The job, or a descendant that it waits for, is parked, and no live version is left to try it.",
+  }),
 });
 
 const path = "/v1/tasks/:task/jobs/:id";

@@ -21,7 +21,7 @@ import type { ResultKeeper } from "../payloads/results.ts";
 import type { ReportOutbox } from "../reports/outbox.ts";
 import { RangeList } from "../reports/ranges.ts";
 import type { Reports } from "../reports/reports.ts";
-import type { AppOffer } from "../slots/executor.ts";
+import type { AppOffer, SlotOutcome } from "../slots/executor.ts";
 import { WorkerResources } from "./amounts.ts";
 import { type WorkerJob, Jobs } from "./jobs.ts";
 import { type AssignedAttempt, type AttemptKey, endItem } from "./lane.ts";
@@ -35,6 +35,7 @@ import { WorkerReplicas } from "./replicas.ts";
 import { ReportDelay } from "./report-delay.ts";
 import { SharedLanes } from "./shared-lanes.ts";
 import { WaitingResults } from "./waiting-results.ts";
+import { deferredRefusal, parkingLevel } from "../slots/common/deferred-refusal.ts";
 
 export interface AttemptsOptions extends Omit<
   LanesOptions,
@@ -88,7 +89,7 @@ export class WorkerAttempts {
         ended: (outcomes) => {
           this.waiting.ended(outcomes);
           this.#delay.add(outcomes);
-          for (const outcome of outcomes) this.#keep(outcome.given.job.number, outcome);
+          for (const outcome of outcomes) this.#keep(outcome.given.job.number, asReported(outcome));
           onChange();
         },
         returned: (attempt) => this.#return(attempt.job.number, attempt),
@@ -403,4 +404,12 @@ function withoutSuspicion(sent: StartRange): StartRange {
 
 function keyOf(job: JobNumber, { task, attempt }: AttemptKey): string {
   return `${job}/${task}/${attempt}`;
+}
+
+function asReported(outcome: SlotOutcome): OutcomeItem {
+  const { given } = outcome;
+  if (outcome.code !== endReasons.parked.code || given.job.featureLevel >= parkingLevel)
+    return outcome;
+  const [code, error] = deferredRefusal(given, Buffer.from(outcome.value).toString());
+  return { ...outcome, code, value: Buffer.from(error) };
 }

@@ -8,6 +8,7 @@ import type { Job, Kind, Queue, State } from "../../../src/core/state.ts";
 import { allSteps, bytesOfSteps } from "../../../src/core/steps/steps.ts";
 import { jobPhases, taskState } from "../../../src/protocol/model.ts";
 import { holds, same, timersOf } from "../counted.ts";
+import { bytesOfParking, bytesOfRefusals, parkedIn } from "../../../src/core/parking/parking.ts";
 
 /** Returns their bytes. */
 export function recountApps(state: State): number {
@@ -15,12 +16,16 @@ export function recountApps(state: State): number {
   let bytes = 0;
   for (const { versions } of state.apps.values())
     for (const { tasks } of versions.values()) bytes += 4 * tasks.length;
-  for (const job of jobs) bytes += checkSteps(state, job);
+  for (const job of jobs) bytes += checkSteps(state, job) + checkParking(state, job);
+  const indexed = [...state.parking.byName.values()].reduce((sum, { size }) => sum + size, 0);
+  same(indexed, jobs.filter(({ parking }) => parking).length, "jobs in the index of parking");
   for (const queue of state.queues.values()) {
     const own = jobs.filter(({ spec }) => spec.queue === queue.name);
     const suspended = own.flatMap((job) => [...allSteps(job)].filter((one) => one.isSuspended));
     same(queue.suspended, suspended.length, `queue ${queue.name} suspended`);
     same(queue.dormant, own.filter(isDormant).length, `queue ${queue.name} dormant`);
+    const parked = own.reduce((sum, job) => sum + parkedIn(job), 0);
+    same(queue.parked, parked, `queue ${queue.name} parked`);
     checkTickets(queue, own);
     checkWork(workInQueue(state, queue.name), own, `queue ${queue.name}`);
   }
@@ -119,4 +124,20 @@ function checkTickets({ name, tickets }: Queue, jobs: readonly Job[]): void {
     [...tenants].map(([tenant, own]) => `${priority} ${tenant},${own.jobs}`),
   );
   same(kept.toSorted().join(), [...counted].map(String).toSorted().join(), `queue ${name} tenants`);
+}
+
+/** Returns the bytes of the job's parking. */
+function checkParking(state: State, job: Job): number {
+  const { parking, id } = job;
+  if (!parking) return 0;
+  holds(state.parking.byName.get(job.spec.task)?.has(job) === true, `job ${id} is not indexed`);
+  let bytes = bytesOfParking(parking);
+  for (const [task, refusals] of parking.byTask) {
+    const byte = stateOf(job.tasks, task);
+    const isIdle = byte === taskState.backoff;
+    holds(byte < taskState.succeeded, `task ${id}/${task} has ended, but has refusals`);
+    same(isIdle, !parking.onTrial.has(task), `whether task ${id}/${task} is parked`);
+    bytes += bytesOfRefusals(refusals);
+  }
+  return bytes;
 }

@@ -21,6 +21,7 @@ import type { answered, ApiContext, StreamLines } from "../http/handler.ts";
 import { pulseHeaders, streamResponse } from "../http/stream-response.ts";
 import { smallOutcomes } from "./small-outcomes.ts";
 import { viewOfRow } from "./view.ts";
+import { parkedNotice } from "./parked-notice.ts";
 
 interface Reader {
   readonly body: LineSink;
@@ -105,21 +106,23 @@ export class EndStream {
     if (!job) return this.#read(id, this.#findRetired(id));
     const { number, ended } = job;
     if (ended !== "") return this.#tell({ id, number, state: ended, tasks: job.tasks.count });
-    this.#listen(number, job, (state) => this.#tell({ id, number, state, tasks: job.tasks.count }));
+    this.#listen(number, job, id, (state) =>
+      this.#tell({ id, number, state, tasks: job.tasks.count }),
+    );
   }
 
   /** Writes the line from `read` when the job has ended, or now if there is no job. Call it like `follow`. */
   followResult(
-    callerId: string,
+    wait: NamedWait,
     number: number | undefined,
     read: (ended: EndState | undefined) => Promise<WaitLine>,
   ): void {
     const tell = (ended: EndState | undefined) => {
       if (this.#queued.size === 0) queueMicrotask(this.#flush);
-      this.#queued.add({ callerId, read: () => read(ended) });
+      this.#queued.add({ callerId: wait.id, read: () => read(ended) });
     };
     const job = this.#context.master.loop.peek(({ jobs }) => jobs.get(number ?? 0));
-    if (job?.ended === "") this.#listen(`result ${job.number}`, job, tell);
+    if (job?.ended === "") this.#listen(`result ${job.number}`, job, wait, tell);
     else tell(job?.ended);
   }
 
@@ -145,9 +148,21 @@ export class EndStream {
     queueMicrotask(this.#flush);
   };
 
-  #listen(key: number | string, job: Job, onEnd: (state: EndState) => void): void {
-    if (this.#isOver || this.#listening.has(key)) return;
+  #listen(
+    key: number | string,
+    job: Job,
+    asked: string | NamedWait,
+    onEnd: (state: EndState) => void,
+  ): void {
+    if (this.#isOver) return;
     const { master, watch } = this.#context;
+    const { number } = job;
+    const onParking = () => {
+      const parked = parkedNotice(master, number);
+      if (parked) this.say({ kind: "parked", job: asked, parked });
+    };
+    onParking();
+    if (this.#listening.has(key)) return;
     const release = job.open ? watch.hold(job.number) : undefined;
     const stop = () => {
       this.#listening.delete(key);
@@ -159,6 +174,7 @@ export class EndStream {
         stop();
         onEnd(state);
       },
+      onParking,
       onMissed: this.stop,
     });
     this.#listening.set(key, stop);

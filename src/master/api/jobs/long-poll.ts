@@ -1,7 +1,9 @@
-// Long polling: holds a request until its job ends.
+// Long polling: holds a request until its job ends, or becomes stuck because it is parked. A job that is stuck
+// already does not end a wait, or clients that know nothing of parking would poll in a tight loop.
 
 import type { ServerResponse } from "node:http";
 import type { ApiContext } from "../http/handler.ts";
+import { parkedNotice } from "./parked-notice.ts";
 
 /** How a wait finished: the job "ended", the wait is "over" without that, or the client is "gone". */
 export type WaitEnd = "ended" | "over" | "gone";
@@ -41,7 +43,12 @@ export function awaitEnd(
     // The job may have ended in the missed batches. The next read finds out.
     onMissed: () => finish("over"),
   };
-  const listening = [wait.job].flat().map((job) => context.master.hub.listen(job, listener));
+  const listening = [wait.job].flat().map((job) => {
+    const onParking = () => {
+      if (parkedNotice(context.master, job)) finish("over");
+    };
+    return context.master.hub.listen(job, { ...listener, onParking });
+  });
   const leave = context.open.add(() => finish("over"));
   response?.on("close", gone);
   return stop;

@@ -21,6 +21,8 @@ export interface FeedOptions {
   readonly job: number;
   readonly after: Position;
   readonly follow: boolean;
+  /** If this returns true, the feed is idle instead of waiting. */
+  readonly isStuck?: (() => boolean) | undefined;
   /** Called before the feed waits for more blocks. */
   readonly onWait: () => void;
 }
@@ -53,6 +55,7 @@ export class OutcomeFeed {
       onDeleted: () => {
         this.#isDeleted = true;
       },
+      onParking: () => this.#wake(),
       onMissed: () => {
         this.#dropped = true;
         this.#looked = false;
@@ -71,7 +74,7 @@ export class OutcomeFeed {
       // Blocks that were buffered during the archive read must be delivered before the job's end.
       if (behind || this.#behind) continue;
       if (this.#end) return { kind: "end", ...this.#end };
-      if (!this.#o.follow) break;
+      if (!this.#o.follow || this.#o.isStuck?.()) break;
       this.#o.onWait();
       await new Promise<void>((resolve) => {
         this.#wake = resolve;

@@ -22,6 +22,8 @@ import { pulseHeaders, streamResponse } from "../http/stream-response.ts";
 import { checkArchived, findJob } from "./lookup.ts";
 import { OutcomeFeed, type FeedItem } from "./outcome-feed.ts";
 import { outcomeLine } from "./outcome-json.ts";
+import { parkedNotice } from "./parked-notice.ts";
+import { parkedError } from "../../../protocol/apps/parked-error.ts";
 
 const linesType = "application/x-ndjson";
 const start = { index: 0, n: 0 };
@@ -53,7 +55,20 @@ export async function handleOutcomes(
   return streamResponse(context, options, async (body) => {
     const { master } = context;
     const release = context.watch.hold(job);
-    const feed = new OutcomeFeed({ master, job, after, follow, onWait: () => body.begin() });
+    const isStuck = () => {
+      const parked = query.unlessParked === "1" ? parkedNotice(master, job) : undefined;
+      // Only a response that has not begun can be an error, so the reader gets it when it resumes.
+      if (parked && !body.hasBegun) throw parkedError(parked);
+      return parked !== undefined;
+    };
+    const feed = new OutcomeFeed({
+      master,
+      job,
+      after,
+      follow,
+      isStuck,
+      onWait: () => body.begin(),
+    });
     const stopPulse = onInterval(context.clock, pulseMs, () => beat(body, format));
     body.onStop(() => feed.stop());
     try {

@@ -34,6 +34,7 @@ import { handleNamedJob } from "./by-id.ts";
 import { findVisible, type FoundJob } from "./find.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { checkTaskScope } from "../jobs/app-scope.ts";
+import { parkedNotice } from "../jobs/parked-notice.ts";
 
 /** The master holds the whole answer in memory. */
 const storedBytesMax = 16 * 1024 * 1024;
@@ -98,7 +99,7 @@ export async function findNamedWaits(
       // The route for one job reports a refusal. Nothing is recorded, because the attempts of a slot share a stream.
       const mayWait = job.waits !== false && !(mayBlock && waitOf(master, bearer, job)?.refusal);
       const number = mayWait ? found?.number : undefined;
-      stream.followResult(job.id, number, async (ended) => {
+      stream.followResult(job, number, async (ended) => {
         const now = found && { ...found, state: ended ?? found.state };
         // A job that was retired or deleted since the lookup has no known end.
         const isKnown = now && isConfirmed() && (job.waits === false || isEndState(now.state));
@@ -191,7 +192,8 @@ async function resultJson(
   { plain }: Call<"namedResult">["query"],
   read?: (stored: StoredPayload) => Promise<Buffer>,
 ): Promise<string> {
-  if (!isEndState(state)) return JSON.stringify({ jobId, state });
+  if (!isEndState(state))
+    return JSON.stringify({ jobId, state, parked: parkedNotice(master, number) });
   const recent = master.hub.recent(number).at(-1);
   const outcome = recent
     ? outcomeItem(decodeOutcomes(recent.block), 0)

@@ -209,7 +209,10 @@ async function ownerOf(context: ApiContext, job: number): Promise<Owner> {
 function endedView({ id, definition }: Owner, attempt: EndedAttempt): ListedAttemptView {
   const { task, attempt: number, worker, code, charged, started, ended, logBytes } = attempt;
   const state = attemptStateOf(code);
-  const ran = code === endReasons.suspended.code || (state !== "lost" && state !== "given_back");
+  const ran =
+    code === endReasons.suspended.code ||
+    code === endReasons.parked.code ||
+    (state !== "lost" && state !== "given_back");
   return {
     job: id,
     task,

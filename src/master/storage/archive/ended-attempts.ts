@@ -181,7 +181,7 @@ export function attemptStateOf(code: number): EndState | "lost" | "given_back" {
   if (code === endReasons.workerLost.code) return "lost";
   if (code === endReasons.givenBack.code || code === endReasons.drained.code) return "given_back";
   // No state says more, and programs would not know a new one. The reason tells the rest.
-  if (code === endReasons.suspended.code) return "given_back";
+  if (code === endReasons.suspended.code || code === endReasons.parked.code) return "given_back";
   return endReason(code).state;
 }
 

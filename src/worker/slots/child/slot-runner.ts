@@ -30,6 +30,8 @@ import { UseMeter } from "./use-meter.ts";
 import { AbandonedFunctions } from "./abandoned-functions.ts";
 import { drainSteps } from "./slot-steps.ts";
 import type { Drain } from "../steps/step-port.ts";
+import { deferredRefusal } from "../common/deferred-refusal.ts";
+import { mustDeferHere } from "./outdated-worker.ts";
 
 const turnMs = 5;
 /** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
@@ -189,6 +191,8 @@ export class Runner implements AttemptHost {
   }
 
   end(attempt: RunnerAttempt, code: number, value: string): void {
+    if (code === endReasons.parked.code && mustDeferHere(attempt.job))
+      return this.end(attempt, ...deferredRefusal(attempt, value));
     if (this.#running !== attempt) return;
     const now = performance.now();
     this.#beforeOutcome(attempt, now - attempt.startedAt);

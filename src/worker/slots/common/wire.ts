@@ -53,6 +53,8 @@ export interface SlotJob {
   readonly isHook?: boolean | undefined;
   /** The cluster's feature level. */
   readonly featureLevel?: number | undefined;
+  /** The worker runs 0.11.0, so it passes the end `parked` to any master. */
+  readonly predatesParking?: boolean | undefined;
   /** The run timeout of a function, or 0 for none. The worker enforces it. */
   readonly runMs?: number | undefined;
   /** These three are as in `JobDescriptor`. A command has only `queue`. */
@@ -100,6 +102,7 @@ export type GivenJob = readonly [
   runMs: number,
   hasStepOptions: true,
   featureLevel: number,
+  knowsParking?: true,
 ];
 
 /** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
@@ -128,6 +131,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
       callerId: given[11],
       runMs: given[13],
       featureLevel: given[15],
+      predatesParking: given[16] === undefined,
     } as const;
     all.push([job, count]);
   }

@@ -130,6 +130,7 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
       job.timeouts.runMs,
       slotFlags.hasStepOptions,
       job.featureLevel,
+      true,
     ]);
   }
   return jobs;
