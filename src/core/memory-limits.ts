@@ -69,9 +69,18 @@ export function isFirstStart({ tasks, spec }: Job): boolean {
   return tasks.run === null && spec.hook === undefined;
 }
 
-/** Whether suspended tasks must stay suspended. This ends when the woken ones have run. */
+/** Whether suspended tasks must stay suspended. This ends when the woken ones have run, and are not parked. */
 export function holdsWakes(sized: Sized): boolean {
-  return isCrowdedBy(sized, taskState.ready);
+  return isCrowdedBy(sized, taskState.ready) || isCrowdedByParked(sized);
+}
+
+/** After a bad deploy, each suspended job that wakes is parked, and keeps the memory of a job that has started. */
+function isCrowdedByParked({ state, memory }: Sized): boolean {
+  let jobs = 0;
+  for (const { size } of state.parking.byName.values()) jobs += size;
+  if (jobs === 0) return false;
+  const use = memoryUse(state, memory);
+  return shareOf(use) > limits.throttleShare && jobs >= use.bytesMax / 10 / bytesPerRun;
 }
 
 function isCrowdedBy({ state, memory }: Sized, crowd: number): boolean {

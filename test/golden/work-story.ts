@@ -13,6 +13,7 @@ import { endReasons } from "../../src/protocol/model.ts";
 import type { ReportRequest } from "../../src/core/jobs/report.ts";
 import { encodeOutcomes } from "../../src/protocol/outcome-block.ts";
 import { unlimitedAttempts } from "../../src/protocol/model/unlimited-attempts.ts";
+import { appWorker, enqueue, manifestOf } from "../../src/core/apps/apps.fixture.ts";
 
 const labels = { story: "work" };
 /** Keeps these jobs off the workers of the other stories. */
@@ -45,6 +46,22 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfOrderedKeys(cluster);
   tellOfUndoRetries(cluster);
   tellOfSchedules(cluster);
+  tellOfParking(cluster);
+}
+
+/** One job is released, tried by a new version, and stays parked. */
+function tellOfParking(cluster: GangCluster): void {
+  const deploy = (version: string) =>
+    appWorker(cluster, "parker", manifestOf(["fragile"], version, "parking"), {
+      labels: { story: "parking" },
+    });
+  deploy("v1");
+  const job = enqueue(cluster, "fragile");
+  cluster.end(job, endReasons.parked.code);
+  cluster.ask({ kind: "releaseParked", job: job.number, first: 0 });
+  cluster.end(job, endReasons.parked.code);
+  deploy("v2");
+  cluster.end(job, endReasons.parked.code);
 }
 
 function tellOfFlows(cluster: GangCluster): void {

@@ -1,7 +1,13 @@
 // The simulator's workloads. The range in which a seed lies selects its workload (see world.ts).
 
 import { present } from "../../src/core/invariants.ts";
-import { firstAppSeed, firstOrderedKeySeed, firstReuseSeed, firstUndoSeed } from "./apps/knobs.ts";
+import {
+  firstAppSeed,
+  firstOrderedKeySeed,
+  firstParkingSeed,
+  firstReuseSeed,
+  firstUndoSeed,
+} from "./apps/knobs.ts";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import { firstHostedSeed } from "./hosted/knobs.ts";
 import { firstObjectSeed } from "./objects/knobs.ts";
@@ -31,6 +37,7 @@ export const firstSeeds = {
   "reused ids": firstReuseSeed,
   undos: firstUndoSeed,
   "ordered keys": firstOrderedKeySeed,
+  parking: firstParkingSeed,
   "the store": firstObjectSeed,
   "hosted workers": firstHostedSeed,
 };

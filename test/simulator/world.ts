@@ -10,6 +10,7 @@ import {
   firstAppSeed,
   firstOrderedKeySeed,
   firstReuseSeed,
+  firstParkingSeed,
   firstUndoSeed,
   withApps,
 } from "./apps/knobs.ts";
@@ -202,6 +203,7 @@ export class World {
     this.apps = hasApp ? new SimApps(this, hasUndos) : undefined;
     if (this.apps) {
       this.apps.usesOrderedKeys = seed >= firstOrderedKeySeed && seed < firstObjectSeed;
+      if (seed >= firstParkingSeed && seed < firstObjectSeed) this.apps.beginRefusals();
       this.apps.reusesIds =
         this.apps.usesOrderedKeys || (seed >= firstReuseSeed && seed < firstUndoSeed);
     }

@@ -726,3 +726,19 @@ test("progress is coalesced and never told without a leader", () => {
   expect(hints.flatMap(({ tasks }) => tasks).length).toBeLessThanOrEqual(5);
   expect(hints.flatMap(({ started }) => namesIn(started))).toEqual(["1/0#1"]);
 });
+
+describe("a refused workflow", () => {
+  const { parked, retryLater, noInput } = endReasons;
+  test.each([
+    ["is parked at feature level 12", 12, 1, parked],
+    ["is deferred below that, which no master charges", 11, 1, retryLater],
+    ["lacks its input before its free deferrals can run out", 11, limits.retriesLaterMax, noInput],
+  ])("%s", (_, featureLevel, attempt, { code }) => {
+    const world = led();
+    world.tell(1, startOf(1, [{ ...jobOf(1), featureLevel }], rangeOf(1, 0, 1, attempt)));
+    world.turn();
+    world.slots[0]?.finish(1, parked.code);
+    world.turn();
+    expect(endsIn(world.reports())).toEqual([`1/0#${attempt} ${code}`]);
+  });
+});

@@ -2,18 +2,27 @@
 
 import { describe, expect, it } from "vitest";
 import { countSituations, seedRange, unmet } from "../situations.ts";
-import { firstAppSeed, firstOrderedKeySeed, firstReuseSeed, firstUndoSeed } from "./knobs.ts";
+import {
+  firstAppSeed,
+  firstOrderedKeySeed,
+  firstParkingSeed,
+  firstReuseSeed,
+  firstUndoSeed,
+} from "./knobs.ts";
 
 /** This seed alone meets them all. */
 const first = firstAppSeed + 4;
 const ofReuse = ["takenIds", "endedResends"];
+const ofParking = ["refusals", "trials", "releases"];
 
 describe("the simulator with an app", () => {
   it("finds nothing wrong in as many seeds as it takes to meet the situations that it counts", async () => {
     let packed = 0;
     const totals = await countSituations(seedRange(first, 40), (result) => {
       packed += result.packed;
-      const counts = Object.entries(result.apps).filter(([name]) => !ofReuse.includes(name));
+      const counts = Object.entries(result.apps).filter(
+        ([name]) => ![...ofReuse, ...ofParking].includes(name),
+      );
       return Object.fromEntries(counts);
     });
     expect(unmet(totals)).toEqual([]);
@@ -24,6 +33,7 @@ describe("the simulator with an app", () => {
     ["undos", firstUndoSeed, ["undos", "undosAfterUndos", "retriedUndos", "retriedOriginals"]],
     ["reused ids", firstReuseSeed, ofReuse],
     ["ordered keys", firstOrderedKeySeed, ["keysAfterUndos", "idsAfterUndos"]],
+    ["parked jobs", firstParkingSeed, ofParking],
   ])(
     "finds nothing wrong in as many seeds with %s as it takes to meet their situations",
     async (_, from, situations) => {

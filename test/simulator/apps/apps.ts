@@ -14,6 +14,8 @@ import { hasTask, undoVersions, versions } from "./knobs.ts";
 import { SimProducer } from "./producer.ts";
 import { SimUndos } from "./undos.ts";
 import { present } from "../../../src/core/invariants.ts";
+import { endReasons } from "../../../src/protocol/model.ts";
+import { refusal } from "../../../src/core/parking/parking.fixture.ts";
 
 const by = ownTokenName;
 const target = { kind: "task", task: "refund" } as const;
@@ -40,11 +42,12 @@ export class SimApps {
     ...{ replayedSteps: 0, copiedSteps: 0, lateSteps: 0, timeouts: 0, invokes: 0, suspensions: 0 },
     ...{ lateSuspensions: 0, retriesLater: 0, pausedKeys: 0, tenantStarts: 0, hookJobs: 0 },
     reloads: 0,
-    ...{ takenIds: 0, endedResends: 0 },
+    ...{ takenIds: 0, endedResends: 0, refusals: 0, trials: 0, releases: 0 },
   };
   /** Only the seeds with `reuseId` draw for it, so the others keep their course. */
   reusesIds = false;
   usesOrderedKeys = false;
+  #hasRefusals = false;
   readonly versions: readonly Manifest[];
   readonly undos: SimUndos | undefined;
   readonly #producers: readonly SimProducer[];
@@ -82,7 +85,29 @@ export class SimApps {
     const has = loaded !== undefined && hasTask(loaded, task);
     this.world.check(has, `W14: job ${number} starts in a slot without the task ${task}`);
     const input = this.undos?.began(options) ?? options.input;
-    this.watch(new SimFlow(this, { ...options, input }).run());
+    const refuse = () => options.done(endReasons.parked.code, JSON.stringify(refusal));
+    if (this.#refuses())
+      return void options.process.clock.after(1, () => void (options.isRunning() && refuse()));
+    // A refusal may also come after steps, and while waits are open.
+    const done: FlowOptions["done"] = (code, value) =>
+      code === endReasons.suspended.code && this.#refuses() ? refuse() : options.done(code, value);
+    this.watch(new SimFlow(this, { ...options, input, done }).run());
+  }
+
+  #refuses(): boolean {
+    return this.#hasRefusals && !this.world.calm && this.random.chance(0.15);
+  }
+
+  beginRefusals(): void {
+    this.#hasRefusals = true;
+    this.#repeat(3_000, () => {
+      for (const jobs of this.world.checker.shadow.parking.byName.values()) {
+        for (const { number: job } of jobs) {
+          if (!this.world.calm && this.random.chance(0.7)) continue;
+          this.#api.call(() => ({ kind: "releaseParked", job, first: 0 }) as const, ignore, ignore);
+        }
+      }
+    });
   }
 
   // ── the user ───────────────────────────────────────────────────────────────────────────

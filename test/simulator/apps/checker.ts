@@ -14,6 +14,8 @@ import { IdChecker } from "./id-checker.ts";
 import { hasTask } from "./knobs.ts";
 import { StepChecker } from "./step-checker.ts";
 import { undoName } from "../../../src/protocol/apps/undos.ts";
+import { codeIdOf } from "../../../src/core/parking/parking.ts";
+import { present } from "../../../src/core/invariants.ts";
 
 const snapshotEvery = 16;
 
@@ -43,6 +45,9 @@ export class AppChecker {
     this.#apps.undos?.checker.after(entry);
     if (entry.kind === "assigned") this.#assigned(entry);
     else if (entry.kind === "attemptFailed") this.#failed(entry);
+    else if (entry.kind === "tasksParked") this.#apps.counts.refusals++;
+    else if (entry.kind === "trialSet") this.#apps.counts.trials += entry.woken.length;
+    else if (entry.kind === "tasksUnparked") this.#apps.counts.releases++;
     else if (entry.kind === "partAdded") this.#input(entry);
     else if (entry.kind === "hookChanged") this.#hookChanged(entry);
     else if (entry.kind === "workerRegistered") {
@@ -59,6 +64,9 @@ export class AppChecker {
     const own = this.#versions.get(entry.worker);
     const has = own !== undefined && hasTask(own, task);
     world.check(has, `names: job ${entry.job} is assigned to a worker without the task ${task}`);
+    const refusers = this.#job(entry.job).parking?.byTask.get(entry.first)?.by ?? [];
+    const isNew = !refusers.includes(codeIdOf(present(shadow.workers.get(entry.worker), "worker")));
+    world.check(isNew, `Q32: job ${entry.job} is assigned to a worker that has refused it`);
     const isFree = shadow.time >= (this.#pauses.get(concurrency?.key ?? "") ?? 0);
     world.check(isFree, `S11: job ${entry.job} is assigned while its key is paused`);
     if (tenant !== undefined) counts.tenantStarts++;

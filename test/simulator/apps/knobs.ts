@@ -13,6 +13,8 @@ export const firstReuseSeed = 6_400_001;
 export const firstUndoSeed = 6_500_001;
 /** From this seed on, and until the next range, jobs with undos also reuse ids and have ordered keys. */
 export const firstOrderedKeySeed = 6_600_001;
+/** From this seed on, and until the next range, some attempts also refuse their workflows. */
+export const firstParkingSeed = 6_700_001;
 
 /** Ended jobs retire soon, so that most repeated ids must be looked up in the archive. */
 export function withApps(knobs: Knobs, random: Random): Knobs {
