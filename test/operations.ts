@@ -63,10 +63,7 @@ function callsOf(
     cancelJob: () => client.cancelJob("4f2a"),
     retryJob: () => client.retryJob("4f2a"),
     deleteJob: () => client.deleteJob("4f2a"),
-    deleteJobs: () => client.deleteJobs({ filter: "state:failed" }),
-    cancelJobs: () => client.cancelJobs({ filter: "state:waiting" }),
-    retryJobs: () => client.retryJobs({ filter: "state:failed" }),
-    releaseJobs: () => client.releaseJobs({ filter: "state:parked" }),
+    ...bulkCallsOf(client),
     jobLogs: () => client.jobLogs("4f2a"),
     taskStream: () => first(client.taskStream("4f2a", 0)),
     namedStream: () => first(client.namedStream("order", "7")),
@@ -110,6 +107,15 @@ function callsOf(
     queues: () => client.queues(),
     ...tokenCallsOf(client),
     setQueue: () => client.setQueue("film", { paused: true }),
+  };
+}
+
+function bulkCallsOf(client: Client) {
+  return {
+    deleteJobs: () => client.deleteJobs({ filter: "state:failed" }),
+    cancelJobs: () => client.cancelJobs({ filter: "state:waiting" }),
+    retryJobs: () => client.retryJobs({ filter: "state:failed" }),
+    releaseJobs: () => client.releaseJobs({ filter: "state:parked" }),
   };
 }
 

@@ -23,7 +23,7 @@ import { BlockedRoute, hasGivenUp, onGone, type Participant } from "./participan
 import { backoffMs, retryDelayMs } from "./retry.ts";
 import type { OpenWait, WaitBody } from "./wait-stream.ts";
 import { abortReason, pause, timerMsMax } from "./wait.ts";
-import { parkedError } from "../protocol/apps/parked-error.ts";
+import { parkedError } from "../protocol/parked-error.ts";
 
 /** A copy of the master's limit, to keep the table of limits out of the producer. A test checks that they match. */
 export const waitJobsMax = 1_000;

@@ -202,6 +202,21 @@ describe("accepted work can finish", () => {
     expect(cluster.state.totals.succeeded).toBe(jobs.length);
   });
 
+  test("flows that are all parked when their sleeps end wake only as memory allows", () => {
+    const cluster = new SmallCluster();
+    cluster.memory = [masterWithRoom(3_000_000)];
+    cluster.fill();
+    const worker = cluster.join("w");
+    cluster.run((job) => {
+      cluster.record(job, { type: "sleep", name: "night", ms: day, call });
+      cluster.suspend(job);
+    });
+    cluster.wait(day);
+    const refused = [{ task: 0, code: endReasons.parked.code }];
+    cluster.run((job) => cluster.report(worker, job, refused));
+    expect(cluster.state.queues.get("q")?.parked).toBeLessThan(cluster.state.jobs.size / 2);
+  });
+
   test("on a master that is far too small for it", () => {
     const cluster = new SmallCluster();
     cluster.fill();

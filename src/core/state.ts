@@ -163,7 +163,7 @@ export interface State {
   readonly callerIds: JobIndex;
   /** Derived: the id of a job → the unfinished jobs that come after it (see deletion/readers.ts). */
   readonly readers: Map<string, Set<Job>>;
-  readonly parking: ParkingIndex;
+  readonly parking: ParkingIndex<Job>;
   /** Derived: the gangs that are ready, and the one that reserves. */
   readonly gangs: Gangs;
   /** Derived: the jobs, workers, tokens, names and schedules that must be rehashed for the digest. */

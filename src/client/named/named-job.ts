@@ -20,7 +20,7 @@ import { isRetried } from "./tries.ts";
 import { newKey } from "../retry.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
 import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts";
-import { parkedError } from "../../protocol/apps/parked-error.ts";
+import { parkedError } from "../../protocol/parked-error.ts";
 
 export interface Line {
   readonly send: Send;

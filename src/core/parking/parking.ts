@@ -7,7 +7,7 @@
 // A parked task is in a backoff without a timer. A task on trial is ready or assigned.
 
 import type { JobNumber } from "../../protocol/ids.ts";
-import type { Job, Worker } from "../state.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 
 /** Names the code that a worker runs: its app's version or, if it has none, its process. */
 export type CodeId = string;
@@ -40,7 +40,7 @@ export interface Cause {
 }
 
 /** Derived. */
-export interface ParkingIndex {
+export interface ParkingIndex<Job> {
   /** A task's name → its jobs that have `parking`. They are never packed. */
   readonly byName: Map<string, Set<Job>>;
   /** The jobs whose trials the leader must review, and whether that is all of them (see trials.ts). */
@@ -85,6 +85,10 @@ interface MayBeParked {
   readonly parking?: Parking | undefined;
 }
 
+interface Worker {
+  readonly info: WorkerInfo;
+}
+
 export function isParked({ parking }: MayBeParked, task: number): boolean {
   return parking !== undefined && parking.byTask.has(task) && !parking.onTrial.has(task);
 }
@@ -108,7 +112,7 @@ export function codeText(code: CodeId): string {
 }
 
 /** Whether a trial keeps the job's ready tasks off the worker. */
-export function isOnTrialElsewhere({ parking }: Job, worker: Worker): boolean {
+export function isOnTrialElsewhere({ parking }: MayBeParked, worker: Worker): boolean {
   return parking !== undefined && parking.trialOn !== "" && parking.trialOn !== codeIdOf(worker);
 }
 

@@ -23,7 +23,7 @@ import { checkArchived, findJob } from "./lookup.ts";
 import { OutcomeFeed, type FeedItem } from "./outcome-feed.ts";
 import { outcomeLine } from "./outcome-json.ts";
 import { parkedNotice } from "./parked-notice.ts";
-import { parkedError } from "../../../protocol/apps/parked-error.ts";
+import { parkedError } from "../../../protocol/parked-error.ts";
 
 const linesType = "application/x-ndjson";
 const start = { index: 0, n: 0 };
