@@ -21,6 +21,7 @@ import {
 } from "../protocol/model.ts";
 import type { Devices, Takes } from "../protocol/model/workers.ts";
 import { checkApp, type WorkerApp } from "./apps/app-options.ts";
+import type { ParkedNotice } from "./parked-notices.ts";
 import type { AppFailure } from "./slots/common/app-launch.ts";
 import type { DataOptions } from "./data/worker-data.ts";
 import type { PrepareOptions } from "./environments/prepare-options.ts";
@@ -59,6 +60,8 @@ export interface WorkerOptions extends DataOptions, PrepareOptions {
   readonly onReload?: ((app: { name: string; version: string }) => void) | undefined;
   /** Receives the failed attempts of the app, which are otherwise logged as warnings. */
   readonly onAppFailure?: ((failure: AppFailure) => void) | undefined;
+  /** Receives the notices about parked jobs, which are otherwise logged as errors. */
+  readonly onParked?: ((notice: ParkedNotice) => void) | undefined;
   /** Runs every slot in bubblewrap. */
   readonly sandbox?: SandboxOptions | undefined;
   /** The time by which logs and bundles expire (T4). Without it, none expire on the worker's first day. */

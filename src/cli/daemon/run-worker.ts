@@ -11,9 +11,11 @@ import { canExport } from "../../lib/tracing.ts";
 import { version } from "../../lib/version.ts";
 import { httpTransportBy } from "../../link/http-transport.ts";
 import { parseToken } from "../../protocol/access/token.ts";
+import { visibleMessage } from "../../protocol/visible-text.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import type { RunningWorker, WorkerExit } from "../../worker/incarnations.ts";
 import type { WorkerOptions } from "../../worker/options.ts";
+import { parkedText, type ParkedNotice } from "../../worker/parked-notices.ts";
 import { passEnvName } from "../../worker/slots/common/kept-environment.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -222,6 +224,9 @@ function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
   const app = appOf(options);
   const { json, relayOutput } = options;
   const relay = relayOutput ? appRelay(cli, log.warn) : undefined;
+  // A remedy has lines of code, which the fields of a log would make unreadable.
+  const sayParked = (notice: ParkedNotice) =>
+    cli.say(`${cli.err.symbols.fail} ${visibleMessage(parkedText(notice))}`);
   return {
     amounts: amountsOf(options),
     devices: devicesOf(options),
@@ -229,6 +234,7 @@ function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
     sandbox: sandboxOf(options, cli.io.env),
     app: app && { ...app, onOutput: relay?.onOutput ?? appOutput(cli, { json, warn: log.warn }) },
     onAppFailure: relay?.onFailure,
+    onParked: logsAsText(options, cli) ? sayParked : undefined,
     // `skein up` shows only warnings of its workers' logs.
     onReload: (loaded) =>
       logsAsText(options, cli)

@@ -25,7 +25,7 @@ const { error, finalError, retryLater } = endReasons;
 const thrownCodes = [error.code, finalError.code, retryLater.code];
 /** With these, the job continues in another attempt, and nothing has failed. */
 const silentCodes = (
-  ["suspended", "drained", "givenBack", "superseded", "startsOver"] as const
+  ["suspended", "parked", "drained", "givenBack", "superseded", "startsOver"] as const
 ).map((name) => endReasons[name].code);
 
 export class AttemptEvents implements RunnerWatcher {

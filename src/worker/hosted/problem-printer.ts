@@ -3,6 +3,7 @@
 import { Console } from "node:console";
 import { plural } from "../../protocol/text.ts";
 import { visibleMessage } from "../../protocol/visible-text.ts";
+import { withoutIds } from "../parked-notices.ts";
 import { processMask } from "../slots/common/process-secrets.ts";
 import type { WorkerProblem } from "./types.ts";
 
@@ -20,7 +21,7 @@ export class ProblemPrinter {
 
   print({ kind, message }: WorkerProblem): void {
     const period = this.#periods.get(kind) ?? this.#beginPeriod(kind);
-    const pattern = message.replaceAll(/[\w-]+/g, (word) => (/\d/.test(word) ? "" : word));
+    const pattern = withoutIds(message);
     if (period.patterns.has(pattern) || period.patterns.size >= linesPerKindMax) {
       period.omitted++;
       return;

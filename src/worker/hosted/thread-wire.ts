@@ -84,7 +84,7 @@ export type FromThread =
   | { readonly kind: "locate"; readonly isTokenUnknown: boolean }
   | {
       readonly kind: "problem";
-      readonly type: "warning" | "abortIgnored";
+      readonly type: "warning" | "parked" | "abortIgnored";
       readonly message: string;
     }
   | { readonly kind: "exit"; readonly exit: ThreadExit };

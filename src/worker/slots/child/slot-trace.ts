@@ -66,7 +66,8 @@ export function traceAttempt(
     run: (code) => api.context.with(active, code),
     end(code, value) {
       const { name, state, text } = endReason(code);
-      if (state !== "succeeded" && name !== "suspended") {
+      if (name === "parked") span.addEvent("parked");
+      else if (state !== "succeeded" && name !== "suspended") {
         span.setAttribute("error.type", name);
         span.setStatus({ code: api.SpanStatusCode.ERROR, message: text });
         if (value && span.isRecording()) span.recordException(exceptionOf(value));
