@@ -62,7 +62,7 @@ test("every alert and every trouble has its runbook, and there is no other", () 
   const alerts = [...read(alertsPath).matchAll(/- alert: (\w+)/g)].map(([, name]) => name ?? "");
   const urls = [...read(alertsPath).matchAll(/runbook_url: (\S+)/g)].map(([, url]) => url);
   const sections = [...read("docs/runbooks.md").matchAll(/^## (.+)$/gm)].map(([, name]) => name);
-  expect(alerts).toHaveLength(26);
+  expect(alerts).toHaveLength(27);
   const troubles = Object.keys(troubleSubjects).filter((name) => !alerts.includes(`Skein${name}`));
   expect(sections.toSorted()).toEqual([...alerts, ...troubles].toSorted());
   expect(urls).toEqual(alerts.map((name) => `docs/runbooks.md#${name.toLowerCase()}`));
@@ -99,6 +99,7 @@ test("a trouble has the threshold of the alert with its name (X14)", () => {
     TaskFailing: 0,
     TaskDown: 0,
     WorkStalled: 0,
+    JobsParked: 0,
     UndoFailing: 0,
     UndoFailed: 0,
     TokenEnding: pastLimits.tokenEndingMs / 1_000,

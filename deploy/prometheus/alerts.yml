@@ -197,6 +197,14 @@ groups:
         annotations:
           summary: 'Work is waiting for task {{ $labels.task }}, which has no worker or only failures.'
           runbook_url: docs/runbooks.md#skeintaskdown
+      - alert: SkeinJobsParked
+        expr: max by (task) (skein_task_parked{job="skein"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Jobs of task {{ $labels.task }} are parked, and no live version accepts them.'
+          runbook_url: docs/runbooks.md#skeinjobsparked
       - alert: SkeinUndoFailing
         expr: max by (task) (skein_undo_failing{job="skein"}) > 0
         for: 1m

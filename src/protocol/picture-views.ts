@@ -63,6 +63,7 @@ export const overviewSchema = z.object({
       asks: z.object({ tasks: z.int() }).optional(),
       asleep: z.int().optional(),
       suspended: z.object({ tasks: z.int() }).optional(),
+      parked: z.object({ tasks: z.int() }).optional(),
       started: z.string().nullable(),
       /** Estimated from the rate so far. Null until there is one. */
       etaMs: z.number().nullable(),
@@ -168,8 +169,9 @@ export const gridSchema = lazyObject(() => ({
   states: z.string(),
   /** The cells with a held task, if there are any. `states` counts such a task as `backoff`. */
   asking: z.array(z.int()).optional(),
-  /** The same for suspended tasks. */
+  /** The same for suspended and parked tasks. */
   suspended: z.array(z.int()).optional(),
+  parked: z.array(z.int()).optional(),
 }));
 export type GridView = z.infer<typeof gridSchema>;
 

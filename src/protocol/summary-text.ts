@@ -1,5 +1,6 @@
 // How the dashboard and the command line show small jobs and the activity of queues.
 
+import { causeLine } from "./apps/parked-text.ts";
 import type { JobFailure, QueueActivityView } from "./summary-views.ts";
 import { count, duration, shortId } from "./text.ts";
 import type { JobView, TaskDetailView } from "./views.ts";
@@ -44,6 +45,7 @@ export function waitingText(job: JobView, now: number): string | undefined {
   if (phase === "retrying") return retryAt && dueText(retryAt, now);
   if (phase === "blocked") return blockedBy && `for job ${shortId(blockedBy)}`;
   if (phase === "held") return "for a manual retry";
+  if (phase === "parked") return job.parked && `for a fix: ${causeLine(job.parked.error)}`;
   if (phase !== "suspended" || !suspended) return undefined;
   const [first, ...others] = suspended.waits.filter(({ kind }) => kind !== "sleep");
   if (first)

@@ -290,6 +290,8 @@ export const whySchema = lazyObject(() => ({
       workers: z.array(z.string()),
     }),
   ),
+  /** For a parked task: the cause and the remedy. */
+  parked: parkedSchema.optional(),
   /** For a ready task: the tasks ahead of it in its queue. */
   line: z.object({ tasks: z.int(), jobs: z.int(), text: z.string() }).nullable(),
   /** The estimated time until the task starts. `ms` is null if nothing has been measured. */

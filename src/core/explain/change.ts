@@ -24,6 +24,8 @@ import type { Places } from "../../protocol/apps/places.ts";
 import { hostingApp, placesOf } from "../hosted/places.ts";
 
 export type Change =
+  /** Let the versions that have refused a parked job try it again. */
+  | { readonly kind: "release"; readonly job: string }
   | { readonly kind: "resume"; readonly queue: string }
   | { readonly kind: "runningMax"; readonly queue: string; readonly to: number }
   /** Let a draining worker take work again. */
@@ -77,7 +79,7 @@ export function smallestChange(
   const all = refusalsOf(state, job, ailing);
   if (all.some(({ by }) => by.length === 0)) return steps;
   // Only some workers would help, and the explanation says which.
-  if (all.some(({ by }) => by.includes("version"))) return steps;
+  if (all.some(({ by }) => by.includes("version") || by.includes("trial"))) return steps;
   const able = all.filter((one) => isAble(one) && !drains(one.worker));
   if (able.length === 0) return [...steps, changeOfWorkers(state, job, all, ailing)];
   if (steps.length > 0 || queue.pace?.waits === true || keyRoom(state, job) === 0) return steps;

@@ -14,6 +14,7 @@ import { classFor } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
+import { isAsleep } from "../flows/families.ts";
 import { isHeld } from "../flows/held.ts";
 import { loanOf } from "../flows/loans.ts";
 import { isOnSameSide, isSuitable, workerFilters } from "../placement/filters.ts";
@@ -37,6 +38,8 @@ import { isSuspect, waitsAsSuspect } from "../hosted/suspects.ts";
 import { suspectText } from "./hosted.ts";
 import { orderedKeyText, predecessorTexts, sharedKeyText } from "./settling.ts";
 import { retryOf } from "../retries/groups.ts";
+import { isParked } from "../parking/parking.ts";
+import { parkedBelowText, parkedText } from "./parking.ts";
 import { withheldText } from "./losses.ts";
 
 export interface Explanation {
@@ -81,13 +84,22 @@ export function explain(
 ): Explanation {
   const byte = stateOf(job.tasks, task);
   const name = present(taskStates[byte], `state ${byte}`);
-  const reasons =
+  const own =
     byte === taskState.assigned
       ? assigned(state, job, task, time, said)
       : reasonsFor(state, job, task, time, said);
+  const reasons = withParkedBelow(state, job, task, own);
   const suspected = byte < taskState.succeeded ? suspectText(job, task) : undefined;
   const more = suspected === undefined ? [] : [reason("suspect", suspected)];
   return { state: name, verdict: verdictOf(name, reasons), reasons: [...reasons, ...more] };
+}
+
+/** For a task that waits for its children, a parked one is what matters most. */
+function withParkedBelow(state: State, job: Job, task: number, own: Reason[]): Reason[] {
+  const text = job.stopping === null ? parkedBelowText(state, job, task) : undefined;
+  if (text === undefined) return own;
+  const parked = reason("parkedChild", text);
+  return isSuspended(job, task) || isAsleep(job, task) ? [parked, ...own] : [...own, parked];
 }
 
 function reasonsFor(
@@ -104,6 +116,7 @@ function reasonsFor(
     return [reason("stopping", `The job is being stopped: ${stoppedText(job.stopping)}.`)];
   }
   if (isHeld(job, task)) return [reason("asks", heldText(job, task, time))];
+  if (isParked(job, task)) return [reason("parked", parkedText)];
   const withheld = withheldText(state, job, task);
   if (isSuspended(job, task) || (withheld && byte === taskState.backoff)) {
     const texts = [...(withheld ? [withheld] : []), ...waitTexts(state, job, task, said)];
@@ -405,7 +418,7 @@ function byWorkers(
  * never run the task.
  */
 function rankOf(rule: string): number {
-  if (rule === "version" || rule === "retry") return -1;
+  if (rule === "version" || rule === "trial" || rule === "retry") return -1;
   if (rule === "state" || rule === "ailing" || rule === "environment") return 1;
   if (rule === "offers") return 2;
   return workerFilters.some(({ name, passing }) => name === rule && !passing) ? 2 : 0;

@@ -5,6 +5,8 @@ import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { isHeld } from "../flows/held.ts";
+import { isParked } from "../parking/parking.ts";
+import { isRefusedByAll } from "../parking/trials.ts";
 import { barOf, isSuitable } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
 import { smallestChange, type Change } from "./change.ts";
@@ -40,6 +42,10 @@ export function outlook(
 ): Outlook {
   const byte = stateOf(job.tasks, task);
   if (job.stopping !== null || isHeld(job, task) || isSuspended(job, task)) return nothing;
+  if (isParked(job, task)) {
+    const change = { kind: "release", job: job.id } as const;
+    return isRefusedByAll(state, job) ? { ...nothing, change: [change] } : nothing;
+  }
   if (awaitsRaise(job, task) || keyBlockerOf(state, job)) return nothing;
   if (byte === taskState.backoff || (byte === taskState.waiting && job.waitsFor.size === 0)) {
     const left = waitLeft(state, job, task, { time, wall });

@@ -57,7 +57,8 @@ export function noteTroubleForHooks(state: State, entry: TroubleSet): void {
   const isAboutUndo =
     (name === "UndoFailed" || name === "UndoFailing") && mutesUndoTroublesOfHooks(state);
   const isDown = name === "TaskDown" && mutesTaskDownOfHooks(state);
-  const isAboutTask = name === "TaskFailing" || name === "NothingFits" || isAboutUndo || isDown;
+  const isAboutTask =
+    ["TaskFailing", "NothingFits", "JobsParked"].includes(name) || isAboutUndo || isDown;
   if (isAboutTask && isTaskOfHooks(state, about)) return;
   const type = until === null ? "trouble.began" : "trouble.ended";
   const trouble = { name, about, level, text, hint, since };

@@ -24,6 +24,8 @@ export function noteUndoAttempt(state: State, job: Job, entry: AttemptFailed): v
       noteUndoProgress(state, job);
     return;
   }
+  // A parked undo is no longer being retried, and has a trouble of its own.
+  if (entry.reason === endReasons.parked.code) return noteUndoProgress(state, job);
   if (!entry.charged && entry.reason !== endReasons.retryLater.code) return;
   const undo = undoAtOrAbove(state, job);
   if (!undo) return;

@@ -12,6 +12,7 @@ export const troubleSubjects = {
   ManyTasksFailing: "cluster",
   UndoFailing: "task",
   UndoFailed: "task",
+  JobsParked: "task",
   QueuePaused: "queue",
   NothingFits: "task",
   WorkStalled: "queue",

@@ -1,7 +1,7 @@
 // The one word for each state in all text for people (docs/states.md). The API's `state` keeps its released values,
 // some of which cover several of these. A view without a `phase` gets the best word that is known.
 
-import { endStates, jobPhases } from "../model.ts";
+import { endReasons, endStates, jobPhases } from "../model.ts";
 import type { JobPhase, PhaseCounts, TaskCounts } from "../model.ts";
 import { servicesQueue } from "../model/services.ts";
 import { count } from "../text.ts";
@@ -21,6 +21,11 @@ export function shownState(view: InState): string {
   // A job with other tasks that run keeps its own state.
   if (view.suspended && view.state !== "running") return "suspended";
   return view.asleep === true ? "sleeping" : stateWord(view.state);
+}
+
+/** The API counts an attempt that has parked its task as given back, which would hide what matters. */
+export function shownAttemptState(attempt: InState & { readonly reason: string | null }): string {
+  return attempt.reason === endReasons.parked.name ? "parked" : shownState(attempt);
 }
 
 interface StepInState {
@@ -50,6 +55,7 @@ interface Counted {
   readonly asks?: { readonly tasks: number } | undefined;
   readonly asleep?: number | undefined;
   readonly suspended?: { readonly tasks: number } | undefined;
+  readonly parked?: { readonly tasks: number } | undefined;
 }
 
 export type ShownCounts = readonly (readonly [state: string, count: number])[];
@@ -58,14 +64,16 @@ export type ShownCounts = readonly (readonly [state: string, count: number])[];
 export function shownCounts(job: Counted): ShownCounts {
   const { counts, asleep = 0 } = job;
   const [held, suspended] = [job.asks?.tasks ?? 0, job.suspended?.tasks ?? 0];
+  const parked = job.parked?.tasks ?? 0;
   return Object.entries({
     ready: counts.ready,
     running: counts.assigned - asleep,
     sleeping: asleep,
     [waitingWord(job)]: counts.waiting,
-    retrying: counts.backoff - held - suspended,
+    retrying: counts.backoff - held - suspended - parked,
     suspended,
     held,
+    parked,
     ...Object.fromEntries(endStates.map((state) => [state, counts[state]])),
   }).filter(([, n]) => n > 0);
 }
@@ -78,7 +86,14 @@ export function waitingWord({ phase, queue }: Pick<Counted, "phase" | "queue">):
 }
 
 /** The phases of work that cannot start yet. It is not a backlog, because more workers would not start it. */
-export const notReadyPhases = ["delayed", "retrying", "suspended", "held", "blocked"] as const;
+export const notReadyPhases = [
+  "delayed",
+  "retrying",
+  "suspended",
+  "held",
+  "parked",
+  "blocked",
+] as const;
 
 /** The nonzero counts of these phases. */
 export function countsIn(

@@ -15,6 +15,7 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { Metrics } from "../../health/metrics/metrics.ts";
 import type { GaugeSample } from "../../health/metrics/registry.ts";
 import { stillFailing } from "../../health/troubles/of-apps.ts";
+import { refusedTasks } from "../../health/troubles/of-parked.ts";
 import type { JobsQuery } from "../../storage/archive/archive.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import type { TaskActivityQuery, TaskSeries } from "../../storage/archive/named/task-activity.ts";
@@ -178,6 +179,17 @@ export function addTaskGauges(
       master.troubles.evidence.outages.tasks
         .slice(0, limits.tasksShownMax)
         .map((task) => [1, task]),
+  );
+  registry.gauge(
+    {
+      name: "skein_task_parked",
+      help: `1 for each task with a parked job that every live version has refused. ${same} At most ${limits.tasksShownMax} are reported.`,
+      labels: ["task"],
+    },
+    () =>
+      master.loop
+        .peek((state) => refusedTasks(state, limits.tasksShownMax))
+        .map(({ task }) => [1, task]),
   );
   registry.gauge(
     {

@@ -10,7 +10,7 @@ import type { Manifest } from "../../../protocol/model/apps.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { startMessages } from "../../workers/orders.fixture.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
-import { fail, running, succeed, viewOf } from "../jobs/flow-world.fixture.ts";
+import { fail, running, succeed, viewOf, w1 } from "../jobs/flow-world.fixture.ts";
 import { bearing, endName, holder, said, sessionOf, submitAs } from "../tokens/holders.fixture.ts";
 
 let world: ApiWorld;
@@ -186,6 +186,29 @@ test("a producer changes named jobs, and no others", async () => {
     world.call("PATCH", `/v1/jobs/${job}`, { ...web, body: '{"priority":1}' });
   expect((await change(await submitAs(world, own, named("order", later)))).status).toBe(200);
   expect((await change(await world.submit([1], {}, later))).status).toBe(403);
+});
+
+test("why, the verdict and the metrics explain a parked job, and count no failure", async () => {
+  await deploy(["order"], "v8");
+  const job = await submitAs(world, own, named("order"));
+  await running(world, job);
+  const cause = { name: "SkeinError", message: "Step mail-ana is late.", hint: "Move the await." };
+  const value = Buffer.from(JSON.stringify({ ...cause, fields: { code: "unrecorded_await" } }));
+  await world.report(w1, job, [{ task: 0, attempt: 1, code: endReasons.parked.code, value }]);
+  expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).json).toMatchObject({
+    phase: "parked",
+    stuck: true,
+    parked: { error: cause, versions: ["v8"] },
+    change: [{ command: `skein job release ${job.slice(0, 8)}` }],
+  });
+  expect((await world.get(`/v1/jobs/${job}/grid`)).json["parked"]).toEqual([0]);
+  const { verdict } = (await world.get("/v1/status")).json;
+  expect(verdict).toMatch(/is parked, because its workflow awaits .* refused by version v8/);
+  // The journal keeps this text after the job has been deleted.
+  expect(verdict).not.toContain("mail-ana");
+  const { text } = await world.get("/metrics");
+  expect(text).toContain('skein_task_parked{task="order"} 1');
+  expect(text).not.toMatch(/reason="parked"|(failed|cancelled)"} [1-9]/);
 });
 
 test("the figures, the verdict and the metrics tell failed attempts from failed jobs", async () => {

@@ -41,6 +41,7 @@ function isOfApp({ name, facts }: Pick<Trouble, "name" | "facts">): boolean {
   return (
     name === "TaskDown" ||
     name === "ManyTasksFailing" ||
+    name === "JobsParked" ||
     name === "UndoFailing" ||
     name === "UndoFailed" ||
     name === "ScheduleStopped" ||

@@ -27,6 +27,7 @@ import { placesInUse } from "../../../core/hosted/places.ts";
 import { countPlaces } from "../../../protocol/apps/places.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
+import { parkedIn } from "../../../core/parking/parking.ts";
 import { suspendedIn } from "../../../core/steps/steps.ts";
 
 const sharedMs = 500;
@@ -144,6 +145,7 @@ function jobsOf(state: State, wall: number): Pick<OverviewView, "running" | "fai
       counts: countsOf(job),
       ...waitingOf(job),
       ...(suspendedIn(job) > 0 && { suspended: { tasks: suspendedIn(job) } }),
+      ...(parkedIn(job) > 0 && { parked: { tasks: parkedIn(job) } }),
       started: iso(job.startedWall),
       etaMs: etaOf(job, wall),
     })),

@@ -23,6 +23,7 @@ import {
   type TaskSight,
   phaseView,
 } from "../tasks/view.ts";
+import { parkedView } from "../records/parked-view.ts";
 import { whyView } from "../tasks/why.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 
@@ -71,10 +72,12 @@ export function whyThen(state: State, job: Job, task: number, time: number): Sta
   const said = explain(state, job, task, time, { timeText: sentenceTime });
   const view = whyView(job.id, task, { ...said, ...outlook(state, job, task, time) });
   if (isEnded(job.tasks, task)) return view;
-  const stuck = said.state === "ready" && isStuck(state, job, new Map());
+  const parked = parkedView(job, state, task);
+  const stuck = parked?.stuck ?? (said.state === "ready" && isStuck(state, job, new Map()));
   return {
     ...view,
     ...phaseView(job, task),
+    ...(parked && { parked }),
     stuck,
     ...taskCommandOf(job.spec.code, inputLine(job, task)),
     ...labelField(inputLine(job, task)),

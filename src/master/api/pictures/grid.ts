@@ -14,6 +14,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { viewOfRow } from "../jobs/view.ts";
 import { isRunning } from "../tasks/view.ts";
+import { isParked, parkedIn } from "../../../core/parking/parking.ts";
 import { isSuspended, suspendedIn } from "../../../core/steps/steps.ts";
 
 /** Maps a byte of the state column to an index in `pictureStates`. */
@@ -64,6 +65,7 @@ function withPhases(grid: GridView, job: Job): GridView {
     ...grid,
     ...(heldTasksOf(job) && { asking: cellsWith(isHeld) }),
     ...(suspendedIn(job) > 0 && { suspended: cellsWith(isSuspended) }),
+    ...(parkedIn(job) > 0 && { parked: cellsWith(isParked) }),
   };
 }
 

@@ -13,7 +13,7 @@ import { toolWords } from "../../../protocol/compute/tools.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { endReasons, type Amounts, type Labels } from "../../../protocol/model.ts";
 import { hasStepRetry } from "../../../protocol/model/steps.ts";
-import { capitalized, plural, timeSpan } from "../../../protocol/text.ts";
+import { capitalized, plural, shortId, timeSpan } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { endsAttempt, succeededLate } from "../../storage/archive/ended-attempts.ts";
@@ -28,6 +28,7 @@ import { deviceReasons } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf, unusableOf } from "../jobs/outcome-json.ts";
+import { parkedView } from "../records/parked-view.ts";
 import { taskCommand } from "./command-line.ts";
 import { readLabel } from "./input-preview.ts";
 import { isRunning, noSuchTask, ownLabels, phaseView } from "./view.ts";
@@ -50,6 +51,7 @@ type Outcome = NonNullable<TaskRecord["outcome"]>;
 
 interface Live extends Explanation, Outlook, StallFacts {
   readonly phase?: WhyView["phase"];
+  readonly parked: WhyView["parked"];
   readonly stuck: boolean;
   readonly id: string;
   readonly running: boolean;
@@ -137,6 +139,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         mayHold: found.spec.onFailure === "ask",
         isGang: found.gang !== undefined,
         stuck,
+        parked: parkedView(found, state, task),
         stall: progress.judge(state, time, found, task),
         hasInheritedStall: inheritedStalls(state, progress).has(found.spec.queue),
         ...phaseView(found, task),
@@ -182,7 +185,8 @@ function alive(master: Master, live: Live, task: number, record: TaskRecord): Wh
     ...whyView(live.id, task, stopped ? whileStopped(live, stopped) : live),
     state: live.running ? "running" : live.state,
     ...(live.phase && { phase: live.phase }),
-    stuck: live.stuck || (stopped !== undefined && live.state === "ready"),
+    ...(live.parked && { parked: live.parked }),
+    stuck: live.stuck || live.parked?.stuck || (stopped !== undefined && live.state === "ready"),
     attempts: attemptsOf(record, live),
   };
   return stopped ? view : withStall(view, live);
@@ -246,6 +250,11 @@ function lineText({ before, tasks, jobs }: InLine): string {
 /** Turns a suggested change into a sentence and a command. */
 export function toStep(change: Change): WhyView["change"][number] {
   switch (change.kind) {
+    case "release":
+      return {
+        text: "If you have removed the cause without a new version, release it.",
+        command: `skein job release ${shortId(change.job)}`,
+      };
     case "resume":
       return {
         text: `Resume queue "${change.queue}".`,

@@ -272,6 +272,12 @@ const table: Readonly<Record<KindName, Kind>> = {
     blocksTasks: true,
     remedy: ({ hint }) => [say("Find out why the task has no worker, or why it fails.", hint)],
   },
+  JobsParked: {
+    sentence: (about, was) => `Task ${listed(about)} ${was} left with parked jobs`,
+    remedy: ({ hint }) => [
+      say("Find out why the workflow was refused. Then deploy a fix, or roll back.", hint),
+    ],
+  },
   WorkStalled: {
     sentence: (about, was) => `Work in queue ${listed(about)} ${was} stalled`,
     blocksTasks: true,

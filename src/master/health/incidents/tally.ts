@@ -136,13 +136,13 @@ class Tally implements Visitor {
     return false;
   }
 
-  /** A suspended task waits for its own reasons, whatever the incident. */
+  /** A suspended or parked task waits for its own reasons, whatever the incident. */
   #waiting({ queues }: State): number {
     const suspected = this.#question.suspects.queues;
     let waiting = 0;
-    for (const { name, waiting: own, suspended } of queues.values()) {
+    for (const { name, waiting: own, suspended, parked } of queues.values()) {
       const counts = suspected.length > 0 ? suspected.includes(name) : name !== servicesQueue;
-      if (counts) waiting += own - suspended;
+      if (counts) waiting += own - suspended - parked;
     }
     return waiting;
   }

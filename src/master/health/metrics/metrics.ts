@@ -150,7 +150,7 @@ export class Metrics {
     for (const queue of this.queues.including(names))
       for (const outcome of outcomes) this.#ended.add(0, queue, outcome);
     for (const { name, state } of Object.values(endReasons))
-      if (state !== "succeeded" && name !== "suspended" && name !== "superseded")
+      if (state !== "succeeded" && isRetry(name) && name !== "superseded")
         this.#retries.add(0, name);
     for (const result of ["conflict", "refused", "unknown"]) this.#failedAppends.add(0, result);
     for (const outcome of enqueueOutcomes) this.#enqueued.add(0, outcome);
@@ -197,7 +197,7 @@ export class Metrics {
       } else if (effect.kind === "outcomes") this.#outcomes(state, effect);
       else if (effect.kind === "attempt" && !state.jobs.get(effect.job)?.spec.serves) {
         const { name } = endReason(effect.reason);
-        if (name !== "suspended") this.#retries.add(1, name);
+        if (isRetry(name)) this.#retries.add(1, name);
       }
     }
     if (assigned === 0) return;
@@ -246,3 +246,8 @@ export class Metrics {
 }
 
 type Of<Kind extends Effect["kind"]> = Extract<Effect, { readonly kind: Kind }>;
+
+/** A task that is suspended or parked continues later, but nothing is retried. */
+function isRetry(reason: string): boolean {
+  return reason !== endReasons.suspended.name && reason !== endReasons.parked.name;
+}

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { attemptOf } from "../../../core/columns.ts";
 import { command, needs } from "../../../core/flows/flows.fixture.ts";
+import { phaseOf } from "../../../core/jobs/phases.ts";
 import { ordered } from "../../../core/settling/settling.fixture.ts";
 import type { Job } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
@@ -359,6 +360,18 @@ describe("nothing is reported", () => {
       cluster.wait(22 * hour * 1_000);
     }
     expect(cluster.letters(holder)).toBe("b");
+  });
+
+  test("for the parent and the ordered key of a parked job, which has a report of its own", () => {
+    const { cluster, one } = shop();
+    const holder = one("send", ordered());
+    cluster.enqueue("send", 5, ordered());
+    const parent = one("resize");
+    const child = cluster.child(parent, { spec: { ...holder.spec, concurrency: null } });
+    cluster.awaits.set(parent, [child]);
+    for (const job of [holder, child]) cluster.end(job, endReasons.parked.code);
+    expect([holder, child].map(phaseOf)).toEqual(["parked", "parked"]);
+    expect(cluster.run(hour)).toEqual([]);
   });
 
   test("for a delay, a backoff and a paused queue, and for the attempts that await them", () => {

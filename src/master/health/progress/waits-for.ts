@@ -11,6 +11,7 @@ import { awaitsInputs } from "../../../core/flows/children.ts";
 import { isAsleep } from "../../../core/flows/families.ts";
 import { probationLeft } from "../../../core/hosted/suspects.ts";
 import { frontOf } from "../../../core/job-line.ts";
+import { parkedIn } from "../../../core/parking/parking.ts";
 import { barOf, couldEverRun } from "../../../core/placement/filters.ts";
 import { keyLimitRoom, queueLimitRoom, workerFilters } from "../../../core/placement/filters.ts";
 import { roomBesideGang } from "../../../core/placement/gang-reservation.ts";
@@ -145,11 +146,12 @@ export class WaitsFor implements Graph<Node> {
     return waitingFor(waitsFor, isExcused);
   }
 
-  /** A wait for a child is due. A sleep and a wait for an event are not. */
+  /** A wait for a child is due. A sleep and a wait for an event are not, and a parked task has its own report. */
   #ofBackoff(job: Job): NodeStatus<Node> {
     const waits = firstFew(allSteps(job), (one) => one.isSuspended).flatMap((one) => one.waits);
     const children = waits.flatMap(({ child }) => child || []);
-    const isRetrying = (job.tasks.counts[taskState.backoff] ?? 0) > suspendedIn(job);
+    const isRetrying =
+      (job.tasks.counts[taskState.backoff] ?? 0) > suspendedIn(job) + parkedIn(job);
     if (isRetrying || waits.some(({ type }) => type === "backoff"))
       return { is: "retrying", waitsFor: this.#jobs(children) };
     return waitingFor(this.#jobs(children), waits.length === 0 || children.length < waits.length);
@@ -236,6 +238,7 @@ export class WaitsFor implements Graph<Node> {
   #barredUntil(job: Job, task: number, worker: Worker, filter: string | undefined): number {
     const { state, time } = this.#moment;
     if (filter === "version") return versionFloor(state, job, time, couldEverRun).until;
+    if (filter === "trial") return Infinity;
     if (filter === "retry") return barOf(state, job, task, worker, time)?.until ?? 0;
     if (filter === "environment") return Math.max(time + 1, failedBuildOf(job, worker)?.until ?? 0);
     return time + probationLeft(job, worker, time);

@@ -19,6 +19,7 @@ import { ofLeader } from "./of-leader.ts";
 import { ofLosses } from "./of-losses.ts";
 import { ofMemory } from "./of-memory.ts";
 import { ofTokens } from "./of-owners.ts";
+import { ofParked } from "./of-parked.ts";
 import { ofProgress, worstStalls } from "./of-progress.ts";
 import { ofSchedules } from "./of-schedules.ts";
 import { ofSelf } from "./of-self.ts";
@@ -91,6 +92,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     blobs: blobProblems(master, state),
     down: worstFew(found.down),
     stuck: worstFew(found.stuck),
+    parked: worstFew(found.parked),
     stalled: worstStalls(found.stalled, eachMax),
     failures: worstFew(found.failures),
     undos: worstFew(found.undos),
@@ -121,6 +123,7 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
     ...recordedServiceProblems(state, time),
     ...ofSchedules(state, state.wall).slice(0, eachMax),
     ...ofStuck(state, time, new Map()).slice(0, eachMax),
+    ...ofParked(state).slice(0, eachMax),
     ...ofUndos(state, time).slice(0, eachMax),
     ...ofKeys(state).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),
@@ -171,6 +174,7 @@ function findWatched(master: Master, state: State, time: number) {
     blocked: master.troubles.blocked.problems(state),
     down: evidence.outages.problems(),
     stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
+    parked: ofParked(state),
     stalled: ofProgress(state, time, master.troubles.progress),
     failures: ofFailures(state, evidence.attempts.failing(state), master.clock.now(), named),
     undos: ofUndos(state, time),

@@ -18,6 +18,7 @@ export const shownByState: ReadonlySet<string> = new Set<TroubleName>([
   "NothingFits",
   "ServiceShort",
   "ScheduleStopped",
+  "JobsParked",
   "UndoFailing",
   "UndoFailed",
   "BatchesLost",

@@ -169,6 +169,8 @@ function causeOf(state: State, schedule: Schedule): { text: string; job?: string
   if (oldest) {
     const job = blockerOf(state, oldest) ?? oldest;
     const phase = phaseOf(job) ?? "waiting for its undo";
+    // `JobsParked` reports it.
+    if (phase === "parked") return undefined;
     const doing = phase === "ready" ? "waiting to start" : phase;
     const text = `Job ${shortId(job.id)} (${job.spec.task}) is still ${doing}.`;
     const replaces = settings.overlap === "replace" ? "Each run cancels the previous one. " : "";

@@ -17,6 +17,7 @@ import { ProgressWatch } from "../progress/progress-watch.ts";
 import { stillFailing } from "./of-apps.ts";
 import { Evidence } from "./evidence.ts";
 import { ofFailures } from "./of-failures.ts";
+import { ofParked } from "./of-parked.ts";
 import { ofSchedules } from "./of-schedules.ts";
 import { ofStandbys } from "./of-standbys.ts";
 import { ofQueues, ofStuck } from "./of-tasks.ts";
@@ -157,6 +158,7 @@ export class WatchedCluster extends Cluster {
       ...ofWorkers(state, time, isScaled),
       ...ofAiling(state, ailing),
       ...ofSchedules(state, this.clock.wall(), this.progress),
+      ...ofParked(state),
       ...ofUndos(state, time),
       ...evidence.outages.problems(),
       ...ofStuck(state, time, ailing, isScaled),
