@@ -1,4 +1,4 @@
-// Splits a change of all jobs that match a filter into requests that are each quick.
+// Splits a change of many jobs into requests that are each quick.
 
 import type { BulkItem, BulkView } from "../protocol/routes/bulk-view.ts";
 
@@ -20,4 +20,19 @@ export async function inParts(ask: AskBulk) {
     ({ next: upTo, after } = part);
   }
   return { items, done, note: plan.note };
+}
+
+/** Changes the jobs with these ids, and combines the responses. */
+export async function byIds(
+  ask: AskBulk,
+  ids: readonly string[],
+  dryRun: boolean,
+): Promise<BulkView> {
+  const parts: BulkView[] = [];
+  for (let first = 0; first < ids.length; first += jobsAtOnce)
+    parts.push(await ask({ ids: ids.slice(first, first + jobsAtOnce), dryRun }));
+  const sum = (field: "matched" | "done") => parts.reduce((all, part) => all + part[field], 0);
+  const note = parts.flatMap((part) => part.note ?? []).join(" ");
+  const items = parts.flatMap((part) => part.items);
+  return { matched: sum("matched"), done: sum("done"), dryRun, ...(note && { note }), items };
 }

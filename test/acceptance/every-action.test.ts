@@ -261,6 +261,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   `skein job retry ${job}`,
   `skein job retry --filter state:failed --dry-run`,
   "skein job recover --filter state:failed --dry-run",
+  "skein job release --filter state:parked --dry-run",
   `skein job report ${job} /dev/null`,
   `skein task list ${job}`,
   `skein task get ${job}/0`,

@@ -18,6 +18,7 @@ import {
   toSubmitOptions,
   type JobOptions,
 } from "../submit/job-options.ts";
+import { watchAttention } from "../task-output/attention.ts";
 import { usageError } from "../text/errors.ts";
 import { checkCache } from "../../protocol/compute/cache.ts";
 
@@ -86,6 +87,7 @@ async function enqueueOne(task: string, text: string | undefined, flags: Enqueue
   }
   if (cli.io.stderr.isTTY)
     cli.say(`Waiting for job ${shortId(job.jobId)}. Ctrl-C leaves it running.`);
+  await using _attention = watchAttention(client, job.jobId, cli);
   const result = await jobs.job(task, job.id).result({ ...call, timeout });
   const json = stringifyExact(result);
   if (flags.json)

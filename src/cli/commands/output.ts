@@ -15,7 +15,7 @@ import { clusterOptions, described, outputFlags } from "../invocation/options.ts
 import { exitCodes } from "../process/exit-codes.ts";
 import { JobOutput, outputStep, type OutputFlags } from "../submit/job-output.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
-import { noticeHeld } from "../task-output/held-notice.ts";
+import { watchAttention } from "../task-output/attention.ts";
 import { closedBySilenceText, hasEnded, incompleteText } from "../text/job-text.ts";
 
 interface OutputOptions extends ClusterOptions, OutputFlags {
@@ -56,13 +56,13 @@ async function printJob(skein: Skein, job: JobView, options: OutputOptions, cli:
   const follow = options.follow === true || hasEnded(job);
   const over = new AbortController();
   const signal = AbortSignal.any([cli.io.signal, over.signal]);
-  const noticing = noticeHeld(client, job.id, cli, signal);
+  const attention = watchAttention(client, job.id, cli);
   try {
     const outcomes = latestOutcomes(client, lineage, { follow, signal }, cli);
     await output.follow(skein.job(job.id), signal, outcomes);
   } finally {
     over.abort();
-    await noticing;
+    await attention[Symbol.asyncDispose]();
   }
   const now = hasEnded(job) ? job : await client.job(job.id, { signal: cli.io.signal });
   const { firstPending: printed } = output.watch;

@@ -19,6 +19,7 @@ import {
   lostTasks,
 } from "../text/job-text.ts";
 import { wholeLines } from "../task-output/whole-lines.ts";
+import { watchAttention } from "../task-output/attention.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 
 interface ResultsOptions extends ClusterOptions {
@@ -48,6 +49,7 @@ export function defineResults(results: Command, cli: Cli): void {
     const { signal } = cli.io;
     const { follow = false, from, whole = false } = options;
     const { id: full, kind } = await client.job(id, { signal });
+    await using _attention = follow ? watchAttention(client, full, cli) : undefined;
     const lines = whole
       ? wholeLines(await lineageOf(client, full, { signal }), (job) =>
           client.results(job, { signal, follow }),

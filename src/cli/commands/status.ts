@@ -111,6 +111,9 @@ function statusPage(view: Status, errors: readonly string[], cli: Cli): string {
     ["jobs", "skein job list"],
     ...(errors.length > 0 ? [["errors", "skein app get"] as const] : []),
     ...(view.asks ? [["held", "skein job list --filter asks:true"] as const] : []),
+    ...(view.phases.tasks.parked > 0
+      ? [["parked", "skein job list --state parked --children"] as const]
+      : []),
     ...(view.services ? [["services", "skein service list"] as const] : []),
   ];
   const verdict = wrapped(cli.past?.localText(view.verdict) ?? view.verdict, style.width).join(

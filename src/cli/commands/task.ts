@@ -32,7 +32,8 @@ import { heldTaskSteps, hasEnded } from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { usageError } from "../text/errors.ts";
 import { cpuText, peakText } from "../../protocol/compute/use-text.ts";
-import { shownState } from "../../protocol/states/shown-states.ts";
+import { parkedFields, releaseStep } from "../text/parked-fields.ts";
+import { shownAttemptState, shownState } from "../../protocol/states/shown-states.ts";
 import { taskStateWords } from "../../protocol/filter-fields.ts";
 import { applicationStack } from "../../protocol/stack-text.ts";
 
@@ -252,6 +253,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
     [
       ["task", name],
       ["state", state(shownState(task), style) + reason],
+      ...parkedFields(task.parked, { shown: task.task, now: cli.now() }),
       ["command", task.command && shownLine(task.command, { isFilled: true }), "verbatim"],
       ["worker", task.worker ?? undefined],
       ["reused", origin && `from ${shortId(origin.job)}/${origin.task}, computed ${origin.at}`],
@@ -272,11 +274,12 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
     style,
   );
   const tried = attempts.length === 0 ? "" : `\n${attemptTable(attempts, cli)}`;
-  const follow = hasEnded(task) || task.asks ? "" : " -f";
+  const follow = hasEnded(task) || task.asks || task.parked ? "" : " -f";
   const steps: readonly Suggestion[] = [
     ["why", `skein why ${name}`],
     ["logs", `skein logs ${name}${follow}`],
     ...(task.asks ? heldTaskSteps(task) : []),
+    ...(task.parked ? [releaseStep(task.job)] : []),
   ];
   const advice = failureAdvice(task, cli);
   return `${head}${tried}\n${advice && `${advice}\n`}${cli.steps(steps)}`;
@@ -301,7 +304,7 @@ function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {
   return table<TaskDetailView["attempts"][number]>(
     [
       { title: "ATTEMPT", cell: (one) => String(one.attempt), align: "right" },
-      { title: "STATE", cell: (one) => state(shownState(one), style) },
+      { title: "STATE", cell: (one) => state(shownAttemptState(one), style) },
       { title: "WORKER", cell: (one) => one.worker, shrinks: true },
       ...(attempts.some(({ version }) => version) ? [versions] : []),
       { title: "REASON", cell: (one) => one.reason ?? "", shrinks: true },

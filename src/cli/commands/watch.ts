@@ -11,7 +11,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { duration } from "../../protocol/text.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { findHeldJob, heldNotice } from "../task-output/held-notice.ts";
+import { findStuckJob, attentionNotice } from "../task-output/attention.ts";
 import { doneTasks, hasEnded } from "../text/job-text.ts";
 import { clusterFrame, clusterLine, gridRowsMax, jobFrame, jobLine } from "../watch/frames.ts";
 import type { JobSeen } from "../watch/frames.ts";
@@ -65,7 +65,7 @@ interface WatchSnapshot {
   /** A one-line summary, also used to detect changes. */
   readonly line: string;
   readonly document: object;
-  readonly heldJob?: JobView | undefined;
+  readonly stuckJob?: JobView | undefined;
   readonly frame: (size: ScreenSize) => string[];
   /** The exit code, once the job has ended. */
   readonly end?: number | undefined;
@@ -85,7 +85,7 @@ async function follow(
   const live = io.stdout.isTTY && io.env["TERM"] !== "dumb" && !json;
   if (live && io.onKey) stops.push(io.onKey((key) => key === "q" && quit()));
   using screen = new Screen(io.stdout, cli.out);
-  const notice = heldNotice(cli);
+  const notice = attentionNotice(cli);
   const show = (seen: WatchSnapshot, trouble: string | undefined) => {
     if (live) {
       const lines = seen.frame(sizeOf(io.stdout));
@@ -98,7 +98,7 @@ async function follow(
   try {
     await poll(source, signal, hint, (seen, trouble, changed) => {
       if (live || changed) show(seen, trouble);
-      if (!live) notice(seen.heldJob);
+      if (!live) notice(seen.stuckJob);
       cli.exitCode = seen.end ?? exitCodes.ok;
     });
   } catch (error) {
@@ -192,8 +192,8 @@ function ofJob(client: Client, id: string, cli: Cli): Source {
       const turn = asks++;
       const over = hasEnded(job);
       const cells = sizeOf(cli.io.stdout).columns * gridRowsMax;
-      const [heldJob, grid, errors] = await Promise.all([
-        over ? undefined : findHeldJob(client, job, signal),
+      const [stuckJob, grid, errors] = await Promise.all([
+        over ? undefined : findStuckJob(client, job, signal),
         over || turn % pictureEvery === 0 ? client.grid(job.id, { cells }, { signal }) : last?.grid,
         job.counts.failed > 0 && (over || turn % errorsEvery === 0)
           ? client.errors(job.id, { signal })
@@ -206,13 +206,13 @@ function ofJob(client: Client, id: string, cli: Cli): Source {
         : undefined;
       before = { done, at };
       const ended = [...(last?.ended ?? []), ...(rate === undefined ? [] : [rate])];
-      const seen: JobSeen = { job, heldJob, grid, errors, ended: ended.slice(-secondsKept) };
+      const seen: JobSeen = { job, stuckJob, grid, errors, ended: ended.slice(-secondsKept) };
       last = seen;
       const code = job.state === "succeeded" ? exitCodes.ok : exitCodes.failed;
       return {
         line: jobLine(job),
         document: { job },
-        heldJob,
+        stuckJob,
         frame: (size) => jobFrame(seen, size, cli.io.now(), cli.out),
         end: over ? code : undefined,
       };

@@ -13,7 +13,7 @@ import { count, duration, listed, shortId } from "../../protocol/text.ts";
 import { readOptions, described, jsonOption } from "../invocation/options.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
-import { truncate, state, table } from "../text/render.ts";
+import { truncate, state, table, fieldList } from "../text/render.ts";
 import {
   closedBySilenceText,
   fromStartStep,
@@ -21,6 +21,7 @@ import {
   jobCountsText,
   retryStep,
 } from "../text/job-text.ts";
+import { parkedFields } from "../text/parked-fields.ts";
 import { adviceText, linesOf, type Suggestion } from "../text/wrap.ts";
 import { shownState } from "../../protocol/states/shown-states.ts";
 import { latestAttempts } from "../../protocol/latest-attempts.ts";
@@ -164,6 +165,7 @@ function whyPage(why: AnyView<"why">, advice: string, cli: Cli): string {
   const next = why.state === "failed" ? cli.steps(steps) : "";
   return [
     verdict + input + command,
+    fieldList(parkedFields(why.parked, { shown: Number(task), now: cli.now() }), style),
     alone ? "" : reasons(why, cli),
     attempts(why, cli),
     ahead(why, cli),

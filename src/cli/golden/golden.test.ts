@@ -19,6 +19,7 @@ import { checkGolden, fileOf, goldenFolder } from "./golden-file.fixture.ts";
 import { dataRoutes, square } from "./data.fixture.ts";
 import { enqueueRoutes } from "./enqueue.fixture.ts";
 import { withFlows } from "./flows.fixture.ts";
+import { withParked } from "./parked.fixture.ts";
 import { effect, harmless, withHostileText } from "./hostile.fixture.ts";
 import { incidentRoutes } from "./incidents.fixture.ts";
 import { withMail } from "./mail.fixture.ts";
@@ -70,7 +71,7 @@ beforeAll(async () => {
     ...incidentRoutes,
     ...whatIfRoutes,
     ...serviceRoutes(() => places.fake.url),
-    ...withMail(withFlows(worldRoutes(() => places.fake.url))),
+    ...withParked(withMail(withFlows(worldRoutes(() => places.fake.url)))),
     ...scheduleRoutes,
   };
   const fake = closer.use(await fakeCluster(routes));

@@ -28,9 +28,13 @@ interface Change {
   }) => Promise<BulkView>;
 }
 
-/** Checks that the user gave either ids or a filter, but not both. */
-export function checkSelection(words: readonly string[], { filter, expect }: BulkOptions): void {
-  const example = "Specify ids, or --filter 'state:failed label.team=x'.";
+/** Checks that the user gave either ids or a filter, but not both. `state` appears in the example. */
+export function checkSelection(
+  words: readonly string[],
+  { filter, expect }: BulkOptions,
+  state = "failed",
+): void {
+  const example = `Specify ids, or --filter 'state:${state} label.team=x'.`;
   if (words.length === 0 && filter === undefined)
     throw usageError("No jobs were specified.", example);
   if (words.length > 0 && filter !== undefined) {
@@ -44,44 +48,51 @@ export function checkSelection(words: readonly string[], { filter, expect }: Bul
 export async function changeMatching(
   filter: string,
   options: BulkOptions,
-  { verb, done, ask }: Change,
+  change: Change,
   cli: Cli,
 ): Promise<void> {
   const { expect, dryRun = false, json = false } = options;
-  const expected = expect === undefined ? {} : { expectedCount: expect };
-  const plan = await ask({ filter, ...expected, dryRun: true });
+  const selection = { filter, ...(expect !== undefined && { expectedCount: expect }) };
+  const plan = await change.ask({ ...selection, dryRun: true });
   if (plan.note !== undefined && !json) cli.say(plan.note);
-  const jobs = plural(plan.matched, "job");
-  if (dryRun || plan.matched === 0) {
-    if (json) return cli.json(plan);
-    if (plan.matched === 0) return cli.say(`No matching job can be ${done}.`);
-    const refused = plan.items.filter(({ ok }) => !ok);
-    for (const { id, ok } of plan.items) if (ok) cli.print(`${id}\n`);
-    for (const item of plan.items) sayAbout(item, cli);
-    const some = refused.length > 0 ? `${count(plan.matched - refused.length)} of ` : "";
-    cli.say(`Would ${verb} ${some}${jobs}.`);
-    return suggestRecovery(plan, filter, cli);
-  }
   const { upTo } = plan;
-  const view = await ask({
-    filter,
-    ...expected,
-    ...(upTo !== undefined && { upTo }),
-    dryRun: false,
-  });
-  const { ok } = cli.err.symbols;
+  const view =
+    dryRun || plan.matched === 0
+      ? plan
+      : await change.ask({ ...selection, ...(upTo !== undefined && { upTo }), dryRun: false });
+  showChange(view, options, change, cli);
+  if (json) return;
+  if (view.note !== undefined && view.note !== plan.note) cli.say(view.note);
+  suggestRecovery(view, filter, cli);
+}
+
+/** Prints a response or its dry run, except for the note, and sets the exit code. */
+export function showChange(
+  view: BulkView,
+  { json }: BulkOptions,
+  { verb, done }: Change,
+  cli: Cli,
+): void {
   // Skipping a job that was cancelled is what its owner has asked for.
   const wanted = view.matched - view.items.filter(({ cancelled }) => cancelled).length;
-  if (view.done < wanted) cli.exitCode = view.done > 0 ? exitCodes.partly : exitCodes.failed;
+  if (!view.dryRun && view.done < wanted)
+    cli.exitCode = view.done > 0 ? exitCodes.partly : exitCodes.failed;
   if (json) return cli.json(view);
+  if (view.matched === 0) return cli.say(`No matching job can be ${done}.`);
+  if (view.dryRun) {
+    const refused = view.items.filter(({ ok }) => !ok);
+    for (const { id, ok } of view.items) if (ok) cli.print(`${id}\n`);
+    for (const item of view.items) sayAbout(item, cli);
+    const some = refused.length > 0 ? `${count(view.matched - refused.length)} of ` : "";
+    return cli.say(`Would ${verb} ${some}${plural(view.matched, "job")}.`);
+  }
   for (const item of view.items) {
     if (item.job !== undefined) cli.print(`${item.job}\n`);
     sayAbout(item, cli);
   }
   const isInDoubt = view.items.some(({ job, warnings }) => job && warnings?.length);
-  if (view.done > 0) cli.say(`${isInDoubt ? "" : `${ok} `}${plural(view.done, "job")} ${done}.`);
-  if (view.note !== undefined && view.note !== plan.note) cli.say(view.note);
-  suggestRecovery(view, filter, cli);
+  const sign = isInDoubt ? "" : `${cli.err.symbols.ok} `;
+  if (view.done > 0) cli.say(`${sign}${plural(view.done, "job")} ${done}.`);
 }
 
 /** Says why a job is refused, or what it is warned of. */

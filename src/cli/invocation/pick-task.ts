@@ -28,7 +28,7 @@ export async function oneTask(
 }
 
 /**
- * Picks the most informative task: a held one, a failed one, then a waiting one, then any. `like` counts the tasks in its
+ * Picks the most informative task: a held or parked one, a failed one, then a waiting one, then any. `like` counts the tasks in its
  * state.
  */
 export async function mostRelevantTask(
@@ -39,6 +39,11 @@ export async function mostRelevantTask(
   if (job.asks) {
     const [task] = (await client.tasks(job.id, { filter: "asks:true", limit: 1 }, options)).items;
     if (task) return { task, like: job.asks.tasks };
+  }
+  if (job.parked) {
+    const query = { filter: "state:parked", limit: 1 };
+    const [task] = (await client.tasks(job.id, query, options)).items;
+    if (task) return { task, like: job.parked.tasks };
   }
   const states = ["failed", "backoff", "ready", "waiting", "assigned", "cancelled", "succeeded"];
   const counts: Readonly<Record<string, number>> = job.counts;

@@ -145,7 +145,7 @@ function share(job: JobView): Html | undefined {
     };
     const apart = {
       asleep: state === "assigned" ? job.asleep : 0,
-      ...(state !== "backoff" && { asks: undefined, suspended: undefined }),
+      ...(state !== "backoff" && { asks: undefined, suspended: undefined, parked: undefined }),
     };
     return countsText(shownCounts({ ...job, ...apart, counts: only }));
   };

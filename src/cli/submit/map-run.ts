@@ -8,7 +8,7 @@ import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
-import { noticeHeld } from "../task-output/held-notice.ts";
+import { watchAttention } from "../task-output/attention.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { cacheText, count, shortId } from "../../protocol/text.ts";
@@ -154,7 +154,7 @@ export class MapRun {
 
   async #follow(job: JobHandle<unknown>, output: JobOutput, signal: AbortSignal): Promise<void> {
     const over = new AbortController();
-    const noticing = noticeHeld(this.#skein.client, job.id, this.#cli, over.signal);
+    await using _attention = watchAttention(this.#skein.client, job.id, this.#cli);
     using _warning = warnIfStuckLater(this.#skein.client, job.id, this.#cli);
     const out = this.#out;
     const both = AbortSignal.any([signal, over.signal]);
@@ -168,7 +168,6 @@ export class MapRun {
     } finally {
       over.abort();
       await Promise.allSettled([watching, saving]);
-      await noticing;
     }
   }
 

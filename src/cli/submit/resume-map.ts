@@ -15,6 +15,7 @@ import { fileMaker } from "../../sdk/results/outcomes.ts";
 import { Skein } from "../../sdk/skein.ts";
 import { PartBuilder } from "../../sdk/submit/inputs.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { watchAttention } from "../task-output/attention.ts";
 import { usageError } from "../text/errors.ts";
 import type { LocalScript } from "./local-scripts.ts";
 import type { MapSubmit, MapWork, SubmitSettings } from "./map-work.ts";
@@ -147,6 +148,7 @@ async function inputsHash({ skein, task, inputs, send }: MapWork, signal: AbortS
 
 async function awaitEnd(cli: Cli, skein: Skein, job: JobView, signal: AbortSignal): Promise<void> {
   sayWaiting(cli, job, job.reason === null ? "has other inputs" : "is being stopped");
+  await using _attention = watchAttention(skein.client, job.id, cli);
   try {
     await skein.job(job.id).wait({ signal });
   } catch (error) {

@@ -8,7 +8,7 @@ import { describeTaskError, taskError } from "../text/task-error.ts";
 import type { Delivered } from "./cut-output.ts";
 import { followAttemptBriefly, sayWhy, type TaskAddress, writeRecord } from "./follow-task.ts";
 import { RankLines } from "./rank-lines.ts";
-import { heldNotice } from "./held-notice.ts";
+import { attentionNotice } from "./attention.ts";
 
 const lookMsFirst = 10;
 const lookMsMax = 250;
@@ -22,7 +22,7 @@ export async function followGang(
   cli: Cli,
   signal: AbortSignal,
 ): Promise<Delivered[]> {
-  const noticeHeld = heldNotice(cli);
+  const noticeStuck = attentionNotice(cli);
   let delivered: Delivered[] = [];
   let shown = 0;
   let lookMs = lookMsFirst;
@@ -43,7 +43,7 @@ export async function followGang(
     }
     if (view.ended !== null || view.asks) cli.progress("");
     if (view.ended !== null) return delivered;
-    noticeHeld(view.asks && view);
+    noticeStuck((view.asks ?? view.parked) && view);
     if (!view.asks && performance.now() >= whyAt) {
       await sayWhy(client, { job, task: 0 }, cli, signal);
       whyAt = performance.now() + whyEveryMs;

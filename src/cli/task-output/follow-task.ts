@@ -10,7 +10,7 @@ import { truncate } from "../text/render.ts";
 import { hasEnded } from "../text/job-text.ts";
 import { BuildOutput } from "./build-output.ts";
 import type { Delivered } from "./cut-output.ts";
-import { sayTaskHeld } from "./held-notice.ts";
+import { sayTaskStuck } from "./attention.ts";
 import { writeOutput } from "../invocation/write-output.ts";
 
 export interface TaskAddress {
@@ -34,8 +34,8 @@ interface AttemptReading {
 
 const lookMsFirst = 10;
 const lookMsMax = 250;
-/** A held task may wait for days. */
-const heldLookMs = 1_000;
+/** A held or parked task may wait for days. */
+const stuckLookMs = 1_000;
 const missingTries = 4;
 const missingMs = 50;
 /** A log that is missing this long after its attempt will not come, and a job may have thousands of them. */
@@ -67,7 +67,7 @@ export async function* startedAttempts(
   signal: AbortSignal,
 ): AsyncGenerator<AttemptView & { readonly failures: number }> {
   let shown = 0;
-  let heldAfter: number | undefined;
+  let toldAfter: number | undefined;
   let lookMs = lookMsFirst;
   let whyAt = performance.now() + whyAfterMs;
   for (;;) {
@@ -82,11 +82,11 @@ export async function* startedAttempts(
       continue;
     }
     if (hasEnded(view)) return;
-    if (view.asks) {
+    if (view.asks ?? view.parked) {
       cli.progress("");
-      if (heldAfter !== view.attempt) sayTaskHeld(view, cli);
-      heldAfter = view.attempt;
-      lookMs = heldLookMs;
+      if (toldAfter !== view.attempt) sayTaskStuck(view, cli);
+      toldAfter = view.attempt;
+      lookMs = stuckLookMs;
     } else if (performance.now() >= whyAt) {
       await sayWhy(client, view, cli, signal);
       whyAt = performance.now() + whyEveryMs;

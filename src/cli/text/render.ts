@@ -171,6 +171,7 @@ export function state(word: string, style: Style): string {
     suspect: style.yellow,
     retrying: style.yellow,
     held: style.red,
+    parked: style.red,
     sleeping: style.cyan,
     draining: style.yellow,
     cordoned: style.yellow,

@@ -44,13 +44,20 @@ function visibleValue(value: unknown, field: string): unknown {
   if (typeof value !== "object" || value === null) return value;
   const entries = Object.entries(value).map(([name, one]) => [
     visibleText(name),
-    visibleValue(one, labelFields.has(field) ? "label" : name),
+    visibleValue(one, kindOf(name, field)),
   ]);
   return Object.fromEntries(entries);
 }
 
+function kindOf(name: string, parent: string): string {
+  if (labelFields.has(parent)) return "label";
+  return parent === "error" && name === "hint" ? "remedy" : name;
+}
+
 function visibleField(text: string, field: string): string {
   if (field === "message") return visibleMessage(text);
+  // A remedy may show lines of code, whose own indentation must remain visible.
+  if (field === "remedy") return visibleLines(text).replaceAll("\n", "\n  ");
   if (field === "stack" || field === "tail") return visibleLines(text);
   // A master's sentences quote errors.
   return visibleText(field === "label" ? text : withoutColours(text));

@@ -232,7 +232,7 @@ export function clusterLine(
 export interface JobSeen {
   readonly job: JobView;
   /** This job, or one below it, that has held tasks. */
-  readonly heldJob?: JobView | undefined;
+  readonly stuckJob?: JobView | undefined;
   readonly grid?: GridView | undefined;
   readonly errors?: ErrorGroupsView | undefined;
   /** Tasks that ended in each second that was watched. */
@@ -243,7 +243,7 @@ const rateSeconds = 5;
 const groupsMax = 3;
 
 export function jobFrame(
-  { job, heldJob, grid, errors, ended }: JobSeen,
+  { job, stuckJob, grid, errors, ended }: JobSeen,
   { columns, rows }: ScreenSize,
   now: number,
   style: Style,
@@ -264,7 +264,7 @@ export function jobFrame(
     `${style.dim("tasks".padEnd(labelColumns))}${jobCountsText(job, style)}`,
     `${style.dim("done".padEnd(labelColumns))}${sparkline(ended, Math.min(sparkMax, columns - 30), style)}  ${perSecondText(rate)}`,
     ...errorLines(job, errors, columns, style),
-    ...(heldJob ? heldLines(heldJob, style) : []),
+    ...(stuckJob ? stuckLines(stuckJob, style) : []),
   ];
   const steps = ["", style.dim(stepsOf(job))];
   const room = rows - 1 - lines.length - steps.length - 2;
@@ -295,10 +295,13 @@ function errorLines(
   });
 }
 
-function heldLines({ id, task, asks }: JobView, style: Style): string[] {
-  if (!asks) return [];
-  const text = `${task}: ${heldText(asks.tasks)}.   retry: skein job retry ${shortId(id)}`;
-  return ["", `${style.symbols.warn} ${text}`];
+function stuckLines({ id, task, asks, parked }: JobView, style: Style): string[] {
+  const texts = [
+    asks && `${heldText(asks.tasks)}.   retry: skein job retry ${shortId(id)}`,
+    parked &&
+      `${plural(parked.tasks, "task is", "tasks are")} parked.   why: skein why ${shortId(id)}`,
+  ];
+  return texts.flatMap((text) => (text ? ["", `${style.symbols.warn} ${task}: ${text}`] : []));
 }
 
 /** The symbol for each state in `pictureStates`. They are readable without color. */
@@ -348,6 +351,7 @@ export function jobLine(job: JobView): string {
     `${counts.assigned} assigned`,
     `${counts.failed} failed`,
     ...(job.asks ? [`${job.asks.tasks} held`] : []),
+    ...(job.parked ? [`${job.parked.tasks} parked`] : []),
   ];
   return parts.join("  ");
 }
