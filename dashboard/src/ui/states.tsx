@@ -26,6 +26,7 @@ const looks: Readonly<Record<string, StateStyle>> = {
   assigned: { tone: "run", sign: "▷" },
   retrying: { tone: "retry", sign: "↻" },
   held: { tone: "warn", sign: "?" },
+  parked: { tone: "warn", sign: "■" },
   sleeping: { tone: "block", sign: "‖" },
   suspended: { tone: "block", sign: "‖" },
   started: { tone: "run", sign: "▷" },
@@ -95,7 +96,7 @@ export function State(props: { readonly state: string; readonly look?: StateStyl
 }
 
 /** The order of a progress bar's segments, from done to pending. The other states follow. */
-const barOrder = [...endStates, "held", "sleeping", "running", "retrying", "ready"];
+const barOrder = [...endStates, "held", "parked", "sleeping", "running", "retrying", "ready"];
 
 function segmentsOf(counts: ShownCounts): ShownCounts {
   const placeOf = (state: string) =>

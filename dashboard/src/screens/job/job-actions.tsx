@@ -1,4 +1,4 @@
-// The buttons of a job: run now, retry, enqueue again, cancel and delete.
+// The buttons of a job: run now, retry, release, enqueue again, cancel and delete.
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
@@ -61,6 +61,7 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
           {undo ? " from the start" : ""}
         </button>
       ) : null}
+      {job.parked ? <Release job={job.id} refresh={refresh} /> : null}
       <RetryFromAnyStep job={job} />
       <EnqueueAgain job={job} />
       {job.ended === null ? (
@@ -78,6 +79,30 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
         {job.callerId === undefined ? "" : " Its caller’s id can then be reused for a new job."}
       </Confirmed>
     </span>
+  );
+}
+
+/** It needs no confirmation, because a job that is refused again is only parked again. */
+function Release({
+  job,
+  refresh,
+}: {
+  readonly job: string;
+  readonly refresh: () => Promise<void>;
+}) {
+  const { isBusy, trouble, attempt } = useAttempt();
+  const release = async () => {
+    const [item] = (await client.releaseJobs({ ids: [job] })).items;
+    if (item?.ok === false) throw new Error(item.message);
+    await refresh();
+  };
+  return (
+    <>
+      {trouble}
+      <button type="button" disabled={isBusy} onClick={() => attempt(release)}>
+        Release
+      </button>
+    </>
   );
 }
 
@@ -118,7 +143,8 @@ function RetryWarnings({ retry: { id, warnings = [] } }: { readonly retry: JobVi
 
 /** Only a named job of one task can get another time, and a wait that has begun keeps its deadline. */
 function waitsForTime(job: JobView, now: number): boolean {
-  if (job.app === undefined || job.tasks !== 1 || job.suspended || job.asks) return false;
+  if (job.app === undefined || job.tasks !== 1 || job.suspended || job.asks || job.parked)
+    return false;
   const isDelayed = job.counts.waiting > 0 && job.due !== undefined && Date.parse(job.due) > now;
   return isDelayed || job.counts.backoff > 0;
 }

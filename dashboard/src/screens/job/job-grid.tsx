@@ -91,6 +91,7 @@ function Cells({ grid, job }: { readonly grid: TaskGrid; readonly job: string })
 
 const legendOrder = [
   "held",
+  "parked",
   ...pictureStates.toReversed(),
   "suspended",
   "delayed",
@@ -98,11 +99,12 @@ const legendOrder = [
   "unused",
 ];
 
-/** Held tasks have the color that they have in the job's bar. */
+/** Such tasks have the color that they have in the job's bar. */
+const needsPerson = (state: string): boolean => state === "held" || state === "parked";
 const swatchOf = (state: string): string =>
-  state === "held" ? "seg-held" : `bg-${lookOf(state).tone}`;
+  needsPerson(state) ? `seg-${state}` : `bg-${lookOf(state).tone}`;
 const colourOf = (state: string): string =>
-  themeColour(state === "held" ? "tone-warn" : `fill-${lookOf(state).tone}`);
+  themeColour(needsPerson(state) ? "tone-warn" : `fill-${lookOf(state).tone}`);
 
 /** The largest cell size that keeps the grid about 480 pixels high. */
 function cellSize(cells: number, width: number): number {
@@ -126,7 +128,7 @@ function drawCells({ context }: Canvas, states: States, size: number, across: nu
   if (size >= 9) drawSigns({ context, width: 0, height: 0 }, states, size, across);
 }
 
-/** Marks failed cells with a cross and held ones with a question mark, so that color is not the only cue. */
+/** Marks failed cells with a cross and held or parked ones with their sign, so that color is not the only cue. */
 function drawSigns({ context }: Canvas, states: States, size: number, across: number): void {
   context.strokeStyle = context.fillStyle = themeColour("paper");
   context.font = `bold ${size - 3}px sans-serif`;
@@ -135,8 +137,10 @@ function drawSigns({ context }: Canvas, states: States, size: number, across: nu
   context.beginPath();
   for (let at = 0; at < states.length; at++) {
     const [x, y] = [(at % across) * size, Math.floor(at / across) * size];
-    if (states[at] === "held") context.fillText("?", x + (size - 1) / 2, y + size * 0.78);
-    if (states[at] !== "failed") continue;
+    const state = states[at] ?? "";
+    if (needsPerson(state))
+      context.fillText(lookOf(state).sign, x + (size - 1) / 2, y + size * 0.78);
+    if (state !== "failed") continue;
     const [low, high] = [size * 0.28, size * 0.62];
     context.moveTo(x + low, y + low);
     context.lineTo(x + high, y + high);

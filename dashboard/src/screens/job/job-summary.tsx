@@ -11,6 +11,7 @@ import { Ago, Card, Empty, Loading, Name, OnlyNow, Trouble } from "../../ui/part
 import { SendEvent, useEventsToSend } from "../actions/send-event.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
 import { HeldCard } from "./held-card.tsx";
+import { ParkedCard } from "../task/parked-card.tsx";
 import { ContactSheet } from "./contact-sheet.tsx";
 import { Rounds } from "./job-rounds.tsx";
 import { Stream } from "./job-stream.tsx";
@@ -32,6 +33,7 @@ export function Summary({ job }: { readonly job: JobView }) {
   return (
     <div className="stack">
       {job.asks ? <HeldCard job={job.id} held={job.asks} /> : null}
+      {job.parked ? <ParkedCard job={job.id} parked={job.parked} /> : null}
       <JobWhy job={job} />
       <ContactSheet job={job} />
       {job.gang ? <Rounds key={job.id} job={job} /> : null}
@@ -61,6 +63,7 @@ export function PastSummary({ job }: { readonly job: JobView }) {
   return (
     <div className="stack">
       {job.asks ? <HeldCard job={job.id} held={job.asks} /> : null}
+      {job.parked ? <ParkedCard job={job.id} parked={job.parked} /> : null}
       {versionOfJob(job) ? null : <JobWhy job={job} />}
       <OnlyNow what="Errors, attempts, the grid, the graph and logs" />
     </div>
@@ -106,7 +109,9 @@ function Groups({ job, errors }: { readonly job: string; readonly errors: ErrorG
 /** Explains why none of the job's tasks is running, using its first waiting task. */
 function JobWhy({ job }: { readonly job: JobView }) {
   const states = shownCounts(job).map(([state]) => state);
-  const waits = states.some((state) => state !== "held" && !isEndState(state));
+  const waits = states.some(
+    (state) => state !== "held" && state !== "parked" && !isEndState(state),
+  );
   if (states.includes("running") || !waits) return null;
   return (
     <Card title="Why it is waiting" wide>
@@ -118,7 +123,7 @@ function JobWhy({ job }: { readonly job: JobView }) {
 function OfFirst({ job }: { readonly job: JobView }) {
   const filter = job.asleep
     ? "state:assigned"
-    : `state:ready,backoff,waiting${job.asks ? " asks:false" : ""}`;
+    : `state:ready,backoff,waiting${job.asks ? " asks:false" : ""}${job.parked ? " !state:parked" : ""}`;
   const { data, error } = useTasks(job.id, filter);
   const first = data?.pages[0]?.items[0];
   if (error && !first) return <Trouble error={error} what="The reasons" />;

@@ -119,7 +119,7 @@ function Chips({ job, filter }: { readonly job: JobView; readonly filter: string
       replace: true,
     });
   };
-  const others = [waitingWord(job), "retrying", "suspended", "held"].filter(
+  const others = [waitingWord(job), "retrying", "suspended", "held", "parked"].filter(
     (state) => counts.has(state) || isChosen(state),
   );
   return (

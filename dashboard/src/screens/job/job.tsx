@@ -89,6 +89,7 @@ export function Job() {
     ...(isOne ? [] : [{ does: "Its output", command: `skein output ${id}` }]),
     { does: "Its results", command: `skein results ${id}` },
     ...retryCommands(id, job.data),
+    ...(job.data?.parked ? [{ does: "Release it", command: `skein job release ${id}` }] : []),
     ...(job.data?.children
       ? [{ does: "Its children", command: `skein job list --filter parent:${id}` }]
       : []),

@@ -19,7 +19,7 @@ export function SingleTask({ job }: { readonly job: JobView }) {
   if (!task) return <Loading what="its task" />;
   // The state of a moment does not know whether an assigned task had started.
   const runs = !task.asleep && task.state === (isPast ? "assigned" : "running");
-  const waits = job.ended === null && !task.asks && !runs;
+  const waits = job.ended === null && !task.asks && !task.parked && !runs;
   return (
     <div className="stack">
       <TaskProgress task={task} />

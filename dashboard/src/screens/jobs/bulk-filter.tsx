@@ -15,7 +15,11 @@ import { Remarks } from "./remarks.tsx";
 const fewMax = 100;
 export const reason = "cancelled in the dashboard";
 /** Filters that mean "all jobs". The master refuses an empty filter, because it may be an oversight. */
-export const everything = { retry: "state:failed", cancel: "state:unfinished" };
+export const everything = {
+  retry: "state:failed",
+  release: "state:parked",
+  cancel: "state:unfinished",
+};
 
 export function CancelMatching(props: {
   readonly filter: string;
@@ -60,7 +64,7 @@ export function cancelQuestion(jobs: number): string {
   return `Cancel ${plural(jobs, "job")}? Running tasks are stopped, and waiting tasks never start. If a started task has an undo, the undo then runs. A failed job is left out of bulk retries.`;
 }
 
-function Outcome({ outcome }: { readonly outcome: BulkView }) {
+export function Outcome({ outcome }: { readonly outcome: BulkView }) {
   const failed = outcome.items.filter(({ ok }) => !ok);
   return (
     <>

@@ -1,5 +1,5 @@
-// Bulk actions on the selected jobs, with a count before and the failures after. retry-dialog.tsx handles retries, and
-// bulk-filter.tsx the cancel of "all jobs that match the filter".
+// Bulk actions on the selected jobs, with a count before and the failures after. retry-dialog.tsx handles retries,
+// release-dialog.tsx releases, and bulk-filter.tsx the cancel of "all jobs that match the filter".
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
@@ -10,16 +10,22 @@ import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 import { StateLegend } from "../../ui/states.tsx";
 import { CancelMatching, cancelQuestion, everything, reason } from "./bulk-filter.tsx";
+import { ReleaseDialog } from "./release-dialog.tsx";
 import { Remarks, type Remark } from "./remarks.tsx";
 import { RetryDialog } from "./retry-dialog.tsx";
 import { shownCounts, type ShownCounts } from "../../../../src/protocol/states/shown-states.ts";
 
-type Verb = "retry" | "cancel";
+type Verb = "retry" | "release" | "cancel";
 
-const verbNames: Readonly<Record<Verb, string>> = { retry: "Retry", cancel: "Cancel" };
+const verbNames: Readonly<Record<Verb, string>> = {
+  retry: "Retry",
+  release: "Release",
+  cancel: "Cancel",
+};
 const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
   retry: ({ ended, counts, asks }) =>
     ended === null ? asks !== undefined : counts.failed + counts.cancelled > 0,
+  release: ({ parked }) => parked !== undefined,
   cancel: ({ ended, state, undoOf, retriedBy, cancelledAfterFailure }) =>
     ended === null || (state === "failed" && !(undoOf ?? retriedBy ?? cancelledAfterFailure)),
 };
@@ -35,6 +41,8 @@ export function BulkBar(props: {
   readonly chosen: readonly JobView[];
   readonly filter: string;
   readonly total: number;
+  /** Whether any job in the list is parked. */
+  readonly hasParked: boolean;
   readonly onClear: () => void;
 }) {
   const { chosen, filter, total, onClear } = props;
@@ -49,6 +57,9 @@ export function BulkBar(props: {
     const jobs = chosen.filter(fits[verb]);
     setRequest({ verb, jobs, left: chosen.length - jobs.length });
   };
+  const verbs: readonly Verb[] = (all ? props.hasParked : chosen.some(fits.release))
+    ? ["retry", "release", "cancel"]
+    : ["retry", "cancel"];
   const filterFor = (one: Verb) => filter.trim() || everything[one];
   /** An action that has started keeps running, so the selection is cleared to prevent a repeat. */
   const close = (begun: boolean) => {
@@ -71,37 +82,41 @@ export function BulkBar(props: {
             </button>
           ) : null}
           <span className="grow" />
-          {all ? (
-            (["retry", "cancel"] as const).map((one) => (
+          {verbs.map((one) =>
+            all ? (
               <button key={one} type="button" onClick={() => setVerb(one)}>
                 {verbNames[one]} all
               </button>
-            ))
-          ) : (
-            <>
-              <VerbButton verb="retry" jobs={chosen} onAsk={ask} />
-              <VerbButton verb="cancel" jobs={chosen} onAsk={ask} />
-            </>
+            ) : (
+              <VerbButton key={one} verb={one} jobs={chosen} onAsk={ask} />
+            ),
           )}
           <button type="button" className="plain" onClick={clear}>
             Clear
           </button>
         </div>
       )}
-      {request?.verb === "cancel" ? <CancelChosen {...request} onClose={close} /> : null}
-      {request?.verb === "retry" ? (
-        <RetryDialog selection={idsOf(request)} onClose={close} />
-      ) : null}
-      {verb === "cancel" ? <CancelMatching filter={filterFor(verb)} onClose={close} /> : null}
-      {verb === "retry" ? (
-        <RetryDialog selection={{ filter: filterFor(verb) }} onClose={close} />
-      ) : null}
+      {request ? <ChosenDialog {...request} onClose={close} /> : null}
+      {verb ? <MatchingDialog verb={verb} filter={filterFor(verb)} onClose={close} /> : null}
     </>
   );
 }
 
-function idsOf({ jobs }: Request) {
-  return { ids: jobs.map(({ id }) => id) };
+interface Closable {
+  readonly onClose: (begun: boolean) => void;
+}
+
+function ChosenDialog(props: Request & Closable) {
+  if (props.verb === "cancel") return <CancelChosen {...props} />;
+  const Confirm = props.verb === "retry" ? RetryDialog : ReleaseDialog;
+  return <Confirm selection={{ ids: props.jobs.map(({ id }) => id) }} onClose={props.onClose} />;
+}
+
+function MatchingDialog(props: { readonly verb: Verb; readonly filter: string } & Closable) {
+  const { verb, filter, onClose } = props;
+  if (verb === "cancel") return <CancelMatching filter={filter} onClose={onClose} />;
+  const Confirm = verb === "retry" ? RetryDialog : ReleaseDialog;
+  return <Confirm selection={{ filter }} onClose={onClose} />;
 }
 
 function VerbButton(props: {
@@ -118,7 +133,7 @@ function VerbButton(props: {
   );
 }
 
-function CancelChosen(props: Request & { readonly onClose: (begun: boolean) => void }) {
+function CancelChosen(props: Request & Closable) {
   const { jobs, left, onClose } = props;
   const [outcomes, setOutcomes] = useState<readonly Remark[]>();
   const [isBusy, setBusy] = useState(false);

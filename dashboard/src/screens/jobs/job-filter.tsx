@@ -17,7 +17,7 @@ import { useIsPast } from "../../api/moment.ts";
 const states = [...jobPhases, ...endStates];
 const buttonTerms = states.map(stateTerm);
 /** These have a button only while a job is in them. */
-const rareStates = ["retrying", "held", "blocked", "open"];
+const rareStates = ["retrying", "held", "parked", "blocked", "open"];
 
 export function JobFilter(props: {
   readonly filter: string;

@@ -137,7 +137,13 @@ export function JobRows(props: {
           {...(maySubmit && { chosen, onChoose: flip, mayChoose })}
         />
       ) : null}
-      <BulkBar chosen={jobs} filter={filter} total={total} onClear={() => setChosen(new Map())} />
+      <BulkBar
+        chosen={jobs}
+        filter={filter}
+        total={total}
+        hasParked={rows.some(({ parked }) => parked)}
+        onClear={() => setChosen(new Map())}
+      />
     </>
   );
 }
@@ -155,6 +161,10 @@ function cliOf(filter: string, scope: string) {
     {
       does: "Recover them, undos first",
       command: `skein job recover${filterOption(filter || everything.retry)} --dry-run`,
+    },
+    {
+      does: "Release the parked ones",
+      command: `skein job release${filterOption(filter || everything.release)}`,
     },
     {
       does: "Cancel them",

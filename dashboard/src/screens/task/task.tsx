@@ -21,6 +21,8 @@ import { Card, Command, Copy, Fact, Loading, Name, OnlyNow, Trouble } from "../.
 import { lookOf, shownState, State, TaskState } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
 import { WorkerLink } from "../../ui/worker-link.tsx";
+import { shownAttemptState } from "../../../../src/protocol/states/shown-states.ts";
+import { ParkedCard } from "./parked-card.tsx";
 import { HeldActions } from "./held-actions.tsx";
 import { saysMore, Why } from "./task-why.tsx";
 import { Waited } from "./waited.tsx";
@@ -80,10 +82,13 @@ export function TaskDetails(props: {
   const attempt =
     attempts.find((one) => one.attempt === chosen) ??
     attempts.findLast((one) => one.reason !== "superseded");
-  // A suspension ends an attempt, but nothing has gone wrong.
-  const error = task.error ?? (attempt?.reason === "suspended" ? null : attempt?.error);
+  // A suspension ends an attempt, but nothing has gone wrong. The cause of a parked task has its own card.
+  const isExplained =
+    attempt?.reason === "suspended" || (task.parked?.task === task.task && chosen === undefined);
+  const error = task.error ?? (isExplained ? null : attempt?.error);
   return (
     <>
+      {task.parked ? <ParkedCard job={job} parked={task.parked} shown={task.task} /> : null}
       {error === undefined || error === null ? null : <ErrorCard error={error} task={task} />}
       {isPast || isReplica || task.command !== undefined ? null : (
         <Timeline job={job} task={task.task} />
@@ -257,7 +262,7 @@ function Attempts(props: {
             >
               {one.attempt}
             </button>
-            <State state={one.state} />
+            <State state={shownAttemptState(one)} />
             <span className="where">
               <Name text={one.worker} />
             </span>

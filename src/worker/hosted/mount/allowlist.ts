@@ -11,7 +11,7 @@ const forwarded: readonly RouteName[] = [
   "jobs", "jobCounts", "jobErrors",
   "job", "jobUse", "jobLogs", "errors", "steps", "tasks", "task", "why", "logs",
   "retryJob", "cancelJob", "changeJob", "deleteJob", "sendEvent", "retryTask", "cancelTask",
-  "retryJobs", "cancelJobs",
+  "retryJobs", "cancelJobs", "releaseJobs",
 ];
 
 /** A proxy in front of the masters may decode and normalize a path, so a name must not contain a dot segment. */

@@ -36,6 +36,11 @@ const gaps = {
     about: "The backoff after the previous attempt, and the time in the queue after that.",
   },
   held: { name: "Held", about: "The task had failed, and was waiting for a manual retry." },
+  parked: {
+    name: "Parked",
+    about:
+      "Its workflow was refused. The task was waiting for another version or a release, and then in the queue.",
+  },
   handOver: {
     name: "Hand-over",
     about: "The worker drained or reloaded its app, and passed the task on.",
@@ -99,6 +104,11 @@ function gapRows(flow: Flow, gap: Span, before: Attempt | undefined, waits: read
   if (before.reason === endReasons.suspended.name)
     return rowOf("queue", wakeTime(gap, waits), gap.to);
   if (before.reason === endReasons.drained.name) return rowOf("handOver", gap.from, gap.to);
+  if (before.reason === endReasons.parked.name) {
+    // A slot has written it.
+    const cause = { error: (before.error ?? undefined) as Row["error"], version: before.version };
+    return rowOf("parked", gap.from, gap.to).map((row) => ({ ...row, ...cause }));
+  }
   const released = steps.released?.map(Date.parse).find((at) => at >= gap.from && at <= gap.to);
   if (released !== undefined) return thenQueue("held", released);
   if (task.asks && before === task.attempts.at(-1)) return rowOf("held", gap.from, gap.to);

@@ -22,6 +22,7 @@ export const uses = [
   "queue",
   "backoff",
   "held",
+  "parked",
   "loss",
   "handOver",
   "delay",

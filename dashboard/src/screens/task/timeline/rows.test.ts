@@ -105,6 +105,15 @@ test("the time in which a task is held is not called backoff", () => {
   expect(linesOf(released)).toEqual(["a 0-10", "Held 10-8000", "Ready 8000-now"]);
 });
 
+test("the time in which a task is parked has a row with the cause and the version that refused it", () => {
+  const error = { name: "SkeinError", message: "The replay did not reach a step." };
+  const refused = { state: "given_back", reason: "parked", version: "v2", error } as const;
+  const items = [step("a", tried(1, 0, 10))];
+  const flow = flowOf(items, { state: "backoff", attempts: [attempt(1, 0, 10, refused)] });
+  expect(linesOf(flow)).toEqual(["a 0-10", "Parked 10-now"]);
+  expect(rowsOf(flow).rows[1]).toMatchObject({ kind: "parked", error, version: "v2" });
+});
+
 test("a step of 0.7.0 is a moment inside its attempt, and an inherited step takes no time", () => {
   const inherited: StepView = { ...step("a", { runMs: 700, recorded: iso(0) }), inherited: true };
   const items = [inherited, step("b", { attempt: 1, recorded: iso(40) })];

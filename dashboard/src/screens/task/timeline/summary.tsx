@@ -13,6 +13,7 @@ const phrases: Readonly<Record<Use, string>> = {
   queue: "in the queue",
   backoff: "retrying (backoff and queue)",
   held: "held",
+  parked: "parked",
   loss: "held back by a loss",
   handOver: "in hand-overs",
   delay: "delayed",
