@@ -103,6 +103,12 @@ export function stepsOf({ steps }: HasSteps, task: number): TaskSteps | undefine
   return steps.task === task ? steps : undefined;
 }
 
+/** Whether the task has records that a replay must account for. An event that nothing has waited for is none. */
+export function hasHistory(job: HasSteps, task: number): boolean {
+  const steps = stepsOf(job, task);
+  return steps !== undefined && steps.count > steps.events.length;
+}
+
 export function allSteps({ steps }: HasSteps): Iterable<TaskSteps> {
   if (!steps) return nothing;
   return "byTask" in steps ? steps.byTask.values() : [steps];

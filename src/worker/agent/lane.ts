@@ -195,7 +195,7 @@ export interface AssignedAttempt extends SlotAttempt {
 }
 
 export function assigned(
-  { job: owner, attempt, fence, round, suspectPerSlot, failures, origin }: Assignment,
+  { job: owner, attempt, fence, round, suspectPerSlot, failures, origin, hasHistory }: Assignment,
   task: number,
   input: Uint8Array,
   weight: number,
@@ -209,6 +209,7 @@ export function assigned(
     round,
     failures,
     origin,
+    hasHistory,
     owner,
     weight,
     suspectPerSlot,
@@ -230,6 +231,7 @@ export interface Assignment {
   readonly suspectPerSlot?: number | undefined;
   readonly failures?: number | undefined;
   readonly origin?: SlotAttempt["origin"];
+  readonly hasHistory?: boolean | undefined;
 }
 
 export interface AttemptKey {

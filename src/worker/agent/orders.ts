@@ -52,6 +52,7 @@ export class OrderQueue {
           suspectPerSlot,
           failures,
           origin,
+          hasHistory,
           first: base,
         } = range;
         const order = {
@@ -62,6 +63,7 @@ export class OrderQueue {
           suspectPerSlot,
           failures,
           origin,
+          hasHistory,
           inputs,
           offsets,
           base,
@@ -89,6 +91,7 @@ export class OrderQueue {
         round,
         failures,
         origin,
+        hasHistory,
         input: inputs,
       } = dropped;
       const offsets = Uint32Array.of(0, inputs.length + 1);
@@ -99,6 +102,7 @@ export class OrderQueue {
         round,
         failures,
         origin,
+        hasHistory,
         inputs,
         offsets,
         base,

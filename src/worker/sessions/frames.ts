@@ -207,6 +207,7 @@ const rangeExtras = {
   borrows: maybe(isBoolean),
   fallbackFrom: maybe(isString),
   failures: maybe(isCount),
+  hasHistory: maybe(isBoolean),
   origin: maybe(
     fields({
       seed: isString,

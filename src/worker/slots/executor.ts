@@ -31,9 +31,10 @@ export interface SlotAttempt {
   readonly input: Uint8Array;
   /** Set for a member of a gang. Its slot has no other attempt. */
   readonly round?: Round | undefined;
-  /** This field and `origin` have the same meaning as in `StartRange`. */
+  /** These three have the same meaning as in `StartRange`. */
   readonly failures?: number | undefined;
   readonly origin?: RangeOrigin | undefined;
+  readonly hasHistory?: boolean | undefined;
 }
 
 /** A value is JSON, or a stored payload if `storedBit` is set. */

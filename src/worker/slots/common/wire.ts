@@ -72,6 +72,8 @@ export interface SlotGive {
   readonly failures?: readonly number[];
   /** The origin of each task. Absent if none has one. */
   readonly origins?: readonly (RangeOrigin | null)[];
+  /** Whether each task has a history, or null if its order does not say. Absent if all are first attempts without an origin. */
+  readonly histories?: readonly (boolean | null)[];
   /** The JSON of the `GivenJob`s that the attempts belong to, in order. All have the code of the last `job`. */
   readonly jobs?: string;
   /** One for each attempt. A function that gets none asks for its pass. */

@@ -1,7 +1,7 @@
 // Builds the messages that tell a slot's process what to run.
 
 import { limits } from "../../../protocol/limits.ts";
-import type { JobDescriptor } from "../../../protocol/messages.ts";
+import { historyLevel, type JobDescriptor } from "../../../protocol/messages.ts";
 import { fullCpus } from "../common/kept-environment.ts";
 import type { GivenJob, SlotCode, SlotGive, SlotJob } from "../common/wire.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
@@ -62,6 +62,9 @@ export function giveMessage(
     ...(sent.some(({ given }) => given.origin) && {
       origins: sent.map(({ given }) => given.origin ?? null),
     }),
+    ...(sent.some(({ given }) => given.attempt > 1 || given.origin || given.hasHistory) && {
+      histories: sent.map(historyOf),
+    }),
     ...(job.code.kind !== "command" && { jobs: JSON.stringify(jobsAmong(sent)) }),
     ...(passes && { passes: sent.map((entry) => passOf(entry, passes)) }),
     ...(round && {
@@ -73,6 +76,10 @@ export function giveMessage(
       },
     }),
   };
+}
+
+function historyOf({ job, given }: SentAttempt): boolean | null {
+  return given.hasHistory ?? (job.featureLevel < historyLevel ? null : false);
 }
 
 function prepareMsOf({ environment }: JobDescriptor): number {
