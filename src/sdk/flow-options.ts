@@ -1,4 +1,4 @@
-// Checks the options `undo`, `undoRetry`, `errors`, `events` and `emits` of a task's definition. This file is part of every bundle.
+// Checks the options `undo`, `undoRetry`, `errors`, `changes`, `events` and `emits` of a task's definition. This file is part of every bundle.
 
 import { undoFault } from "../protocol/apps/undos.ts";
 import { unlimitedAttempts } from "../protocol/model/unlimited-attempts.ts";
@@ -9,6 +9,8 @@ import type { Task } from "./task.ts";
 /** The prefix keeps this name from colliding with a user's own at the top level of a bundle. */
 export function skeinCheckFlowOptions(task: Task<never, unknown>, options: object): void {
   if ("errors" in options && options.errors !== undefined) checkErrors(task.name, options.errors);
+  if ("changes" in options && options.changes !== undefined)
+    checkChanges(task.name, options.changes);
   if ("undo" in options && options.undo !== undefined) checkUndo(task, options.undo);
   if ("undoRetry" in options && options.undoRetry !== undefined)
     checkUndoRetry(task, options.undoRetry);
@@ -59,4 +61,25 @@ function checkErrors(task: string, errors: unknown): void {
     `The errors option of ${task} must be a list of classes with distinct names.`,
     { hint: "Use errors: [CardError]. A recorded error is matched to its class by name." },
   );
+}
+
+/** A misspelled declaration would show only when it parks the jobs that it was meant for. */
+function checkChanges(task: string, changes: unknown): void {
+  const isName = (name: unknown): name is string => typeof name === "string" && name !== "";
+  const isRecord = (value: unknown): value is object =>
+    typeof value === "object" && value !== null && !Array.isArray(value);
+  const isRename = ([from, to]: [string, unknown]) =>
+    isName(from) && isName(to) && from !== to && from.endsWith("*") === to.endsWith("*");
+  const isValid = ([kind, value]: [string, unknown]) =>
+    value === undefined ||
+    (kind === "renamed"
+      ? isRecord(value) && Object.entries(value).every(isRename)
+      : ["added", "removed", "inputs"].includes(kind) &&
+        Array.isArray(value) &&
+        value.every(isName));
+  if (isRecord(changes) && Object.entries(changes).every(isValid)) return;
+  const message = `The changes option of ${task} may have only the lists of names added, removed and inputs, and the pairs of names renamed.`;
+  throw new SkeinError("invalid", message, {
+    hint: 'For example: changes: { added: ["check"], renamed: { "charge:*": "pay:*" } }. In a pair, both names or neither end in *.',
+  });
 }

@@ -2,7 +2,7 @@
 // which copy of Skein created it. This file is part of every bundle, so keep its imports small.
 
 import type { CommandFile, StdinPiece } from "../protocol/model.ts";
-import type { DefinedPolicy } from "../protocol/policy/policy.ts";
+import type { DefinedPolicy, TaskChanges } from "../protocol/policy/policy.ts";
 import type { StandardSchemaV1 } from "./standard-schema.ts";
 
 /** Marks a task definition; slots look for it. */
@@ -35,6 +35,7 @@ export interface Task<
   readonly setup?: ((ctx: never) => unknown) | undefined;
   readonly undo?: ((input: never, ctx: never, undone: never) => unknown) | undefined;
   readonly errors?: readonly (abstract new (...parameters: never[]) => unknown)[] | undefined;
+  readonly changes?: TaskChanges | undefined;
   /** Commands only. */
   readonly command?: Command | undefined;
   /** Types only; never set. */

@@ -22,6 +22,7 @@ const signatures = {
       ...common,
       ...names("run", "setup", "undo", "errors", "module", "events", "emits"),
       undoRetry: retryNames,
+      changes: { added: "list", removed: "list", inputs: "list", renamed: "record" },
     },
   ],
   defineCommand: [{ ...common, ...names("fill", "cwd", "stdin"), argv: "list", env: "record" }],

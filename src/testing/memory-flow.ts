@@ -1,4 +1,4 @@
-// What the tasks of one `runTask` have in common: the jobs that they enqueue, their cancel, and their failed undos.
+// What the tasks of one `runTask` have in common: the jobs that they enqueue, their cancel, their refusal, and their failed undos.
 
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -6,11 +6,15 @@ import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
 import { toTaskError } from "../worker/slots/common/task-errors.ts";
 import { stepCall, type SlotStepCalls } from "../worker/slots/steps/step-calls.ts";
+import { never } from "../worker/slots/steps/step-port.ts";
 
 export class MemoryFlow {
   readonly enqueued: JobToEnqueue[];
   /** The names of all invokes and of their tasks. */
   readonly invoked: Set<string>;
+  /** Rejects if a task of the flow is parked. */
+  readonly refusal: Promise<never>;
+  #refuse: (error: SkeinError) => void = () => {};
   readonly #failedUndos: SkeinError[];
   readonly #cancelAt: string | undefined;
   readonly #cancel = new AbortController();
@@ -20,6 +24,8 @@ export class MemoryFlow {
     this.enqueued = above?.enqueued ?? [];
     this.invoked = above?.invoked ?? new Set();
     this.#failedUndos = above ? above.#failedUndos : [];
+    if (above) this.#refuse = above.#refuse;
+    this.refusal = above?.refusal ?? new Promise((_, reject) => (this.#refuse = reject));
   }
 
   get cancelled(): AbortSignal {
@@ -29,6 +35,12 @@ export class MemoryFlow {
   /** An undo is a job of its own, which the cancel does not reach. */
   forUndo(): MemoryFlow {
     return new MemoryFlow(undefined, this);
+  }
+
+  /** As on a cluster, a parked task never ends, so no undo runs and its parent catches nothing. */
+  park(refusal: SkeinError): Promise<never> {
+    this.#refuse(refusal);
+    return never();
   }
 
   reached(call: string): void {
@@ -51,6 +63,7 @@ export class MemoryFlow {
       sleep: stepCall("sleep", calls.sleep),
       waitFor: stepCall("waitFor", calls.waitFor),
       stopWaiting: stepCall("stopWaiting", calls.stopWaiting),
+      unrecorded: stepCall("unrecorded", calls.unrecorded),
       invoke: stepCall("invoke", calls.invoke),
       invokeAll: stepCall("invokeAll", calls.invokeAll),
       invokeAllSettled: stepCall("invokeAllSettled", calls.invokeAllSettled),

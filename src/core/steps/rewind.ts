@@ -1,6 +1,11 @@
 // Discards a call and what followed it, so that a retry runs them again (Q15).
 
-import { begunIn, type StepRecord, type StepType } from "../../protocol/model/steps.ts";
+import {
+  begunIn,
+  isInterrupted,
+  type StepRecord,
+  type StepType,
+} from "../../protocol/model/steps.ts";
 import { listed, nearest } from "../../protocol/text.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import { recordsForRetry, rewritten, unordered } from "./copy.ts";
@@ -21,7 +26,7 @@ const endingTypes: readonly StepType[] = [
   "received",
   "passed",
 ];
-const waitingTypes: readonly StepType[] = ["sleep", "wait", "received", "stopped"];
+const traceTypes: readonly StepType[] = ["sleep", "wait", "received", "stopped", "began"];
 const namesShown = 20;
 
 export function rewind(
@@ -56,16 +61,26 @@ export function rewind(
   const records = rewritten(copy, (record, index) => {
     if (lostChildren.has(record.name)) return [];
     if (kept.has(record)) return [unordered(record)];
-    const isLaterWait = index > cut && waitingTypes.includes(record.type);
-    return isLaterWait || isDiscarded(record) ? [] : [record];
+    return (index > cut && isTraceOfCall(record)) || isDiscarded(record) ? [] : [record];
   });
   const renewed = values.filter((one) => isDiscarded(one) && !kept.has(one));
   return { ok: true, records, renew: renewed.map(({ name }) => name) };
 }
 
+/** A replay would have to make such a call again, although the retry may take another path (Q31). */
+function isTraceOfCall(record: StepRecord): boolean {
+  const { type, value } = record;
+  if (type === "skipped") return value === "effect";
+  return (
+    traceTypes.includes(type) &&
+    (type !== "began" || (record.call !== undefined && !isInterrupted(record)))
+  );
+}
+
 function checkName(all: readonly StepRecord[], from: string): Refusal | undefined {
   const calls = all.filter(
-    ({ type, call }) => !["defaults", "reset", "woken", "withheld"].includes(type) && !call?.submit,
+    ({ type, call }) =>
+      !["defaults", "reset", "woken", "withheld", "skipped"].includes(type) && !call?.submit,
   );
   const names = [...new Set(calls.map(({ name }) => name))];
   if (names.includes(from)) return undefined;

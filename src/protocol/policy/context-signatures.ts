@@ -18,6 +18,7 @@ const stepSignatures = {
   sleep: ["scalar", "scalar"],
   waitFor: ["scalar", names("timeout")],
   stopWaiting: ["scalar"],
+  unrecorded: ["scalar"],
   invoke,
   invokeAll: invoke,
   invokeAllSettled: invoke,

@@ -15,7 +15,6 @@ import {
 import { SlotOutbox } from "../slots/child/slot-outbox.ts";
 import type { SlotScope } from "../slots/child/slot-scope.ts";
 import { SharedRunner } from "../slots/child/slot-sharing.ts";
-import { drainWithin } from "../slots/child/slot-steps.ts";
 import { AttemptTransports } from "./attempt-transports.ts";
 import { collectHostGarbage } from "./host-garbage.ts";
 import { processMask, readSecrets } from "../slots/common/process-secrets.ts";
@@ -125,7 +124,7 @@ export class HostedRunner {
       case "answer":
         return runner.files.answered(message);
       case "drain":
-        runner.setDrain(message.on ? drainWithin(message.graceMs) : undefined);
+        runner.setDraining(message.on);
         if (!message.on) return;
         if (runner.abandoned.size === 0) return runner.abandoned.confirmCollected();
         // This pauses the application, but every unconfirmed task would be replayed.

@@ -15,9 +15,8 @@ export function hostedTasks(
   find: (name: string) => TaskDefinition | undefined,
 ): HostedTasks {
   const setups = new SharedSetups();
-  // A handler may call any code of the application. So without a version, every start may be a deploy (Q10).
-  const code = version ?? randomUUID();
-  let digest: string | undefined;
+  // A handler may call any code of the application. So without a version, every start may be a deploy (Q30).
+  const digest = codeDigest(version ?? randomUUID());
   return {
     // A slot passes the context that the public type describes.
     app: { wrap: wrap as Wrap | undefined },
@@ -27,6 +26,6 @@ export function hostedTasks(
       if (task) return setups.under(name, task);
       throw new ModuleProblem(`this worker does not handle the task "${name}"`, false);
     },
-    codeOf: () => (digest ??= codeDigest(code, process.env)),
+    codeOf: () => digest,
   };
 }

@@ -45,7 +45,6 @@ import { errorJson, toTaskError } from "./common/task-errors.ts";
 import type { SlotJob, ToSlot } from "./common/wire.ts";
 import { suspensionBehind } from "./steps/step-port.ts";
 import { takeForAbortedRead } from "./child/abandoned-functions.ts";
-import { drainWithin } from "./child/slot-steps.ts";
 
 const mib = 1_048_576;
 const isShared = process.argv.at(-1) === "shared";
@@ -135,7 +134,7 @@ function take(message: ToSlot): void {
     case "answer":
       return runner.files.answered(message);
     case "drain":
-      runner.setDrain(message.on ? drainWithin(message.graceMs) : undefined);
+      runner.setDraining(message.on);
       return message.on ? runner.abandoned.settle() : undefined;
     case "stop":
       return leave("stopped");

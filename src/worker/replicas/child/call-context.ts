@@ -125,6 +125,10 @@ export class CallContext {
     };
   }
 
+  get unrecorded(): (run: () => unknown) => Promise<unknown> {
+    return async (run) => run();
+  }
+
   get sleep(): () => Promise<never> {
     return cannotWait;
   }

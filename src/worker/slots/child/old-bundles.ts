@@ -25,7 +25,10 @@ export const oldSlotFlags = { codecs: true, aliases: true, stepOptions: true };
 /** The same for a context, where there is no slot's mark. */
 const stepOptionsMark = Symbol.for("skein.stepOptions");
 
-const isOld = (definitionOrCall: object) => !(skeinCurrent in definitionOrCall);
+/** An old workflow cannot be corrected, so it may also await anything between its steps. */
+export function isOld(definitionOrCall: object): boolean {
+  return !(skeinCurrent in definitionOrCall);
+}
 
 /** Adds the old names to the context of an old definition. */
 export function contextFor<Context extends object>(task: object, ctx: Context): Context {

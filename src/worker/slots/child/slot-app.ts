@@ -30,7 +30,7 @@ export function takeAppOrder(): AppOrder | undefined {
 export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribed | SlotLeaving> {
   const { file, announced } = order;
   // The module may set variables that differ in each process.
-  const code = codeDigest(announced?.codeHash ?? "", process.env);
+  const code = codeDigest(announced?.codeHash ?? "");
   let enqueuesOnLoad = false;
   if (!announced) offerProducer((token) => dryRunCalls(token, () => (enqueuesOnLoad = true)));
   try {

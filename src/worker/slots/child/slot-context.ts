@@ -25,6 +25,7 @@ import {
   abortError,
   type AttemptHost,
   boundTo,
+  type ContextHandle,
   isLastAttempt,
   isLeftBehind,
   type RunnerAttempt,
@@ -38,6 +39,7 @@ import type { SlotJob } from "../common/wire.ts";
 import type { SlotScope, SlotTaskLog, TaskDefinition } from "./slot-scope.ts";
 import { encodeSave } from "./slot-result.ts";
 import { handledIfOver, type SlotSkein } from "./slot-skein.ts";
+import { Bursts } from "../steps/bursts.ts";
 import { stepCall, stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
 import { never } from "../steps/step-port.ts";
 import { beginSteps } from "./slot-steps.ts";
@@ -69,6 +71,7 @@ export class SlotTaskContext {
   readonly #attempt: RunnerAttempt;
   readonly #runner: AttemptHost;
   readonly #definition: TaskDefinition;
+  readonly #bursts = new Bursts();
   #controller: AbortController | undefined;
   #alone: SlotGang | undefined;
   #witness: object | undefined;
@@ -91,6 +94,7 @@ export class SlotTaskContext {
     this.#attempt = attempt;
     this.#runner = runner;
     this.#definition = task;
+    attempt.bursts = this.#bursts;
     if (job.isCached) for (const name of ["task", "labels"] as const) this.#noticeRead(name);
   }
 
@@ -152,7 +156,8 @@ export class SlotTaskContext {
   /** Outside a gang, this is a gang of one. */
   get gang(): SlotGang {
     if (this.#attempt.member) this.#attempt.canSeeAbort = true;
-    return this.#attempt.member?.gang ?? (this.#alone ??= new SlotGang());
+    const gang = this.#attempt.member?.gang ?? (this.#alone ??= new SlotGang());
+    return SlotGang.tracked(gang, this.#bursts);
   }
 
   get skein(): SlotSkein["skein"] {
@@ -201,7 +206,7 @@ export class SlotTaskContext {
   get stepKey(): (name: string) => string {
     return (name) => {
       const attempt = this.#attempt;
-      const key = stepKeyOf(attempt, name);
+      const key = stepKeyOf(attempt, attempt.steps?.recordedName(name) ?? name);
       if (attempt.job.isCached) this.#runner.outbox.uncacheable(attempt.seq, "stepKey");
       return key;
     };
@@ -217,6 +222,10 @@ export class SlotTaskContext {
 
   get stopWaiting(): SlotStepCalls["stopWaiting"] {
     return stepCall("stopWaiting", (name) => this.#steps().stopWaiting(name));
+  }
+
+  get unrecorded(): SlotStepCalls["unrecorded"] {
+    return stepCall("unrecorded", (act) => this.#steps().unrecorded(act));
   }
 
   get invoke(): SlotStepCalls["invoke"] {
@@ -239,17 +248,18 @@ export class SlotTaskContext {
   static stepsOf(context: SlotTaskContext): StepRun {
     const attempt = context.#attempt;
     if (attempt.steps) return attempt.steps;
-    return beginSteps(context.#runner, attempt, context.#definition, {
+    const handle: ContextHandle = {
       witness: (context.#witness ??= {}),
       abortSignal: (reason) => (context.#controller ??= new AbortController()).abort(reason),
-    });
+    };
+    return beginSteps(context.#runner, attempt, context.#definition, handle, context.#bursts);
   }
 
   /** What a suspended attempt has left behind must not act in the name of the next one. */
   #withFiles<T>(act: (files: AttemptFiles) => Promise<T>): Promise<T> {
     const attempt = this.#attempt;
     if (!isLeftBehind(this.#runner, attempt))
-      return handledIfOver(act(this.#runner.filesOf(attempt)));
+      return handledIfOver(this.#bursts.track(act(this.#runner.filesOf(attempt))));
     attempt.abandoned?.acted();
     return never();
   }
@@ -257,13 +267,20 @@ export class SlotTaskContext {
   get checkpoint(): (step: number, value: unknown) => Promise<void> {
     const save = async (step: number, value: unknown) => {
       const json = encodeSave(this.#definition, step, value, this.#runner.scope);
+      SlotTaskContext.stepsOf(this).noteCheckpoint(step);
       await skeinOf(this.#runner, this.#attempt).save(step, json);
     };
-    return (step, value) => handledIfOver(save(step, value));
+    return (step, value) => handledIfOver(this.#bursts.track(save(step, value)));
   }
 
   get lastCheckpoint(): SlotSkein["saved"] {
-    return () => skeinOf(this.#runner, this.#attempt).saved();
+    const read = async () => {
+      const maySkipCalls = this.#attempt.hasHistory && !this.#bursts.isInsideStep;
+      const saved = await skeinOf(this.#runner, this.#attempt).saved();
+      if (saved && maySkipCalls) SlotTaskContext.stepsOf(this).resumeFrom(saved.step);
+      return saved;
+    };
+    return () => handledIfOver(this.#bursts.track(read()));
   }
 
   get kept(): (name: string) => Promise<unknown> {

@@ -16,6 +16,7 @@ interface AskingAttempt {
   readonly seq: number;
   readonly abort: SlotAbort | undefined;
   canSeeAbort?: boolean;
+  readonly bursts?: { track<T>(request: Promise<T>): Promise<T> };
   readonly steps?: { readonly isHalted: boolean };
   readonly abandoned?: { acted(): void } | undefined;
 }
@@ -71,9 +72,16 @@ export class SlotFiles implements FileAccess, Asker {
     this.#host = host;
   }
 
+  readonly #wrapRead: ReadWrapper = (read) => {
+    const tracked = this.#host.running?.bursts?.track(read) ?? read;
+    if (this.#host.scope.folder !== undefined) return tracked;
+    // In an application, the end of an attempt must not become an unhandled rejection.
+    return handledIf(tracked, (error) => error instanceof Unanswered);
+  };
+
   readonly makeFile = (ref: FileRef): StoredFile => {
     const file = new StoredFile(ref, this);
-    if (this.#host.scope.folder === undefined) guardReads(file);
+    wrapReads(file, this.#wrapRead);
     return file;
   };
 
@@ -211,19 +219,26 @@ export class SlotFiles implements FileAccess, Asker {
  * Keeps an unawaited read that fails with its attempt from crashing an application. A slot's own process has a handler
  * for that. The classes stay as they are, because every bundle contains them.
  */
-function guardReads(file: StoredFile | FileSlice): void {
+type ReadWrapper = <T>(read: Promise<T>) => Promise<T>;
+
+/** Passes the promise of each read through `wrap`, also for slices. */
+function wrapReads(file: StoredFile | FileSlice, wrap: ReadWrapper): void {
+  const define = (name: string, value: unknown) =>
+    Object.defineProperty(file, name, { value, writable: true, configurable: true });
   for (const name of ["bytes", "arrayBuffer", "text", "save"] as const) {
     const read: (path: string) => Promise<unknown> = file[name].bind(file);
-    const value = (path: string) => handledIf(read(path), (error) => error instanceof Unanswered);
-    Object.defineProperty(file, name, { value, writable: true, configurable: true });
+    define(name, (path: string) => wrap(read(path)));
+  }
+  if (file instanceof StoredFile) {
+    const path = file.path.bind(file);
+    define("path", () => wrap(path()));
   }
   const slice = file.slice.bind(file);
-  const value: typeof slice = (from, to) => {
+  define("slice", (from?: number, to?: number) => {
     const part = slice(from, to);
-    guardReads(part);
+    wrapReads(part, wrap);
     return part;
-  };
-  Object.defineProperty(file, "slice", { value, writable: true, configurable: true });
+  });
 }
 
 async function* readWith(asker: Asker, ref: FileRef, from: number, to: number) {

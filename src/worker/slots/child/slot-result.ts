@@ -186,6 +186,11 @@ export function failureOf(
   scope: SlotScope,
   verdict?: StepVerdict,
 ): Failure {
+  if (verdict instanceof SkeinError)
+    return {
+      code: endReasons.parked.code,
+      error: { ...toTaskError(verdict), ...errorFields(verdict) },
+    };
   const isFinal = verdict === "final" || isFinalError(thrown, finalErrors);
   const usual = isFinal ? endReasons.finalError : endReasons.error;
   const { code } = isRetryAfter(thrown) ? endReasons.retryLater : usual;

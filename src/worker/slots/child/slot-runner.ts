@@ -29,7 +29,6 @@ import type {
 import { UseMeter } from "./use-meter.ts";
 import { AbandonedFunctions } from "./abandoned-functions.ts";
 import { drainSteps } from "./slot-steps.ts";
-import type { Drain } from "../steps/step-port.ts";
 
 const turnMs = 5;
 /** The minimum interval between memory checks. Tasks cannot allocate much in less time. */
@@ -53,7 +52,7 @@ export class Runner implements AttemptHost {
   readonly outbox: SlotOutbox;
   readonly files: SlotFiles = new SlotFiles(this);
   readonly abandoned = new AbandonedFunctions((message) => this.outbox.send(message));
-  drain: Drain | undefined;
+  isDraining = false;
   readonly #rows: RowBuffer;
   readonly #cells: Int32Array;
   readonly #meter: UseMeter;
@@ -144,9 +143,9 @@ export class Runner implements AttemptHost {
     this.#turn();
   }
 
-  setDrain(drain: Drain | undefined): void {
-    this.drain = drain;
-    if (this.#running) drainSteps(this.#running, drain);
+  setDraining(isDraining: boolean): void {
+    this.isDraining = isDraining;
+    if (this.#running) drainSteps(this.#running, isDraining);
   }
 
   abort(message: SlotAbort): void {

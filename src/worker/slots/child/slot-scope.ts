@@ -7,6 +7,7 @@ import type { LogFields, LogLevel } from "../../../lib/log.ts";
 import type { codecMark, ValueCodec } from "../../../protocol/data/codec.ts";
 import type { InputIssue } from "../common/input-issues.ts";
 import type { SlotJob } from "../common/wire.ts";
+import type { TaskChanges } from "../../../protocol/policy/policy.ts";
 import type { ErrorClass } from "../steps/error-shape.ts";
 import type { SkeinScope } from "./slot-skein.ts";
 import type { Wrap } from "./slot-wrap.ts";
@@ -53,6 +54,7 @@ export interface TaskDefinition {
   };
   readonly [codecMark]?: ValueCodec;
   readonly errors?: readonly ErrorClass[] | undefined;
+  readonly changes?: TaskChanges | undefined;
   setup?(ctx: unknown): unknown;
   run?(input: unknown, ctx: unknown): unknown;
   readonly undo?: ((input: unknown, ctx: unknown, undone: unknown) => unknown) & {

@@ -8,7 +8,8 @@ import type { TaskError } from "../../../protocol/model.ts";
 import { checkStepName } from "../../../protocol/apps/step-name.ts";
 import type { StepEvidence } from "../../../protocol/model/step-evidence.ts";
 import { recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
-import { isSameSource } from "../steps/code-digest.ts";
+import { Renames } from "../steps/changes.ts";
+import { isSameCode } from "../steps/code-digest.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
 import { unusableValue } from "../steps/step-values.ts";
 import { checkedKey } from "./slot-keys.ts";
@@ -23,7 +24,7 @@ export interface UndoWork {
   readonly evidence?: StepEvidence | undefined;
 }
 
-interface Reader extends Pick<StepHost, "code" | "decode" | "warn"> {
+interface Reader extends Pick<StepHost, "changes" | "code" | "decode" | "warn"> {
   readonly port: Pick<StepPort, "load">;
   /** What the invoke of this child would have returned, or undefined if none of its tasks has succeeded. */
   childValue(child: string): Promise<{ readonly value: unknown } | undefined>;
@@ -52,13 +53,16 @@ export async function undoneTask(work: UndoWork, reader: Reader) {
     const found = collected.has(name) ? undefined : await uncollected(reader, name, child);
     if (found) values.push([name, found.value]);
   }
+  const renames = new Renames(reader.changes, records);
+  const byCurrentName = <Value>(entries: Iterable<[string, Value]>) =>
+    Object.fromEntries(Array.from(entries, ([name, value]) => [renames.currentName(name), value]));
   const undone = {
     state,
     error,
-    values: Object.fromEntries(values),
-    children: Object.fromEntries(children),
-    mayHaveRun: (name: string) => mayHaveRun(name, evidence, reader.code),
-    keyOf: (name: string) => checkedKey(origin, name),
+    values: byCurrentName(values),
+    children: byCurrentName(children),
+    mayHaveRun: (name: string) => mayHaveRun(renames.recordedName(name), evidence, reader.code),
+    keyOf: (name: string) => checkedKey(origin, renames.recordedName(name)),
   };
   return Object.defineProperties(checkMethods(undone, undoneSignatures), removedMembers("undone"));
 }
@@ -67,7 +71,7 @@ export async function undoneTask(work: UndoWork, reader: Reader) {
 function mayHaveRun(name: string, evidence: StepEvidence | undefined, own = ""): boolean {
   checkStepName(name);
   if (!evidence || evidence.steps.includes(name)) return true;
-  return evidence.gaps.some(({ code, once }) => !isSameSource(code, own) && !once.includes(name));
+  return evidence.gaps.some(({ code, once }) => !isSameCode(code, own) && !once.includes(name));
 }
 
 /** A deletion is permanent, so failing here would also prevent the rest of the undo. */

@@ -171,8 +171,6 @@ export const timeoutCodes = [endReasons.runTimeout.code, endReasons.silenceTimeo
 export interface SlotDrain {
   readonly kind: "drain";
   readonly on: boolean;
-  /** The attempts may be aborted after this time. */
-  readonly graceMs: number;
 }
 
 /** Tells the slot to exit. */

@@ -27,6 +27,10 @@ export function messageCost(length: number): number {
   return length + 256;
 }
 
+interface Tracker {
+  track<T>(call: Promise<T>): Promise<T>;
+}
+
 export class SlotGang {
   readonly rank: number;
   readonly size: number;
@@ -35,6 +39,7 @@ export class SlotGang {
   readonly #own = new Mailbox<Message>();
   #ownBytes = 0;
   #over: Error | undefined;
+  #tracker: Tracker | undefined;
 
   constructor(rank = 0, hosts: readonly string[] = [loopback], network?: GangNetwork) {
     this.rank = rank;
@@ -58,6 +63,12 @@ export class SlotGang {
   readonly barrier = (): Promise<void> =>
     this.#call(() => this.#network?.barrier() ?? Promise.resolve());
 
+  /** Lets a workflow await these calls between its steps. It is static, so that it is no member of `ctx.gang`. */
+  static tracked(gang: SlotGang, tracker: Tracker): SlotGang {
+    gang.#tracker = tracker;
+    return gang;
+  }
+
   /** Rejects all later calls, and the waits for messages of this rank itself. */
   abort(reason: Error): void {
     this.#over ??= reason;
@@ -74,7 +85,7 @@ export class SlotGang {
     let result: Promise<T>;
     try {
       if (this.#over) throw this.#over;
-      result = call();
+      result = this.#tracker ? this.#tracker.track(call()) : call();
     } catch (error) {
       // Everything above throws an Error.
       return Promise.reject(error as Error);

@@ -1,7 +1,6 @@
 // What the worker does for the attempts of any slot, wherever that slot runs: it answers their questions, keeps their
 // output, stores their results, and follows their stalls and suspensions.
 
-import { limits } from "../../../protocol/limits.ts";
 import type { LogEntry } from "../../../protocol/log-record.ts";
 import type { AttemptLogs } from "../../logs/attempt-logs.ts";
 import type { SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
@@ -90,8 +89,7 @@ export class SlotServices {
   handOver(on: boolean): void {
     if (on === this.#isHandingOver) return;
     this.#isHandingOver = on;
-    const graceMs = Math.min(this.#support.graceMs?.() ?? Infinity, limits.retireMs);
-    this.#slot.send({ kind: "drain", on, graceMs });
+    this.#slot.send({ kind: "drain", on });
   }
 
   /** A row may come twice: from the main thread, the watchdog or the file. */

@@ -4,23 +4,26 @@ import { warnOfUnsafeIntegers } from "../../../protocol/calls/unsafe-integers.ts
 import { deliveredOutcomes } from "../../../protocol/data/recorded-outcomes.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { isStepStop } from "../../../protocol/model/steps.ts";
-import type { InvokeInputs } from "./invoke-inputs.ts";
-import type { RunParts } from "./run-parts.ts";
 import type { Call, Outcome } from "./step-call.ts";
-import type { Invocation } from "./step-port.ts";
+import type { StepErrors } from "./step-errors.ts";
+import type { StepLog } from "./step-log.ts";
+import type { Invocation, StepHost } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import { finalIfLasting, jsonOf, unusableValue } from "./step-values.ts";
 import type { StepRecorder } from "./step-recorder.ts";
 
-export class CallOutcomes {
-  readonly #o: RunParts;
-  readonly #recorder: StepRecorder;
-  readonly #inputs: InvokeInputs;
+interface CallOutcomesOptions {
+  readonly host: StepHost;
+  readonly log: StepLog;
+  readonly errors: StepErrors;
+  readonly recorder: StepRecorder;
+}
 
-  constructor(parts: RunParts, recorder: StepRecorder, inputs: InvokeInputs) {
-    this.#o = parts;
-    this.#recorder = recorder;
-    this.#inputs = inputs;
+export class CallOutcomes {
+  readonly #o: CallOutcomesOptions;
+
+  constructor(options: CallOutcomesOptions) {
+    this.#o = options;
   }
 
   async outcomeOf(call: Call, n: number): Promise<Outcome> {
@@ -43,15 +46,14 @@ export class CallOutcomes {
       warnOfUnsafeIntegers(`The event ${JSON.stringify(name)}`, json);
       return { value: host.decode(json) };
     }
-    if (request.type === "child") this.#inputs.check(request.invocation);
     if (request.type === "child" && !log.finished(name)) {
       const failure = await this.#collect(call, request.invocation);
-      if (failure !== undefined) return this.#failure(name, failure, n);
+      if (failure !== undefined) return this.#failure(name, failure);
     }
     const { type, value = "", call: facts } = log.finished(name) ?? {};
     if (facts?.unusable !== undefined) return { value: unusableValue(name, facts.unusable) };
     const json = await jsonOf(host, value);
-    if (type !== "value") return this.#failure(name, json, n);
+    if (type !== "value") return this.#failure(name, json);
     const recorded = json === "" ? undefined : host.decode(json);
     const isSettled = request.type === "child" && request.invocation.isSettled;
     return { value: isSettled ? deliveredOutcomes(recorded) : recorded };
@@ -66,10 +68,10 @@ export class CallOutcomes {
     return [...names].some((one) => log.find("started", one));
   }
 
-  #failure(name: string, line: string, n: number): Outcome {
+  #failure(name: string, line: string): Outcome {
     const { log, errors } = this.#o;
     const isMarked = log.find("error", name) !== undefined;
-    return { errorOf: () => errors.deliver(name, line, { n, isMarked }) };
+    return { errorOf: () => errors.deliver(name, line, { isMarked }) };
   }
 
   /** Records the result of a child that has ended. If that has failed, it returns the error's line instead. */
@@ -82,7 +84,7 @@ export class CallOutcomes {
       if (!(error instanceof SkeinError && error.code === "task_failed")) throw error;
       return errors.thrown(call.name, finalIfLasting(error));
     }
-    await this.#recorder.recordValue(call, isMany ? results : results[0]);
+    await this.#o.recorder.recordValue(call, isMany ? results : results[0]);
     return undefined;
   }
 }

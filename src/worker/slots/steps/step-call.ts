@@ -1,17 +1,33 @@
 // A call is one use of `ctx.step`, `ctx.sleep`, `ctx.waitFor`, `ctx.stopWaiting` or `ctx.invoke` in an attempt.
 
 import type { StepTiming } from "../../../protocol/model/steps.ts";
-import type { Burst } from "./call-order.ts";
+import type { CallType } from "./step-log.ts";
 import type { StepPolicy } from "./step-options.ts";
-import type { Doom, Invocation } from "./step-port.ts";
+import type { Failure, Invocation } from "./step-port.ts";
 import type { StepTry } from "./step-try.ts";
 
 export type CallRequest = { readonly name: string } & (
   | { readonly type: "step"; readonly act: unknown; readonly options?: unknown }
   | { readonly type: "sleep" | "wait"; readonly when: unknown }
-  | { readonly type: "stop" }
+  /** An effect is a submit or an enqueue outside steps. Only its name is recorded. */
+  | { readonly type: "stop" | "effect" }
   | { readonly type: "child"; readonly invocation: Invocation }
 );
+
+export type CallState =
+  /** It is being compared with the records, or is beginning. */
+  | "new"
+  /** It may not begin yet, because of a replay or a drain. */
+  | "held"
+  /** It only waits for its record, or for its turn. */
+  | "open"
+  /** A step between two tries, in the attempt of the last one or in a later attempt (step-backoffs.ts). */
+  | "failed"
+  | "backoff"
+  /** It waits for the acknowledgement of a loss. */
+  | "withheld"
+  /** A `stopWaiting` whose step has no outcome yet. */
+  | "stopping";
 
 export interface Call {
   readonly name: string;
@@ -19,19 +35,18 @@ export interface Call {
   readonly request: CallRequest;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
-  /** The step in whose function it was made. Only a call without one has a burst. */
+  /** The step in whose function it was made. */
   readonly parent: Call | undefined;
-  readonly burst: Burst | undefined;
+  /** See `CallFacts`. */
+  readonly cause: string | undefined;
+  readonly after: number;
   /** How many calls had been settled before it. If more are now, the function may have continued without it. */
   readonly settledBefore: number;
-  /**
-   * A held call may not begin yet. An open one only waits for its record, or for its turn. A step between two tries is
-   * failed or parked (step-backoffs.ts), and a `stopWaiting` is stopping until its step has an outcome. A withheld
-   * call waits for the acknowledgement of a loss.
-   */
-  state: "new" | "held" | "open" | "failed" | "parked" | "withheld" | "stopping";
+  state: CallState;
+  /** A deploy has added it before the job's position. */
+  isInserted?: true;
   /** The error of a failed step. */
-  failure?: Doom;
+  failure?: Failure;
   /** The position of the last sleep or event that has reached the function during this step's backoff. */
   timelyWait?: number;
   /** The function of this `once` step has reported that it had no effect. */
@@ -58,6 +73,11 @@ export interface Call {
 
 /** An error is built only when it is delivered, because from then on the function may continue past it. */
 export type Outcome = { readonly value: unknown } | { readonly errorOf: () => unknown };
+
+/** A `stopWaiting` shares the name of its wait, so its key gets a suffix. Names cannot contain line breaks. */
+export function keyOf(type: CallType, name: string): string {
+  return type === "stop" ? `${name}\nstop` : name;
+}
 
 /** The innermost comes first. */
 export function stepsAround({ parent }: Call): Call[] {

@@ -4,7 +4,6 @@
 import { checked } from "../../../protocol/calls/check-call.ts";
 import { contextSignatures } from "../../../protocol/policy/context-signatures.ts";
 import { capture, captureInputs } from "../../../protocol/data/capture.ts";
-import { entryPoint } from "./call-sites.ts";
 import type { StepRun } from "./step-run.ts";
 
 export function stepCallsOf(run: StepRun) {
@@ -26,6 +25,7 @@ export function stepCallsOf(run: StepRun) {
     waitFor: (name: string, options?: { readonly timeout?: unknown }) =>
       run.wait("wait", name, capture(options?.timeout)),
     stopWaiting: (name: string) => run.stopWaiting(name),
+    unrecorded: (act: unknown) => run.unrecorded(act),
     invoke: invoking(false),
     invokeAll: invoking(true),
     invokeAllSettled: invoking(true, true),
@@ -34,10 +34,9 @@ export function stepCallsOf(run: StepRun) {
 
 export type SlotStepCalls = ReturnType<typeof stepCallsOf>;
 
-/** The check is inside the entry point, so that its frame does not count as one of the task's. */
 export function stepCall<Given extends unknown[], Result>(
   name: keyof SlotStepCalls,
   call: (...given: Given) => Result,
 ) {
-  return entryPoint(checked(`ctx.${name}`, contextSignatures[name], call));
+  return checked(`ctx.${name}`, contextSignatures[name], call);
 }

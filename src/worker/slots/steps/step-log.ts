@@ -10,6 +10,7 @@ import {
   hasStepValue,
   inlineBytesOf,
   isStepStop,
+  type NoteKind,
   type StepAsk,
   type StepRecord,
   type WaitType,
@@ -17,7 +18,7 @@ import {
 import type { StepAnswer, StepPort, StepRequest } from "./step-port.ts";
 
 /** `wait` is a `waitFor`, `child` an `invoke`, and `stop` a `stopWaiting`. */
-export type CallType = "step" | "stop" | WaitType;
+export type CallType = "step" | "stop" | "effect" | WaitType;
 
 export interface NumberedRecord extends StepRecord {
   readonly n: number;
@@ -46,7 +47,7 @@ export class StepLog {
   readonly #known = new Map<string, NumberedRecord>();
   /** How often each step has thrown since the task was last retried by hand. */
   readonly #tries = new Map<string, number>();
-  /** The new positions of skipped calls. */
+  /** The new positions of the calls that a worker of 0.11.0 or earlier has skipped. */
   readonly #moved = new Map<string, number>();
   readonly #retries = new Map<string, PendingRetry>();
   /** The names of the sleeps and the waits for events that have not ended. */
@@ -88,9 +89,18 @@ export class StepLog {
     return this.#exchange({ wait: pollMs, ...(this.mayLinger && { mayLinger: true }) });
   }
 
-  /** The end of a wait is found as `over sleep`, `over wait` or `over child`, and a skip as `skipped missed`. */
+  /** The end of a wait is found as `over sleep`, `over wait` or `over child`. */
   find(type: string, name: string): NumberedRecord | undefined {
     return this.#known.get(`${type}\n${name}`);
+  }
+
+  /** The latest note of this kind about a name. */
+  note(kind: NoteKind, name: string): NumberedRecord | undefined {
+    return this.find(`skipped ${kind}`, name);
+  }
+
+  isInserted(type: CallType, name: string): boolean {
+    return this.note(insertionOf(type), name) !== undefined;
   }
 
   /** The value or the last error of a step or an `invoke`. */
@@ -111,6 +121,8 @@ export class StepLog {
         return this.finished(name);
       case "stop":
         return this.find("stopped", name);
+      case "effect":
+        return this.note("effect", name);
       case "sleep":
         return this.find("over sleep", name);
       case "wait":
@@ -209,7 +221,8 @@ export class StepLog {
     const known = { n: this.count + 1, type, name, value, call };
     const key = `${type === "over" || type === "skipped" ? `${type} ${value}` : type}\n${name}`;
     this.#records.push(known);
-    if (type === "skipped") this.#moved.set(name, (call?.after ?? 0) + 0.5);
+    if (type === "skipped" && (value === "missed" || value === "deploy"))
+      this.#moved.set(name, (call?.after ?? 0) + 0.5);
     if (type === "skipped" || !this.#known.has(key)) this.#known.set(key, known);
     if (countedStepTypes.includes(type)) this.used++;
     this.bytes += inlineBytesOf(known);
@@ -249,6 +262,10 @@ export class StepLog {
     }
     this.#tries.clear();
   }
+}
+
+export function insertionOf(type: CallType): NoteKind {
+  return type === "stop" ? "addedStop" : "added";
 }
 
 function isOfOldWorker({ type, call }: StepRecord): boolean {

@@ -1,8 +1,8 @@
 // Decides whether an attempt may suspend immediately, or must delay its suspension (Q11).
 //
-// A suspension can interrupt a read: asynchronous work outside a step, which Skein cannot observe. If the abandoned
-// function later shows activity, the task is woken. Suspending again at the same point would interrupt the same read,
-// so the next attempt first waits for it to finish. Only a task that was woken in this way is ever delayed.
+// A suspension can interrupt a read: a foreign await, which Skein cannot observe. If the abandoned function later shows
+// activity, the task is woken. Suspending again at the same point would interrupt the same read, so the next attempt
+// first waits for it to finish. An old bundle then continues, and any other code is refused at its next call.
 
 import type { NumberedRecord, StepLog } from "./step-log.ts";
 import type { Call } from "./step-call.ts";
@@ -14,13 +14,15 @@ const unconfirmedMax = 2;
 
 export class SuspensionDelay {
   readonly #log: StepLog;
+  readonly #allowsReads: boolean;
   readonly #hasReached: (name: string) => boolean;
   /** What the attempt waits for before it suspends: a quiet minute, a call after a read, or nothing. */
   #until: "quiet" | "call" | "none" | undefined;
   #lateCalls: readonly NumberedRecord[] = [];
   #hasWaited = false;
 
-  constructor(log: StepLog, hasReached: (name: string) => boolean) {
+  constructor(log: StepLog, allowsReads: boolean, hasReached: (name: string) => boolean) {
+    this.#allowsReads = allowsReads;
     this.#log = log;
     this.#hasReached = hasReached;
   }
@@ -29,7 +31,7 @@ export class SuspensionDelay {
   get lateNames(): string[] {
     this.#load();
     const isAwaited = ({ name, n }: NumberedRecord) =>
-      !this.#hasReached(name) && (this.#log.find("skipped missed", name)?.n ?? 0) < n;
+      !this.#hasReached(name) && (this.#log.note("missed", name)?.n ?? 0) < n;
     return this.#lateCalls.filter(isAwaited).map(({ name }) => name);
   }
 
@@ -39,10 +41,14 @@ export class SuspensionDelay {
     return this.lateNames.length > 0 || this.#until !== "none";
   }
 
-  /** Call this when a call follows a read. Unless it only repeats an old call, that read is the one that was cut off. */
-  readEnded(isNewCall: boolean): void {
+  /**
+   * A call after a read shows that the interrupted one has ended, unless it only repeats an old call. Other code than
+   * an old bundle has no such calls, and a new one shows that it has been corrected.
+   */
+  noteCall({ isNew, isAfterRead }: Record<"isNew" | "isAfterRead", boolean>): void {
     this.#load();
-    if (this.#until === "call" && (isNewCall || this.#hasWaited)) this.#until = "none";
+    const hasEnded = isAfterRead ? isNew || this.#hasWaited : isNew && !this.#allowsReads;
+    if (this.#until === "call" && hasEnded) this.#until = "none";
   }
 
   #load(): void {

@@ -1,0 +1,32 @@
+// The members of `runTask`'s context that a workflow may await between its steps, as it may those of a slot.
+
+import type { TaskContext } from "../sdk/index.ts";
+import { SlotGang } from "../worker/slots/gang/gang.ts";
+import type { Bursts } from "../worker/slots/steps/bursts.ts";
+import type { StepRun } from "../worker/slots/steps/step-run.ts";
+
+type Requests = Pick<TaskContext<unknown>, "put" | "kept" | "checkpoint" | "lastCheckpoint">;
+
+export function trackedRequests(
+  base: TaskContext<unknown>,
+  run: StepRun,
+  bursts: Bursts,
+): Requests {
+  if (base.gang instanceof SlotGang) SlotGang.tracked(base.gang, bursts);
+  // A test may pass members that return no promise.
+  const track = <T>(request: Promise<T>) => bursts.track(Promise.resolve(request));
+  return {
+    put: (...given) => track(base.put(...given)),
+    kept: (...given) => track(base.kept(...given)),
+    checkpoint(step, value) {
+      run.noteCheckpoint(step);
+      return track(base.checkpoint(step, value));
+    },
+    async lastCheckpoint<Value>() {
+      const maySkipCalls = !bursts.isInsideStep;
+      const saved = await track(base.lastCheckpoint<Value>());
+      if (saved && maySkipCalls) run.resumeFrom(saved.step);
+      return saved;
+    },
+  };
+}

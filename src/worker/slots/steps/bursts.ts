@@ -1,0 +1,93 @@
+// Tells whether Skein has resumed a task's function, or something else has (Q10).
+//
+// A burst is what the function does until it yields to the event loop. Skein opens one when it starts the function, and
+// when it settles one of its own promises. A replay can repeat exactly those, so a workflow may make calls only in a burst.
+
+import { nextTick } from "node:process";
+import { currentScope } from "./call-scope.ts";
+
+export interface Burst {
+  /** The key of the call whose outcome has opened it. It is empty at the start, and undefined after a request. */
+  readonly cause: string | undefined;
+}
+
+let tick = 0;
+let isQueued = false;
+let isEnding = false;
+const resolved = Promise.resolve();
+
+/** Numbers the runs of the microtask queue. All attempts share the callbacks, so a small job costs almost nothing. */
+function currentTick(): number {
+  if (!isQueued) void resolved.then(endTickSoon);
+  isQueued = true;
+  return tick;
+}
+
+/** A `nextTick` callback that is queued from a microtask runs once no microtask is left. */
+function endTickSoon(): void {
+  isQueued = false;
+  if (!isEnding) nextTick(endTick);
+  isEnding = true;
+}
+
+function endTick(): void {
+  isEnding = false;
+  // Another `nextTick` callback has opened a burst, whose microtasks have yet to run.
+  if (!isQueued) tick++;
+}
+
+const atStart: Burst = { cause: "" };
+const afterRequest: Burst = { cause: undefined };
+
+export class Bursts {
+  #tick = -1;
+  #burst = atStart;
+  /** The number of pending requests: the calls of `ctx` that are not recorded, such as `ctx.put` and `ctx.skein.run`. */
+  requests = 0;
+  hasFailedRequest = false;
+  onRequestEnd: (() => void) | undefined;
+
+  /** Undefined if something other than Skein has resumed the function. */
+  get current(): Burst | undefined {
+    return this.#tick === tick ? this.#burst : undefined;
+  }
+
+  /** Whether the code that is being executed was started by the function of a step or of `ctx.unrecorded`. */
+  get isInsideCall(): boolean {
+    return currentScope()?.owner === this;
+  }
+
+  get isInsideStep(): boolean {
+    return this.isInsideCall && currentScope()?.step !== undefined;
+  }
+
+  get isInsideUnrecorded(): boolean {
+    return this.isInsideCall && !this.isInsideStep;
+  }
+
+  /** The function's start continues the last burst, because a `wrap` may have run steps before it. */
+  open(burst = this.#burst): void {
+    this.#tick = currentTick();
+    this.#burst = burst;
+  }
+
+  /** Lets the function make calls after this request, provided that it may make them now. */
+  track<T>(request: Promise<T>): Promise<T> {
+    if (this.isInsideCall) return request;
+    const isInBurst = this.current !== undefined;
+    const end = () => {
+      this.requests--;
+      if (isInBurst) this.open(afterRequest);
+      this.onRequestEnd?.();
+    };
+    this.requests++;
+    return request.then(
+      (value) => (end(), value),
+      (error: unknown) => {
+        this.hasFailedRequest = true;
+        end();
+        throw error;
+      },
+    );
+  }
+}

@@ -1,0 +1,20 @@
+/**
+ * The promise of a call. It reports when it is awaited, because a race that begins after a foreign await can have
+ * another winner in a replay. `await` and `Promise.race` call the `then` of a subclass.
+ */
+export class CallPromise extends Promise<unknown> {
+  onAwait: (() => void) | undefined;
+
+  static override get [Symbol.species]() {
+    return Promise;
+  }
+
+  // oxlint-disable-next-line unicorn/no-thenable -- It is a promise.
+  override then<Value = unknown, Caught = never>(
+    onValue?: ((value: unknown) => Value | PromiseLike<Value>) | null,
+    onError?: ((error: unknown) => Caught | PromiseLike<Caught>) | null,
+  ): Promise<Value | Caught> {
+    this.onAwait?.();
+    return super.then(onValue, onError);
+  }
+}

@@ -1,0 +1,103 @@
+// The errors that park a job. Each names the cause, and spells out the change that lets the job continue.
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import { listed } from "../../../protocol/text.ts";
+import { toTaskError } from "../common/task-errors.ts";
+import type { FunctionEnd, StepHost } from "./step-port.ts";
+
+type Code = Pick<StepHost, "hasStoredCode">;
+
+const namesShown = 5;
+const errorCharsMax = 300;
+
+export interface ForeignAwait {
+  readonly call: string;
+  /** The call whose outcome the function last received. */
+  readonly after: string | undefined;
+  /** The job has records, so a step that is added for the await must be declared. */
+  readonly hasHistory: boolean;
+}
+
+export function foreignAwait(code: Code, { call, after, hasHistory }: ForeignAwait): SkeinError {
+  const where = after ? `between ${quoted(after)} and` : "before";
+  const message = `The workflow awaited I/O or a timer outside a step, ${where} ${quoted(call)}. A replay could take another path from there.`;
+  const declare = hasHistory ? `, and declare it with changes: { added: ["load"] }` : "";
+  const hint =
+    `Move that await into a step, as in await ctx.step("load", () => db.order(id))${declare}. ` +
+    "For a secret, a connection or an import, use await ctx.unrecorded(() => …). " +
+    "For a timer, use ctx.sleep. A limiter that several jobs share belongs inside the step.";
+  return refusal(code, "unrecorded_await", message, hint);
+}
+
+export function insideUnrecorded(code: Code, name: string): SkeinError {
+  const message = `The function of ctx.unrecorded uses ${quoted(name)}, whose outcome cannot arrive before that function has ended.`;
+  return refusal(
+    code,
+    "unrecorded_await",
+    message,
+    "Make and await that call outside ctx.unrecorded.",
+  );
+}
+
+/** `missing` are recorded calls that the replay has not made, and `made` are the new calls in their place. */
+export function otherCalls(code: Code, missing: string[], made: string[]): SkeinError {
+  const [former = "", current = ""] = [missing[0], made[0]];
+  const message = `The job has recorded ${quoted(former)}, but its replay calls ${names(made)} instead.`;
+  const hint =
+    `If a deploy has inserted ${made.length > 1 ? "them" : "it"}, declare that in the task's definition with changes: { added: ${list(made)} }. ` +
+    `For a rename, use changes: { renamed: { ${quoted(former)}: ${quoted(current)} } }. ` +
+    `If ${quoted(former)} is gone for good, use changes: { removed: [${quoted(former)}] }. ${sameCode}`;
+  return refusal(code, "replay_diverged", message, hint);
+}
+
+/** The function has ended, or wants to repeat a step, with these calls unaccounted for. */
+export function omittedCalls(code: Code, missing: string[], end?: FunctionEnd): SkeinError {
+  const how = !end ? "continues" : "value" in end ? "has returned" : "has thrown";
+  const cause = end && "error" in end ? toTaskError(end.error) : undefined;
+  const error = cause ? `: ${cause.name}: ${cause.message.slice(0, errorCharsMax)}` : ".";
+  const message = `The job has recorded ${names(missing)}, but its replay ${how} without getting there${error}`;
+  const hint =
+    (cause ? "Fix that error. " : "") +
+    `If a deploy has removed ${missing.length > 1 ? "them" : "it"}, declare that in the task's definition with changes: { removed: ${list(missing)} }. ${sameCode}`;
+  return refusal(code, "replay_diverged", message, hint);
+}
+
+export function changedInputs(code: Code, name: string): SkeinError {
+  const message = `The replay gives ${quoted(name)} other inputs than its children received, so their results would not match them.`;
+  const hint = `Read the list in a step. If a deploy has changed only the form of the inputs, and not their number or order, declare that in the task's definition with changes: { inputs: [${quoted(name)}] }.`;
+  return refusal(code, "replay_diverged", message, hint);
+}
+
+export function formerName(code: Code, name: string): SkeinError {
+  const message = `The task calls ${quoted(name)}, which its changes declare as renamed. In this job, that name still belongs to the renamed call.`;
+  return refusal(code, "replay_diverged", message, "Give this call another name.");
+}
+
+const sameCode =
+  "If the code is unchanged, it depends on something other than its input and its outcomes, such as the time. Read that in a step.";
+
+function refusal(
+  { hasStoredCode }: Code,
+  code: "unrecorded_await" | "replay_diverged",
+  message: string,
+  hint: string,
+): SkeinError {
+  const stored =
+    " This job keeps the code that it was submitted with, so cancel it, and submit its remaining work again.";
+  return new SkeinError(code, message, { hint: hasStoredCode ? hint + stored : hint });
+}
+
+function names(all: readonly string[]): string {
+  return listed(all.map(quoted), namesShown);
+}
+
+/** The names of a loop become one pattern. */
+function list(all: readonly string[]): string {
+  const patterns =
+    all.length > namesShown ? all.map((name) => name.replace(/([:/ -]).+$/, "$1*")) : all;
+  return `[${[...new Set(patterns)].slice(0, namesShown).map(quoted).join(", ")}]`;
+}
+
+function quoted(name: string): string {
+  return JSON.stringify(name);
+}
