@@ -456,7 +456,7 @@ export class SkeinError extends Error {
 
   /** A slot, a task's bundle and an installed package each have their own copy of this class. */
   static override [Symbol.hasInstance](value: unknown): boolean {
-    if (Object.prototype.isPrototypeOf.call(this.prototype, value as object)) return true;
+    if (super[Symbol.hasInstance](value)) return true;
     return (
       this === SkeinError &&
       value instanceof Error &&

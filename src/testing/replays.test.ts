@@ -149,26 +149,33 @@ describe("a caught error", () => {
     expect([effects, warnings]).toEqual([["no_funds"], []]);
   });
 
-  test("whose class is lost fails the replay before it takes a second branch", async () => {
-    await expect(ran(branching, { attempts: 1 })).rejects.toMatchObject({
-      code: "replay_diverged",
-      message: expect.stringMatching(/"charge".*"no_funds".*the class CardError/),
-      hint: expect.stringContaining("errors: ["),
-    });
-    expect(effects).toEqual(["no_funds"]);
+  test.each([undefined, []])("has its class in every attempt if errors is %j", async (errors) => {
+    await ran(branching, errors && { errors });
+    expect([effects, warnings]).toEqual([["no_funds"], []]);
   });
 
-  test("whose class is lost fails a replay that throws it again", async () => {
-    const flow = ran(async (ctx) => {
-      await ctx.step("charge", fail(new CardError("declined"))).catch((error: unknown) => {
-        if (!(error instanceof CardError)) throw error;
-      });
+  test("keeps its class through the step around its own", async () => {
+    const { result } = await ran(async (ctx) => {
+      const charge = () => ctx.step("charge", fail(new CardError("declined")));
+      const error = await ctx.step("order", charge).catch((caught: unknown) => caught);
       await ctx.sleep("night", "1d");
+      return error instanceof CardError;
     });
-    await expect(flow).rejects.toMatchObject({ code: "replay_diverged" });
+    expect(result).toBe(true);
   });
 
-  test("whose class is lost does no harm if the branch stays the same", async () => {
+  test("is not taken for a namesake that the first run has ruled out", async () => {
+    const { CardError: Namesake } = { CardError: class extends Error {} };
+    const { result } = await ran(async (ctx) => {
+      const error = await ctx.step("charge", fail(new CardError())).catch((one: unknown) => one);
+      const answers = [error instanceof Namesake, error instanceof CardError];
+      await ctx.sleep("night", "1d");
+      return answers;
+    });
+    expect(result).toEqual([false, true]);
+  });
+
+  test("is an Error in every attempt", async () => {
     const { result } = await ran(async (ctx) => {
       const said = await ctx
         .step("charge", fail(new CardError("declined")))
@@ -177,12 +184,6 @@ describe("a caught error", () => {
       return ctx.step("tell", () => said);
     });
     expect(result).toBe("declined");
-  });
-
-  test("lacks an undeclared class even in the first run, once any are declared", async () => {
-    await ran(branching, { errors: [] });
-    expect(effects).toEqual(["close"]);
-    expect(warnings).toContainEqual(expect.stringMatching(/the class CardError.*"charge"/));
   });
 
   test("of another class causes no warning when it is tested for a declared one", async () => {
@@ -225,8 +226,17 @@ describe("a caught error", () => {
     ["its constructor", new CardError(), (error) => error.constructor.name === "CardError"],
     ["a symbol of its class", new MarkedError(), (error) => mark in error],
     ["a very large one", Object.assign(new CardError(), texts), (one) => one instanceof CardError],
-  ])("takes no second branch if the function tests %s", async (_, thrown, isCard) => {
-    await expect(asking(thrown, isCard)).rejects.toMatchObject({ code: "replay_diverged" });
+  ])("takes the same branch in a replay if the function tests %s", async (_, thrown, isCard) => {
+    await asking(thrown, isCard);
+    expect([effects, warnings]).toEqual([["remind"], []]);
+  });
+
+  test("takes no second branch if the function compares its constructor", async () => {
+    const flow = asking(new CardError(), (error) => error.constructor === CardError);
+    await expect(flow).rejects.toMatchObject({
+      code: "replay_diverged",
+      hint: expect.stringContaining("errors: [CardError]"),
+    });
     expect(effects).toEqual(["remind"]);
   });
 });

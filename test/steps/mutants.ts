@@ -87,9 +87,9 @@ export const stepMutants: readonly Mutant[] = [
   ),
   one(
     "a replayed error has no class",
-    "src/worker/slots/steps/step-errors.ts",
-    "this.#declared ?? []",
-    "[]",
+    "src/worker/slots/steps/error-classes.ts",
+    "const { classes, facts } = ancestry;",
+    "const { classes, facts } = { classes: [], facts: undefined } as Ancestry;",
     4,
   ),
   one(

@@ -9,7 +9,7 @@ afterEach(() => void vi.unstubAllEnvs());
 
 const secret = "invented/key+0123456789";
 const url = `https://api.test/?key=${encodeURIComponent(secret)}`;
-const recorded = (error: unknown) => new StepErrors(undefined, () => {}).thrown("a", error);
+const recorded = (error: unknown) => new StepErrors([]).thrown("a", error);
 
 function failure(): Error {
   vi.stubEnv("SHOP_API_KEY", secret);
@@ -44,21 +44,16 @@ test("truncation leaves no half of a secret", () => {
   expect(texts.filter((text) => text.includes("invented"))).toEqual([]);
 });
 
-test("a replay reads the other fields as before, and reports a read of a masked one", () => {
-  const gaps: string[] = [];
-  const how = { declared: [], onGap: (what: string) => gaps.push(what) };
-  const error: Record<string, unknown> = Object(thrownOfLine(recorded(failure()), how));
-  expect([error["code"], gaps]).toEqual(["E_SHOP", []]);
+test("a replay gets the masked fields, and the others as they were", () => {
+  const error: Record<string, unknown> = Object(
+    thrownOfLine(recorded(failure()), { declared: [] }),
+  );
+  expect(error["code"]).toBe("E_SHOP");
   const masked = "https://api.test/?key=***";
   expect([error["url"], error["tried"], error["message"]]).toEqual([
     masked,
     [masked],
     `GET ${masked}`,
-  ]);
-  expect(gaps).toEqual([
-    "the secret in the field url",
-    "the secret in the field tried",
-    "the complete message",
   ]);
 });
 

@@ -10,7 +10,7 @@ import { StepErrors, thrownOfLine } from "../../src/worker/slots/steps/step-erro
 import { secret } from "./awkward.ts";
 
 const errorWith = (fields: object, message = "no") => Object.assign(new Error(message), fields);
-const recorded = (error: unknown) => new StepErrors(undefined, () => {}).thrown("a", error);
+const recorded = (error: unknown) => new StepErrors([]).thrown("a", error);
 const drizzleError = (query: string) =>
   errorWith({ query, params: [1, secret] }, `Failed query: ${query}\nparams: 1,${secret}`);
 
@@ -53,14 +53,10 @@ test("a replay gets the fields that only resemble secrets", () => {
   expect(thrownOfLine(recorded(errorWith(fields)), { declared: [] })).toMatchObject(fields);
 });
 
-test.each([10, 2_000])("a replay reports a read of a redacted message of %i characters", (size) => {
+test.each([10, 2_000])("a replay gets the redacted message of %i characters", (size) => {
   const query = "q".repeat(size);
-  const gaps: string[] = [];
-  const how = { declared: [], onGap: (what: string) => gaps.push(what) };
-  const error: Error = Object(thrownOfLine(recorded(drizzleError(query)), how));
-  expect(gaps).toEqual([]);
+  const error: Error = Object(thrownOfLine(recorded(drizzleError(query)), { declared: [] }));
   expect(error.message).toBe(`Failed query: ${query}\nparams: [redacted]`);
-  expect(gaps).toEqual(["the complete message"]);
   error.message = "changed";
   expect(error.message).toBe("changed");
 });

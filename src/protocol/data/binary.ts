@@ -23,7 +23,8 @@ export function setBufferFields(fields: PropertyDescriptorMap): void {
 }
 
 export function isBuffer(value: unknown): boolean {
-  return Buffer.isBuffer(value);
+  // Unlike the `instanceof` in `isBuffer`, this does not ask a step's error for a class that a replay cannot know.
+  return ArrayBuffer.isView(value) && Buffer.isBuffer(value);
 }
 
 export function toBase64(value: ArrayBuffer | ArrayBufferView): string {

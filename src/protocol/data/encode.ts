@@ -74,6 +74,8 @@ export function isPlain(value: unknown, findsFunctions = false, depth = 0): bool
 
 function isPlainInside(value: object, findsFunctions: boolean, depth: number): boolean {
   if (depth > depthMax) return false;
+  // A replay is refused if it compares the `constructor` of a step's error, so errors are ruled out first.
+  if ("stack" in value && value instanceof Error) return false;
   if (hasToJson(value)) return value.constructor === Date;
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++)
@@ -155,7 +157,7 @@ class Writer {
     key: string | number,
     step: typeof stepTo,
   ): Container | string | undefined {
-    if (given instanceof JsonNumber) return given.text;
+    if (!(given instanceof Error) && given instanceof JsonNumber) return given.text;
     const converts = hasToJson(given) && !isBuffer(given) && !isMarked(given);
     const value = converts ? converted(given, String(key), this.#options) : given;
     if (this.#options.warnsOfFunctions && this.#outer.size > 0) warnOfFunction(value);

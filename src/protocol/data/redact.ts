@@ -116,7 +116,7 @@ function ownText(owner: object, name: string): string | undefined {
   return typeof value === "string" ? value : undefined;
 }
 
-/** Calls no getter, and does not reach the prototype, which reports lookups on a replayed error. */
+/** Calls no getter, not even an inherited one. */
 function ownValue(owner: object, name: string): unknown {
   return Object.getOwnPropertyDescriptor(owner, name)?.value;
 }

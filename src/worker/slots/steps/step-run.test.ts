@@ -204,18 +204,21 @@ test.each<[string, (run: StepRun) => Promise<unknown>]>([
       return declined(run, "charge").catch((caught: unknown) => caught);
     },
   ],
-])("a lost class takes no second branch across a deploy if it is tested %s", async (_, errorOf) => {
-  const records: StepRecord[] = [];
-  const effects: string[] = [];
-  const flow = async (code: string) => {
-    const { run } = attempt(records, { code });
-    const branch = (await errorOf(run)) instanceof CardError ? "remind" : "close";
-    await run.step(branch, () => effects.push(branch));
-  };
-  await flow("v1");
-  await expect(flow("v2")).rejects.toMatchObject({ code: "replay_diverged" });
-  expect(effects).toEqual(["remind"]);
-});
+])(
+  "an undeclared class takes no second branch across a deploy if it is tested %s",
+  async (_, errorOf) => {
+    const records: StepRecord[] = [];
+    const effects: string[] = [];
+    const flow = async (code: string) => {
+      const { run } = attempt(records, { code });
+      const branch = (await errorOf(run)) instanceof CardError ? "remind" : "close";
+      await run.step(branch, () => effects.push(branch));
+    };
+    await flow("v1");
+    await flow("v2");
+    expect(effects).toEqual(["remind"]);
+  },
+);
 
 describe("a step with once", () => {
   const once = { once: true };
