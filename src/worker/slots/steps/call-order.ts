@@ -19,7 +19,7 @@
 import { nextTick } from "node:process";
 import type { CallFacts, StepRecord } from "../../../protocol/model/steps.ts";
 import { isSameCode } from "./code-digest.ts";
-import type { Gap } from "./step-errors.ts";
+import type { Gap } from "./step-texts.ts";
 import type { CallType, StepLog } from "./step-log.ts";
 
 /** The calls that the function makes without yielding to the event loop. */

@@ -46,12 +46,16 @@ export class CallOutcomes {
     if (request.type === "child") this.#inputs.check(request.invocation);
     if (request.type === "child" && !log.finished(name)) {
       const failure = await this.#collect(call, request.invocation);
-      if (failure !== undefined) return this.#failure(name, failure, n);
+      if (failure !== undefined) return this.#failure(name, failure);
     }
-    const { type, value = "", call: facts } = log.finished(name) ?? {};
+    const {
+      type,
+      value = "",
+      call: facts,
+    } = (log.find("value", name) ? undefined : log.find("error", name)) ?? log.finished(name) ?? {};
     if (facts?.unusable !== undefined) return { value: unusableValue(name, facts.unusable) };
     const json = await jsonOf(host, value);
-    if (type !== "value") return this.#failure(name, json, n);
+    if (type !== "value") return this.#failure(name, json);
     const recorded = json === "" ? undefined : host.decode(json);
     const isSettled = request.type === "child" && request.invocation.isSettled;
     return { value: isSettled ? deliveredOutcomes(recorded) : recorded };
@@ -66,10 +70,10 @@ export class CallOutcomes {
     return [...names].some((one) => log.find("started", one));
   }
 
-  #failure(name: string, line: string, n: number): Outcome {
+  #failure(name: string, line: string): Outcome {
     const { log, errors } = this.#o;
     const isMarked = log.find("error", name) !== undefined;
-    return { errorOf: () => errors.deliver(name, line, { n, isMarked }) };
+    return { errorOf: () => errors.deliver(name, line, { isMarked }) };
   }
 
   /** Records the result of a child that has ended. If that has failed, it returns the error's line instead. */

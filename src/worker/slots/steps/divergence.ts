@@ -1,7 +1,7 @@
 // Reports a replay that takes another path than the first run, and fails it if a partly rebuilt error may be the cause.
 
 import { isInstance } from "../../../lib/untrusted.ts";
-import type { Gap } from "./step-errors.ts";
+import type { Gap } from "./step-texts.ts";
 import type { FunctionEnd } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import type { RunParts } from "./run-parts.ts";
