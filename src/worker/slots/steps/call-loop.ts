@@ -76,7 +76,7 @@ export class CallLoop {
       onError: (error) => status.failInternally(error),
     }));
     const replay = (this.replay = new Replay(host, log, calls));
-    const errors = (this.errors = new StepErrors(host.errors));
+    const errors = (this.errors = new StepErrors(host.errors, (error) => status.refuse(error)));
     const backoffs = (this.backoffs = new StepBackoffs(host, log, calls));
     const recorder = (this.recorder = new StepRecorder({ host, log, calls, errors }));
     const inputs = (this.#inputs = new InvokeInputs(host, log));
