@@ -85,7 +85,7 @@ export function classNamesOf(value: object): string[] {
 function isBuiltIn({ constructor: kind }: object): boolean {
   if (!builtIn.some(({ name }) => name === fieldOf(kind, "name"))) return false;
   const isKnown = builtIn.some((one) => one === kind) || kind.name === "SkeinError";
-  return isKnown || sourceOf(kind).includes("[native code]");
+  return isKnown || !isInstance(kind, Function);
 }
 
 /** What an error inherits from its own classes. The members of built-in classes work on any rebuilt error. */
@@ -135,12 +135,9 @@ function knownAs(name: string | undefined, declared: readonly ErrorClass[]): Err
   return [...new Set([...builtIn, ...declared])].filter((kind) => kind.name === name);
 }
 
-function sourceOf(kind: unknown): string {
-  return orElse(() => Function.prototype.toString.call(kind), "");
-}
-
 function digestOf(kind: unknown): string {
-  return createHash("sha256").update(sourceOf(kind)).digest("base64url").slice(0, 8);
+  const source = orElse(() => Function.prototype.toString.call(kind), "");
+  return createHash("sha256").update(source).digest("base64url").slice(0, 8);
 }
 
 /** Tells a class from its namesakes by its source. Returns undefined if that is the same as theirs, or has changed. */
