@@ -53,7 +53,7 @@ test("the outcomes of jobs that yield to each other still share their messages",
   const now = vi.spyOn(performance, "now").mockReturnValue(1);
   onTestFinished(() => now.mockRestore());
   runner.give({
-    ...{ kind: "give", first: 1, tasks, attempts: tasks, fences: tasks, jobs },
+    ...{ kind: "give", first: 1, tasks, attempts: tasks.map(() => 1), fences: tasks, jobs },
     inputs: Buffer.from('"async"\n'.repeat(200)),
   });
   await rows(200);

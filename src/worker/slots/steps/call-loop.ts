@@ -76,7 +76,10 @@ export class CallLoop {
       onError: (error) => status.failInternally(error),
     }));
     const replay = (this.replay = new Replay(host, log, calls));
-    const errors = (this.errors = new StepErrors(host.errors, (error) => status.refuse(error)));
+    const errors = (this.errors = new StepErrors(host.errors, (error) => {
+      // Listeners look at errors too, once the function has ended.
+      if (!status.end) status.refuse(error);
+    }));
     const backoffs = (this.backoffs = new StepBackoffs(host, log, calls));
     const recorder = (this.recorder = new StepRecorder({ host, log, calls, errors }));
     const inputs = (this.#inputs = new InvokeInputs(host, log));
@@ -312,8 +315,7 @@ export class CallLoop {
   #checkInputsOf({ request }: Call): void {
     if (request.type !== "child" || !this.#inputs.haveChanged(request.invocation)) return;
     const name = this.replay.renames.currentName(request.name);
-    if (!isListed(this.#host.changes?.inputs, name))
-      this.status.refuse(changedInputs(this.#host, name));
+    if (!isListed(this.#host.changes?.inputs, name)) this.status.refuse(changedInputs(name));
   }
 
   #insert(call: Call): void {

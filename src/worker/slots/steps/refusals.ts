@@ -1,11 +1,9 @@
 // The errors that park a job. Each names the cause, and spells out the change that lets the job continue.
 
-import { SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { listed } from "../../../protocol/text.ts";
 import { toTaskError } from "../common/task-errors.ts";
-import type { FunctionEnd, StepHost } from "./step-port.ts";
-
-type Code = Pick<StepHost, "hasStoredCode">;
+import type { FunctionEnd } from "./step-port.ts";
 
 const namesShown = 5;
 const errorCharsMax = 300;
@@ -18,7 +16,7 @@ export interface ForeignAwait {
   readonly hasHistory: boolean;
 }
 
-export function foreignAwait(code: Code, { call, after, hasHistory }: ForeignAwait): SkeinError {
+export function foreignAwait({ call, after, hasHistory }: ForeignAwait): SkeinError {
   const where = after ? `between ${quoted(after)} and` : "before";
   const message = `The workflow awaited I/O or a timer outside a step, ${where} ${quoted(call)}. A replay could take another path from there.`;
   const declare = hasHistory ? `, and declare it with changes: { added: ["load"] }` : "";
@@ -26,32 +24,27 @@ export function foreignAwait(code: Code, { call, after, hasHistory }: ForeignAwa
     `Move that await into a step, as in await ctx.step("load", () => db.order(id))${declare}. ` +
     "For a secret, a connection or an import, use await ctx.unrecorded(() => …). " +
     "For a timer, use ctx.sleep. A limiter that several jobs share belongs inside the step.";
-  return refusal(code, "unrecorded_await", message, hint);
+  return refusal("unrecorded_await", message, hint);
 }
 
-export function insideUnrecorded(code: Code, name: string): SkeinError {
+export function insideUnrecorded(name: string): SkeinError {
   const message = `The function of ctx.unrecorded uses ${quoted(name)}, whose outcome cannot arrive before that function has ended.`;
-  return refusal(
-    code,
-    "unrecorded_await",
-    message,
-    "Make and await that call outside ctx.unrecorded.",
-  );
+  return refusal("unrecorded_await", message, "Make and await that call outside ctx.unrecorded.");
 }
 
 /** `missing` are recorded calls that the replay has not made, and `made` are the new calls in their place. */
-export function otherCalls(code: Code, missing: string[], made: string[]): SkeinError {
+export function otherCalls(missing: string[], made: string[]): SkeinError {
   const [former = "", current = ""] = [missing[0], made[0]];
   const message = `The job has recorded ${quoted(former)}, but its replay calls ${names(made)} instead.`;
   const hint =
     `If a deploy has inserted ${made.length > 1 ? "them" : "it"}, declare that in the task's definition with changes: { added: ${list(made)} }. ` +
     `For a rename, use changes: { renamed: { ${quoted(former)}: ${quoted(current)} } }. ` +
     `If ${quoted(former)} is gone for good, use changes: { removed: [${quoted(former)}] }. ${sameCode}`;
-  return refusal(code, "replay_diverged", message, hint);
+  return refusal("replay_diverged", message, hint);
 }
 
 /** The function has ended, or wants to repeat a step, with these calls unaccounted for. */
-export function omittedCalls(code: Code, missing: string[], end?: FunctionEnd): SkeinError {
+export function omittedCalls(missing: string[], end?: FunctionEnd): SkeinError {
   const how = !end ? "continues" : "value" in end ? "has returned" : "has thrown";
   const cause = end && "error" in end ? toTaskError(end.error) : undefined;
   const error = cause ? `: ${cause.name}: ${cause.message.slice(0, errorCharsMax)}` : ".";
@@ -59,32 +52,32 @@ export function omittedCalls(code: Code, missing: string[], end?: FunctionEnd): 
   const hint =
     (cause ? "Fix that error. " : "") +
     `If a deploy has removed ${missing.length > 1 ? "them" : "it"}, declare that in the task's definition with changes: { removed: ${list(missing)} }. ${sameCode}`;
-  return refusal(code, "replay_diverged", message, hint);
+  return refusal("replay_diverged", message, hint);
 }
 
-export function changedInputs(code: Code, name: string): SkeinError {
+export function changedInputs(name: string): SkeinError {
   const message = `The replay gives ${quoted(name)} other inputs than its children received, so their results would not match them.`;
   const hint = `Read the list in a step. If a deploy has changed only the form of the inputs, and not their number or order, declare that in the task's definition with changes: { inputs: [${quoted(name)}] }.`;
-  return refusal(code, "replay_diverged", message, hint);
+  return refusal("replay_diverged", message, hint);
 }
 
-export function formerName(code: Code, name: string): SkeinError {
+export function formerName(name: string): SkeinError {
   const message = `The task calls ${quoted(name)}, which its changes declare as renamed. In this job, that name still belongs to the renamed call.`;
-  return refusal(code, "replay_diverged", message, "Give this call another name.");
+  return refusal("replay_diverged", message, "Give this call another name.");
 }
 
 const sameCode =
   "If the code is unchanged, it depends on something other than its input and its outcomes, such as the time. Read that in a step.";
 
-function refusal(
-  { hasStoredCode }: Code,
-  code: "unrecorded_await" | "replay_diverged",
-  message: string,
-  hint: string,
-): SkeinError {
-  const stored =
-    " This job keeps the code that it was submitted with, so cancel it, and submit its remaining work again.";
-  return new SkeinError(code, message, { hint: hasStoredCode ? hint + stored : hint });
+/** No deploy can follow the hint, if the job has a bundle. */
+export function forStoredCode({ code, message, hint }: SkeinError): SkeinError {
+  const remedy =
+    "This job keeps the code that it was submitted with, so cancel it, and submit its remaining work again.";
+  return refusal(code, message, `${hint} ${remedy}`);
+}
+
+function refusal(code: ErrorCode, message: string, hint: string): SkeinError {
+  return new SkeinError(code, message, { hint });
 }
 
 function names(all: readonly string[]): string {

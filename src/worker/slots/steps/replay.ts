@@ -117,8 +117,8 @@ export class Replay {
     const made = fresh.map(({ name }) => this.renames.currentName(name));
     const error =
       made.length > 0 && !end
-        ? refusals.otherCalls(this.#host, missing, made)
-        : refusals.omittedCalls(this.#host, missing, end);
+        ? refusals.otherCalls(missing, made)
+        : refusals.omittedCalls(missing, end);
     return { kind: "refuse", error };
   }
 

@@ -85,18 +85,18 @@ test("a short sleep ends in its attempt, whose timeouts then start again", async
   const { run, happen, leader, requests } = attempt();
   leader.mayLinger = true;
   const slept = run.wait("sleep", "s", 10);
-  await happen({ type: "over", name: "s", value: "sleep" });
-  await slept;
+  await Promise.all([slept, happen({ type: "over", name: "s", value: "sleep" })]);
   expect([run.isHalted, leader.restarts, requests.at(-1)?.mayLinger]).toEqual([false, 1, true]);
 });
 
 test("a short sleep is suspended as soon as its place is awaited, and handed over in a drain", async () => {
   const [awaited, drained] = [attempt(), attempt()];
-  for (const { run, leader, requests } of [awaited, drained]) {
+  for (const { run, leader } of [awaited, drained]) {
     leader.mayLinger = true;
     void run.wait("sleep", "s", 4_000);
-    await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
   }
+  for (const { requests } of [awaited, drained])
+    await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
   awaited.leader.mayLinger = undefined;
   await awaited.happen();
   drained.run.setDraining(true);
