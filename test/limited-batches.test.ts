@@ -2,22 +2,25 @@
 
 import { setImmediate } from "node:timers/promises";
 import pLimit from "p-limit";
-import { beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { recordsForRetry } from "../src/core/steps/copy.ts";
+import { rewind } from "../src/core/steps/rewind.ts";
 import type { StepRecord } from "../src/protocol/model/steps.ts";
-import { entryPoint } from "../src/worker/slots/steps/call-sites.ts";
+import { Bursts } from "../src/worker/slots/steps/bursts.ts";
 import { stepCallsOf, type SlotStepCalls } from "../src/worker/slots/steps/step-calls.ts";
 import type { StepPort } from "../src/worker/slots/steps/step-port.ts";
 import { StepRun } from "../src/worker/slots/steps/step-run.ts";
 
 type Flow = (
-  ctx: Pick<SlotStepCalls, "step">,
+  ctx: Pick<SlotStepCalls, "step" | "unrecorded">,
   effect: (name: string) => () => void,
 ) => Promise<unknown>;
 type Branch = () => Promise<unknown>;
 type Limiter = (size: number) => (branch: Branch) => Promise<unknown>;
 
-function runOn(records: StepRecord[], problems: string[]): StepRun {
+function runOn(records: StepRecord[]): StepRun {
+  const bursts = new Bursts();
+  bursts.open();
   const port: StepPort = {
     async exchange({ add = [], after }) {
       records.push(...add.map((ask) => ({ value: "", ...ask })));
@@ -31,23 +34,41 @@ function runOn(records: StepRecord[], problems: string[]): StepRun {
   const codec = { encode: JSON.stringify, decode: JSON.parse, code: "v1" };
   const tries = { finalErrors: [], attemptsMax: 1, isLast: () => true };
   const times = { quietMs: 60_000, overdueMs: 1, lingerMs: () => 60_000 };
-  const warn = (text: string) => void problems.push(text);
-  const hooks = { onProgress() {}, warn, onLate() {}, onFail() {}, onHalt() {} };
-  return new StepRun({ port, ...codec, ...tries, ...times, ...hooks });
+  const hooks = { onProgress() {}, warn() {}, onLate() {}, onFail() {}, onHalt() {} };
+  return new StepRun({
+    port,
+    bursts,
+    hasHistory: records.length > 0,
+    ...codec,
+    ...tries,
+    ...times,
+    ...hooks,
+  });
+}
+
+/** As `skein job retry --from STEP --later keep` does, for the first step that has failed. */
+function fromFirstFailure(records: StepRecord[]): StepRecord[] {
+  const from = records.find(({ type }) => type === "exhausted")?.name ?? "";
+  const rewound = rewind(records, { from, later: "keep" });
+  return rewound.ok ? rewound.records : records;
 }
 
 /** Runs the flow while the effects that match `down` fail, and then retries it. */
-async function recovered(flow: Flow, down = /^ship/, problems: string[] = []) {
+async function recovered(
+  flow: Flow,
+  down = /^ship/,
+  retry: typeof fromFirstFailure = recordsForRetry,
+) {
   const effects: string[] = [];
   const ends: string[] = [];
   let records: StepRecord[] = [];
   for (const isDown of [true, false]) {
-    const run = runOn((records = recordsForRetry(records)), problems);
+    const run = runOn((records = retry(records)));
     const effect = (name: string) => () => {
       if (isDown && down.test(name)) throw new Error("503");
       effects.push(name);
     };
-    const ending = flow({ step: entryPoint(stepCallsOf(run).step) }, effect).then(
+    const ending = flow(stepCallsOf(run), effect).then(
       (value) => run.finish({ value }),
       (error: unknown) => run.finish({ error }),
     );
@@ -108,7 +129,7 @@ describe.each(Object.entries(limiters))("under %s", (_, limiter) => {
     [/ship/, /tax/, /ship[24]/].map((down) => ({ size, down })),
   );
   test.each(cases)(
-    "of size $size, a retry finishes a batch in which $down failed",
+    "of size $size, a retry from the failed step finishes a batch in which $down failed",
     async ({ size, down }) => {
       const batch: Flow = async (ctx, effect) => {
         const limit = limiter(size);
@@ -121,7 +142,7 @@ describe.each(Object.entries(limiters))("under %s", (_, limiter) => {
         });
       };
       const effects = ids.flatMap((id) => [`tax${id}`, `ship${id}`]).toSorted();
-      expect(await recovered(batch, down)).toEqual({ end: "fulfilled", effects });
+      expect(await recovered(batch, down, fromFirstFailure)).toEqual({ end: "fulfilled", effects });
     },
   );
 
@@ -155,7 +176,7 @@ test.each(["is awaited", "is not awaited", "follows a read"])(
       try {
         await Promise.all([traced("ship1"), traced("ship2")]);
       } catch (error) {
-        if (how === "follows a read") await setImmediate();
+        if (how === "follows a read") await ctx.unrecorded(() => setImmediate());
         const refund = traced("refund");
         if (how !== "is not awaited") await refund;
         throw error;
@@ -178,8 +199,7 @@ test("a refund that looks like another branch still makes the error final", asyn
   expect(await recovered(order)).toEqual({ end: "rejected", effects: ["refund"] });
 });
 
-// A known fault.
-describe("a refund that is mistaken for another branch", () => {
+test("a refund through the same limiter runs, although it is not awaited", async () => {
   const order: Flow = async (ctx, effect) => {
     const limit = pLimit(1);
     const step = (name: string) => limit(() => ctx.step(name, effect(name)));
@@ -187,25 +207,11 @@ describe("a refund that is mistaken for another branch", () => {
     shipping.catch(() => step("refund")).catch(() => {});
     await shipping.finally(() => {}).finally(() => {});
   };
-  const problems: string[] = [];
-  let effects: string[] = [];
-
-  beforeAll(async () => {
-    ({ effects } = await recovered(order, /ship/, problems));
-  });
-
-  test("is reported as a problem, and does not run", () => {
-    expect(problems).toEqual([expect.stringContaining('"refund" did not begin')]);
-    expect(effects).not.toContain("refund");
-  });
-
-  test.fails("runs like any other compensation", () => {
-    expect(effects).toEqual(["refund"]);
-  });
+  expect(await recovered(order)).toEqual({ end: "rejected", effects: ["refund"] });
 });
 
 test.each([/tax70/, /ship70/])(
-  "a retry finishes a long serial batch in which %s failed",
+  "a retry from the failed step finishes a long serial batch in which %s failed",
   async (down) => {
     const batch: Flow = (ctx, effect) => {
       const limit = pLimit(1);
@@ -215,7 +221,7 @@ test.each([/tax70/, /ship70/])(
       };
       return Promise.all(Array.from({ length: 80 }, (_, id) => limit(branch, id)));
     };
-    expect(await recovered(batch, down)).toMatchObject({
+    expect(await recovered(batch, down, fromFirstFailure)).toMatchObject({
       end: "fulfilled",
       effects: { length: 160 },
     });

@@ -1,7 +1,8 @@
 // Finds out for `runTask` whether a suspended function is still in a read. A cluster can wait a minute for a late
 // call, but a test must continue at once if the function only awaits its wait.
 
-import { setImmediate, setTimeout } from "node:timers/promises";
+import { setTimeout } from "node:timers/promises";
+import { filterRejections } from "../lib/filter-rejections.ts";
 import {
   takeForAbortedRead,
   type AbandonedFunction,
@@ -28,7 +29,7 @@ export async function lateCallOf(
   abandoned: AbandonedFunction,
   before: readonly string[],
 ): Promise<string | undefined> {
-  await catchAbortedReads();
+  await filterRejections(isAbortedRead);
   for (let waitMs = pollMs, left = quietMs; left > 0; left -= waitMs, waitMs *= 2) {
     if (abandoned.late !== undefined || !mayBeReading(before)) break;
     // A collection takes milliseconds, so it comes second.
@@ -39,29 +40,14 @@ export async function lateCallOf(
   return abandoned.late;
 }
 
-let catching: Promise<void> | undefined;
-
 /**
  * The suspension has just aborted `ctx.signal`, so a read in a branch that nobody awaits yet is about to reject. A slot
- * takes that for a late call. The test runner would fail the test, so for one turn it gets only other rejections.
+ * takes that for a late call. The test runner would fail the test.
  */
-function catchAbortedReads(): Promise<void> {
-  if (catching) return catching.then(() => setImmediate());
-  const others = process.listeners("unhandledRejection");
-  process.removeAllListeners("unhandledRejection");
-  const filter = (error: unknown, promise: Promise<unknown>) => {
-    const suspension = suspensionBehind(error);
-    if (suspension) return suspension.wasUncaught();
-    if (takeForAbortedRead(error)) return;
-    if (others.length === 0) throw error;
-    for (const listener of others) listener(error, promise);
-  };
-  process.on("unhandledRejection", filter);
-  return (catching = setImmediate().then(() => {
-    catching = undefined;
-    process.off("unhandledRejection", filter);
-    for (const listener of others) process.on("unhandledRejection", listener);
-  }));
+function isAbortedRead(error: unknown): boolean {
+  const suspension = suspensionBehind(error);
+  suspension?.wasUncaught();
+  return suspension !== undefined || takeForAbortedRead(error);
 }
 
 function mayBeReading(before: readonly string[]): boolean {

@@ -1,4 +1,4 @@
-// What a replay shows the function, seen through `runTask`: reads beside waits, errors, tries and values.
+// What a replay shows the function, seen through `runTask`: errors, tries and values.
 
 import { setTimeout as pause } from "node:timers/promises";
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -39,61 +39,12 @@ beforeEach(() => {
   onTestFinished(() => spy.mockRestore());
 });
 
-describe("a read beside an open wait", () => {
-  test.each([false, true])(
-    "reaches its step before the wait times out (signal: %s)",
-    async (isSignalled) => {
-      const { result, elapsedMs } = await ran((ctx) => {
-        const read = pause(20, null, isSignalled ? { signal: ctx.signal } : {});
-        const written = read.then(() => ctx.step("write", () => "written"));
-        return Promise.race([ctx.waitFor("stop", { timeout: "3d" }), written]);
-      });
-      expect([result, elapsedMs]).toEqual(["written", 0]);
-    },
-  );
-
-  test("is noticed when an unrelated timer has just ended", async () => {
-    const unrelated = setTimeout(() => {}, 60_000);
-    const { result } = await ran((ctx) => {
-      clearTimeout(unrelated);
-      const written = pause(200).then(() => ctx.step("write", () => "written"));
-      return Promise.race([ctx.waitFor("stop", { timeout: "3d" }), written]);
-    });
-    expect(result).toBe("written");
+test("a read beside an open wait may end the function before that wait does", async () => {
+  const { elapsedMs } = await ran(async (ctx) => {
+    void ctx.waitFor("stop", { timeout: "3d" });
+    await pause(20);
   });
-
-  test("that the signal ends in a side branch is no unhandled rejection", async () => {
-    const { result } = await ran(async (ctx) => {
-      const read = pause(20, null, { signal: ctx.signal });
-      const asked = read.then(() => ctx.step("ask", effect("ask")));
-      await ctx.waitFor("approved", { timeout: "3d" });
-      effects.push("timed out");
-      return asked;
-    });
-    expect([result, effects]).toEqual([null, ["ask", "timed out"]]);
-  });
-
-  test("may end the function without another call", async () => {
-    const { elapsedMs } = await ran(async (ctx) => {
-      void ctx.waitFor("stop", { timeout: "3d" });
-      await pause(20);
-    });
-    expect(elapsedMs).toBe(0);
-  });
-
-  test("does not change the winner of a race when it is slower in a replay", async () => {
-    const { result } = await ran(async (ctx) => {
-      const racer = (name: string, ms: number) => pause(ms).then(() => ctx.step(name, () => name));
-      const isFirst = ctx.attempt === 1;
-      const racers = [racer("a", isFirst ? 1 : 30), racer("b", isFirst ? 30 : 1)];
-      const winner = await Promise.race(racers);
-      await ctx.step(`after ${winner}`, effect(winner));
-      await Promise.all(racers);
-      await ctx.sleep("night", "1d");
-      return winner;
-    });
-    expect([result, effects]).toEqual(["a", ["a"]]);
-  });
+  expect(elapsedMs).toBe(0);
 });
 
 describe("a caught error", () => {
@@ -278,7 +229,8 @@ describe("the tries of a step", () => {
     const flow = ran(
       (ctx) =>
         Promise.all([
-          ctx.step(`beside ${ctx.attempt}`, () => pause(1)),
+          ctx.step("beside 1", () => pause(1)),
+          ctx.attempt > 1 && ctx.step("beside 2", () => pause(1)),
           ctx.step("ship", () =>
             pause(0)
               .then(effect("ship"))
@@ -293,11 +245,10 @@ describe("the tries of a step", () => {
 
   test("continue in the next attempt if a loop catches every error", async () => {
     const poll = () => (effects.push("poll") === 1 ? Promise.reject(new Error("503")) : "ready");
-    let rounds = 0;
     const flow = ran(
       async (ctx) => {
-        while (++rounds < 10_000) {
-          const state = await ctx.step(`poll ${ctx.attempt} ${rounds}`, poll).catch(() => "down");
+        for (let rounds = 1; rounds < 10_000; rounds++) {
+          const state = await ctx.step(`poll ${rounds}`, poll).catch(() => "down");
           if (state === "ready") break;
         }
       },
@@ -403,54 +354,6 @@ test.each([
     { events },
   );
   expect(result).toEqual([value, value]);
-});
-
-describe("a race of two events, of which the second in the array came first,", () => {
-  const options = { events: { yes: "yes", no: "no" }, eventDelays: { no: "1h", yes: "2h" } };
-  const winnerIf = async (readsFirst: boolean) => {
-    const { result } = await ran(async (ctx) => {
-      const waits = ["yes", "no"].map((name) => ctx.waitFor(name, { timeout: "3d" }));
-      const early = readsFirst ? undefined : Promise.race(waits);
-      await pause(20);
-      const winner = await (early ?? Promise.race(waits));
-      await Promise.all(waits);
-      return winner;
-    }, options);
-    return result;
-  };
-
-  test("keeps its winner if it begins before a read", async () => {
-    expect(await winnerIf(false)).toBe("no");
-  });
-
-  // A known fault.
-  test("goes by the array if it begins after a read", async () => {
-    expect(await winnerIf(true)).toBe("yes");
-  });
-
-  test.fails("keeps its winner if it begins after a read", async () => {
-    expect(await winnerIf(true)).toBe("no");
-  });
-});
-
-describe("a function that breaks the rules is warned", () => {
-  test("when it takes another branch", async () => {
-    await ran(async (ctx) => {
-      await ctx.step(`try ${ctx.attempt}`, () => {});
-      await ctx.sleep("night", "1d");
-    });
-    expect(warnings).toEqual([expect.stringMatching(/"try 1".*into a step/)]);
-  });
-
-  test("when it returns before the steps that it has made", async () => {
-    await ran(async (ctx) => {
-      await ctx.step("first", () => {});
-      if (effects.length > 0) return;
-      await ctx.step("charge", effect("charge"));
-      await ctx.sleep("night", "1d");
-    });
-    expect(warnings).toEqual([expect.stringContaining('"charge"')]);
-  });
 });
 
 test.each([CardError, [new CardError()], [class Twin {}, class Twin {}]])(

@@ -98,17 +98,14 @@ test("a race keeps its winner in later attempts", async () => {
   expect(winners).toEqual(["fast", "fast", "fast"]);
 });
 
-test("a replay finds its steps by name, and warns of one that it has not reached", async () => {
-  using warn = vi.spyOn(console, "error").mockReturnValue();
+test("a replay finds its steps by name, and passes one that is gone", async () => {
   const { result } = await ran(async (ctx) => {
-    const added = ctx.attempt > 1 && (await ctx.step("added", () => "new"));
     if (ctx.attempt === 1) await ctx.step("removed", () => 0);
     const kept = await ctx.step("kept", () => ctx.attempt);
     await ctx.sleep("s", "1h");
-    return [added, kept];
+    return kept;
   });
-  expect(result).toEqual(["new", 1]);
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining('called "removed"'));
+  expect(result).toBe(1);
 });
 
 describe("the error of a step", () => {

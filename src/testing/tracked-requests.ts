@@ -1,11 +1,24 @@
 // The members of `runTask`'s context that a workflow may await between its steps, as it may those of a slot.
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { TaskContext } from "../sdk/index.ts";
 import { SlotGang } from "../worker/slots/gang/gang.ts";
 import type { Bursts } from "../worker/slots/steps/bursts.ts";
 import type { StepRun } from "../worker/slots/steps/step-run.ts";
 
 type Requests = Pick<TaskContext<unknown>, "put" | "kept" | "checkpoint" | "lastCheckpoint">;
+
+/** A file outlives its attempt, so its reads find the current one here. */
+const attempts = new AsyncLocalStorage<Bursts>();
+
+export function startFunction<T>(bursts: Bursts, start: () => T): T {
+  bursts.open();
+  return attempts.run(bursts, start);
+}
+
+export function trackRead<T>(read: Promise<T>): Promise<T> {
+  return attempts.getStore()?.track(read) ?? read;
+}
 
 export function trackedRequests(
   base: TaskContext<unknown>,

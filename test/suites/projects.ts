@@ -54,7 +54,7 @@ const patterns = {
   /** The gate: components that start a process. */
   components: [
     "src/sdk/bundling/bundle.test.ts",
-    "src/testing/{cluster,run-task}.test.ts",
+    "src/testing/{cluster,deploys,foreign-awaits,run-task}.test.ts",
     "src/worker/slots/{app-slot,command-slot}.test.ts",
     "src/cli/{completion/completion,daemon/footprint,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
     "src/files/save.test.ts",

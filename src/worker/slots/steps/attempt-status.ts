@@ -1,5 +1,6 @@
 // How far an attempt is on its way to an end. Nothing here is ever reverted.
 
+import { filterRejections } from "../../../lib/filter-rejections.ts";
 import { isInstance } from "../../../lib/untrusted.ts";
 import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import type { Call } from "./step-call.ts";
@@ -80,6 +81,15 @@ export class AttemptStatus {
   refuse(error: SkeinError): void {
     if (!this.#failure && !this.#isOver) this.#refusal = error;
     this.fail(error);
+  }
+
+  /**
+   * Call this when a call is rejected with the failure. A branch may not be awaited yet, and a refusal must not end
+   * the process through it: a bad deploy would otherwise crash its workers until its jobs have failed as poison.
+   */
+  excuseRejections(): void {
+    const refusal = this.#refusal;
+    if (refusal) void filterRejections((error) => error === refusal);
   }
 
   abort(error: unknown): void {

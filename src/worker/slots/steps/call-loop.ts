@@ -420,6 +420,7 @@ export class CallLoop {
 
   #reject({ parent, reject }: Pick<Call, "parent" | "reject">): void {
     if (parent && this.status.isStopped) parent.hasSeenAbort = true;
+    this.status.excuseRejections();
     reject(this.status.failure?.error);
   }
 
