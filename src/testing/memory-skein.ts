@@ -11,6 +11,7 @@ import type { JobToEnqueue } from "../client/named/types.ts";
 import { checkInputSize } from "../protocol/apps/input-size.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { Skein } from "../sdk/index.ts";
+import type { TaskProducer } from "../worker/slots/calls/task-producer.ts";
 
 const inMemory = new WeakSet<Skein>();
 
@@ -64,7 +65,7 @@ function noCluster(act: string): SkeinError {
 const running = new AsyncLocalStorage<SlotMark | undefined>();
 
 /** A producer and `connect()` find their attempt by the mark of a slot. Only the code that `act` runs sees this one. */
-export function asInSlot<T>(skein: Skein, act: () => T): T {
+export function asInSlot<T>(skein: Skein, producer: TaskProducer, act: () => T): T {
   if (!Object.hasOwn(Object.getOwnPropertyDescriptor(globalThis, slotKey) ?? {}, "get")) {
     let outside: unknown = skeinSlot();
     Object.defineProperty(globalThis, slotKey, {
@@ -75,13 +76,13 @@ export function asInSlot<T>(skein: Skein, act: () => T): T {
       },
     });
   }
-  const [sink, connection] = [unclosable(namedCallsOf(skein)), unclosable(skein)];
+  const [sink, connection] = [producer.once(unclosable(namedCallsOf(skein))), unclosable(skein)];
   const calls = { sink, isOffline: inMemory.has(skein), connect: async () => connection };
   return running.run({ loading: false, isApp: true, ...calls }, act);
 }
 
 /** As in a slot, closing does nothing. The connection may be the test's own. */
-function unclosable(skein: object): object {
+function unclosable<Connection extends object>(skein: Connection): Connection {
   const get = (_: object, name: string | symbol): unknown => {
     if (name === "close" || name === Symbol.asyncDispose) return async () => {};
     const member: unknown = Reflect.get(skein, name);
@@ -90,5 +91,6 @@ function unclosable(skein: object): object {
     return (...given: unknown[]) =>
       running.run(undefined, (): unknown => member.apply(skein, given));
   };
-  return new Proxy({}, { get });
+  // Every member is passed on.
+  return new Proxy({}, { get }) as Connection;
 }

@@ -57,7 +57,7 @@ export const layers: Readonly<Record<string, Layer>> = {
 };
 
 /** A task's `ctx.skein` is the SDK. No other file of a slot may import it. */
-const slotSkein = "src/worker/slots/child/slot-skein.ts";
+const slotSdk = "src/worker/slots/calls/slot-sdk.ts";
 
 /** `skein/worker` is also an entry point for applications, with `defineTask` and a producer. */
 const hosted = { folder: "src/worker/hosted/", layers: ["sdk", "client", "link", "producer"] };
@@ -141,7 +141,7 @@ function relativeBreach(path: string, name: string, one: Import): string | undef
     return `${moduleOf(path)} may import nothing but ${words.join(", ")}, not ${target}.`;
   }
   if (other === name) return undefined;
-  if (path === slotSkein && (other === "sdk" || other === "client")) return undefined;
+  if (path === slotSdk && (other === "sdk" || other === "client")) return undefined;
   if (path.startsWith(hosted.folder) && hosted.layers.includes(other)) return undefined;
   if (!layers[name]?.layers.includes(other)) return `${name} may not import ${other} (${target}).`;
   return name === "core" ? coreBreach(target, one) : undefined;

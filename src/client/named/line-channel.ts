@@ -34,7 +34,7 @@ interface Runtime {
 }
 
 /** A runtime without Node's modules has no channels, and runs no attempts either. */
-const channels = (globalThis as unknown as Runtime).process?.getBuiltinModule?.(
+export const channels = (globalThis as unknown as Runtime).process?.getBuiltinModule?.(
   "diagnostics_channel",
 );
 

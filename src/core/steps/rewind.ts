@@ -1,6 +1,11 @@
 // Discards a call and what followed it, so that a retry runs them again (Q15).
 
-import { begunIn, type StepRecord, type StepType } from "../../protocol/model/steps.ts";
+import {
+  begunIn,
+  receiptsName,
+  type StepRecord,
+  type StepType,
+} from "../../protocol/model/steps.ts";
 import { listed, nearest } from "../../protocol/text.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import { recordsForRetry, rewritten, unordered } from "./copy.ts";
@@ -65,7 +70,10 @@ export function rewind(
 
 function checkName(all: readonly StepRecord[], from: string): Refusal | undefined {
   const calls = all.filter(
-    ({ type, call }) => !["defaults", "reset", "woken", "withheld"].includes(type) && !call?.submit,
+    ({ type, name, call }) =>
+      !["defaults", "reset", "woken", "withheld"].includes(type) &&
+      !call?.submit &&
+      name !== receiptsName,
   );
   const names = [...new Set(calls.map(({ name }) => name))];
   if (names.includes(from)) return undefined;

@@ -78,6 +78,12 @@ export const flowLimits = {
    */
   stepBytesMax: 4 * mib,
   /**
+   * Maximum size of the recorded answers to one task's enqueues, which is enough for about 15,000 jobs. It counts toward
+   * `stepBytesMax`.
+   * @reached A repeat of any further enqueue is recognized only while its job is retained.
+   */
+  receiptBytesMax: 512 * kib,
+  /**
    * Number of consecutive failures whose tries an undo with unlimited attempts records among its steps. Every attempt
    * reads those records, and they count toward `stepBytesMax`.
    * @reached The undo is still retried. Further errors are listed only with its attempts.

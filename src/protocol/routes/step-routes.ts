@@ -73,14 +73,6 @@ const askSchema = z.union([
   }),
 ]);
 
-const mismatchSchema = z.object({
-  kind: z.enum(["replaced", "stale"]),
-  earlier: z.string(),
-  later: z.string(),
-  task: z.string().optional(),
-  step: z.string().optional(),
-});
-
 const recordSchema = z.object({
   type: z.enum(stepTypes),
   name: z.string(),
@@ -139,14 +131,8 @@ export const stepRoutes = {
       add: z.array(askSchema).max(limits.stepsMax).default([]),
       /** It is ignored here, but a master of 0.11.0 withholds the newer types of records without it. */
       version: z.literal(2).optional(),
-      /** The attempt is ending. Without `add`, the request then returns `mismatches` instead of records. */
-      review: z
-        .strictObject({
-          isLast: z.boolean(),
-          finishedSteps: z.array(name).max(limits.stepsMax),
-          submitsBeforeResume: z.int().min(0).optional(),
-        })
-        .optional(),
+      /** A worker of 0.11.0 sends it when an attempt ends, and needs no records then. */
+      review: z.looseObject({}).optional(),
       /** The last response had `mayLinger`. The request then also ends when that no longer holds. */
       mayLinger: z.literal(true).optional(),
     }),
@@ -157,8 +143,6 @@ export const stepRoutes = {
       holdsUp: z.boolean(),
       /** A sleep ends soon and nothing waits for the attempt's place or key, so it need not suspend. */
       mayLinger: z.literal(true).optional(),
-      /** Examples of submits that have probably got the wrong child. */
-      mismatches: z.array(mismatchSchema).optional(),
       /** Says why the journal is full or failing. The attempt should begin no step meanwhile. */
       blocked: z.string().optional(),
     }),

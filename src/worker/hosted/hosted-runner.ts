@@ -7,11 +7,8 @@ import type { DatabaseBinding } from "../../lib/tls/dialer.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { beatWhileInspected, type InspectorBeats } from "../slots/child/inspector-beats.ts";
-import {
-  type AttemptWatcher,
-  type RunnerAttempt,
-  serveProducers,
-} from "../slots/child/slot-attempt.ts";
+import { type AttemptWatcher, type RunnerAttempt } from "../slots/child/slot-attempt.ts";
+import { serveProducers } from "../slots/child/slot-producers.ts";
 import { SlotOutbox } from "../slots/child/slot-outbox.ts";
 import type { SlotScope } from "../slots/child/slot-scope.ts";
 import { SharedRunner } from "../slots/child/slot-sharing.ts";

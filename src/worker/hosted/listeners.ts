@@ -2,6 +2,7 @@
 
 import { asError } from "../../lib/as-error.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { asCodeOf } from "../slots/calls/task-code.ts";
 import { toTaskError } from "../slots/common/task-errors.ts";
 import { ProblemPrinter } from "./problem-printer.ts";
 import type { WorkerEvents, WorkerListener, WorkerProblem } from "./types.ts";
@@ -47,7 +48,7 @@ export class Listeners {
   emit<Key extends Name>(name: Key, event: WorkerEvents[Key]): void {
     if (isProblem(event) && !this.has(name)) this.#printer.print(event);
     for (const listener of this.#all[name]) {
-      const call = async () => listener(event);
+      const call = async () => asCodeOf(undefined, () => listener(event));
       call().catch((thrown: unknown) => this.#failed(name, event, asError(thrown)));
     }
   }

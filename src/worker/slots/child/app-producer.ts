@@ -11,7 +11,8 @@ import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import { type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
-import { type NamedCalls, namedCallsOf, namedStandIn, openForApp } from "./slot-skein.ts";
+import { namedStandIn } from "../calls/named-stand-ins.ts";
+import { load, type NamedCalls, namedCallsOf, type Skein } from "../calls/slot-sdk.ts";
 import { checkList } from "../../../protocol/data/plain-json.ts";
 
 interface ProducerHost extends AttemptHost {
@@ -135,6 +136,11 @@ export class AppProducer {
       this.#asking = undefined;
     }));
   }
+}
+
+/** Returns a connection of an app that belongs to no attempt. Without `token`, it uses the app's pass. */
+async function openForApp(pass: AttemptPass, token: Token): Promise<Skein> {
+  return (await load.appClient()).openForApp(pass, token);
 }
 
 function withId<Job extends JobOptions>(job: Job): Job {

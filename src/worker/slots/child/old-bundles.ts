@@ -10,12 +10,13 @@ import { sendNamed, skeinCurrent } from "../../../protocol/data/slot-mark.ts";
 import { begunIn, type StepRecord } from "../../../protocol/model/steps.ts";
 import { eitherName, withOlderNames } from "../../../protocol/policy/older-names.ts";
 import {
+  callsInTask,
   enqueueSql,
   type HasNamedCalls,
   namedCalls,
   namedQueue,
   selectedJobs,
-} from "./slot-skein.ts";
+} from "../calls/slot-sdk.ts";
 
 type Method = (...values: unknown[]) => unknown;
 
@@ -76,7 +77,7 @@ function withOldCalls(skein: HasNamedCalls): object {
 }
 
 function oldCallsOf(skein: HasNamedCalls): object {
-  const named = (name: string | symbol): Method => memberOf(skein[namedCalls], name);
+  const named = (name: string | symbol): Method => memberOf(callsInTask(skein[namedCalls]), name);
   const send = (...values: unknown[]) => Promise.resolve(named(sendNamed)(...values));
   const client: object = memberOf(skein, "client");
   return {

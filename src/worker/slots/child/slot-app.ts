@@ -9,7 +9,7 @@ import { causePrefix, toTaskError } from "../common/task-errors.ts";
 import type { SlotDescribed, SlotLeaving, SlotReady } from "../common/wire.ts";
 import { adoptApp, offerProducer, tasksAmong, valuesAmong, whileLoading } from "./slot-module.ts";
 import type { TaskDefinition } from "./slot-scope.ts";
-import type { NamedCalls } from "./slot-skein.ts";
+import type { NamedCalls } from "../calls/slot-sdk.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { codeDigest } from "../steps/code-digest.ts";
 import { checkList } from "../../../protocol/data/plain-json.ts";

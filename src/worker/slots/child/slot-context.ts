@@ -37,7 +37,9 @@ import { stepKeyOf } from "./slot-keys.ts";
 import type { SlotJob } from "../common/wire.ts";
 import type { SlotScope, SlotTaskLog, TaskDefinition } from "./slot-scope.ts";
 import { encodeSave } from "./slot-result.ts";
-import { handledIfOver, type SlotSkein } from "./slot-skein.ts";
+import { handledIfOver } from "../calls/attempt-over.ts";
+import { producerOf } from "./slot-producers.ts";
+import type { SlotSkein } from "./slot-skein.ts";
 import { stepCall, stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
 import { never } from "../steps/step-port.ts";
 import { beginSteps } from "./slot-steps.ts";
@@ -257,13 +259,17 @@ export class SlotTaskContext {
   get checkpoint(): (step: number, value: unknown) => Promise<void> {
     const save = async (step: number, value: unknown) => {
       const json = encodeSave(this.#definition, step, value, this.#runner.scope);
+      producerOf(this.#runner, this.#attempt).atCheckpoint(step);
       await skeinOf(this.#runner, this.#attempt).save(step, json);
     };
     return (step, value) => handledIfOver(save(step, value));
   }
 
   get lastCheckpoint(): SlotSkein["saved"] {
-    return () => skeinOf(this.#runner, this.#attempt).saved();
+    return () =>
+      producerOf(this.#runner, this.#attempt).resuming(
+        skeinOf(this.#runner, this.#attempt).saved(),
+      );
   }
 
   get kept(): (name: string) => Promise<unknown> {

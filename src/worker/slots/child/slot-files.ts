@@ -2,6 +2,7 @@
 // answers. A question belongs to the attempt that runs when it is asked, so a file that `setup` returned
 // works in every later attempt.
 
+import { Unanswered } from "../calls/attempt-over.ts";
 import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import { type FileAccess, type FileSlice, StoredFile } from "../../../files/stored-file.ts";
 import { handledIf } from "../../../lib/handled.ts";
@@ -38,17 +39,6 @@ export interface FilesHost {
   readonly halted?: AskingAttempt | undefined;
   /** Called when a question has failed for a reason that later attempts do not share. */
   spoil(): void;
-}
-
-/** A question failed because its attempt is being ended, or has ended. */
-export class Unanswered extends Error {
-  override readonly name = "AbortError";
-  readonly seq: number;
-
-  constructor(seq: number, message: string) {
-    super(message);
-    this.seq = seq;
-  }
 }
 
 interface Pending {

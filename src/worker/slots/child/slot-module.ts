@@ -14,7 +14,8 @@ import { slotKey, type SlotMark } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { connectionFor, noteDefinition, oldSlotFlags } from "./old-bundles.ts";
 import { slotFolder } from "./own-folder.ts";
-import { type HasNamedCalls, namedCalls, namedCallsOver } from "./slot-skein.ts";
+import { namedCallsOver } from "../calls/named-stand-ins.ts";
+import { callsInTask, type HasNamedCalls, namedCalls, type NamedCalls } from "../calls/slot-sdk.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { webhookTask } from "../../../protocol/model/hooks.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
@@ -55,7 +56,7 @@ export function offerConnect(skein: () => unknown): void {
     if (!mark.loading) return ((await skein()) as HasNamedCalls)[namedCalls];
     throw calledWhileLoading();
   });
-  mark.producer = () => calls;
+  mark.producer = () => callsInTask(calls);
   mark.connect = async (options) => {
     const { url, token } = options;
     const { SKEIN_URL, SKEIN_TOKEN } = process.env;
@@ -74,12 +75,12 @@ export function offerConnect(skein: () => unknown): void {
 /** Lets an app reach its cluster at any time. `inAttempt` returns the running attempt's `ctx.skein`, if there is one. */
 export function offerToApp(
   producer: {
-    callsWith(token: string | undefined): unknown;
+    callsWith(token: string | undefined): NamedCalls;
     connect(token?: string): Promise<unknown>;
   },
   inAttempt: () => unknown,
 ): void {
-  mark.producer = (token) => producer.callsWith(token);
+  mark.producer = (token) => callsInTask(producer.callsWith(token));
   mark.connect = async (options) => {
     const { url, token } = options;
     const { SKEIN_URL, SKEIN_TOKEN } = process.env;

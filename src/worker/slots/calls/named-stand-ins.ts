@@ -1,0 +1,42 @@
+// The calls about named jobs, for a connection that is not open yet.
+
+import { capture } from "../../../protocol/data/capture.ts";
+import { checkList } from "../../../protocol/data/plain-json.ts";
+import { sendNamed } from "../../../protocol/data/slot-mark.ts";
+import { standIn } from "../common/stand-in.ts";
+import { handledIfOver } from "./attempt-over.ts";
+import type { NamedCalls, NamedJob } from "./slot-sdk.ts";
+
+type UseCalls = <T>(act: (jobs: NamedCalls) => T) => Promise<Awaited<T>>;
+
+/** Returns a handle that passes each call to the handle that `use` provides. */
+export function namedStandIn(task: string, id: string, use: UseCalls): NamedJob {
+  return standIn<NamedJob>({ task, id }, { stream: true }, (act) =>
+    use((jobs) => act(jobs.job(task, id))),
+  );
+}
+
+/** Returns calls that copy their arguments, and then wait for the connection that `open` provides. */
+export function namedCallsOver(open: () => Promise<NamedCalls>): NamedCalls {
+  return namedCallsBy(
+    async <T>(act: (jobs: NamedCalls) => T): Promise<Awaited<T>> => await act(await open()),
+  );
+}
+
+export function namedCallsBy(use: UseCalls): NamedCalls {
+  const own: Omit<NamedCalls, "enqueue"> = {
+    enqueueMany: (...given) => handledIfOver(enqueueCopies(use, ...given)),
+    job: (task, id) => namedStandIn(task, id, use),
+    [sendNamed]: (...all) => use((jobs) => jobs[sendNamed](...all)),
+  };
+  return standIn<NamedCalls>(own, {}, use);
+}
+
+/** The jobs may come from a generator that reuses one object. */
+async function enqueueCopies(
+  use: UseCalls,
+  ...[jobs, given]: Parameters<NamedCalls["enqueueMany"]>
+) {
+  const [copies, options] = [Array.from(checkList(jobs), capture), capture(given)];
+  return use((calls) => calls.enqueueMany(copies, options));
+}

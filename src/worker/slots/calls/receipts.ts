@@ -1,0 +1,137 @@
+// Keeps the answers to a task's enqueues among its step records, so that a repeat needs no request (I24). The derived
+// id of a job is not enough, because it is freed when that job expires, is deleted, or loses the id to `reuseId`.
+//
+// - Receipts travel with the requests of the steps. Only an attempt that fails or halts sends one for them alone.
+// - A step that has finished is not repeated, so its receipts are never recorded.
+// - A receipt that is lost in a crash, or exceeds the limit, leaves its job with the protection of the id.
+
+import { clearTimeout, setTimeout } from "node:timers";
+import { limits } from "../../../protocol/limits.ts";
+import { outsideSteps, receiptsName, type StepAsk } from "../../../protocol/model/steps.ts";
+import type { StepAnswer, StepPort, StepRequest } from "../steps/step-port.ts";
+
+/** With 64 bits, a task would need billions of enqueues to confuse two of them. */
+const keyChars = 16;
+/** The attempt's outcome waits for its last receipts, so they do not wait out an outage. */
+const flushMs = 2_000;
+/** Stands for the step of the receipts that count only once the function has continued past them. */
+const provisional = "..";
+
+export class Receipts {
+  readonly #send: StepPort["exchange"];
+  readonly #answers = new Map<string, string>();
+  /** The lines that have not been sent, by their step. */
+  readonly #unsent = new Map<string, string[]>();
+  /** The size of all recorded and unsent lines. */
+  #bytes = 0;
+  #reading: Promise<StepAnswer> | undefined;
+  #read: Promise<void> | undefined;
+  /** The leader takes one request with records at a time, and knows a repeat by its number. */
+  #requests = 0;
+  #writing: Promise<unknown> | undefined;
+  #flushing: Promise<unknown> | undefined;
+
+  constructor(send: StepPort["exchange"]) {
+    this.#send = send;
+  }
+
+  /** Resolves when `find` knows the receipts of earlier attempts. */
+  read(): Promise<void> {
+    return (this.#read ??= (this.#reading ?? this.#send({ after: 0, version: 2 })).then(
+      ({ records }) => {
+        for (const { type, name, value } of records)
+          if (type === "began" && name === receiptsName) this.#learn(value);
+      },
+    ));
+  }
+
+  find(key: string): string | undefined {
+    return this.#answers.get(key.slice(0, keyChars));
+  }
+
+  /** `answer` must have no line feed. */
+  add(step: string, key: string, answer: string): void {
+    const line = `${key.slice(0, keyChars)}${answer}\n`;
+    const bytes = Buffer.byteLength(line);
+    if (bytes > limits.inlineBytesMax || this.#bytes + bytes > limits.receiptBytesMax) return;
+    this.#bytes += bytes;
+    this.#answers.set(key.slice(0, keyChars), answer);
+    const lines = this.#unsent.get(step);
+    if (lines) lines.push(line);
+    else this.#unsent.set(step, [line]);
+  }
+
+  /** A failure does not record this receipt, so the next try makes the call again. */
+  addProvisional(key: string, answer: string): void {
+    this.add(provisional, key, answer);
+  }
+
+  /** Sends a request of the steps. */
+  exchange(request: StepRequest): Promise<StepAnswer> {
+    const { add, after, wait } = request;
+    if (add) return this.#flushing?.then(() => this.#write(request)) ?? this.#write(request);
+    const answer = this.#send(request);
+    if (after === 0 && !wait) this.#reading ??= answer;
+    return answer;
+  }
+
+  /** Returns undefined if there is nothing to record. Never rejects. */
+  flush(end: "failure" | "halt"): Promise<void> | undefined {
+    if (end === "failure") this.#unsent.delete(provisional);
+    if (this.#unsent.size === 0) return undefined;
+    const request = { after: Number.MAX_SAFE_INTEGER, version: 2 } as const;
+    const add = asksOf([...this.#unsent.keys()].flatMap((step) => this.#take(step)));
+    const flushing = Promise.allSettled([this.#writing, this.#flushing])
+      .then(() => this.#write({ ...request, add }))
+      // The outcome of the attempt does not depend on its receipts.
+      .catch(() => {});
+    this.#flushing = flushing;
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, flushMs);
+      void flushing.then(() => resolve(clearTimeout(timer)));
+    });
+  }
+
+  #write(request: StepRequest): Promise<StepAnswer> {
+    const { add: own = [] } = request;
+    const add = this.#unsent.size === 0 ? own : [...asksOf(this.#dueWith(own)), ...own];
+    return (this.#writing = this.#send({ ...request, add, request: ++this.#requests }));
+  }
+
+  #dueWith(asks: readonly StepAsk[]): string[] {
+    for (const { type, name } of asks) {
+      if (type !== "value") continue;
+      for (const line of this.#take(name)) this.#bytes -= Buffer.byteLength(line);
+    }
+    const steps = [outsideSteps, provisional, ...asks.map(({ name }) => name)];
+    return steps.flatMap((step) => this.#take(step));
+  }
+
+  #take(step: string): string[] {
+    const lines = this.#unsent.get(step) ?? [];
+    this.#unsent.delete(step);
+    return lines;
+  }
+
+  #learn(value: string): void {
+    this.#bytes += Buffer.byteLength(value);
+    for (const line of value.split("\n"))
+      this.#answers.set(line.slice(0, keyChars), line.slice(keyChars));
+  }
+}
+
+/** A manual retry would move a longer value out of its record. */
+function asksOf(lines: readonly string[]): StepAsk[] {
+  const values: string[][] = [];
+  let room = 0;
+  for (const line of lines) {
+    const bytes = Buffer.byteLength(line);
+    if (bytes > room) {
+      values.push([]);
+      room = limits.inlineBytesMax;
+    }
+    values.at(-1)?.push(line);
+    room -= bytes;
+  }
+  return values.map((value) => ({ type: "began", name: receiptsName, value: value.join("") }));
+}

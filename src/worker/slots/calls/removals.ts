@@ -1,0 +1,41 @@
+// The jobs that an attempt has cancelled or deleted.
+//
+// A task may replace its jobs by cancelling them and enqueuing new ones. Its retry then cancels the jobs of the first try,
+// and would leave none at all if it took those for the answers to its enqueues.
+
+import { type Enqueued, producerPaths } from "./slot-sdk.ts";
+
+interface Request {
+  readonly path: string;
+  readonly body?: string | undefined;
+}
+
+const removingPaths: readonly string[] = [producerPaths.cancelJobs, producerPaths.deleteJobs];
+
+export class Removals {
+  /** A running job does not show that it is being cancelled. */
+  readonly #jobs = new Set<string>();
+  /** Otherwise a receipt may name a job that is gone. */
+  isEmpty = true;
+
+  /** Whether the enqueue has found the job of an earlier try, and this attempt or an earlier one has cancelled it. */
+  covers({ jobId, state }: Enqueued): boolean {
+    return !this.isEmpty && (state === "cancelled" || this.#jobs.has(jobId));
+  }
+
+  async ofJob<T extends boolean | { readonly id: string }>(removal: Promise<T>): Promise<T> {
+    const answer = await removal;
+    if (typeof answer === "object") this.#jobs.add(answer.id);
+    this.isEmpty &&= answer === false;
+    return answer;
+  }
+
+  async ofRequest({ path, body = "{}" }: Request, sending: Promise<unknown>): Promise<unknown> {
+    const answer = await sending;
+    if (!removingPaths.includes(path) || JSON.parse(body).dryRun) return answer;
+    const { items = [] }: { items?: readonly { readonly id: string }[] } = Object(answer);
+    for (const { id } of items) this.#jobs.add(id);
+    this.isEmpty &&= items.length === 0;
+    return answer;
+  }
+}

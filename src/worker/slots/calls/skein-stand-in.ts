@@ -1,0 +1,100 @@
+// The object that a task gets as `ctx.skein`. It exists before the SDK is loaded, and copies the arguments of each call.
+
+import type { PutSource, SourceOptions } from "../../../files/source.ts";
+import type { StoredFile } from "../../../files/stored-file.ts";
+import { checkMethods } from "../../../protocol/calls/check-call.ts";
+import { capture, captureInputs } from "../../../protocol/data/capture.ts";
+import { attemptSignatures, putSource } from "../../../protocol/policy/context-signatures.ts";
+import { removed, removedMembers } from "../../../protocol/removed-names.ts";
+import { standIn, type AtOnce } from "../common/stand-in.ts";
+import { namedCallsBy } from "./named-stand-ins.ts";
+import { allOutputs, checkedClient, namedCalls, skeinSignatures } from "./slot-sdk.ts";
+import type { JobHandle, Skein } from "./slot-sdk.ts";
+
+type Use = <Result>(act: (skein: Skein) => Result) => Promise<Awaited<Result>>;
+
+export interface SkeinPorts {
+  readonly files: {
+    put(source: PutSource, options?: SourceOptions): Promise<StoredFile>;
+    kept(name: string): Promise<unknown>;
+  };
+  /** A replica has no result that could reference a file, so its `put` uploads to the cluster. */
+  readonly isReplica: boolean;
+  readonly use: Use;
+  /** Like `use`, for a call that may create a child. */
+  readonly submit: Use;
+  /** Makes a call that needs no connection. */
+  readonly whileRunning: <T>(act: () => Promise<T>) => Promise<T>;
+  /** Called when the task asks for a handle, whose calls can see the end of the attempt. */
+  readonly onHandle: () => void;
+}
+
+/** `put` is that of the context here. It accepts the options of both. */
+const ownSignatures = {
+  ...skeinSignatures,
+  put: [putSource, { ...attemptSignatures.put[1], signal: true, onProgress: true }],
+} as const;
+
+export function skeinStandIn(ports: SkeinPorts): Skein {
+  const { files, use, submit, whileRunning } = ports;
+  const put: Skein["put"] = (source, options) =>
+    whileRunning(() => files.put(capture(source), capture(options)));
+  const close = async () => {};
+  const own: AtOnce<Skein> & Partial<Skein> = {
+    client: clientStandIn(use),
+    job: (id, ...more: unknown[]) => {
+      if (typeof more[0] === "string") throw removed("skein.job(task, id)");
+      return handleStandIn(id, use);
+    },
+    [namedCalls]: namedCallsBy((act) => use((skein) => act(skein[namedCalls]))),
+    map: (task, inputs, given) => {
+      ports.onHandle();
+      const [copies, options] = [captureInputs(inputs), capture(given)];
+      return submit((skein) => skein.map(task, copies, options));
+    },
+    submit: (task, value, given) => {
+      ports.onHandle();
+      const [input, options] = [capture(value), capture(given)];
+      return submit((skein) => skein.submit(task, input, options));
+    },
+    run: (task, value, given) => {
+      const [input, options] = [capture(value), capture(given)];
+      return submit((skein) => skein.run(task, input, options));
+    },
+    ...(!ports.isReplica && { put }),
+    // The type of a kept value is not checked.
+    kept: <Value>(name: string) => whileRunning(() => files.kept(name) as Promise<Value>),
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+  Object.defineProperties(own, removedMembers("skein"));
+  // The connection checks the calls that are passed on unchanged.
+  return standIn<Skein>(checkMethods(own, ownSignatures), {}, use);
+}
+
+function clientStandIn(use: Use): Skein["client"] {
+  return standIn<Skein["client"]>(
+    // Idempotency keys are scoped to the slot, so this client has no id of its own.
+    { clientId: "", hasPass: true },
+    {
+      outcomes: true,
+      results: true,
+      logs: true,
+      events: true,
+      payloadStream: true,
+      submitGroup: true,
+      waitJobs: true,
+      taskStream: true,
+      namedStream: true,
+    },
+    (act) => use(({ client }) => act(checkedClient(client))),
+  );
+}
+
+function handleStandIn<Output>(id: string, use: Use): JobHandle<Output> {
+  return standIn<JobHandle<Output>>(
+    { id, isNew: false, outputs: allOutputs(id) },
+    { outcomes: true, resultsInOrder: true, progress: true, logs: true, stream: true },
+    (act) => use((skein) => act(skein.job(id))),
+  );
+}

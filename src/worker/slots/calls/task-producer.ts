@@ -1,0 +1,289 @@
+// Makes the calls of all producers during one attempt, so that each enqueue of a task creates one job (I24).
+//
+// - A job without an id gets its key as the id, and one with `reuseId` gets it as the call key. The leader then
+//   recognizes a repeat as it does a resend, also after a crash, and at no cost to the first try.
+// - An enqueue that has a receipt is not sent again.
+// - Between a workflow's steps, an enqueue is part of the history. A change to a job has a receipt there too, because a
+//   replay that repeated only the cancel before an enqueue would cancel the new job.
+
+import { unlessAborted } from "../../../lib/abort.ts";
+import { isStepName } from "../../../protocol/apps/step-name.ts";
+import { capture } from "../../../protocol/data/capture.ts";
+import { checkList, toPlain } from "../../../protocol/data/plain-json.ts";
+import { sendNamed } from "../../../protocol/data/slot-mark.ts";
+import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts";
+import { outsideSteps, receiptsName } from "../../../protocol/model/steps.ts";
+import { handledIfOver } from "./attempt-over.ts";
+import { CallKeys, digestOf, identityOf } from "./call-keys.ts";
+import type { Receipts } from "./receipts.ts";
+import { Removals } from "./removals.ts";
+import { answersOf, partlyEnqueued } from "./slot-sdk.ts";
+import type { Enqueued, JobToEnqueue, NamedCalls, NamedJob } from "./slot-sdk.ts";
+import { type Track, trackStream } from "./tracking.ts";
+
+export interface ProducingAttempt {
+  /** Whether an earlier attempt, or the job that this one retries, may have left receipts. */
+  readonly isRepeat: boolean;
+  readonly receipts: Receipts;
+  /** As `ctx.stepKey`. */
+  readonly keyOf: (step: string) => string;
+  /** The calls that a retry with `--from` has discarded, and how often. */
+  readonly renewed?: readonly (readonly [name: string, generation: number])[] | undefined;
+  /** The step whose code is being executed. */
+  readonly step: () => { readonly name: string; readonly failures: number } | undefined;
+  /** Puts an effect into the history of a workflow. It must not begin until the returned promise resolves. */
+  readonly declare: (name: string) => Promise<void> | undefined;
+  readonly track: Track;
+  /** Keeps the attempt from succeeding or halting until the change is made. */
+  readonly delayEnd: Track;
+}
+
+type Send = (jobs: readonly JobToEnqueue[]) => Promise<readonly Enqueued[]>;
+
+/** One try of a step, or the code outside steps. */
+interface Scope {
+  readonly step: string;
+  checkpoint?: number;
+  keys?: CallKeys | undefined;
+}
+
+interface Member {
+  readonly index: number;
+  readonly job: JobToEnqueue;
+  readonly key: string;
+  /** The jobs of earlier tries that the task has cancelled in order to enqueue them again. */
+  replaced?: string[];
+  answer?: Enqueued | undefined;
+}
+
+const nameDigestChars = 16;
+
+export class TaskProducer {
+  readonly #attempt: ProducingAttempt;
+  readonly #scopes = new Map<string, Scope>();
+  /** The enqueues whose calls have thrown, which the task may make again. */
+  readonly #declared = new Set<string>();
+  readonly #removals = new Removals();
+
+  constructor(attempt: ProducingAttempt) {
+    this.#attempt = attempt;
+  }
+
+  /** The calls for the task's own code. */
+  once(calls: NamedCalls): NamedCalls {
+    const { track } = this.#attempt;
+    const sendOne: Send = (jobs) =>
+      Promise.all(jobs.map(({ task, input, ...options }) => calls.enqueue(task, input, options)));
+    const enqueue: NamedCalls["enqueue"] = async (task, input, options) => {
+      const [answer] = await this.#enqueue([{ ...options, task, input }], sendOne, options?.signal);
+      // There is an answer for each job.
+      return answer as Enqueued;
+    };
+    return {
+      enqueue: (...given) => handledIfOver(track(enqueue(...given))),
+      enqueueMany: (jobs, options) => {
+        const send: Send = (some) => calls.enqueueMany(some, options);
+        return handledIfOver(track(this.#enqueue(jobs, send, options?.signal)));
+      },
+      job: (task, id) => this.#handle(calls.job(task, id)),
+      [sendNamed]: (request, ...rest) => {
+        const send = () => calls[sendNamed](request, ...rest);
+        const { method, path, body } = request;
+        if (method === "GET") return track(send());
+        return this.#change([method, path, body], () => this.#removals.ofRequest(request, send()));
+      },
+    };
+  }
+
+  /** A try that resumes from a checkpoint skips the enqueues before it, so the ranks start over there. */
+  atCheckpoint(checkpoint: number, scope = this.#scope()): void {
+    if (scope.checkpoint !== checkpoint) Object.assign(scope, { checkpoint, keys: undefined });
+  }
+
+  /** Call this with the promise of `ctx.lastCheckpoint`. */
+  resuming<Found extends { readonly step: number } | undefined>(reading: Promise<Found>) {
+    const scope = this.#scope();
+    return handledIfOver(
+      reading.then((found) => {
+        if (found) this.atCheckpoint(found.step, scope);
+        return found;
+      }),
+    );
+  }
+
+  #scope(): Scope {
+    const { name: step = outsideSteps, failures = 0 } = this.#attempt.step() ?? {};
+    const id = `${step}\n${failures}`;
+    const scope = this.#scopes.get(id) ?? { step };
+    this.#scopes.set(id, scope);
+    return scope;
+  }
+
+  #keysOf(scope: Scope): CallKeys {
+    const { step, checkpoint = "" } = scope;
+    const name = step === outsideSteps ? receiptsName : step;
+    return (scope.keys ??= new CallKeys(`${this.#attempt.keyOf(name)}/${checkpoint}`));
+  }
+
+  // ── enqueues ───────────────────────────────────────────────────────────────────────────
+
+  async #enqueue(
+    list: Iterable<JobToEnqueue>,
+    send: Send,
+    signal: AbortSignal | undefined,
+  ): Promise<Enqueued[]> {
+    const jobs = Array.from(checkList(list), capture);
+    const scope = this.#scope();
+    const ofScope = this.#keysOf(scope);
+    const digests = jobs.map((job, i) => {
+      const what = `The input of ${job.task}${jobs.length > 1 ? ` (job ${i})` : ""}`;
+      return ofScope.digestOf(identityOf({ ...job, input: toPlain(job.input, what) }));
+    });
+    const keys = ofScope.take(jobs, digests);
+    const name = scope.step === outsideSteps ? nameOfCall(jobs, keys) : undefined;
+    const generation = this.#attempt.renewed?.find(([one]) => one === name)?.[1];
+    const members = jobs.map((job, index): Member => {
+      const key = keys[index] ?? "";
+      return { index, job, key: generation ? digestOf(`${key}/${generation}`) : key };
+    });
+    const declaring = name && !this.#declared.has(name) && this.#attempt.declare(name);
+    if (declaring) await declaring;
+    try {
+      return await this.#attempt.delayEnd(this.#answer(scope.step, members, send, signal));
+    } catch (error) {
+      if (name) this.#declared.add(name);
+      const failed = members.filter(({ answer }) => !answer).map(({ index }) => index);
+      ofScope.giveBack(digests, keys, failed);
+      throw error;
+    }
+  }
+
+  async #answer(step: string, members: Member[], send: Send, signal: AbortSignal | undefined) {
+    const { receipts, isRepeat } = this.#attempt;
+    if (isRepeat) await unlessAborted(this.#readReceipts(), signal);
+    if (this.#removals.isEmpty)
+      for (const one of members) one.answer = answerIn(receipts.find(one.key), one);
+    for (let open = members.filter(({ answer }) => !answer); open.length > 0;) {
+      const sent = open;
+      const take = (answers: readonly (Enqueued | Error | undefined)[]) =>
+        sent.filter((one, i) => this.#isReplaced(step, one, answers[i]));
+      open = await send(sent.map(withKey)).then(take, (error: unknown) => {
+        const partial = answersOf(error);
+        if (!partial) throw error;
+        take(partial.answers);
+        const failed = partial.failed.map((one) => ({
+          ...one,
+          index: sent[one.index]?.index ?? 0,
+        }));
+        throw sent.length === members.length
+          ? error
+          : partlyEnqueued(members.length, { failed, answers: [] });
+      });
+    }
+    return members.flatMap(({ answer }) => answer ?? []);
+  }
+
+  /** The ids still protect the jobs if the attempt is over, or its records are gone. */
+  #readReceipts(): Promise<void> {
+    return this.#attempt.receipts.read().catch(() => {});
+  }
+
+  /** Takes the leader's answer. Returns true if it names a job that this attempt has cancelled to enqueue it again. */
+  #isReplaced(step: string, member: Member, found: Enqueued | Error | undefined): boolean {
+    if (!found || found instanceof Error) return false;
+    const { job, replaced } = member;
+    const isOwn = job.id === undefined && !found.skipped;
+    if (
+      (isOwn || job.reuseId) &&
+      this.#removals.covers(found) &&
+      !replaced?.includes(found.jobId)
+    ) {
+      member.replaced = [...(replaced ?? []), found.jobId];
+      return true;
+    }
+    // Only this enqueue can have created a job with its key.
+    member.answer = isOwn ? { ...found, created: true } : found;
+    this.#attempt.receipts.add(step, member.key, receiptOf(member.answer, member));
+    return false;
+  }
+
+  // ── other calls ────────────────────────────────────────────────────────────────────────
+
+  #handle(job: NamedJob): NamedJob {
+    const { track } = this.#attempt;
+    const { task, id } = job;
+    const change = <T>(what: string, act: () => Promise<T>) => this.#change([what, task, id], act);
+    return {
+      task,
+      id,
+      view: (...given) => track(job.view(...given)),
+      result: (...given) => track(job.result(...given)),
+      stream: (...given) => trackStream(job.stream(...given), track),
+      cancel: (...given) => change("cancel", () => this.#removals.ofJob(job.cancel(...given))),
+      delete: (...given) => change("delete", () => this.#removals.ofJob(job.delete(...given))),
+      retry: (...given) => change("retry", () => job.retry(...given)),
+      change: (...given) => {
+        const [wanted, options] = [capture(given[0]), given[1]];
+        return change("change", () => job.change(wanted, options));
+      },
+      send: (name, given, options) => {
+        const value = capture(given);
+        return change(`send ${name}`, () => job.send(name, value, options));
+      },
+    };
+  }
+
+  #change<T>(identity: readonly unknown[], act: () => Promise<T>): Promise<T> {
+    const { track, delayEnd } = this.#attempt;
+    const scope = this.#scope();
+    if (scope.step !== outsideSteps) return act();
+    const keys = this.#keysOf(scope);
+    const key = keys.next(keys.digestOf(`change ${JSON.stringify(identity)}`));
+    return handledIfOver(track(delayEnd(this.#changeOnce(key, act))));
+  }
+
+  async #changeOnce<T>(key: string, act: () => Promise<T>): Promise<T> {
+    const { receipts, isRepeat } = this.#attempt;
+    if (isRepeat) await this.#readReceipts();
+    const receipt = receipts.find(key);
+    if (receipt !== undefined) {
+      const { value, problem } = JSON.parse(receipt);
+      if (problem) throw fromProblem(problem);
+      return value;
+    }
+    try {
+      const value = await act();
+      receipts.addProvisional(key, JSON.stringify({ value }));
+      return value;
+    } catch (error) {
+      // A cancel that has found no job must not find the one that the workflow enqueues next.
+      if (error instanceof SkeinError && error.code === "not_found")
+        receipts.addProvisional(key, JSON.stringify({ problem: toProblem(error) }));
+      throw error;
+    }
+  }
+}
+
+/** The call's name in the history. An empty list has no effect, and the call itself refuses an invalid task name. */
+function nameOfCall([first]: readonly JobToEnqueue[], keys: readonly string[]): string | undefined {
+  const name = first && `enqueue:${first.task}:${digestOf(keys.join()).slice(0, nameDigestChars)}`;
+  return isStepName(name) ? name : undefined;
+}
+
+function withKey({ job, key: first, replaced }: Member): JobToEnqueue {
+  const key = replaced ? digestOf(`${first}+${replaced.length}`) : first;
+  const id = job.id === undefined ? key : job.id;
+  return job.reuseId ? { ...job, id, callKey: job.callKey ?? key } : { ...job, id };
+}
+
+/** The usual answer needs only the id that Skein has assigned. */
+function receiptOf(answer: Enqueued, { job, key }: Member): string {
+  const isUsual = answer.created && answer.state === "waiting" && answer.id === (job.id ?? key);
+  return isUsual ? answer.jobId : JSON.stringify(answer);
+}
+
+function answerIn(receipt: string | undefined, { job, key }: Member): Enqueued | undefined {
+  if (receipt === undefined) return undefined;
+  if (receipt.startsWith("{")) return JSON.parse(receipt);
+  return { id: job.id ?? key, jobId: receipt, created: true, state: "waiting" };
+}

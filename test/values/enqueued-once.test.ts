@@ -1,0 +1,234 @@
+// A job that a task enqueues is created once, however often its step or attempt repeats (I24).
+
+import { randomUUID } from "node:crypto";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { createProducer, type Producer } from "../../src/producer/index.ts";
+import { defineTask, type TaskContext } from "../../src/sdk/index.ts";
+import { startHosted } from "./hosted.ts";
+
+/** `run` counts from 1, across attempts and manual retries. */
+type Program = (ctx: TaskContext, run: number) => Promise<unknown>;
+
+let program: Program;
+let runs = 0;
+/** Each test enqueues into its own queue, which no worker serves. */
+let queue = "";
+let jobs: Producer;
+let cluster: Awaited<ReturnType<typeof startHosted>>;
+
+const mail = defineTask({ name: "mail", run: () => {} });
+const parent = defineTask({
+  name: "parent",
+  retry: { attempts: 4, backoff: 0, finalErrors: ["RangeError"] },
+  run: (_: null, ctx) => program(ctx, ++runs),
+});
+
+beforeAll(async () => {
+  cluster = await startHosted([parent, mail]);
+  jobs = cluster.worker.jobs as Producer;
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+function fail(type: new (message: string) => Error = Error): never {
+  throw new type("planned");
+}
+
+async function start(given: Program) {
+  [program, runs, queue] = [given, 0, randomUUID()];
+  await jobs.queue(queue).set({ paused: true });
+  const { id } = await jobs.enqueue("parent", null);
+  return jobs.job("parent", id);
+}
+
+const send = (input: unknown, options = {}) => jobs.enqueue("mail", input, { queue, ...options });
+const listOf = (...inputs: unknown[]) => inputs.map((input) => ({ task: "mail", input, queue }));
+const sendMany = (...inputs: unknown[]) => jobs.enqueueMany(listOf(...inputs));
+
+/** The inputs of the mails that wait, oldest first. */
+async function waiting(): Promise<unknown[]> {
+  const { jobs: all } = await jobs.queue(queue).list({ oldestFirst: true });
+  return all.filter(({ state }) => state !== "cancelled").map(({ input }) => input);
+}
+
+async function mailsOf(given: Program): Promise<unknown[]> {
+  await (await start(given)).result();
+  return waiting();
+}
+
+/** Fails the first run after the program has finished. */
+function twice(given: Program, type?: typeof RangeError): Program {
+  return (ctx, run) => given(ctx, run).then((value) => (run === 1 ? fail(type) : value));
+}
+
+/** Has the effect of the end of their retention. */
+async function removeMails(): Promise<void> {
+  const { items } = await cluster.skein.client.jobs({ filter: `queue:${queue}` });
+  for (const { id } of items) await cluster.skein.job(id).delete();
+}
+
+const places: [string, (given: Program) => Program][] = [
+  ["a task without steps", (given) => given],
+  ["a step", (given) => (ctx, run) => ctx.step("send", () => given(ctx, run))],
+];
+
+describe.each(places)("a repeat of %s", (_place, within) => {
+  const mailsOfTwo = (given: Program) => mailsOf(within(twice(given)));
+
+  test.each<[string, (ctx: TaskContext) => Producer]>([
+    ["worker.jobs", () => jobs],
+    ["its own connection", () => createProducer({ skein: cluster.skein })],
+    ["its own address", () => createProducer({ url: cluster.url, token: cluster.token })],
+    ["ctx.skein", (ctx) => createProducer({ skein: ctx.skein })],
+  ])("creates no second job through a producer on %s", async (_, producerOf) => {
+    expect(await mailsOfTwo((ctx) => producerOf(ctx).enqueue("mail", 1, { queue }))).toEqual([1]);
+  });
+
+  test("keeps equal enqueues apart", async () => {
+    const equal: Program = (_, run) => send("a").then(() => sendMany(...Array(run + 1).fill("a")));
+    expect(await mailsOfTwo(equal)).toEqual(["a", "a", "a", "a"]);
+  });
+
+  test("matches a shorter list in another order, and creates the jobs that are new", async () => {
+    const lists = [
+      [{ a: 1, b: 2 }, "b", "c"],
+      ["d", "c", { b: 2, a: 1 }],
+    ];
+    const mails = await mailsOfTwo((_, run) => sendMany(...(lists[run - 1] ?? [])));
+    expect(mails).toEqual([{ a: 1, b: 2 }, "b", "c", "d"]);
+  });
+
+  test("does not take the job of one tenant for that of another", async () => {
+    expect(await mailsOfTwo((_, run) => send(1, { tenant: `t${run}` }))).toEqual([1, 1]);
+  });
+
+  test("ignores a time, a priority and labels that vary", async () => {
+    const varying: Program = (_, run) =>
+      send(1, { at: new Date(Date.now() + run * 1e6), priority: run, labels: { run: `${run}` } });
+    expect(await mailsOfTwo(varying)).toEqual([1]);
+  });
+
+  test("does not replace a later job with its unique name", async () => {
+    const job = await start(within(twice(() => send("old", { unique: queue }), RangeError)));
+    await expect(job.result()).rejects.toThrow("planned");
+    await send("new", { unique: queue });
+    await job.retry();
+    await job.result();
+    expect(await waiting()).toEqual(["new"]);
+  });
+
+  test.each([{}, { id: "own" }, { id: "reused", reuseId: true }])(
+    "gets the first answer for %o after the job has been removed",
+    async ({ id, ...options }) => {
+      const answers: unknown[] = [];
+      const sending = async () => answers.push(await send(1, { id: id && id + queue, ...options }));
+      const job = await start(within(twice(sending, RangeError)));
+      await expect(job.result()).rejects.toThrow("planned");
+      await removeMails();
+      await job.retry();
+      await job.result();
+      expect([await waiting(), answers[1]]).toEqual([[], answers[0]]);
+    },
+  );
+
+  test("creates only the jobs that a partly accepted list has left out", async () => {
+    const errors: unknown[] = [];
+    const job = await start(
+      within(async (_, run) => {
+        const refused = { task: "mail", input: "c", queue, at: run < 3 ? "soon" : undefined };
+        await jobs.enqueueMany([...listOf("a", "b"), refused]).catch((error: unknown) => {
+          errors.push(error);
+          fail(run === 1 ? RangeError : Error);
+        });
+      }),
+    );
+    await expect(job.result()).rejects.toThrow("planned");
+    await removeMails();
+    await job.retry();
+    await job.result();
+    expect(await waiting()).toEqual(["c"]);
+    const partly = {
+      message: expect.stringMatching(/^1 of 3 jobs/),
+      details: { failed: [{ index: 2 }] },
+    };
+    expect(errors).toMatchObject([partly, partly]);
+  });
+
+  test.each<[string, () => Promise<unknown>]>([
+    [
+      "cancels by its id",
+      async () => {
+        await jobs.job("mail", queue).cancel().catch(Boolean);
+        await send(1, { id: queue, reuseId: true });
+      },
+    ],
+    [
+      "deletes by its id",
+      async () => {
+        await jobs.job("mail", queue).delete();
+        await send(1, { id: queue });
+      },
+    ],
+    [
+      "cancels by a selection",
+      async () => {
+        await jobs.where({ tenant: queue }).cancel();
+        await send(1, { tenant: queue });
+      },
+    ],
+  ])("enqueues again a job that it first %s", async (_, replace) => {
+    const thrice: Program = (_ctx, run) => replace().then(() => run < 3 && fail());
+    expect(await mailsOf(within(thrice))).toEqual([1]);
+  });
+
+  test("does not take an enqueue before its checkpoint for an equal one after it", async () => {
+    const loop: Program = async (ctx, run) => {
+      for (let page = (await ctx.lastCheckpoint())?.step ?? 0; page < 4;) {
+        await send("refresh");
+        if (run === 1 && page === 2) fail();
+        await ctx.checkpoint(++page, null);
+      }
+    };
+    expect(await mailsOf(within(loop))).toHaveLength(4);
+  });
+});
+
+describe("a task that catches the error of a list", () => {
+  const listWith = (at?: string) => [...listOf("a"), { task: "mail", input: "a", queue, at }];
+
+  test.each<[string, () => Promise<unknown>]>([
+    ["all of it", () => jobs.enqueueMany(listWith())],
+    ["the jobs that have failed", () => jobs.enqueueMany(listWith().slice(1))],
+  ])("can send %s again", async (_, resend) => {
+    const resending = () => jobs.enqueueMany(listWith("soon")).catch(resend);
+    expect(await mailsOf(twice(resending))).toEqual(["a", "a"]);
+  });
+});
+
+test("equal enqueues in two steps create two jobs", async () => {
+  const steps: Program = async (ctx, run) => {
+    await ctx.step("first", () => send(1));
+    await ctx.step("second", () => twice(() => send(1))(ctx, run));
+  };
+  expect(await mailsOf(steps)).toEqual([1, 1]);
+});
+
+test.each([{ fromStart: true }, { from: "send" }])(
+  "a retry with %o enqueues again",
+  async (options) => {
+    const job = await start(twice((ctx) => ctx.step("send", () => send(1)), RangeError));
+    await expect(job.result()).rejects.toThrow("planned");
+    await job.retry(options);
+    await job.result();
+    expect(await waiting()).toEqual([1, 1]);
+  },
+);
+
+test("a listener enqueues for every attempt", async () => {
+  const sent: Promise<unknown>[] = [];
+  const listener = () => void sent.push(send("progress"));
+  cluster.worker.on("progress", listener);
+  await mailsOf(twice(async (ctx) => ctx.progress(50)));
+  cluster.worker.off("progress", listener);
+  await Promise.all(sent);
+  expect(await waiting()).toEqual(["progress", "progress"]);
+});
