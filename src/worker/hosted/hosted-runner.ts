@@ -12,7 +12,6 @@ import { serveProducers } from "../slots/child/slot-producers.ts";
 import { SlotOutbox } from "../slots/child/slot-outbox.ts";
 import type { SlotScope } from "../slots/child/slot-scope.ts";
 import { SharedRunner } from "../slots/child/slot-sharing.ts";
-import { drainWithin } from "../slots/child/slot-steps.ts";
 import { AttemptTransports } from "./attempt-transports.ts";
 import { collectHostGarbage } from "./host-garbage.ts";
 import { processMask, readSecrets } from "../slots/common/process-secrets.ts";
@@ -122,7 +121,7 @@ export class HostedRunner {
       case "answer":
         return runner.files.answered(message);
       case "drain":
-        runner.setDrain(message.on ? drainWithin(message.graceMs) : undefined);
+        runner.setDraining(message.on);
         if (!message.on) return;
         if (runner.abandoned.size === 0) return runner.abandoned.confirmCollected();
         // This pauses the application, but every unconfirmed task would be replayed.
