@@ -1,20 +1,26 @@
-// Ties the producers to one attempt of `runTask`, as a slot does, so that a repeated try enqueues no second job.
+// Ties the producers and `ctx.skein` to one attempt of `runTask`, as a slot does, so that a repeated try enqueues no second job.
 
 import type { TaskContext } from "../sdk/index.ts";
+import { ChildNames } from "../worker/slots/calls/child-names.ts";
 import { Receipts } from "../worker/slots/calls/receipts.ts";
 import { TaskProducer } from "../worker/slots/calls/task-producer.ts";
+import { type EffectPorts, trackDeeply, withTracking } from "../worker/slots/calls/tracking.ts";
+import type { Bursts } from "../worker/slots/steps/bursts.ts";
 import type { StepPort } from "../worker/slots/steps/step-port.ts";
 import type { StepRun } from "../worker/slots/steps/step-run.ts";
 import type { MemorySteps } from "./memory-steps.ts";
 
-type Checkpoints = Pick<TaskContext, "checkpoint" | "lastCheckpoint">;
+type Served = Pick<TaskContext, "skein" | "checkpoint" | "lastCheckpoint">;
 
 export class MemoryProducers {
   readonly receipts: Receipts;
   readonly producer: TaskProducer;
   /** For the attempt's steps. */
   readonly port: StepPort;
+  readonly #effects: EffectPorts;
+  readonly #childNames = new ChildNames();
   #steps: StepRun | undefined;
+  #bursts: Bursts | undefined;
 
   constructor(records: MemorySteps, { stepKey }: Pick<TaskContext, "stepKey">) {
     const receipts = (this.receipts = new Receipts((request) => records.exchange(request)));
@@ -25,22 +31,27 @@ export class MemoryProducers {
       submit: records.submit.bind(records),
       results: records.results.bind(records),
     };
+    this.#effects = {
+      keyOf: stepKey,
+      declare: (name) => this.#steps?.declare(name),
+      track: (call) => this.#bursts?.track(Promise.resolve(call)) ?? call,
+    };
     this.producer = new TaskProducer({
       isRepeat: records.records.length > 0,
       receipts,
-      keyOf: stepKey,
       step: () => this.#steps?.currentStep,
-      declare: () => undefined,
-      track: (call) => call,
+      ...this.#effects,
       delayEnd: (change) => change,
     });
   }
 
   /** Call this before the function. */
-  serve(steps: StepRun, context: Checkpoints): void {
+  serve(steps: StepRun, bursts: Bursts, context: Served): void {
     this.#steps = steps;
+    this.#bursts = bursts;
     const { checkpoint, lastCheckpoint } = context;
-    const own: Checkpoints = {
+    const own: Served = {
+      skein: this.#tracked(context.skein),
       checkpoint: (step, ...rest) => {
         this.producer.atCheckpoint(step);
         return checkpoint(step, ...rest);
@@ -48,5 +59,28 @@ export class MemoryProducers {
       lastCheckpoint: <Value>() => this.producer.resuming(Promise.resolve(lastCheckpoint<Value>())),
     };
     Object.assign(context, own);
+  }
+
+  /** A workflow may await the connection or the mock that a test has passed, as it may a slot's `ctx.skein`. */
+  #tracked<Connection extends object>(connection: Connection): Connection {
+    const { track } = this.#effects;
+    const get = (_: object, name: string | symbol): unknown => {
+      const member: unknown = Reflect.get(connection, name);
+      if (name === "client" && typeof member === "object" && member) return this.#tracked(member);
+      if (typeof member !== "function") return member;
+      return (...given: unknown[]) => {
+        const call = (): unknown => member.apply(connection, given);
+        const result = this.#declare(name, given)?.then(call) ?? call();
+        return result instanceof Promise ? trackDeeply(result, track) : withTracking(result, track);
+      };
+    };
+    return new Proxy<Connection>(connection, { get });
+  }
+
+  #declare(method: string | symbol, [task, input, options]: unknown[]) {
+    const isSubmit = method === "run" || method === "submit" || method === "map";
+    if (!isSubmit || this.#steps?.currentStep) return undefined;
+    const call = { task, input, options, isMany: method === "map" };
+    return this.#childNames.declare(call, this.#effects);
   }
 }

@@ -1,8 +1,9 @@
 // A job that a task enqueues is created once, however often its step or attempt repeats (I24).
 
 import { randomUUID } from "node:crypto";
+import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { createProducer, type Producer } from "../../src/producer/index.ts";
+import { createProducer, type NamedJob, type Producer } from "../../src/producer/index.ts";
 import { defineTask, type TaskContext } from "../../src/sdk/index.ts";
 import { startHosted } from "./hosted.ts";
 
@@ -58,6 +59,11 @@ async function mailsOf(given: Program): Promise<unknown[]> {
 /** Fails the first run after the program has finished. */
 function twice(given: Program, type?: typeof RangeError): Program {
   return (ctx, run) => given(ctx, run).then((value) => (run === 1 ? fail(type) : value));
+}
+
+async function refusalOf(job: NamedJob): Promise<string | undefined> {
+  const { attempts } = await cluster.skein.client.task((await job.view()).id, 0);
+  return attempts.at(-1)?.error?.message;
 }
 
 /** Has the effect of the end of their retention. */
@@ -202,6 +208,106 @@ describe("a task that catches the error of a list", () => {
     const resending = () => jobs.enqueueMany(listWith("soon")).catch(resend);
     expect(await mailsOf(twice(resending))).toEqual(["a", "a"]);
   });
+});
+
+describe("between the steps of a workflow", () => {
+  const before: [string, (ctx: TaskContext) => Promise<unknown>][] = [
+    ["before its first step", async () => {}],
+    ["after a step", (ctx) => ctx.step("first", () => {})],
+  ];
+
+  /** Starts a workflow that waits for an event after `given`, and resolves when it is suspended. */
+  async function suspended(given: Program) {
+    const job = await start(async (ctx, run) => {
+      const value = await given(ctx, run);
+      await ctx.waitFor("go", { timeout: "1d" });
+      await ctx.step("last", () => {});
+      return value;
+    });
+    await expect.poll(async () => (await job.view()).phase).toBe("suspended");
+    return job;
+  }
+
+  test.each(before)("an enqueue %s is replayed after its job is removed", async (_, first) => {
+    const answers: unknown[] = [];
+    const job = await suspended(async (ctx) => {
+      await first(ctx);
+      answers.push([await send(1), await send(2, { id: queue }), await sendMany(1, 3)]);
+    });
+    expect(await waiting()).toEqual([1, 2, 1, 3]);
+    await removeMails();
+    await job.send("go");
+    await job.result();
+    expect([await waiting(), answers[1]]).toEqual([[], answers[0]]);
+  });
+
+  test.each(before)("an enqueue %s parks the job if its input changes", async (_, first) => {
+    const job = await suspended((ctx, run) => first(ctx).then(() => send(run)));
+    await job.send("go");
+    await expect.poll(() => refusalOf(job)).toContain("enqueue:mail:");
+    expect(await waiting()).toEqual([1]);
+    await job.cancel();
+  });
+
+  test("the input of an enqueue with an id may change", async () => {
+    const job = await suspended((_, run) => send(run, { id: queue }));
+    await job.send("go");
+    await job.result();
+    expect(await waiting()).toEqual([1]);
+  });
+
+  test("a replay does not cancel the job that has replaced a cancelled one", async () => {
+    const job = await suspended(async () => {
+      await jobs.job("mail", queue).cancel().catch(Boolean);
+      return (await send(1, { id: queue, reuseId: true })).jobId;
+    });
+    await job.send("go");
+    const first = await job.result();
+    expect((await jobs.queue(queue).list()).jobs).toMatchObject([{ jobId: first, ended: null }]);
+  });
+
+  test("a step may follow any call of a producer or of ctx.skein", async () => {
+    const calls: Program = async (ctx) => {
+      const { id } = await jobs.enqueue("mail", null);
+      const own = jobs.job("mail", id);
+      await own.result();
+      await own.view();
+      for await (const _ of own.stream());
+      await own.send("late");
+      await jobs.queue(queue).counts();
+      await jobs.where({ tenant: queue }).recover();
+      await jobs.schedules();
+      const child = await ctx.skein.submit(mail, null);
+      await child.result();
+      await child.job.view();
+      for await (const _ of (await ctx.skein.map(mail, [null])).outcomes());
+      await ctx.skein.job(child.id).wait();
+      await ctx.skein.client.status();
+    };
+    const job = await suspended(calls);
+    await job.send("go");
+    await job.result();
+    expect(runs).toBeGreaterThan(1);
+  });
+
+  test("an enqueue does not make up for a foreign await", async () => {
+    const job = await start(async (ctx) => {
+      await setTimeout(1);
+      await send(1);
+      await ctx.step("next", () => {});
+    });
+    await expect.poll(() => refusalOf(job)).toContain('"next"');
+    await job.cancel();
+  });
+});
+
+test("a task without steps records nothing if it succeeds", async () => {
+  const counts: number[] = [];
+  await mailsOf(async (ctx) => {
+    await sendMany(1, 2);
+    counts.push((await ctx.skein.client.attemptSteps({ after: 0 })).records.length);
+  });
+  expect(counts).toEqual([0]);
 });
 
 test("equal enqueues in two steps create two jobs", async () => {

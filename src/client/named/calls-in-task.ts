@@ -3,24 +3,35 @@
 import { channels } from "./line-channel.ts";
 import type { NamedCalls } from "./named-calls.ts";
 
-interface CallsRequest {
-  readonly calls: NamedCalls;
+/** The slot and the producer may be of different versions, so only add optional members. */
+export interface CallingTask {
+  /** Returns the calls for the task's code. Use them immediately. */
+  once(calls: NamedCalls): NamedCalls;
+  /** Lets a workflow continue after a call that waits for more than its requests. */
+  track<T>(call: Promise<T>): Promise<T>;
+}
+
+interface TaskRequest {
   /** A subscriber sets it. */
-  ofTask?: NamedCalls | undefined;
+  task?: CallingTask | undefined;
 }
 
-const callsChannel = channels?.channel<CallsRequest>("skein.calls");
+const taskChannel = channels?.channel<TaskRequest>("skein.task");
 
-/** Returns the calls for the code that is being executed. Use them immediately, and only once. */
+/** The task whose code is being executed. */
+export function callingTask(): CallingTask | undefined {
+  const request: TaskRequest = {};
+  taskChannel?.publish(request);
+  return request.task;
+}
+
 export function callsInTask(calls: NamedCalls): NamedCalls {
-  const request: CallsRequest = { calls };
-  callsChannel?.publish(request);
-  return request.ofTask ?? calls;
+  return callingTask()?.once(calls) ?? calls;
 }
 
-/** A process may have several hosted workers, so `adapt` can decline. Returns a function that withdraws the offer. */
-export function offerCalls(adapt: (calls: NamedCalls) => NamedCalls | undefined): () => void {
-  const offer = (request: CallsRequest) => void (request.ofTask ??= adapt(request.calls));
-  callsChannel?.subscribe(offer);
-  return () => callsChannel?.unsubscribe(offer);
+/** A process may have several hosted workers, so `find` can decline. Returns a function that withdraws the offer. */
+export function offerCalls(find: () => CallingTask | undefined): () => void {
+  const offer = (request: TaskRequest) => void (request.task ??= find());
+  taskChannel?.subscribe(offer);
+  return () => taskChannel?.unsubscribe(offer);
 }

@@ -84,6 +84,11 @@ export const flowLimits = {
    */
   receiptBytesMax: 512 * kib,
   /**
+   * Number of calls of `enqueue` and `enqueueMany` outside steps that an attempt keeps for the history of a workflow.
+   * @reached A further call is still deduplicated, but a replay that changes its input creates another job.
+   */
+  recordedEnqueuesMax: 10_000,
+  /**
    * Number of consecutive failures whose tries an undo with unlimited attempts records among its steps. Every attempt
    * reads those records, and they count toward `stepBytesMax`.
    * @reached The undo is still retried. Further errors are listed only with its attempts.

@@ -17,5 +17,9 @@ export class Unanswered extends Error {
 
 /** Settles as the call does. If it fails only because its attempt is over, that is never an unhandled rejection. */
 export function handledIfOver<T>(call: Promise<T>): Promise<T> {
-  return handledIf(call, (error) => isAttemptOver(error) || isInstance(error, Unanswered));
+  return handledIf(call, isOfEndedAttempt);
+}
+
+export function isOfEndedAttempt(error: unknown): boolean {
+  return isAttemptOver(error) || isInstance(error, Unanswered);
 }

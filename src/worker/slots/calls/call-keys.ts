@@ -11,6 +11,9 @@ const keyChars = 32;
 /** A number takes much less memory than a string. Two jobs that share a counter still get different keys. */
 const counterChars = 13;
 
+/** The end of an effect's name in the history. */
+export const nameDigestChars = 12;
+
 export function digestOf(text: string): string {
   return hash("sha256", text).slice(0, keyChars);
 }
@@ -21,6 +24,8 @@ export function digestOf(text: string): string {
  */
 export function identityOf(job: JobToEnqueue): string {
   const { task, input = null, id, tenant, queue, unique, concurrency } = job;
+  // Such an id stands for one job, whatever the input is.
+  if (id !== undefined && !job.reuseId) return JSON.stringify([task, id]);
   const owner = JSON.stringify([task, id, tenant, queue, unique, concurrency?.key]);
   return owner + sortedJson(input);
 }

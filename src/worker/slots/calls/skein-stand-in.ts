@@ -7,9 +7,11 @@ import { capture, captureInputs } from "../../../protocol/data/capture.ts";
 import { attemptSignatures, putSource } from "../../../protocol/policy/context-signatures.ts";
 import { removed, removedMembers } from "../../../protocol/removed-names.ts";
 import { standIn, type AtOnce } from "../common/stand-in.ts";
+import type { ChildCall } from "./child-names.ts";
 import { namedCallsBy } from "./named-stand-ins.ts";
 import { allOutputs, checkedClient, namedCalls, skeinSignatures } from "./slot-sdk.ts";
 import type { JobHandle, Skein } from "./slot-sdk.ts";
+import { type Track, trackCall, trackDeeply } from "./tracking.ts";
 
 type Use = <Result>(act: (skein: Skein) => Result) => Promise<Awaited<Result>>;
 
@@ -22,7 +24,11 @@ export interface SkeinPorts {
   readonly isReplica: boolean;
   readonly use: Use;
   /** Like `use`, for a call that may create a child. */
-  readonly submit: Use;
+  readonly submit: <Result>(
+    call: ChildCall,
+    act: (skein: Skein) => Result,
+  ) => Promise<Awaited<Result>>;
+  readonly track: Track;
   /** Makes a call that needs no connection. */
   readonly whileRunning: <T>(act: () => Promise<T>) => Promise<T>;
   /** Called when the task asks for a handle, whose calls can see the end of the attempt. */
@@ -36,7 +42,10 @@ const ownSignatures = {
 } as const;
 
 export function skeinStandIn(ports: SkeinPorts): Skein {
-  const { files, use, submit, whileRunning } = ports;
+  const { files, track } = ports;
+  const use: Use = (act) => trackDeeply(ports.use(act), track);
+  const submit: SkeinPorts["submit"] = (call, act) => trackDeeply(ports.submit(call, act), track);
+  const whileRunning = <T>(act: () => Promise<T>) => trackCall(ports.whileRunning(act), track);
   const put: Skein["put"] = (source, options) =>
     whileRunning(() => files.put(capture(source), capture(options)));
   const close = async () => {};
@@ -46,20 +55,27 @@ export function skeinStandIn(ports: SkeinPorts): Skein {
       if (typeof more[0] === "string") throw removed("skein.job(task, id)");
       return handleStandIn(id, use);
     },
-    [namedCalls]: namedCallsBy((act) => use((skein) => act(skein[namedCalls]))),
+    // A producer tracks its own calls.
+    [namedCalls]: namedCallsBy((act) => ports.use((skein) => act(skein[namedCalls]))),
     map: (task, inputs, given) => {
       ports.onHandle();
       const [copies, options] = [captureInputs(inputs), capture(given)];
-      return submit((skein) => skein.map(task, copies, options));
+      return submit({ task, input: copies, options, isMany: true }, (skein) =>
+        skein.map(task, copies, options),
+      );
     },
     submit: (task, value, given) => {
       ports.onHandle();
       const [input, options] = [capture(value), capture(given)];
-      return submit((skein) => skein.submit(task, input, options));
+      return submit({ task, input, options, isMany: false }, (skein) =>
+        skein.submit(task, input, options),
+      );
     },
     run: (task, value, given) => {
       const [input, options] = [capture(value), capture(given)];
-      return submit((skein) => skein.run(task, input, options));
+      return submit({ task, input, options, isMany: false }, (skein) =>
+        skein.run(task, input, options),
+      );
     },
     ...(!ports.isReplica && { put }),
     // The type of a kept value is not checked.

@@ -12,28 +12,21 @@ import { capture } from "../../../protocol/data/capture.ts";
 import { checkList, toPlain } from "../../../protocol/data/plain-json.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { outsideSteps, receiptsName } from "../../../protocol/model/steps.ts";
-import { handledIfOver } from "./attempt-over.ts";
-import { CallKeys, digestOf, identityOf } from "./call-keys.ts";
+import { CallKeys, digestOf, identityOf, nameDigestChars } from "./call-keys.ts";
 import type { Receipts } from "./receipts.ts";
 import { Removals } from "./removals.ts";
 import { answersOf, partlyEnqueued } from "./slot-sdk.ts";
 import type { Enqueued, JobToEnqueue, NamedCalls, NamedJob } from "./slot-sdk.ts";
-import { type Track, trackStream } from "./tracking.ts";
+import { declared, type EffectPorts, type Track, trackCall, trackStream } from "./tracking.ts";
 
-export interface ProducingAttempt {
+export interface ProducingAttempt extends EffectPorts {
   /** Whether an earlier attempt, or the job that this one retries, may have left receipts. */
   readonly isRepeat: boolean;
   readonly receipts: Receipts;
-  /** As `ctx.stepKey`. */
-  readonly keyOf: (step: string) => string;
-  /** The calls that a retry with `--from` has discarded, and how often. */
-  readonly renewed?: readonly (readonly [name: string, generation: number])[] | undefined;
   /** The step whose code is being executed. */
   readonly step: () => { readonly name: string; readonly failures: number } | undefined;
-  /** Puts an effect into the history of a workflow. It must not begin until the returned promise resolves. */
-  readonly declare: (name: string) => Promise<void> | undefined;
-  readonly track: Track;
   /** Keeps the attempt from succeeding or halting until the change is made. */
   readonly delayEnd: Track;
 }
@@ -56,13 +49,12 @@ interface Member {
   answer?: Enqueued | undefined;
 }
 
-const nameDigestChars = 16;
-
 export class TaskProducer {
   readonly #attempt: ProducingAttempt;
   readonly #scopes = new Map<string, Scope>();
   /** The enqueues whose calls have thrown, which the task may make again. */
-  readonly #declared = new Set<string>();
+  readonly #thrown = new Set<string>();
+  #declared = 0;
   readonly #removals = new Removals();
 
   constructor(attempt: ProducingAttempt) {
@@ -71,7 +63,6 @@ export class TaskProducer {
 
   /** The calls for the task's own code. */
   once(calls: NamedCalls): NamedCalls {
-    const { track } = this.#attempt;
     const sendOne: Send = (jobs) =>
       Promise.all(jobs.map(({ task, input, ...options }) => calls.enqueue(task, input, options)));
     const enqueue: NamedCalls["enqueue"] = async (task, input, options) => {
@@ -80,19 +71,24 @@ export class TaskProducer {
       return answer as Enqueued;
     };
     return {
-      enqueue: (...given) => handledIfOver(track(enqueue(...given))),
+      enqueue: (...given) => this.track(enqueue(...given)),
       enqueueMany: (jobs, options) => {
         const send: Send = (some) => calls.enqueueMany(some, options);
-        return handledIfOver(track(this.#enqueue(jobs, send, options?.signal)));
+        return this.track(this.#enqueue(jobs, send, options?.signal));
       },
       job: (task, id) => this.#handle(calls.job(task, id)),
       [sendNamed]: (request, ...rest) => {
         const send = () => calls[sendNamed](request, ...rest);
         const { method, path, body } = request;
-        if (method === "GET") return track(send());
+        if (method === "GET") return this.track(send());
         return this.#change([method, path, body], () => this.#removals.ofRequest(request, send()));
       },
     };
+  }
+
+  /** Lets a workflow continue after this call. */
+  track<T>(call: Promise<T>): Promise<T> {
+    return trackCall(call, this.#attempt.track);
   }
 
   /** A try that resumes from a checkpoint skips the enqueues before it, so the ranks start over there. */
@@ -103,12 +99,10 @@ export class TaskProducer {
   /** Call this with the promise of `ctx.lastCheckpoint`. */
   resuming<Found extends { readonly step: number } | undefined>(reading: Promise<Found>) {
     const scope = this.#scope();
-    return handledIfOver(
-      reading.then((found) => {
-        if (found) this.atCheckpoint(found.step, scope);
-        return found;
-      }),
-    );
+    return reading.then((found) => {
+      if (found) this.atCheckpoint(found.step, scope);
+      return found;
+    });
   }
 
   #scope(): Scope {
@@ -141,21 +135,22 @@ export class TaskProducer {
     });
     const keys = ofScope.take(jobs, digests);
     const name = scope.step === outsideSteps ? nameOfCall(jobs, keys) : undefined;
-    const generation = this.#attempt.renewed?.find(([one]) => one === name)?.[1];
-    const members = jobs.map((job, index): Member => {
-      const key = keys[index] ?? "";
-      return { index, job, key: generation ? digestOf(`${key}/${generation}`) : key };
-    });
-    const declaring = name && !this.#declared.has(name) && this.#attempt.declare(name);
+    const members = jobs.map((job, index): Member => ({ index, job, key: keys[index] ?? "" }));
+    const declaring = name !== undefined && this.#declare(name);
     if (declaring) await declaring;
     try {
       return await this.#attempt.delayEnd(this.#answer(scope.step, members, send, signal));
     } catch (error) {
-      if (name) this.#declared.add(name);
+      if (name) this.#thrown.add(name);
       const failed = members.filter(({ answer }) => !answer).map(({ index }) => index);
       ofScope.giveBack(digests, keys, failed);
       throw error;
     }
+  }
+
+  #declare(name: string): Promise<unknown> | undefined {
+    if (this.#thrown.has(name) || ++this.#declared > limits.recordedEnqueuesMax) return undefined;
+    return declared(this.#attempt, name);
   }
 
   async #answer(step: string, members: Member[], send: Send, signal: AbortSignal | undefined) {
@@ -210,15 +205,14 @@ export class TaskProducer {
   // ── other calls ────────────────────────────────────────────────────────────────────────
 
   #handle(job: NamedJob): NamedJob {
-    const { track } = this.#attempt;
     const { task, id } = job;
     const change = <T>(what: string, act: () => Promise<T>) => this.#change([what, task, id], act);
     return {
       task,
       id,
-      view: (...given) => track(job.view(...given)),
-      result: (...given) => track(job.result(...given)),
-      stream: (...given) => trackStream(job.stream(...given), track),
+      view: (...given) => this.track(job.view(...given)),
+      result: (...given) => this.track(job.result(...given)),
+      stream: (...given) => trackStream(job.stream(...given), this.#attempt.track),
       cancel: (...given) => change("cancel", () => this.#removals.ofJob(job.cancel(...given))),
       delete: (...given) => change("delete", () => this.#removals.ofJob(job.delete(...given))),
       retry: (...given) => change("retry", () => job.retry(...given)),
@@ -234,12 +228,11 @@ export class TaskProducer {
   }
 
   #change<T>(identity: readonly unknown[], act: () => Promise<T>): Promise<T> {
-    const { track, delayEnd } = this.#attempt;
     const scope = this.#scope();
     if (scope.step !== outsideSteps) return act();
     const keys = this.#keysOf(scope);
     const key = keys.next(keys.digestOf(`change ${JSON.stringify(identity)}`));
-    return handledIfOver(track(delayEnd(this.#changeOnce(key, act))));
+    return this.track(this.#attempt.delayEnd(this.#changeOnce(key, act)));
   }
 
   async #changeOnce<T>(key: string, act: () => Promise<T>): Promise<T> {

@@ -2,12 +2,11 @@
 
 import { channel } from "node:diagnostics_channel";
 import { warningChannelName, type CallWarning } from "../../../protocol/calls/warn-caller.ts";
-import { type NamedCalls, offerCalls } from "../calls/slot-sdk.ts";
+import { offerCalls } from "../calls/slot-sdk.ts";
 import { isCodeOf } from "../calls/task-code.ts";
 import { TaskProducer } from "../calls/task-producer.ts";
 import { type AttemptHost, mayHaveRecords, type RunnerAttempt } from "./slot-attempt.ts";
-import { skeinOf, warn } from "./slot-attempt.ts";
-import { stepKeyOf } from "./slot-keys.ts";
+import { effectsOf, skeinOf, warn } from "./slot-attempt.ts";
 import { SlotSkein } from "./slot-skein.ts";
 
 type ProducerHost = AttemptHost & { readonly isInSetup: boolean };
@@ -18,7 +17,10 @@ export function serveProducers(host: ProducerHost): () => void {
     const attempt = host.isInSetup ? undefined : host.running;
     return attempt && skeinOf(host, attempt);
   });
-  const stopAdapting = offerCalls((calls) => callsOfTask(host, calls));
+  const stopAdapting = offerCalls(() => {
+    const attempt = attemptOfTask(host);
+    return attempt && producerOf(host, attempt);
+  });
   const claim = (message: unknown) => {
     const attempt = host.running;
     if (!attempt) return;
@@ -36,25 +38,20 @@ export function serveProducers(host: ProducerHost): () => void {
 }
 
 /** Returns undefined unless the code that is being executed is that of a running task. */
-function callsOfTask(host: ProducerHost, calls: NamedCalls): NamedCalls | undefined {
+function attemptOfTask(host: ProducerHost): RunnerAttempt | undefined {
   const attempt = host.isInSetup ? undefined : host.running;
   if (!attempt) return undefined;
   // A bundle has no code that belongs to no task, and a step may have been started by a `wrap`.
   const isOwn = !host.scope.app || isCodeOf(attempt) || attempt.steps?.currentStep !== undefined;
-  return isOwn && !attempt.skein?.hasReturned ? producerOf(host, attempt).once(calls) : undefined;
+  return isOwn && !attempt.skein?.hasReturned ? attempt : undefined;
 }
 
 export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProducer {
   return (attempt.producer ??= new TaskProducer({
     isRepeat: mayHaveRecords(attempt),
-    // A retry whose tasks have too many gaps has no step keys, and recognizes only the repeats of its own attempts.
-    keyOf: (step) =>
-      stepKeyOf(attempt.origin?.seed === "" ? { ...attempt, origin: undefined } : attempt, step),
-    renewed: attempt.origin?.renewed,
     receipts: skeinOf(host, attempt).receipts,
     step: () => attempt.steps?.currentStep,
-    declare: () => undefined,
-    track: (call) => call,
+    ...effectsOf(attempt),
     delayEnd: (change) => skeinOf(host, attempt).track(change),
   }));
 }

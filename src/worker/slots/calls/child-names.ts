@@ -1,0 +1,41 @@
+// Names the children that a task submits outside its steps, for the history of a workflow (F16).
+//
+// The leader finds a child by its task, its inputs and some of its options. A replay that changes any of these would
+// create a second child. It then makes a call with another name instead, which parks its job.
+
+import { isStepName } from "../../../protocol/apps/step-name.ts";
+import { encodeValue } from "../../../protocol/data/encode.ts";
+import { receiptsName } from "../../../protocol/model/steps.ts";
+import { hashInputs } from "../steps/invoke-inputs.ts";
+import { digestOf, nameDigestChars, Ranks } from "./call-keys.ts";
+import { declared, type EffectPorts } from "./tracking.ts";
+
+export interface ChildCall {
+  readonly task: unknown;
+  readonly input: unknown;
+  readonly options: unknown;
+  readonly isMany: boolean;
+}
+
+export class ChildNames {
+  readonly #ranks = new Ranks();
+
+  /** The submit must wait for the returned promise. It refuses an invalid task itself. */
+  declare(call: ChildCall, effects: EffectPorts): Promise<unknown> | undefined {
+    const { name }: { name?: unknown } = Object(call.task);
+    if (!isStepName(name)) return undefined;
+    const options = hashInputs({ input: identifying(call.options), isMany: false }, encodeValue);
+    // The key keeps the name from revealing a short input.
+    const salt = effects.keyOf(receiptsName);
+    const digest = digestOf([salt, name, hashInputs(call, encodeValue), options].join());
+    const ranked = digestOf(`${digest}#${this.#ranks.next(digest)}`);
+    return declared(effects, `child:${name}:${ranked.slice(0, nameDigestChars)}`);
+  }
+}
+
+/** `after` is left out, because a child is rightly created again when the child before it has run again. */
+function identifying(options: unknown): object {
+  const { queue, environment, needs, gang, cache, labels, tenant, delay, key } = Object(options);
+  const otherNeeds = { ...needs, memory: undefined };
+  return { queue, environment, needs: otherNeeds, gang, cache, labels, tenant, delay, key };
+}
