@@ -50,7 +50,11 @@ export class CallOutcomes {
       const failure = await this.#collect(call, request.invocation);
       if (failure !== undefined) return this.#failure(name, failure);
     }
-    const { type, value = "", call: facts } = log.finished(name) ?? {};
+    const {
+      type,
+      value = "",
+      call: facts,
+    } = (log.find("value", name) ? undefined : log.find("error", name)) ?? log.finished(name) ?? {};
     if (facts?.unusable !== undefined) return { value: unusableValue(name, facts.unusable) };
     const json = await jsonOf(host, value);
     if (type !== "value") return this.#failure(name, json);
