@@ -77,6 +77,7 @@ function callsOf(
     task: () => client.task("4f2a", 0),
     cancelTask: () => client.cancelTask("4f2a", 0),
     markTask: () => client.markTask("4f2a", 0, { state: "failed" }),
+    abandonTask: () => client.abandonTask("4f2a", 0),
     retryTask: () => client.retryTask("4f2a", 0),
     waits: () => client.waits("4f2a"),
     passed: () => client.passed(["4f2a"]),

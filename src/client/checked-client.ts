@@ -54,6 +54,7 @@ const linesSubmit = { head: "json", lines: true } as const satisfies Names<Lines
 const submitted = (submit: object) => ("head" in submit ? linesSubmit : "json");
 
 const signatures: AnySignatures = {
+  abandonTask: ["scalar", "scalar", call],
   acknowledgeLoss: ["scalar", call],
   appActivity: [query("app", "span", "limit"), call],
   apps: [call],

@@ -78,6 +78,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   taskImage: ["GET", "/v1/jobs/:job/tasks/:task/image"],
   cancelTask: ["POST", "/v1/jobs/:job/tasks/:task/cancel"],
   markTask: ["POST", "/v1/jobs/:job/tasks/:task/mark"],
+  abandonTask: ["POST", "/v1/jobs/:job/tasks/:task/abandon"],
   retryTask: ["POST", "/v1/jobs/:job/tasks/:task/retry"],
   waits: ["PUT", "/v1/attempt/waits/:job"],
   passed: ["POST", "/v1/attempt/passed"],

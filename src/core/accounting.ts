@@ -108,16 +108,18 @@ export function unbookUnstarted(state: State, worker: Worker, job: Job, count: n
   promote(state, worker, job);
 }
 
-/** The job's active attempts on the worker that do not sleep. */
+/** The job's active attempts on the worker that neither sleep nor are overdue. */
 export function awakeOn(worker: Worker, job: Job): number {
-  return (worker.active.get(job.number) ?? 0) - (job.flow?.asleepOn.get(worker.number) ?? 0);
+  const asleep = job.flow?.asleepOn.get(worker.number) ?? 0;
+  const overdue = worker.overdue?.get(job.number)?.length ?? 0;
+  return (worker.active.get(job.number) ?? 0) - asleep - overdue;
 }
 
 export function isLendable(amount: string): boolean {
   return amount === "cpu" || amount === "memory";
 }
 
-/** One of the job's attempts falls asleep. It stays active, and others may use its cpu and memory. */
+/** One of the job's attempts falls asleep or becomes overdue. It stays active, and others may use its cpu and memory. */
 export function lend(state: State, worker: Worker, job: Job): void {
   // The worker has started it, although the reports that made room for it have not arrived yet.
   if (awakeOn(worker, job) === 0) activate(state, worker, job, takeAhead(worker, job, 1, "front"));

@@ -51,6 +51,7 @@ import { applySuspensionsSet } from "./steps/suspensions.ts";
 import { applyUndosWaived } from "./undos/waive.ts";
 import { applyJobBlocked } from "./settling/retried-undos.ts";
 import { applyPlaceLent } from "./flows/loans.ts";
+import { applyAttemptOverdue } from "./hosted/overdue.ts";
 import { applyWorkerProbed } from "./retries/streaks.ts";
 
 // oxlint-disable-next-line max-lines-per-function -- It only dispatches, with one case per kind of entry.
@@ -133,6 +134,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyWorkerProbed(state, entry);
     case "placeLent":
       return applyPlaceLent(state, entry);
+    case "attemptOverdue":
+      return applyAttemptOverdue(state, entry);
     case "queueSet":
       return applyQueueSet(state, entry, effects);
     case "keyPaused":

@@ -268,6 +268,7 @@ function describeWorker(worker: Worker): string {
     ...(worker.holdsData ? ["holds data"] : []),
     ...(worker.failedBuilds ?? []).map((one) => [one.hash, one.until, one.count, one.isPaused]),
     ...describeLoans(worker),
+    ...(worker.overdue ? ["overdue", ...worker.overdue] : []),
   ]);
 }
 

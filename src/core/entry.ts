@@ -9,6 +9,7 @@ import type { LossCause, WorkerInfo } from "../protocol/model/workers.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { ScheduleChanged, ScheduleFired } from "./schedules/schedule.ts";
 import type { FlowEntry, JobBlocked, PlaceLent } from "./flows/entries.ts";
+import type { AttemptOverdue } from "./hosted/overdue.ts";
 import type { GangEntry } from "./gangs/gang.ts";
 import type { RareFields } from "./jobs/rare-fields.ts";
 import type { RequestKey } from "./jobs/request-key.ts";
@@ -435,6 +436,7 @@ export interface Asked {
     | "deleteJob"
     | "cancelTask"
     | "markTask"
+    | "abandonTask"
     | "closeJob"
     | "changeJob"
     | "answer" // a retry of held tasks
@@ -599,6 +601,7 @@ export type Entry =
   | Reserved
   | WorkerProbed
   | PlaceLent
+  | AttemptOverdue
   | TokenMade
   | TokenEnded
   | Keyed

@@ -55,6 +55,8 @@ import {
 } from "./drills/drill.ts";
 import { compared } from "./flows/parts.ts";
 import { submit } from "./jobs/submit.ts";
+import { noteAbandon, noteOverdue } from "./hosted/overdue.ts";
+import type { NoteAbandonRequest, NoteOverdueRequest } from "./hosted/overdue.ts";
 import { resultsWait, type ResultsWaitRequest } from "./flows/results-wait.ts";
 import { pass, type PassRequest } from "./flows/child-records.ts";
 import { addProgress, type ProgressRequest } from "./flows/progress.ts";
@@ -106,6 +108,8 @@ type Command =
   | PassRequest
   | ProgressRequest
   | ResultsWaitRequest
+  | NoteOverdueRequest
+  | NoteAbandonRequest
   | RetryHeldRequest
   | CancelJobRequest
   | CancelTaskRequest
@@ -210,6 +214,8 @@ export interface Answers {
   readonly keepLonger: Answer;
   readonly forgetPruned: Answer;
   readonly resultsWait: Answer;
+  readonly noteOverdue: Answer;
+  readonly noteAbandon: Answer;
   readonly changeStore: Answer;
   readonly keep: Answer;
   readonly removeName: Answer;
@@ -346,6 +352,10 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return keepLonger(turn, request);
     case "resultsWait":
       return resultsWait(turn, request);
+    case "noteOverdue":
+      return noteOverdue(turn, request);
+    case "noteAbandon":
+      return noteAbandon(turn, request);
     case "changeStore":
       return changeStore(turn, request);
     case "keep":

@@ -572,6 +572,8 @@ export interface Queue {
   terminating: number;
   /** Derived: assigned tasks that sleep. They do not count toward `runningMax`. */
   asleep: number;
+  /** Derived: attempts that are overdue on hosted workers. They do not count toward `runningMax` either. */
+  overdue: number;
   /** Derived: waiting tasks that are suspended, and so do not count toward `queuedMax`. Most of them are parked. */
   suspended: number;
   parked: number;
@@ -643,6 +645,8 @@ export interface Worker {
   readonly active: Map<JobNumber, number>;
   /** By the active job that has borrowed a place, while there is one. Read it with `loanOf`. */
   loans?: Map<JobNumber, Loan> | undefined;
+  /** By active job: its tasks whose attempts are overdue here, while there is one (see hosted/overdue.ts). */
+  overdue?: Map<JobNumber, readonly number[]> | undefined;
   /** Attempts sent ahead, in the order sent. */
   ahead: { job: JobNumber; count: number }[];
   aheadCount: number;

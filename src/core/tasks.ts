@@ -25,6 +25,7 @@ import {
 import { assert, broken, present } from "./invariants.ts";
 import { isHeld } from "./flows/held.ts";
 import { flowOf } from "./flows/families.ts";
+import { endOverdue } from "./hosted/overdue.ts";
 import { dropInput, partOf } from "./parts.ts";
 import { setSaves } from "./saves/replace.ts";
 import { stopWaiting } from "./flows/sleep.ts";
@@ -243,6 +244,7 @@ function takeBack(
     if (job.tasks.state[task] !== taskState.assigned)
       broken(`task ${job.id}/${task} is not assigned`);
     if (job.flow !== null) stopWaiting(state, job, task);
+    endOverdue(state, job, task);
     sumTask(job, task, -1);
     job.tasks.state[task] = range.to;
     run.worker[task] = 0;
@@ -281,7 +283,10 @@ export function endTask(
   const queue = present(state.queues.get(job.spec.queue), "queue");
   if (before === taskState.assigned) queue.assigned--;
   else queue.waiting--;
-  if (before === taskState.assigned && end.attemptOver) useKey(state, job, -1);
+  if (before === taskState.assigned && end.attemptOver) {
+    endOverdue(state, job, task);
+    useKey(state, job, -1);
+  }
   const run = end.reason === 0 ? job.tasks.run : runOf(state, job);
   sumTask(job, task, -1);
   ownColumns(job).state[task] = terminating ? end.state | taskState.terminating : end.state;
@@ -315,6 +320,7 @@ function leaveFlow(state: State, job: Job, task: number): void {
 /** Frees the amounts held by the attempt of an ended task. */
 export function release(state: State, job: Job, task: number, worker: Worker): void {
   assert(isTerminating(job.tasks, task), `task ${job.id}/${task} holds nothing`);
+  endOverdue(state, job, task);
   if (job.steps) dropSteps(state, job, task);
   sumTask(job, task, -1);
   job.tasks.state[task] = stateOf(job.tasks, task);

@@ -3,18 +3,26 @@
 import { url as inspectorUrl } from "node:inspector";
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
+import { isInstance } from "../lib/untrusted.ts";
 import { parseDuration } from "../protocol/data/duration.ts";
 import { endReasons } from "../protocol/model.ts";
 import type { DefinedPolicy } from "../protocol/policy/policy.ts";
 import { timeSpan } from "../protocol/text.ts";
+import { Halt } from "../worker/slots/steps/step-halts.ts";
 import type { RunExtensions } from "../worker/slots/steps/step-port.ts";
 
 const timerMaxMs = 2 ** 31 - 1;
-/** How long an aborted function may clean up. A worker's grace period would exceed the default timeout of a test. */
+/** How long a step may clean up after its timeout, before its try fails. */
 export const graceMs = 200;
+/**
+ * How long code that ignores its timeout may take to end, before the next try begins. A worker would kill it after 5 s,
+ * which is also the default timeout of a test.
+ */
+const overdueMs = 4_000;
 
 /**
- * As on a worker, a timeout overrides whatever the attempt then returns or throws, and a debugger suspends it.
+ * As on a worker, a timeout overrides every outcome except a success, which the attempt has judged itself (K14), and a
+ * debugger suspends it.
  * An attempt that has shared the thread with a child is exempt, because on a cluster the child runs elsewhere.
  */
 export async function withinRunTimeout<T>(
@@ -28,14 +36,19 @@ export async function withinRunTimeout<T>(
   let timer: NodeJS.Timeout | undefined;
   const givenUp = new Promise<never>((_, reject) => {
     timeout.signal.addEventListener("abort", () => {
-      timer = setTimeout(reject, graceMs, timeout.signal.reason);
+      timer = setTimeout(reject, overdueMs, timeout.signal.reason);
     });
   });
-  return Promise.race([attempt(timeout), givenUp]).finally(() => {
+  let hasSucceeded = false;
+  try {
+    const result = await Promise.race([attempt(timeout), givenUp]);
+    hasSucceeded = !isInstance(result, Halt);
+    return result;
+  } finally {
     timeout.end();
     clearTimeout(timer);
-    timeout.signal.throwIfAborted();
-  });
+    if (!hasSucceeded) timeout.signal.throwIfAborted();
+  }
 }
 
 /** An extension needs no limit here, because the step's own timeout runs on the same thread and releases it. */
@@ -86,14 +99,9 @@ export class RunTimeout implements RunExtensions {
   }
 }
 
-/** How long a step may then still record a late value, before the next try begins. A worker would end its process instead. */
-const overdueStepMs = 1_000;
-
+/** A step that ends meanwhile still records its value. */
 export async function awaitOverdue(ended: Promise<unknown>): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
-  await Promise.race([
-    ended,
-    new Promise((resolve) => (timer = setTimeout(resolve, overdueStepMs))),
-  ]);
+  await Promise.race([ended, new Promise((resolve) => (timer = setTimeout(resolve, overdueMs)))]);
   clearTimeout(timer);
 }

@@ -83,6 +83,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   removeApp: "enqueues of its tasks fail afterward, so it is typed in a terminal",
   deleteJobs: "the page deletes one job at a time, because a wrong filter cannot be taken back",
   markTask: "it overrules what a task has done, so it is typed in a terminal",
+  abandonTask: "it lets two jobs of one key run together, so it is typed in a terminal",
   setHook: "the secrets of a webhook are typed in a terminal",
   pauseHook: "hooks are changed where they are set",
   removeHook: "the same",

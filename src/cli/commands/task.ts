@@ -1,4 +1,4 @@
-// skein task list|get|cancel|retry|mark
+// skein task list|get|cancel|retry|mark|abandon
 
 import type { Command } from "commander";
 import type { AnyItem, AnyView, TaskDetailView } from "../../client/index.ts";
@@ -48,6 +48,7 @@ export function defineTaskCommand(task: Command, cli: Cli): void {
   defineCancel(task.command("cancel"), cli);
   defineRetry(task.command("retry"), cli);
   defineMark(task.command("mark"), cli);
+  defineAbandon(task.command("abandon"), cli);
 }
 
 interface ListOptions extends ReadOptions, FilterOptions {
@@ -236,6 +237,24 @@ async function markOf(outcome: string, { result, reason }: MarkOptions, cli: Cli
   const value = readJson(json, () => "--result", { isCommand: false, say });
   checkPlain(value, "--result");
   return { state: "succeeded", result: value } as const;
+}
+
+function defineAbandon(abandon: Command, cli: Cli): void {
+  const about =
+    "Stop waiting for an attempt that has ignored its abort on a hosted worker.\n" +
+    "Its code keeps running, while its retry, its undo and the next job with its key may start.";
+  described(abandon, about, ["skein task abandon 4f2a"]);
+  clusterOptions(jsonOption(oneTaskArgument(abandon))).action(
+    async (text: string, options: ClusterOptions) => {
+      const { client, job, task, signal } = await namedTask(await cli.client(options), text, cli);
+      const view = await client.abandonTask(job, task, { signal });
+      if (options.json) return cli.json(view);
+      const name = `${shortId(view.job)}/${task}`;
+      if (view.abandoned === null) return cli.say(`Task ${name} has no running attempt.`);
+      const said = `${cli.err.symbols.ok} Attempt ${view.abandoned} of task ${name} abandoned. Its code may run until its process exits.`;
+      cli.sayNext(said, ["why", `skein why ${name}`]);
+    },
+  );
 }
 
 function taskPage(task: AnyView<"task">, cli: Cli): string {

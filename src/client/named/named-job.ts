@@ -34,6 +34,17 @@ export interface Line {
   readonly limitOf: (options: NamedCallOptions) => Limit;
   /** The line belongs to one attempt or replica, whichever code makes the call. */
   readonly isOfAttempt?: boolean;
+  /** Returns an error if the calling code may not start a job. */
+  readonly refusal?: () => Error | undefined;
+}
+
+/** Returns the rejection of a call that may not start a job. As with `ctx.skein`, it is never an unhandled one. */
+export function refusedOn({ refusal }: Line): Promise<never> | undefined {
+  const error = refusal?.();
+  if (!error) return undefined;
+  const refused = Promise.reject(error);
+  refused.catch(() => {});
+  return refused;
 }
 
 /** Proxies commonly end a request that is silent for 30 s or more. */
@@ -81,7 +92,7 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
     },
     cancel: async (options) => change("POST", "/cancel", {}, options),
     retry: async ({ fromStart, again, from, later, ...options } = {}) =>
-      change("POST", "/retry", { fromStart, again, from, later }, options),
+      refusedOn(line()) ?? change("POST", "/retry", { fromStart, again, from, later }, options),
     change: async (wanted, options) => {
       const json = { ...wanted, at: timeText(wanted.at) };
       checkPlain(json, "The change");

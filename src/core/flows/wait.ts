@@ -2,6 +2,7 @@
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import { isAsleep } from "./families.ts";
+import { isOverdue } from "../hosted/overdue.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import { checkEndlessWait } from "../settling/endless-waits.ts";
 import type { Job, State } from "../state.ts";
@@ -57,6 +58,6 @@ export function lendFor(
 ): void {
   const family = job.flow?.families.get(task);
   if (!family?.children.has(child) || family.waits.has(child) || job.spec.gang) return;
-  if (turn.state.jobs.get(child)?.ended !== "") return;
+  if (turn.state.jobs.get(child)?.ended !== "" || isOverdue(turn.state, job, task)) return;
   emit(turn, { kind: "lent", v: 1, job: job.number, task, attempt, child });
 }

@@ -1,6 +1,7 @@
 // Counts the attempts of a hosted worker, which has places instead of amounts (S15).
 //
 // - Each attempt that is awake takes one place. One that sleeps lends it, and may exceed the limit when it wakes (F5).
+// - An attempt that has long ignored its abort lends its place too (overdue.ts).
 // - An attempt that borrows the place of one that waits for it is counted too, even beyond the limit (F15).
 // - Very short attempts are sent ahead, and wait for the next of their places that is free.
 // - The counts are derived. A registration may change the limits, and with them the place that an attempt takes.
@@ -65,15 +66,15 @@ export function roomOnHosted(worker: Worker, hosted: HostedUse, job: Job): numbe
 
 /** The job of a suspect that is awake on the worker. One that sleeps may be waiting for another suspect. */
 export function runningSuspect(
-  { number }: Worker,
+  { number, overdue }: Worker,
   { suspected }: HostedUse,
   isIgnored?: (job: Job, task: number) => boolean,
 ): Job | undefined {
   for (const job of suspected) {
     for (const task of job.suspects?.keys() ?? []) {
       const isHere = isOnAny(job.tasks, task) && workerOf(job.tasks, task) === number;
-      if (isHere && isSuspect(job, task) && !isAsleep(job, task) && !isIgnored?.(job, task))
-        return job;
+      const hasLent = isAsleep(job, task) || overdue?.get(job.number)?.includes(task) === true;
+      if (isHere && isSuspect(job, task) && !hasLent && !isIgnored?.(job, task)) return job;
     }
   }
   return undefined;

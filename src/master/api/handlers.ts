@@ -76,6 +76,7 @@ import { handleSetService } from "./services/set.ts";
 import { handleServiceWhy } from "./services/why.ts";
 import { handleJobAttempts, handleWorkerAttempts } from "./tasks/attempts.ts";
 import { handleCancelTask } from "./tasks/cancel.ts";
+import { handleAbandonTask } from "./tasks/abandon.ts";
 import { handleMarkTask } from "./tasks/mark.ts";
 import { handleFindTasks } from "./tasks/find.ts";
 import { handleTask } from "./tasks/get.ts";
@@ -163,6 +164,7 @@ const handlers = {
   taskImage: handleTaskImage,
   cancelTask: handleCancelTask,
   markTask: handleMarkTask,
+  abandonTask: handleAbandonTask,
   retryTask: handleRetryTask,
   waits: handleWaits,
   passed: handlePassed,

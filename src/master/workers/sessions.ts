@@ -32,6 +32,7 @@ import { announcedBy, checkHello, welcome } from "./greeting.ts";
 import { Hints } from "./hints.ts";
 import { lossBytes, WorkerLiveness } from "./liveness.ts";
 import { newOrderMessages, type AssignedRange } from "./orders.ts";
+import { takeOverdue } from "./overdue-attempts.ts";
 import { Reach } from "./reach.ts";
 import { Recalls } from "./recalls.ts";
 import { ServingReplicas } from "./serving.ts";
@@ -509,6 +510,7 @@ export class WorkerSessions {
     this.serving.takeLoads(worker, message.load.replicas);
     if (this.conditions.take(worker, incarnation, message.load)) loop.poke();
     lendWaitingResults(this.#ports, worker, message.load);
+    takeOverdue(this.#ports, worker, message.load, (order) => this.sendTo(worker, order));
   }
 
   /** The worker drains itself. No leader can undo that, and it does not affect the next incarnation. */

@@ -276,6 +276,10 @@ function checkProgress(progress: Fields): void {
   for (const one of load["copying"] === undefined ? [] : list(load, "copying")) {
     for (const name of ["job", "task", "attempt"]) checkWhole(asFields(one, "copying"), name);
   }
+  for (const one of load["overdue"] === undefined ? [] : list(load, "overdue")) {
+    for (const name of ["job", "task", "attempt", "reason", "ms"])
+      checkWhole(asFields(one, "overdue"), name);
+  }
   for (const one of load["preparing"] === undefined ? [] : list(load, "preparing")) {
     checkText(asFields(one, "preparing"), "hash", 64);
     checkWhole(asFields(one, "preparing"), "ms");

@@ -14,6 +14,7 @@ export const troubleSubjects = {
   UndoFailed: "task",
   QueuePaused: "queue",
   NothingFits: "task",
+  AbortIgnored: "task",
   WorkStalled: "queue",
   ArchiveTrouble: "master",
   IdsForgotten: "master",

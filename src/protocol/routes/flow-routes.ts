@@ -47,4 +47,14 @@ export const flowRoutes = {
     ]),
     answer: taskSchema,
   },
+  abandonTask: {
+    method: "POST",
+    path: "/v1/jobs/:job/tasks/:task/abandon",
+    may: may.operate,
+    summary: "Stop waiting for an attempt that has ignored its abort on a hosted worker",
+    params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),
+    body: z.strictObject({}).default({}),
+    /** `abandoned` is the attempt's number, or null if none was running. */
+    answer: taskSchema.extend({ abandoned: z.number().nullable() }),
+  },
 } as const satisfies Record<string, Route>;

@@ -193,6 +193,7 @@ export class Agent {
       case "start":
       case "recall":
       case "cancel":
+      case "abandon":
       case "lend":
       case "recorded":
       case "drain":
@@ -282,6 +283,8 @@ export class Agent {
       case "cancel":
         for (const range of message.ranges) this.#attempts.cancel(range, message.reason, true);
         return;
+      case "abandon":
+        return this.#attempts.abandon(message.ranges);
       case "lend":
         return this.#attempts.lending.lend(message.ranges, message.on);
       case "recorded":
@@ -422,6 +425,7 @@ export class Agent {
   #load(): WorkerLoad {
     const { slots, busy } = this.#attempts.slots;
     const replicas = this.#attempts.replicas.loads();
+    const overdue = this.#attempts.overdue();
     const runsApp = this.#runsApp;
     return {
       slots,
@@ -430,6 +434,7 @@ export class Agent {
       ...this.#ports.machine(),
       ...this.#ports.devices?.load,
       ...this.#attempts.waiting.load,
+      ...(overdue.length > 0 && { overdue }),
       ...(replicas.length > 0 && { replicas }),
       ...(runsApp !== undefined && { runsApp }),
     };

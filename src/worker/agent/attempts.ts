@@ -12,7 +12,12 @@
 // - Every accepted attempt appears in exactly one report, either as an outcome or as returned.
 
 import type { JobId, JobNumber } from "../../protocol/ids.ts";
-import type { AttemptRange, MasterStart, StartRange } from "../../protocol/messages.ts";
+import type {
+  AttemptRange,
+  MasterStart,
+  OverdueAttempt,
+  StartRange,
+} from "../../protocol/messages.ts";
 import { type Amounts, endReasons, unstartedCode } from "../../protocol/model.ts";
 import type { Hosted } from "../../protocol/model/workers.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
@@ -97,7 +102,12 @@ export class WorkerAttempts {
     };
     this.#lanes = new SlotLanes({ ...common, placeShared: (job) => this.#shared.place(job) });
     const { pool } = this.#lanes;
-    this.#shared = new SharedLanes({ ...common, pool, hosted: options.hosted });
+    this.#shared = new SharedLanes({
+      ...common,
+      pool,
+      hosted: options.hosted,
+      onOverdueChanged: () => hints.loadChanged(),
+    });
     this.lending = new ResourceLender({
       ...common,
       pool,
@@ -255,6 +265,10 @@ export class WorkerAttempts {
     for (const key of unstarted) this.#ended(range.job, endItem(key, unstartedCode(code)));
   }
 
+  abandon(ranges: readonly AttemptRange[]): void {
+    this.#shared.abandon(ranges);
+  }
+
   /** Cancels all attempts that are in slots, with the reason `drained`. `now` skips the grace period. */
   cancelRunning(now: boolean): void {
     this.#lanes.cancelAll(endReasons.drained.code, now);
@@ -339,6 +353,10 @@ export class WorkerAttempts {
     this.#lanes.each(visit);
     this.#shared.each(visit);
     return { active: active.take(), advanced: advanced.take() };
+  }
+
+  overdue(): OverdueAttempt[] {
+    return this.#shared.overdue();
   }
 
   /** Whether an attempt is here and has not ended. It may still be waiting for a slot. */

@@ -1,5 +1,5 @@
 // Emits the events of one incarnation's attempts. `succeeded` and `failed` wait for the thread's verdict, because a
-// timeout or a failed upload overrides what the function has returned.
+// failed upload or an overdue step overrides what the function has returned.
 
 import type { LogFields, LogLevel } from "../../lib/log.ts";
 import { isInstance } from "../../lib/untrusted.ts";

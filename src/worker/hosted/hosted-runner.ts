@@ -16,6 +16,7 @@ import { SlotOutbox } from "../slots/child/slot-outbox.ts";
 import type { SlotScope } from "../slots/child/slot-scope.ts";
 import { SharedRunner } from "../slots/child/slot-sharing.ts";
 import { drainWithin } from "../slots/child/slot-steps.ts";
+import { refuseAbortedEnqueues } from "./aborted-enqueues.ts";
 import { AttemptTransports } from "./attempt-transports.ts";
 import { collectHostGarbage } from "./host-garbage.ts";
 import { processMask, readSecrets } from "../slots/common/process-secrets.ts";
@@ -41,6 +42,7 @@ export class HostedRunner {
   readonly #watcher: RunnerWatcher | undefined;
   readonly #inspector: InspectorBeats;
   readonly #stopServing: () => void;
+  readonly #stopRefusing: () => void;
   readonly #transports: AttemptTransports;
 
   /** `post` gets frames that own their memory. */
@@ -69,6 +71,7 @@ export class HostedRunner {
     });
     this.#inspector = beatWhileInspected(outbox);
     this.#stopServing = serveProducers(this.runner);
+    this.#stopRefusing = refuseAbortedEnqueues(() => this.runner.aborted);
   }
 
   #scopeOf(tasks: HostedTasks): SlotScope {
@@ -149,6 +152,6 @@ export class HostedRunner {
     }
     this.#transports.leadTo(undefined);
     this.#stopServing();
-    runner.stopTracking();
+    runner.stopTracking(this.#stopRefusing);
   }
 }

@@ -1,13 +1,14 @@
 // Links a hosted worker's shared slot to the application's main thread. Nothing there can be killed or replaced (H8).
 //
-// - An attempt that ignores its abort is reported after `limits.retireMs`, while its function may still be running.
+// - An attempt that ignores its abort has no outcome until its function settles, so the leader keeps its key and starts
+//   neither its retry nor its undo. Only the worker's exit or an order to abandon the attempt ends that wait.
 // - A blocked event loop ends nothing. The link only says how long the block has lasted.
 // - Outcomes that a block holds up are read from shared memory, as the watchdog of a process does.
 
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
-import { duration } from "../../protocol/text.ts";
+import { duration, shortId } from "../../protocol/text.ts";
 import { SlotFrameReader } from "../slots/common/frames.ts";
 import { RowWatch } from "../slots/common/rows.ts";
 import type { FromSlot, SharedNews, ToSlot } from "../slots/common/wire.ts";
@@ -76,23 +77,35 @@ export class PortLink implements SlotLink {
     if (state !== this.#loop) this.#main.onLoop((this.#loop = state));
   }
 
-  /** Waiting is the only way to keep a retry from running beside the attempt, so it gets more than a process would. */
+  /** Only a worker that is about to exit allows no grace period. */
   graceMsOf({ graceMs }: Verdict): number {
-    return graceMs === 0 ? 0 : limits.retireMs;
+    return graceMs === 0 ? 0 : limits.hostedOverdueMs;
   }
 
   overdue(entry: SentAttempt, verdict: Verdict): void {
-    // Code that cannot run has not ignored anything.
-    if (verdict.graceMs > 0 && this.#loop !== "responsive") {
-      const again = () => void (entry.done || this.overdue(entry, verdict));
-      return void this.services.stalls.afterRecording(limits.retireMs, again, entry);
-    }
     const { id, task } = entry.job;
-    const when = verdict.graceMs === 0 ? "" : ` ${duration(limits.retireMs)}`;
+    const running = `Job ${id} of task ${task} is still running`;
+    const advice = "Pass ctx.signal to what it awaits.";
+    if (verdict.graceMs === 0) {
+      this.#main.onAbortIgnored(
+        `${running} while its worker closes. Its result will be dropped, and until this process exits, its retry or the next job with its concurrency key may run beside it. ${advice}`,
+      );
+      return this.abandon(entry);
+    }
+    // Code that cannot run has not ignored anything.
+    if (this.#loop !== "responsive") {
+      const again = () => void (entry.done || this.overdue(entry, verdict));
+      return void this.services.stalls.afterRecording(limits.hostedOverdueMs, again, entry);
+    }
+    const name = shortId(id) + (entry.given.task > 0 ? `/${entry.given.task}` : "");
     this.#main.onAbortIgnored(
-      `Job ${id} of task ${task} is still running${when} after it was aborted (${verdict.reason}). Its result will be dropped, and a retry may run beside it, as may the next job with its concurrency key. Pass ctx.signal to what it awaits.`,
+      `${running} ${duration(limits.hostedOverdueMs)} after it was aborted (${verdict.reason}). Until it stops, it keeps its concurrency key, and delays its retry and its undo. If it will never stop, run \`skein task abandon ${name}\`. ${advice}`,
     );
-    this.#giveUp(entry, verdict);
+    this.#slot.onOverdue?.(entry.given, verdict.code);
+  }
+
+  abandon(entry: SentAttempt): void {
+    if (entry.verdict) this.#giveUp(entry, entry.verdict);
     this.#slot.flush();
   }
 

@@ -304,6 +304,7 @@ const checks: { readonly [kind in SentMessage["kind"]]: Check } = {
   run: fields({ term: isCount, kinds: listOf(isString), records: listOf(runRecord) }),
   recall: fields({ term: isCount, job: isCount, count: isCount }),
   cancel: fields({ term: isCount, ranges: listOf(range), reason: isCount, index: maybe(isCount) }),
+  abandon: fields({ term: isCount, ranges: listOf(range) }),
   lend: fields({ term: isCount, ranges: listOf(range), on: isBoolean }),
   recorded: fields({ term: isCount, n: isCount, index: isCount }),
   drain: fields({ term: isCount, on: isBoolean, exit: isBoolean, deadlineMs: isCount }),

@@ -61,6 +61,8 @@ export interface SlotHandlers {
   readonly onTransfer?: (given: SlotAttempt, on: boolean) => void;
   /** Repeated while a step's function runs, from its first second on. */
   readonly onLongStep?: (given: SlotAttempt, step: LongStep) => void;
+  /** An attempt that cannot be killed is still running long after it was aborted with this end reason (H8). */
+  readonly onOverdue?: (given: SlotAttempt, code: number) => void;
   /** A shared slot stops accepting attempts because it is retiring or blocked, or resumes once it is unblocked. */
   readonly onTaking?: (isTaking: boolean) => void;
   /** Repeated while the inspector of the slot's process is open and its event loop responds. */
@@ -94,6 +96,8 @@ export interface Slot {
    * (a command gets SIGTERM), and the process group is killed after `graceMs`, or once its finished step is recorded.
    */
   cancel(given: SlotAttempt, code: number, graceMs: number): void;
+  /** Ends an overdue attempt with the reason of its abort, although its code is still running. */
+  abandon?(given: SlotAttempt): void;
   /** Marks the running attempt as waiting for a child, or clears the mark. It does not count as silent meanwhile. */
   sleep?(given: SlotAttempt, on: boolean): void;
   /** Marks the attempt's result as blocked on a failing store. Such a result is abandoned at a drain's deadline. */

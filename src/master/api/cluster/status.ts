@@ -198,7 +198,8 @@ function tasksRunning(state: State, worker: Worker): number {
   let running = 0;
   for (const number of worker.active.keys()) {
     const job = state.jobs.get(number);
-    if (job && !job.spec.serves) running += awakeOn(worker, job);
+    if (job && !job.spec.serves)
+      running += awakeOn(worker, job) + (worker.overdue?.get(number)?.length ?? 0);
   }
   return running;
 }

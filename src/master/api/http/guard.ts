@@ -73,6 +73,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   cancelTask: "cancel a task",
   retryTask: "retry a task",
   markTask: "set a task's outcome",
+  abandonTask: "abandon an attempt",
   waits: "report that its attempt is waiting",
   passed: "report that its attempt continues past a failed child",
   findCached: "query the cache as a worker",

@@ -42,6 +42,7 @@ import { stepsOf } from "../../../core/steps/steps.ts";
 import { withCache } from "./why-cache.ts";
 import { withDependency } from "./why-dependency.ts";
 import { failingTaskOf, whileFailing } from "./why-failing.ts";
+import { withOverdue } from "./why-overdue.ts";
 import { withStall, type StallFacts } from "./why-stalled.ts";
 import { withUndo } from "./why-undo.ts";
 import { withRetryAdvice } from "./why-retry.ts";
@@ -69,7 +70,8 @@ export async function handleWhy(
   const caused = await withDependency(context, await explained(context, job, task), job, task);
   const undone = await withUndo(context, { job, task }, caused);
   const advised = await withRetryAdvice(context, undone, job, task);
-  const said = await withUnreadEvents(context, advised, job, task);
+  const running = await withOverdue(context, { job, task }, advised);
+  const said = await withUnreadEvents(context, running, job, task);
   // `explained` has already said so if the archive cannot be read.
   const facts = await context.master.archive.facts(job, task).catch(() => []);
   const view = {

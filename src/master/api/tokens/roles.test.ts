@@ -90,6 +90,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/jobs/:job/close": "SOAC",
   "POST /v1/jobs/:job/tasks/:task/cancel": "SOAC",
   "POST /v1/jobs/:job/tasks/:task/mark": "OAC",
+  "POST /v1/jobs/:job/tasks/:task/abandon": "OAC",
   "POST /v1/jobs/:job/tasks/:task/retry": "SOAC",
   "PUT /v1/attempt/waits/:job": "",
   "POST /v1/attempt/passed": "",

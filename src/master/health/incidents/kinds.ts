@@ -272,6 +272,10 @@ const table: Readonly<Record<KindName, Kind>> = {
     blocksTasks: true,
     remedy: ({ hint }) => [say("Find out why the task has no worker, or why it fails.", hint)],
   },
+  AbortIgnored: {
+    sentence: (about, was) => `An attempt of ${listed(about)} ${was} ignoring its abort`,
+    remedy: ({ hint }) => [say("Find out what the attempt is waiting for, or abandon it.", hint)],
+  },
   WorkStalled: {
     sentence: (about, was) => `Work in queue ${listed(about)} ${was} stalled`,
     blocksTasks: true,

@@ -9,6 +9,7 @@ import { shortId } from "../../../protocol/text.ts";
 import { adviceOnEngine, freshLeader, journalFailure } from "../../masters/leading/known-leader.ts";
 import { isLinked, standbysOf } from "../../masters/peers/addresses.ts";
 import { archiveLimit } from "../../storage/disk/archive-limit.ts";
+import { overdueOn } from "../../workers/overdue-attempts.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { stillFailing } from "./of-apps.ts";
 import { ofCheckpoints } from "./of-checkpoints.ts";
@@ -18,6 +19,7 @@ import { ofKeys } from "./of-keys.ts";
 import { ofLeader } from "./of-leader.ts";
 import { ofLosses } from "./of-losses.ts";
 import { ofMemory } from "./of-memory.ts";
+import { ofOverdue } from "./of-overdue.ts";
 import { ofTokens } from "./of-owners.ts";
 import { ofProgress, worstStalls } from "./of-progress.ts";
 import { ofSchedules } from "./of-schedules.ts";
@@ -91,6 +93,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     blobs: blobProblems(master, state),
     down: worstFew(found.down),
     stuck: worstFew(found.stuck),
+    overdue: worstFew(found.overdue),
     stalled: worstStalls(found.stalled, eachMax),
     failures: worstFew(found.failures),
     undos: worstFew(found.undos),
@@ -143,6 +146,8 @@ function findWatched(master: Master, state: State, time: number) {
   const named = stillFailing(state, master.archive.failingTasks, master.clock.wall());
   const excuseOf = (id: string) => evidence.excuseOf(id);
   const areReplaceable = master.database !== undefined;
+  const { loads } = master.sessions.conditions;
+  const overdue = [...state.workers.values()].flatMap((one) => overdueOn(state, loads, one));
   return {
     self: ofOwnProcess(master, state),
     database: master.loop.leads ? ofDatabase(master.database?.room) : [],
@@ -171,6 +176,7 @@ function findWatched(master: Master, state: State, time: number) {
     blocked: master.troubles.blocked.problems(state),
     down: evidence.outages.problems(),
     stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
+    overdue: ofOverdue(state, overdue),
     stalled: ofProgress(state, time, master.troubles.progress),
     failures: ofFailures(state, evidence.attempts.failing(state), master.clock.now(), named),
     undos: ofUndos(state, time),

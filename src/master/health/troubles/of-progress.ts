@@ -3,6 +3,7 @@
 
 import { attemptOf, isTerminating, peekFirstReady } from "../../../core/columns.ts";
 import { explain } from "../../../core/explain/explain.ts";
+import { isOverdue } from "../../../core/hosted/overdue.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Trouble } from "../../../core/troubles/trouble.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
@@ -21,7 +22,7 @@ export function ofProgress(state: State, time: number, watch: ProgressWatch): Pr
     const { task } = stall.job.spec;
     if (stall.blocked) {
       if (stall.attempt) blamed.add(task);
-    } else if (!blamed.has(task)) {
+    } else if (!blamed.has(task) && !isOfOverdue(state, stall)) {
       const hung = byTask.get(task) ?? { oldest: stall, all: 0 };
       if (hung.all++ === 0) byTask.set(task, hung);
     }
@@ -35,6 +36,11 @@ export function ofProgress(state: State, time: number, watch: ProgressWatch): Pr
       cutOff,
     ),
   ];
+}
+
+/** of-overdue.ts reports such an attempt. */
+function isOfOverdue(state: State, { job, attempt }: WorkStall): boolean {
+  return attempt !== undefined && isOverdue(state, job, attempt.task);
 }
 
 /** The limit does not apply to the stalls that an earlier leader has found. */
@@ -128,6 +134,8 @@ function adviceFor(stall: WorkStall): string {
   if (cause === "overtaken") return "Add capacity, or give the waiting work a queue of its own.";
   if (cause === "backoff") return `Fix what makes ${name} fail.`;
   if (cause === "pause") return "Check the quota of the service that its task calls.";
+  if (attempt?.worker.overdue?.get(job.number)?.includes(attempt.task))
+    return `It ignores its abort. If it will never stop, restart its application, or run "skein task abandon ${name}".`;
   if (attempt && isTerminating(job.tasks, attempt.task))
     return `Restart worker ${attempt.worker.info.id}, because it has not stopped ${name}, which has ended.`;
   const keepUndo = ` Do not cancel ${name}: it is an undo, so its work would stay unreversed.`;

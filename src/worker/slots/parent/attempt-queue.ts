@@ -18,7 +18,7 @@ export interface Verdict {
   readonly code: number;
   readonly reason: string;
   readonly graceMs: number;
-  /** Whether it also overrides a late success. This is true for timeouts and false for most cancels. */
+  /** Whether it also overrides a late success. A timeout or a cancel does not, because the slot has judged that success (K14). */
   readonly overSuccess: boolean;
   /** For `no_input`: the file that could not be had. */
   readonly hash?: string;

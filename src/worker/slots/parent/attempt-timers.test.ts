@@ -130,6 +130,6 @@ test("an attempt that returns during its extension has still timed out", () => {
   timers.ended(entry);
   expect(entry.verdict).toMatchObject({
     reason: expect.stringContaining("run timeout"),
-    overSuccess: true,
+    overSuccess: false,
   });
 });

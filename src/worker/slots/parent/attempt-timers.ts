@@ -172,7 +172,7 @@ export class AttemptTimers {
     const silenceMs = waits ? 0 : job.timeouts.silenceMs;
     const due = (at: number, reason: { code: number }, text: string) => ({
       at: hasPass ? at + slackMs : at,
-      verdict: { code: reason.code, reason: text, graceMs: job.killGraceMs, overSuccess: true },
+      verdict: { code: reason.code, reason: text, graceMs: job.killGraceMs, overSuccess: false },
     });
     if (this.#phase === phase.load) {
       const text = `the module did not finish loading within ${timeSpan(loadMs)}`;

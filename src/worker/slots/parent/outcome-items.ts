@@ -24,7 +24,7 @@ import type { SlotAttempt, SlotOutcome } from "../executor.ts";
 import { eachLimited } from "../common/each-limited.ts";
 import type { Row } from "../common/rows.ts";
 import { errorBytes, toTaskError } from "../common/task-errors.ts";
-import { type SlotOutputs, type SlotValue, timeoutCodes } from "../common/wire.ts";
+import type { SlotOutputs, SlotValue } from "../common/wire.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { checkedFile } from "./file-answers.ts";
 import { removeSlotFile, withSlotFile } from "./slot-folder.ts";
@@ -87,14 +87,7 @@ export function verdictItem(
   return errorItem(entry, code, error, micros);
 }
 
-/** For a success that a verdict overrides. After a timeout, its error says that the work may have been done. */
-export function overriddenItem(entry: SentAttempt, verdict: Verdict, micros: number): SlotOutcome {
-  if (!timeoutCodes.includes(verdict.code)) return verdictItem(entry, verdict, micros);
-  const reason = `${verdict.reason}; it returned afterward, and its result was discarded`;
-  return verdictItem(entry, { ...verdict, reason }, micros);
-}
-
-/** A verdict overrides the process's outcome, except that a success beats a late cancel. */
+/** A verdict overrides the process's outcome, except that a success beats a timeout or a cancel. */
 export function rowItem(entry: SentAttempt, row: Row): SlotOutcome {
   const { verdict } = entry;
   if (verdict && (verdict.hash ?? verdict.error) !== undefined)
@@ -106,7 +99,7 @@ export function rowItem(entry: SentAttempt, row: Row): SlotOutcome {
     const code = verdict && row.micros === 0 ? unstartedCode(row.code) : row.code;
     return outcomeItem(entry, code, row.micros, row.value);
   }
-  if (row.code === 0) return overriddenItem(entry, verdict, row.micros);
+  if (row.code === 0) return verdictItem(entry, verdict, row.micros);
   return errorItem(entry, verdict.code, verdictError(entry, row), row.micros);
 }
 

@@ -59,6 +59,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       givenCount: () => this.#lastSeq,
       isLoading: () => this.#timeouts.isLoading,
       onReady: handlers.onReady,
+      onOverdue: (given, code) => handlers.onOverdue?.(given, code),
       onMessage: (message) => this.#onMessage(message),
       onPrinted: (seq, record) => this.#print(seq, record),
       onRow: (row) => this.#onRow(row),
@@ -261,6 +262,11 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
     const verdict = cancelVerdict(code, graceMs);
     this.link.cancelled?.(code, graceMs);
     this.link.services.stalls.whenDue(entry, verdict, () => this.#abort(entry, verdict));
+  }
+
+  abandon(given: SlotAttempt): void {
+    const entry = this.#entries.get(given);
+    if (entry) this.link.abandon?.(entry);
   }
 
   /** The first verdict stands, but a later one may shorten the grace period. */

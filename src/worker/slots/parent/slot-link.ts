@@ -21,6 +21,8 @@ export interface SlotLink {
   /** How long an aborted attempt has to settle before `overdue` is called. */
   graceMsOf(verdict: Verdict): number;
   overdue(entry: SentAttempt, verdict: Verdict): void;
+  /** Stops waiting for an aborted attempt that the link cannot kill. */
+  abandon?(entry: SentAttempt): void;
   /** Called when the agent cancels an attempt. */
   cancelled?(code: number, graceMs: number): void;
   /** Called when an aborted attempt has ended. */
@@ -35,7 +37,8 @@ export interface SlotLink {
 }
 
 /** What a link tells or asks its slot. */
-export interface LinkedSlot extends ServiceHandlers, Pick<SlotHandlers, "onReady" | "onExit"> {
+export interface LinkedSlot
+  extends ServiceHandlers, Pick<SlotHandlers, "onReady" | "onOverdue" | "onExit"> {
   /** The attempts that have not ended, by their numbers. */
   readonly open: ReadonlyMap<number, SentAttempt>;
   readonly givenCount: () => number;

@@ -10,7 +10,7 @@ import type { SlotLog, SlotOutputs, SlotValue, ToSlot } from "../common/wire.ts"
 import { interrupted, type SentAttempt } from "./attempt-queue.ts";
 import { type AnswerHandlers, type AnswerSupport, FileAnswers } from "./file-answers.ts";
 import { FollowUps } from "./follow-ups.ts";
-import { overriddenItem, removeResult } from "./outcome-items.ts";
+import { removeResult, verdictItem } from "./outcome-items.ts";
 import { ResultUploads, type UploadSupport } from "./result-uploads.ts";
 import type { SlotSupport } from "./slot-support.ts";
 import { type OnStalled, SlotStalls, type StallSupport } from "./stalls.ts";
@@ -146,6 +146,6 @@ export class SlotServices {
     }
     void removeResult(message, this.#slot.folder);
     this.files.ended(entry);
-    return overriddenItem(entry, verdict, message.micros);
+    return verdictItem(entry, verdict, message.micros);
   }
 }

@@ -13,6 +13,7 @@ const actions = {
   deleteJob: ["deleted job", "job"],
   cancelTask: ["cancelled task", "job"],
   markTask: ["set the outcome of task", "job"],
+  abandonTask: ["abandoned the attempt of task", "job"],
   closeJob: ["closed job", "job"],
   changeJob: ["changed job", "job"],
   answer: ["retried held tasks in", "job"],
