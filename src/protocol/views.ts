@@ -120,6 +120,8 @@ export const jobSchema = z.object({
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
   /** The tasks that wait for children or for the store. `counts` includes them under `assigned`. Absent if there are none. */
   asleep: z.int().optional(),
+  /** The hosted workers on which an attempt of this ended job has not stopped yet. Absent if there are none. */
+  stillRunningOn: z.array(z.string()).optional(),
   /** The suspended tasks, and up to 10 waits of one of them. `counts` includes them under `backoff`. */
   suspended: z.object({ tasks: z.int(), task: z.int(), waits: z.array(waitSchema) }).optional(),
   /** The requested delay, which ends at `due`. Both are absent if the job has no delay. */

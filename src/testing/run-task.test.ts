@@ -389,7 +389,7 @@ describe("time", () => {
 
   test.each<[string, (ctx: TaskContext) => unknown]>([
     ["heeds its signal", ({ signal }) => once(signal, "abort")],
-    ["blocks", () => block(20)],
+    ["blocks and throws", () => (block(20), Promise.reject(new Error("late")))],
     ["hangs", () => new Promise(() => {})],
   ])("a function that %s exceeds its run timeout, and is retried", async (_, act) => {
     vi.useFakeTimers({ toFake: ["setTimeout"] });
@@ -398,6 +398,15 @@ describe("time", () => {
     const task = defineTask({ name: "slow", timeouts: { run: 5 }, retry: { attempts: 2 }, run });
     await expect(runTask(task, null)).rejects.toThrow("run timeout of 5 ms");
     expect(run).toHaveBeenCalledTimes(2);
+  });
+
+  test.each<[string, () => unknown]>([
+    ["blocks", () => block(20)],
+    ["waits", () => new Promise((resolve) => setTimeout(resolve, 300))],
+  ])("a function that %s beyond its run timeout and returns has succeeded", async (_, act) => {
+    const run = vi.fn(async () => (await act(), "sent"));
+    const task = defineTask({ name: "mail", timeouts: { run: 5 }, retry: { attempts: 2 }, run });
+    expect(await runTask(task, null)).toMatchObject({ result: "sent", attempts: 1 });
   });
 
   test("an advancing Date is the constructor of its dates, and survives a stub of now", async () => {

@@ -268,6 +268,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   `skein task retry ${waits}/0`,
   `skein task cancel ${waits}/0`,
   `skein task mark ${job}/0 failed`,
+  `skein task abandon ${job}/0`,
   `skein why ${job}/0`,
   `skein logs ${job}`,
   `skein logs ${job}/0`,

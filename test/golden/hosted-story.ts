@@ -28,6 +28,7 @@ export function tellOfHosted(state: State, keep: (turn: Turn) => void): void {
       emit(turn, { kind: "placeLent", v: 1, job, task: 0, attempt, worker, lender });
     emit(turn, { kind: "assigned", v: 1, job, first: 0, count: 1, attempt, worker });
     if (attempt === 2) claimInherited(turn, { job, task: 0, attempt });
+    if (attempt === 2) emit(turn, { kind: "attemptOverdue", v: 1, job, task: 0, attempt });
     const how = { reason: "its process exited", gone: false, silent: false, started: [] };
     decide(turn, { kind: "loseWorker", worker, incarnation: info.incarnation, ...how });
     keep(turn);

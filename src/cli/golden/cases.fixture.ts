@@ -239,6 +239,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("task mark 77aa/17 failed"),
     line("task mark 77aa/17 succeeded --result done"),
   ],
+  "task abandon": [line("task abandon 77aa/17"), line("task abandon 77aa")],
   "task retry": [line("task retry a5c5/1"), line("task retry a5c5")],
   logs: [
     line("logs 9b03"),

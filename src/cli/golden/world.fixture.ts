@@ -452,6 +452,10 @@ export function worldRoutes(url: () => string): FakeRoutes {
       ...tasks["77aa00112233ffee/17"],
       state: "failed",
     }),
+    "POST /v1/jobs/77aa/tasks/17/abandon": () => ({
+      ...tasks["77aa00112233ffee/17"],
+      abandoned: 2,
+    }),
     "POST /v1/jobs/77aa00112233ffee/tasks/17/cancel": () => tasks["77aa00112233ffee/17"] ?? {},
     "POST /v1/workers/gpu-1/drain": () => gpuWorker,
     "POST /v1/workers/gpu-1/cordon": () => gpuWorker,

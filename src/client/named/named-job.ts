@@ -91,7 +91,7 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
       return closable(options, (own) => stream({ task, id, path }, own)) as TaskStream<Value>;
     },
     cancel: async (options) => change("POST", "/cancel", {}, options),
-    retry: async ({ fromStart, again, from, later, ...options } = {}) =>
+    retry: ({ fromStart, again, from, later, ...options } = {}) =>
       refusedOn(line()) ?? change("POST", "/retry", { fromStart, again, from, later }, options),
     change: async (wanted, options) => {
       const json = { ...wanted, at: timeText(wanted.at) };

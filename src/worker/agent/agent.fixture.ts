@@ -11,7 +11,7 @@ import type {
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
-import type { Amounts } from "../../protocol/model.ts";
+import { type Amounts, endReasons } from "../../protocol/model.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { Agent, type AgentPorts } from "./agent.ts";
@@ -67,6 +67,11 @@ export class FakeSlot implements Slot {
     if (!this.running) this.job = (this.queue[0] ?? attempts[0])?.job ?? this.job;
     this.batches.push(attempts.length);
     this.queue.push(...attempts);
+  }
+
+  /** Reports that its oldest attempt has long ignored a timeout. */
+  overdue(): void {
+    if (this.queue[0]) this.#handlers.onOverdue?.(this.queue[0], endReasons.runTimeout.code);
   }
 
   /** Begins the next attempt, if it is idle. */

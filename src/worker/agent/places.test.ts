@@ -116,6 +116,19 @@ describe("a hosted worker's agent", () => {
     expect(host.jobs).toEqual([[3]]);
   });
 
+  test("gives the place of an overdue attempt to the next, even if it was asleep and wakes", () => {
+    const host = new Host({ queues: { mail: 1 } });
+    const ranges = [{ job: 1, first: 0, count: 1, attempt: 1 }];
+    host.send(1, mail);
+    host.tell(1, { kind: "lend", term: 1, ranges, on: true });
+    host.slots[0]?.overdue();
+    host.tell(1, { kind: "lend", term: 1, ranges, on: false });
+    for (const number of [2, 3]) host.send(number, mail);
+    expect(host.jobs).toEqual([[1, 2]]);
+    host.finish();
+    expect(host.jobs).toEqual([[2]]);
+  });
+
   test("starts nothing while its unrecorded outcomes fill their memory", () => {
     const host = new Host({}, 10);
     host.send(1, mail);

@@ -6,23 +6,26 @@
 import { lineChannel, type LineRequest } from "../../client/named/line-channel.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { RunnerAttempt } from "../slots/child/slot-attempt.ts";
+import { type RunnerAttempt, warn } from "../slots/child/slot-attempt.ts";
+import type { SharedRunner } from "../slots/child/slot-sharing.ts";
 
-/** `find` returns the aborted attempt whose unsettled function is being executed. Returns a function that stops this. */
-export function refuseAbortedEnqueues(find: () => RunnerAttempt | undefined): () => void {
+/** Returns a function that stops this. */
+export function refuseAbortedEnqueues(runner: SharedRunner): () => void {
   const adapt = (request: LineRequest) => {
-    const attempt = find();
-    if (attempt) request.line = { ...request.line, refusal: () => refusalOf(attempt) };
+    const attempt = runner.aborted;
+    if (attempt) request.line = { ...request.line, refusal: () => refusalOf(runner, attempt) };
   };
   lineChannel?.subscribe(adapt);
   return () => lineChannel?.unsubscribe(adapt);
 }
 
-function refusalOf(attempt: RunnerAttempt): SkeinError | undefined {
+function refusalOf(runner: SharedRunner, attempt: RunnerAttempt): SkeinError | undefined {
   const { job, abort, abortedAt = 0, canSeeAbort } = attempt;
   if (canSeeAbort && performance.now() - abortedAt < limits.killGraceMs) return undefined;
-  attempt.wasRefused = true;
   const message = `This attempt of ${job.name} can start no further job, because it was aborted: ${abort?.reason}.`;
+  // Nobody may be awaiting the call.
+  if (!attempt.wasRefused) warn(runner, attempt, message);
+  attempt.wasRefused = true;
   const hint = "Pass ctx.signal to what the task awaits, or raise its timeout.";
   return new SkeinError("attempt_over", message, { hint });
 }

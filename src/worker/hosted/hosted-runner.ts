@@ -71,7 +71,7 @@ export class HostedRunner {
     });
     this.#inspector = beatWhileInspected(outbox);
     this.#stopServing = serveProducers(this.runner);
-    this.#stopRefusing = refuseAbortedEnqueues(() => this.runner.aborted);
+    this.#stopRefusing = refuseAbortedEnqueues(this.runner);
   }
 
   #scopeOf(tasks: HostedTasks): SlotScope {

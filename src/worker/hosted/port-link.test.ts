@@ -7,6 +7,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { cell } from "../slots/common/rows.ts";
+import type { Slot } from "../slots/executor.ts";
 import type { SentAttempt } from "../slots/parent/attempt-queue.ts";
 import { FileAnswers, type AnswerSupport } from "../slots/parent/file-answers.ts";
 import { hostedTrial } from "./hosted-trial.fixture.ts";
@@ -17,6 +18,7 @@ const gone = new Promise((resolve) => (go = resolve));
 const acts = {
   go: async () => { go(); return late; },
   quick: () => 1,
+  waits: (ctx) => (ctx.progress(1), gone.then(() => "late")),
   ignores: (ctx) => {
     ctx.progress(1);
     late = gone.then(() => ctx.step("late", () => "began")).catch((error) => error.name);
@@ -52,23 +54,47 @@ test("a lone job wakes the application once, and needs neither a ping nor a watc
   expect(trial.posted.at(-1)).toBe("ping");
 });
 
-test("an ignored abort keeps its place for 30 s, and then its result and its steps are dropped", async () => {
-  await using trial = await hosted();
-  trial.give("ignores");
-  await trial.until(() => trial.progress.length === 1);
-  trial.cancel(0, endReasons.cancelled.code, limits.killGraceMs);
-  // A block would not count, so the application must answer a ping in each second.
-  for (let ms = 500; ms < limits.retireMs; ms += 500) {
+/** A block would not count, so the application must answer a ping in each second. */
+async function passResponsively(trial: Awaited<ReturnType<typeof hosted>>, ms: number) {
+  for (let passed = 0; passed < ms; passed += 500) {
     trial.clock.pass(500);
     await trial.answered();
   }
+}
+
+test("an attempt that ignores its timeout is overdue after 30 s, and succeeds when it returns", async () => {
+  await using trial = await hosted({ timeouts: { queuedMs: 0, runMs: 1_000, silenceMs: 0 } });
+  trial.give("waits");
+  await trial.until(() => trial.progress.length === 1);
+  await passResponsively(trial, 1_000 + limits.hostedOverdueMs - 500);
   expect([trial.events, trial.ignored]).toEqual([[], []]);
-  trial.clock.pass(500);
-  expect(trial.events).toEqual(["cancelled 0"]);
-  expect(trial.ignored).toEqual([expect.stringContaining("a retry may run beside it")]);
-  expect((await trial.one("go")).value).toBe("AbortError");
-  expect([trial.events, trial.exit]).toEqual([["cancelled 0", "succeeded 1"], undefined]);
+  await passResponsively(trial, 3 * limits.hostedOverdueMs);
+  expect(trial.events).toEqual(["overdue 0"]);
+  expect(trial.ignored).toEqual([expect.stringContaining("skein task abandon")]);
+  trial.give("go");
+  await trial.until(() => trial.ends.length === 2);
+  expect(trial.ends.find(({ task }) => task === 0)).toMatchObject({
+    reason: "succeeded",
+    value: "late",
+  });
 });
+
+test.each(["it is abandoned", "its worker exits"])(
+  "an overdue attempt ends with its abort when %s, and then begins no step",
+  async (how) => {
+    await using trial = await hosted();
+    trial.give("ignores");
+    await trial.until(() => trial.progress.length === 1);
+    trial.cancel(0, endReasons.cancelled.code, limits.killGraceMs);
+    await passResponsively(trial, limits.hostedOverdueMs);
+    const slot: Slot = trial.slot;
+    if (how === "its worker exits") trial.cancel(0, endReasons.drained.code, 0);
+    else for (const given of trial.given) slot.abandon?.(given);
+    trial.clock.pass(1);
+    expect((await trial.one("go")).value).toBe("AbortError");
+    expect(trial.events).toEqual(["overdue 0", "cancelled 0", "succeeded 1"]);
+  },
+);
 
 test("a block loses no outcome and ends no attempt, however long it lasts", async () => {
   await using trial = await hosted();
@@ -87,7 +113,7 @@ test("a block loses no outcome and ends no attempt, however long it lasts", asyn
   expect([trial.events.at(-1), trial.loop.at(-1)]).toEqual(["succeeded 5", "responsive"]);
 });
 
-test("an attempt that blocks beyond its timeout is charged once it ends, and one behind it is not", async () => {
+test("an attempt that blocks beyond its timeout succeeds once it returns, and one behind it is not charged", async () => {
   await using trial = await hosted({ timeouts: { queuedMs: 0, runMs: 5_000, silenceMs: 0 } });
   await trial.one("quick");
   trial.give("blocks");
@@ -98,7 +124,7 @@ test("an attempt that blocks beyond its timeout is charged once it ends, and one
   trial.release();
   await trial.until(() => trial.events.length === 3);
   expect([trial.events.toSorted(), trial.ignored]).toEqual([
-    ["dropped 2", "run_timeout 1", "succeeded 0"],
+    ["dropped 2", "succeeded 0", "succeeded 1"],
     [],
   ]);
 });

@@ -33,23 +33,28 @@ describe("timeouts", () => {
     expect(trial.exit).toBe(undefined);
   });
 
-  test("a task that ignores its timeout and returns fails, and its error says that it returned", async () => {
-    await using trial = new Trial({
-      module: `export const t = task("t", (size) =>
-        new Promise((done) => setTimeout(done, 600, "x".repeat(size))));`,
-      job: { ...timeouts({ runMs: 100 }), killGraceMs: 10_000 },
-    });
-    const message =
-      "it exceeded its run timeout of 100 ms; it returned afterward, and its result was discarded";
-    const failure = { reason: "run_timeout", value: { message } };
-    expect(await trial.run(1, 1_000_000)).toMatchObject([failure, failure]);
-  });
+  test.each(["runMs", "silenceMs"])(
+    "a task that returns after its %s without its signal succeeds, with a warning",
+    async (limit) => {
+      await using trial = new Trial({
+        module: `export const t = task("t", (size) =>
+        new Promise((done) => setTimeout(done, 400, "x".repeat(size))));`,
+        job: { ...timeouts({ [limit]: 100 }), killGraceMs: 10_000 },
+      });
+      const ends = await trial.run(1, 1_000_000);
+      expect(ends.map(({ reason, value }) => [reason, value.length])).toEqual([
+        ["succeeded", 1],
+        ["succeeded", 1_000_000],
+      ]);
+      expect(await trial.output(0, "stderr")).toContain("It had not read ctx.signal");
+    },
+  );
 
   test("loading and setup are not run time", async () => {
     await using trial = new Trial({
       module: `const wait = (ms) => new Promise((done) => setTimeout(done, ms));
         await wait(150);
-        export const t = task("t", () => wait(50), { setup: () => wait(150) });`,
+        export const t = task("t", (_, { signal }) => wait(50), { setup: () => wait(150) });`,
       job: timeouts({ runMs: 120 }),
     });
     const end = await trial.one();
@@ -59,7 +64,7 @@ describe("timeouts", () => {
 
   test("each short task has the whole of its timeout", async () => {
     await using trial = new Trial({
-      module: `export const t = task("t", () => new Promise((done) => setTimeout(done, 30)));`,
+      module: `export const t = task("t", (_, { signal }) => new Promise((done) => setTimeout(done, 30)));`,
       job: timeouts({ runMs: 90 }),
     });
     const ends = await trial.run(...Array(12).keys());
@@ -72,6 +77,7 @@ describe("timeouts", () => {
         export const t = task("t", async (how, ctx) => {
           for (let i = 0; i < 12; i++) {
             await wait(50);
+            if (ctx.signal.aborted) return;
             if (how === "print") console.log(i);
             if (how === "report") ctx.progress(i);
           } });`,
@@ -90,7 +96,7 @@ describe("timeouts", () => {
           while (performance.now() < until);
           console.log(i);
         } });`,
-      job: timeouts({ silenceMs: 250 }),
+      job: { ...timeouts({ silenceMs: 250 }), killGraceMs: 1 },
     });
     expect((await trial.one()).reason).toBe("succeeded");
   });

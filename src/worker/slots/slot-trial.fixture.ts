@@ -142,6 +142,7 @@ export class Trial {
       onProgress: ({ task }, percent, message) => this.progress.push({ task, percent, message }),
       onActive: ({ task }) => this.active.add(task),
       onTransfer: (_given, on) => this.transfers.push(on),
+      onOverdue: ({ task }) => this.events.push(`overdue ${task}`),
       onTaking: (isTaking) => this.takes.push(isTaking),
       onExit: (reason) => {
         this.exit = reason;

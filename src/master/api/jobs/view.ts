@@ -41,6 +41,12 @@ export function currentView(state: State, job: Job): JobView {
   } else if (view.phase === "ready") {
     const limit = readyLimitOf(state, job);
     if (limit) view.limitedBy = limit;
+  } else if (job.ended !== "" && job.tasks.terminating > 0) {
+    // Any other worker kills the attempt within seconds.
+    const hosts = [...state.workers.values()].filter(
+      (one) => one.hosted && one.active.has(job.number),
+    );
+    if (hosts.length > 0) view.stillRunningOn = hosts.map(({ info }) => info.id);
   }
   return view;
 }
