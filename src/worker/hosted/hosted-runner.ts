@@ -12,6 +12,7 @@ import { serveProducers } from "../slots/child/slot-producers.ts";
 import { SlotOutbox } from "../slots/child/slot-outbox.ts";
 import type { SlotScope } from "../slots/child/slot-scope.ts";
 import { SharedRunner } from "../slots/child/slot-sharing.ts";
+import { refuseAbortedEnqueues } from "./aborted-enqueues.ts";
 import { AttemptTransports } from "./attempt-transports.ts";
 import { collectHostGarbage } from "./host-garbage.ts";
 import { processMask, readSecrets } from "../slots/common/process-secrets.ts";
@@ -37,6 +38,7 @@ export class HostedRunner {
   readonly #watcher: RunnerWatcher | undefined;
   readonly #inspector: InspectorBeats;
   readonly #stopServing: () => void;
+  readonly #stopRefusing: () => void;
   readonly #transports: AttemptTransports;
 
   /** `post` gets frames that own their memory. */
@@ -65,6 +67,7 @@ export class HostedRunner {
     });
     this.#inspector = beatWhileInspected(outbox);
     this.#stopServing = serveProducers(this.runner);
+    this.#stopRefusing = refuseAbortedEnqueues(this.runner);
   }
 
   #scopeOf(tasks: HostedTasks): SlotScope {
@@ -145,6 +148,6 @@ export class HostedRunner {
     }
     this.#transports.leadTo(undefined);
     this.#stopServing();
-    runner.stopTracking();
+    runner.stopTracking(this.#stopRefusing);
   }
 }
