@@ -54,6 +54,7 @@ const linesSubmit = { head: "json", lines: true } as const satisfies Names<Lines
 const submitted = (submit: object) => ("head" in submit ? linesSubmit : "json");
 
 const signatures: AnySignatures = {
+  abandonTask: ["scalar", "scalar", call],
   acknowledgeLoss: ["scalar", call],
   appActivity: [query("app", "span", "limit"), call],
   apps: [call],
@@ -121,7 +122,7 @@ const signatures: AnySignatures = {
   namedStream: ["scalar", "scalar", { ...call, ...names("after", "onEnd") }],
   names: [query("limit", "cursor", "fields", "prefix"), call],
   openapi: [call],
-  outcomes: ["scalar", { ...call, ...names("after", "follow") }],
+  outcomes: ["scalar", { ...call, ...names("after", "follow", "unlessParked") }],
   overview: [call],
   part: ["scalar", "scalar", "scalar", { ...call, payloads: "list", first: true }],
   passed: ["data", call],
@@ -137,6 +138,7 @@ const signatures: AnySignatures = {
   queue: ["scalar", read],
   queueActivity: [query("queues", "span"), call],
   queues: [page, read],
+  releaseJobs: ["json", call],
   removeApp: ["scalar", call],
   removeHook: ["scalar", call],
   removeName: ["scalar", call],

@@ -1,7 +1,7 @@
 // Rebuilds the timers from the state, after a snapshot is loaded or when stale timers pile up.
 
 import { taskState } from "../protocol/model.ts";
-import { isParked } from "./columns.ts";
+import { isDormant } from "./columns.ts";
 import { freeAt } from "./data/payload-uses.ts";
 import { armBuilds } from "./environments/pauses.ts";
 import { isHeld } from "./flows/held.ts";
@@ -18,6 +18,7 @@ import { hasOutgrown } from "./memory/outgrown.ts";
 import { armForgetting } from "./workers/forget-worker.ts";
 import { isAway } from "./workers/worker.ts";
 import { keyBlockerOf } from "./settling/ordered-keys.ts";
+import { isParked } from "./parking/parking.ts";
 
 /** A heap smaller than this is never rebuilt. */
 const staleMin = 10_000;
@@ -43,6 +44,8 @@ export function armTimers(state: State): void {
     if (isPacked(job)) armPacked(state, job);
     else if (job.ended === "") armJob(state, job);
   }
+  // The review arms its own timers.
+  state.parking.areAllDue = true;
   armRates(state);
   for (const { nextTime: at } of state.hooks.values())
     if (at > state.time) addTimer(timers, { at, kind: "hook" });
@@ -64,7 +67,7 @@ export function armTimers(state: State): void {
 /** Arms the same timers as `armJob` would. A million rows must not hold up the loop, so it decodes little else. */
 function armPacked({ timers, wallTimers, time: now }: State, packed: PackedJob): void {
   const job = packed.number;
-  const isStep = isParked(packed);
+  const isStep = isDormant(packed);
   const timerAt = (at: number): Timer =>
     isStep ? { at, kind: "step", job, task: 0 } : { at, kind: "wake", job };
   for (const { time, wall } of packed.deadlines) {
@@ -106,7 +109,7 @@ function armTasks(state: State, job: Job): void {
   if (run === null || (job.tasks.counts[taskState.backoff] ?? 0) === 0) return;
   for (let task = 0; task < job.tasks.count; task++) {
     if (job.tasks.state[task] !== taskState.backoff || isHeld(job, task)) continue;
-    if (isSuspended(job, task) || hasOutgrown(job, task)) continue;
+    if (isSuspended(job, task) || hasOutgrown(job, task) || isParked(job, task)) continue;
     const at = job.createdTime + (run.since[task] ?? 0);
     addTimer(state.timers, { at, kind: "backoff", job: job.number, task });
   }

@@ -9,6 +9,7 @@ import type { LossCause, WorkerInfo } from "../protocol/model/workers.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { ScheduleChanged, ScheduleFired } from "./schedules/schedule.ts";
 import type { FlowEntry, JobBlocked, PlaceLent } from "./flows/entries.ts";
+import type { AttemptOverdue } from "./hosted/overdue.ts";
 import type { GangEntry } from "./gangs/gang.ts";
 import type { RareFields } from "./jobs/rare-fields.ts";
 import type { RequestKey } from "./jobs/request-key.ts";
@@ -28,6 +29,7 @@ import type { StoreEntry } from "./store/list.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
 import type { AppScope } from "../protocol/access/app-scope.ts";
 import type { WorkerProbed } from "./retries/records.ts";
+import type { ParkingEntry } from "./parking/parking.ts";
 
 export type { RequestKey };
 
@@ -435,8 +437,10 @@ export interface Asked {
     | "deleteJob"
     | "cancelTask"
     | "markTask"
+    | "abandonTask"
     | "closeJob"
     | "changeJob"
+    | "releaseJob"
     | "answer" // a retry of held tasks
     | "setQueue"
     | "pauseQueue"
@@ -599,6 +603,7 @@ export type Entry =
   | Reserved
   | WorkerProbed
   | PlaceLent
+  | AttemptOverdue
   | TokenMade
   | TokenEnded
   | Keyed
@@ -612,6 +617,7 @@ export type Entry =
   | StepsAdded
   | SuspensionsSet
   | UndosWaived
+  | ParkingEntry
   | JobBlocked
   | ServiceSet
   | ReplicaChanged

@@ -55,6 +55,8 @@ import {
 } from "./drills/drill.ts";
 import { compared } from "./flows/parts.ts";
 import { submit } from "./jobs/submit.ts";
+import { noteAbandon, noteOverdue } from "./hosted/overdue.ts";
+import type { NoteAbandonRequest, NoteOverdueRequest } from "./hosted/overdue.ts";
 import { resultsWait, type ResultsWaitRequest } from "./flows/results-wait.ts";
 import { pass, type PassRequest } from "./flows/child-records.ts";
 import { addProgress, type ProgressRequest } from "./flows/progress.ts";
@@ -86,6 +88,7 @@ import { recordSteps, type RecordStepsRequest } from "./steps/record.ts";
 import { changeStore, type ChangeStoreRequest } from "./store/change.ts";
 import { declareTasks, type DeclareTasksRequest } from "./apps/declare.ts";
 import { removeApp, type RemoveAppRequest } from "./apps/remove.ts";
+import { releaseParked, type ReleaseParkedRequest } from "./parking/park.ts";
 
 /** `actor` identifies the sender of a request that came through the API. */
 export type Request = Command & { readonly actor?: Actor | undefined };
@@ -106,7 +109,10 @@ type Command =
   | PassRequest
   | ProgressRequest
   | ResultsWaitRequest
+  | NoteOverdueRequest
+  | NoteAbandonRequest
   | RetryHeldRequest
+  | ReleaseParkedRequest
   | CancelJobRequest
   | CancelTaskRequest
   | MarkTaskRequest
@@ -186,6 +192,7 @@ export interface Answers {
   readonly close: Answer;
   readonly wait: ReturnType<typeof wait>;
   readonly retryHeld: ReturnType<typeof retryHeld>;
+  readonly releaseParked: ReturnType<typeof releaseParked>;
   readonly save: Answer;
   readonly recordSteps: ReturnType<typeof recordSteps>;
   readonly sendEvent: ReturnType<typeof sendEvent>;
@@ -210,6 +217,8 @@ export interface Answers {
   readonly keepLonger: Answer;
   readonly forgetPruned: Answer;
   readonly resultsWait: Answer;
+  readonly noteOverdue: Answer;
+  readonly noteAbandon: Answer;
   readonly changeStore: Answer;
   readonly keep: Answer;
   readonly removeName: Answer;
@@ -274,6 +283,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return addProgress(turn, request);
     case "retryHeld":
       return audited(turn, request, retryHeld);
+    case "releaseParked":
+      return audited(turn, request, releaseParked);
     case "cancelJob":
       return audited(turn, request, cancelJob);
     case "markTask":
@@ -346,6 +357,10 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return keepLonger(turn, request);
     case "resultsWait":
       return resultsWait(turn, request);
+    case "noteOverdue":
+      return noteOverdue(turn, request);
+    case "noteAbandon":
+      return noteAbandon(turn, request);
     case "changeStore":
       return changeStore(turn, request);
     case "keep":

@@ -25,6 +25,7 @@ import {
 import { assert, broken, present } from "./invariants.ts";
 import { isHeld } from "./flows/held.ts";
 import { flowOf } from "./flows/families.ts";
+import { endOverdue } from "./hosted/overdue.ts";
 import { dropInput, partOf } from "./parts.ts";
 import { setSaves } from "./saves/replace.ts";
 import { stopWaiting } from "./flows/sleep.ts";
@@ -42,6 +43,8 @@ import { countTasks } from "./footprint.ts";
 import { overtakePredecessors } from "./settling/successors.ts";
 import { pinByAttempt } from "./apps/pins.ts";
 import { forgetRetry, noteRetryReady } from "./retries/history.ts";
+import { isParked } from "./parking/parking.ts";
+import { forgetRefusals } from "./parking/records.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -62,12 +65,13 @@ export function addTasks(state: State, job: Job, added: number, areReady: boolea
   for (let task = first; task < first + added; task++) sumTask(job, task, 1);
 }
 
-/** Waiting or backed-off tasks in the range become ready; others stay as they are. */
+/** Waiting or backed-off tasks in the range become ready, unless they are parked. Others stay as they are. */
 export function wake(state: State, job: Job, first: number, count: number): number {
   let woken = 0;
   for (let task = first; task < first + count; task++) {
     const before = stateOf(job.tasks, task);
     if (before !== taskState.waiting && before !== taskState.backoff) continue;
+    if (job.parking && isParked(job, task)) continue;
     if (job.steps) leaveSuspension(state, job, task);
     move(job, task, before, taskState.ready);
     // A suspension or a hold has no date, so only now is it known when the wait for a worker begins.
@@ -89,6 +93,13 @@ export function startHold(state: State, job: Job, task: number, reason: number):
   move(job, task, before, taskState.backoff);
   if (before === taskState.ready)
     readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
+}
+
+/** A ready task goes into a backoff without a timer, in which it is parked (Q31). */
+export function setAside(state: State, job: Job, task: number): void {
+  if (stateOf(job.tasks, task) !== taskState.ready) broken(`task ${job.id}/${task} is not ready`);
+  move(job, task, taskState.ready, taskState.backoff);
+  readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
 }
 
 /** A held task becomes ready. */
@@ -176,6 +187,7 @@ export function assign(
   if (worker.loans && loanOf(worker, job)?.task === range.first) bookBorrower(state, worker, job);
   else book(state, worker, job, range.count);
   addTasksOn(state, worker, { job: job.number, first: range.first, count: range.count });
+  if (job.parking) state.parking.due.add(job);
   job.attempts += range.count;
   state.totals.attempts += range.count;
   if (job.startedWall === 0) {
@@ -243,6 +255,7 @@ function takeBack(
     if (job.tasks.state[task] !== taskState.assigned)
       broken(`task ${job.id}/${task} is not assigned`);
     if (job.flow !== null) stopWaiting(state, job, task);
+    endOverdue(state, job, task);
     sumTask(job, task, -1);
     job.tasks.state[task] = range.to;
     run.worker[task] = 0;
@@ -273,6 +286,7 @@ export function endTask(
   const terminating = before === taskState.assigned && !end.attemptOver;
   const isUndone = end.state !== taskState.succeeded && markUndoDue(state, job, task);
   if (isUndone && !isUnstartedEnd(end.reason)) pinByAttempt(state, job, task, end.reason);
+  if (job.parking) forgetRefusals(state, job, task);
   if (job.steps) endSteps(state, job, task, terminating);
   if (job.flow !== null) leaveFlow(state, job, task);
   endBackoff(job, task);
@@ -281,7 +295,10 @@ export function endTask(
   const queue = present(state.queues.get(job.spec.queue), "queue");
   if (before === taskState.assigned) queue.assigned--;
   else queue.waiting--;
-  if (before === taskState.assigned && end.attemptOver) useKey(state, job, -1);
+  if (before === taskState.assigned && end.attemptOver) {
+    endOverdue(state, job, task);
+    useKey(state, job, -1);
+  }
   const run = end.reason === 0 ? job.tasks.run : runOf(state, job);
   sumTask(job, task, -1);
   ownColumns(job).state[task] = terminating ? end.state | taskState.terminating : end.state;
@@ -315,6 +332,7 @@ function leaveFlow(state: State, job: Job, task: number): void {
 /** Frees the amounts held by the attempt of an ended task. */
 export function release(state: State, job: Job, task: number, worker: Worker): void {
   assert(isTerminating(job.tasks, task), `task ${job.id}/${task} holds nothing`);
+  endOverdue(state, job, task);
   if (job.steps) dropSteps(state, job, task);
   sumTask(job, task, -1);
   job.tasks.state[task] = stateOf(job.tasks, task);
@@ -391,6 +409,7 @@ function runOf(state: State, job: Job): RunColumns {
 
 function becameReady(state: State, job: Job, first: number, added: number, isBack = false): void {
   if (added === 0) return;
+  if (job.parking) state.parking.due.add(job);
   if (job.gang && job.gang.since < 0) job.gang.since = state.time;
   job.tasks.readyFrom = Math.min(job.tasks.readyFrom, first);
   readyChanged(state, job, added, job.tasks.counts[taskState.ready] ?? 0, isBack);

@@ -3,6 +3,7 @@
 import {
   begunIn,
   isInterrupted,
+  receiptsName,
   type StepRecord,
   type StepType,
 } from "../../protocol/model/steps.ts";
@@ -79,8 +80,10 @@ function isTraceOfCall(record: StepRecord): boolean {
 
 function checkName(all: readonly StepRecord[], from: string): Refusal | undefined {
   const calls = all.filter(
-    ({ type, call }) =>
-      !["defaults", "reset", "woken", "withheld", "skipped"].includes(type) && !call?.submit,
+    ({ type, name, call }) =>
+      !["defaults", "reset", "woken", "withheld", "skipped"].includes(type) &&
+      !call?.submit &&
+      name !== receiptsName,
   );
   const names = [...new Set(calls.map(({ name }) => name))];
   if (names.includes(from)) return undefined;

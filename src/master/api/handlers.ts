@@ -76,6 +76,7 @@ import { handleSetService } from "./services/set.ts";
 import { handleServiceWhy } from "./services/why.ts";
 import { handleJobAttempts, handleWorkerAttempts } from "./tasks/attempts.ts";
 import { handleCancelTask } from "./tasks/cancel.ts";
+import { handleAbandonTask } from "./tasks/abandon.ts";
 import { handleMarkTask } from "./tasks/mark.ts";
 import { handleFindTasks } from "./tasks/find.ts";
 import { handleTask } from "./tasks/get.ts";
@@ -104,6 +105,7 @@ import { handleFindCached } from "./tasks/cached.ts";
 import { handleUndoWork } from "./steps/undo-work.ts";
 import { handleDeclareTasks, handleRemoveApp } from "./apps/change.ts";
 import { guardScope } from "./apps/scope-guard.ts";
+import { handleReleaseJobs } from "./jobs/release.ts";
 
 const handlers = {
   submit: handleSubmit,
@@ -120,6 +122,7 @@ const handlers = {
   deleteJob: handleDeleteJob,
   deleteJobs: handleDeleteJobs,
   cancelJobs: handleCancelJobs,
+  releaseJobs: handleReleaseJobs,
   retryJobs: handleRetryJobs,
   outcomes: handleOutcomes,
   results: handleResults,
@@ -163,6 +166,7 @@ const handlers = {
   taskImage: handleTaskImage,
   cancelTask: handleCancelTask,
   markTask: handleMarkTask,
+  abandonTask: handleAbandonTask,
   retryTask: handleRetryTask,
   waits: handleWaits,
   passed: handlePassed,

@@ -78,6 +78,17 @@ export const flowLimits = {
    */
   stepBytesMax: 4 * mib,
   /**
+   * Maximum size of the recorded answers to one task's enqueues, which is enough for about 15,000 jobs. It counts toward
+   * `stepBytesMax`.
+   * @reached A repeat of any further enqueue is recognized only while its job is retained.
+   */
+  receiptBytesMax: 512 * kib,
+  /**
+   * Number of calls of `enqueue` and `enqueueMany` outside steps that an attempt keeps for the history of a workflow.
+   * @reached A further call is still deduplicated, but a replay that changes its input creates another job.
+   */
+  recordedEnqueuesMax: 10_000,
+  /**
    * Number of consecutive failures whose tries an undo with unlimited attempts records among its steps. Every attempt
    * reads those records, and they count toward `stepBytesMax`.
    * @reached The undo is still retried. Further errors are listed only with its attempts.
@@ -186,6 +197,21 @@ export const flowLimits = {
    * @user
    */
   versionWaitMs: 60_000,
+  /**
+   * Maximum number of versions, or processes without a version, that a parked task remembers as having refused it.
+   * @reached Those without workers are forgotten first. After that, only newer processes try the task.
+   */
+  refusalsMax: 8,
+  /**
+   * Maximum length of the message, and of the hint, that a parked job keeps in memory.
+   * @reached The text is truncated. The attempt's error has all of it.
+   */
+  parkedCauseMax: 1_000,
+  /**
+   * Delay before a refused workflow runs again below feature level 12, at which it cannot be parked.
+   * @reached The task becomes ready again.
+   */
+  refusalDelayMs: 300_000,
   /**
    * Delay before retrying an input that one of two live versions rejected.
    * @reached The task becomes ready again.

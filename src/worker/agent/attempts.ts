@@ -12,7 +12,12 @@
 // - Every accepted attempt appears in exactly one report, either as an outcome or as returned.
 
 import type { JobId, JobNumber } from "../../protocol/ids.ts";
-import type { AttemptRange, MasterStart, StartRange } from "../../protocol/messages.ts";
+import type {
+  AttemptRange,
+  MasterStart,
+  OverdueAttempt,
+  StartRange,
+} from "../../protocol/messages.ts";
 import { type Amounts, endReasons, unstartedCode } from "../../protocol/model.ts";
 import type { Hosted } from "../../protocol/model/workers.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
@@ -21,7 +26,7 @@ import type { ResultKeeper } from "../payloads/results.ts";
 import type { ReportOutbox } from "../reports/outbox.ts";
 import { RangeList } from "../reports/ranges.ts";
 import type { Reports } from "../reports/reports.ts";
-import type { AppOffer } from "../slots/executor.ts";
+import type { AppOffer, SlotOutcome } from "../slots/executor.ts";
 import { WorkerResources } from "./amounts.ts";
 import { type WorkerJob, Jobs } from "./jobs.ts";
 import { type AssignedAttempt, type AttemptKey, endItem } from "./lane.ts";
@@ -35,6 +40,7 @@ import { WorkerReplicas } from "./replicas.ts";
 import { ReportDelay } from "./report-delay.ts";
 import { SharedLanes } from "./shared-lanes.ts";
 import { WaitingResults } from "./waiting-results.ts";
+import { deferredRefusal, parkingLevel } from "../slots/common/deferred-refusal.ts";
 
 export interface AttemptsOptions extends Omit<
   LanesOptions,
@@ -88,7 +94,7 @@ export class WorkerAttempts {
         ended: (outcomes) => {
           this.waiting.ended(outcomes);
           this.#delay.add(outcomes);
-          for (const outcome of outcomes) this.#keep(outcome.given.job.number, outcome);
+          for (const outcome of outcomes) this.#keep(outcome.given.job.number, asReported(outcome));
           onChange();
         },
         returned: (attempt) => this.#return(attempt.job.number, attempt),
@@ -97,7 +103,12 @@ export class WorkerAttempts {
     };
     this.#lanes = new SlotLanes({ ...common, placeShared: (job) => this.#shared.place(job) });
     const { pool } = this.#lanes;
-    this.#shared = new SharedLanes({ ...common, pool, hosted: options.hosted });
+    this.#shared = new SharedLanes({
+      ...common,
+      pool,
+      hosted: options.hosted,
+      onOverdueChanged: () => hints.loadChanged(),
+    });
     this.lending = new ResourceLender({
       ...common,
       pool,
@@ -255,6 +266,10 @@ export class WorkerAttempts {
     for (const key of unstarted) this.#ended(range.job, endItem(key, unstartedCode(code)));
   }
 
+  abandon(ranges: readonly AttemptRange[]): void {
+    this.#shared.abandon(ranges);
+  }
+
   /** Cancels all attempts that are in slots, with the reason `drained`. `now` skips the grace period. */
   cancelRunning(now: boolean): void {
     this.#lanes.cancelAll(endReasons.drained.code, now);
@@ -341,6 +356,10 @@ export class WorkerAttempts {
     return { active: active.take(), advanced: advanced.take() };
   }
 
+  overdue(): OverdueAttempt[] {
+    return this.#shared.overdue();
+  }
+
   /** Whether an attempt is here and has not ended. It may still be waiting for a slot. */
   holds(job: JobId, task: number, attempt: number): boolean {
     const { held } = this.ranges();
@@ -403,4 +422,12 @@ function withoutSuspicion(sent: StartRange): StartRange {
 
 function keyOf(job: JobNumber, { task, attempt }: AttemptKey): string {
   return `${job}/${task}/${attempt}`;
+}
+
+function asReported(outcome: SlotOutcome): OutcomeItem {
+  const { given } = outcome;
+  if (outcome.code !== endReasons.parked.code || given.job.featureLevel >= parkingLevel)
+    return outcome;
+  const [code, error] = deferredRefusal(given, Buffer.from(outcome.value).toString());
+  return { ...outcome, code, value: Buffer.from(error) };
 }

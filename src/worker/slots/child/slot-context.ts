@@ -38,7 +38,9 @@ import { stepKeyOf } from "./slot-keys.ts";
 import type { SlotJob } from "../common/wire.ts";
 import type { SlotScope, SlotTaskLog, TaskDefinition } from "./slot-scope.ts";
 import { encodeSave } from "./slot-result.ts";
-import { handledIfOver, type SlotSkein } from "./slot-skein.ts";
+import { handledIfOver } from "../calls/attempt-over.ts";
+import { producerOf } from "./slot-producers.ts";
+import type { SlotSkein } from "./slot-skein.ts";
 import { Bursts } from "../steps/bursts.ts";
 import { stepCall, stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
 import { never } from "../steps/step-port.ts";
@@ -267,6 +269,7 @@ export class SlotTaskContext {
   get checkpoint(): (step: number, value: unknown) => Promise<void> {
     const save = async (step: number, value: unknown) => {
       const json = encodeSave(this.#definition, step, value, this.#runner.scope);
+      producerOf(this.#runner, this.#attempt).atCheckpoint(step);
       SlotTaskContext.stepsOf(this).noteCheckpoint(step);
       await skeinOf(this.#runner, this.#attempt).save(step, json);
     };
@@ -280,7 +283,7 @@ export class SlotTaskContext {
       if (saved && maySkipCalls) SlotTaskContext.stepsOf(this).resumeFrom(saved.step);
       return saved;
     };
-    return () => handledIfOver(this.#bursts.track(read()));
+    return () => handledIfOver(this.#bursts.track(producerOf(this.#runner, this.#attempt).resuming(read())));
   }
 
   get kept(): (name: string) => Promise<unknown> {
