@@ -405,8 +405,8 @@ describe("the mount", () => {
     const url = `http://127.0.0.1:${shop.world.port}`;
     const worker = createWorker({ app: "shop", url, token: shop.token.text });
     await worker.close();
-    expect((await call("GET", "/v1/jobs", { to: worker.dashboard(admit) })).text).toContain(
-      shop.job,
-    );
+    expect(
+      (await call("GET", "/v1/jobs?limit=500", { to: worker.dashboard(admit) })).text,
+    ).toContain(shop.job);
   });
 });

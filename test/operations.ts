@@ -73,12 +73,7 @@ function callsOf(
     findTasks: () => client.findTasks({ filter: "state:failed" }),
     outcomes: () => first(client.outcomes("4f2a")),
     results: () => first(client.results("4f2a")),
-    tasks: () => client.tasks("4f2a"),
-    task: () => client.task("4f2a", 0),
-    cancelTask: () => client.cancelTask("4f2a", 0),
-    markTask: () => client.markTask("4f2a", 0, { state: "failed" }),
-    abandonTask: () => client.abandonTask("4f2a", 0),
-    retryTask: () => client.retryTask("4f2a", 0),
+    ...taskCallsOf(client),
     waits: () => client.waits("4f2a"),
     passed: () => client.passed(["4f2a"]),
     why: () => client.why("4f2a", 0),
@@ -150,6 +145,17 @@ function tokenCallsOf(client: Client) {
     makeToken: () => client.makeToken({ hash, name: "ci", role: "submitter" }),
     revokeTokens: () => client.revokeTokens("ci"),
     createToken: () => client.createToken({ name: "ci", role: "submitter" }),
+  };
+}
+
+function taskCallsOf(client: Client) {
+  return {
+    tasks: () => client.tasks("4f2a"),
+    task: () => client.task("4f2a", 0),
+    cancelTask: () => client.cancelTask("4f2a", 0),
+    markTask: () => client.markTask("4f2a", 0, { state: "failed" }),
+    abandonTask: () => client.abandonTask("4f2a", 0),
+    retryTask: () => client.retryTask("4f2a", 0),
   };
 }
 

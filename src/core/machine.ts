@@ -55,8 +55,8 @@ import {
 } from "./drills/drill.ts";
 import { compared } from "./flows/parts.ts";
 import { submit } from "./jobs/submit.ts";
-import { noteAbandon, noteOverdue } from "./hosted/overdue.ts";
-import type { NoteAbandonRequest, NoteOverdueRequest } from "./hosted/overdue.ts";
+import { noteAbandon, noteOverdue } from "./hosted/note-overdue.ts";
+import type { NoteAbandonRequest, NoteOverdueRequest } from "./hosted/note-overdue.ts";
 import { resultsWait, type ResultsWaitRequest } from "./flows/results-wait.ts";
 import { pass, type PassRequest } from "./flows/child-records.ts";
 import { addProgress, type ProgressRequest } from "./flows/progress.ts";

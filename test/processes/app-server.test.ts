@@ -269,7 +269,12 @@ test.each(perSlots)("a breakpoint outlasts the run timeout, with perSlot %i", as
       name: "halt",
       perSlot: ${perSlot},
       timeouts: { run: "2s" },
-      run(stops, ctx) { if (stops) debugger; return ctx.attempt; },
+      async run(stops, ctx) {
+        if (stops) debugger;
+        await new Promise((resolve) => setTimeout(resolve, 20));
+        ctx.signal.throwIfAborted();
+        return ctx.attempt;
+      },
     });`,
     { inspectPort: 0 },
   );

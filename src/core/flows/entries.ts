@@ -82,6 +82,12 @@ export interface PlaceLent extends AttemptName {
   readonly lender: AttemptName;
 }
 
+/** The attempt has long ignored its abort on a hosted worker, and lends its place until it ends (H8). */
+export interface AttemptOverdue extends AttemptName {
+  readonly kind: "attemptOverdue";
+  readonly v: 1;
+}
+
 export type FlowEntry =
   | ChildAdded
   | Claimed

@@ -3,7 +3,8 @@
 
 import { workerOf } from "../../core/columns.ts";
 import type { AttemptName } from "../../core/flows/flow.ts";
-import { isOverdue, jobRunningOn } from "../../core/hosted/overdue.ts";
+import { jobRunningOn } from "../../core/hosted/note-overdue.ts";
+import { isOverdue } from "../../core/hosted/overdue.ts";
 import type { Job, State, Worker } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { MasterAbandon, OverdueAttempt, WorkerLoad } from "../../protocol/messages.ts";

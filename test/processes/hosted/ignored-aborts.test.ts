@@ -34,7 +34,7 @@ test("attempts that ignore their abort keep their keys, free their places, and e
     defineTask({
       name: "work",
       retry: { attempts: 2, backoff: 0 },
-      run: async (act: string, ctx) => void (await (acts[act]?.(ctx) ?? log.push(act))),
+      run: (act: string, ctx) => acts[act]?.(ctx) ?? void log.push(act),
       undo: (act) => void log.push(`undo ${act}`),
     }),
   );
@@ -92,10 +92,10 @@ test("an aborted attempt starts no job unless it is reacting to its signal, and 
     defineTask({
       name: "reacts",
       ...policy,
-      run: (_: null, { signal }) =>
-        untilAborted(signal).finally(() =>
-          jobs.enqueue("note", "cleanup").then(() => timedOut.resolve()),
-        ),
+      async run(_: null, { signal }) {
+        await untilAborted(signal).catch(() => jobs.enqueue("note", "cleanup"));
+        timedOut.resolve();
+      },
     }),
   );
   await worker.start();

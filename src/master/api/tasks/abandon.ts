@@ -3,7 +3,7 @@
 
 import { workerOf } from "../../../core/columns.ts";
 import type { AttemptName } from "../../../core/flows/flow.ts";
-import { jobRunningOn } from "../../../core/hosted/overdue.ts";
+import { jobRunningOn } from "../../../core/hosted/note-overdue.ts";
 import { isOnAny } from "../../../core/on-worker.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
