@@ -267,6 +267,20 @@ export const routes = {
     }),
     answer: bulkSchema,
   },
+  releaseJobs: {
+    method: "POST",
+    path: "/v1/jobs:release",
+    may: may.changeOwn,
+    only: ownJobs,
+    summary: "Let every version try the parked tasks of all jobs that match a filter again",
+    body: z.strictObject({
+      ...bulkBody,
+      filter: bulkBody.filter.optional(),
+      ids: recoveryFields.ids,
+      ...bulkRange,
+    }),
+    answer: bulkSchema,
+  },
   deleteJob: {
     method: "DELETE",
     path: "/v1/jobs/:job",
@@ -308,7 +322,14 @@ export const routes = {
     may: may.viewOwn,
     summary: "Outcomes in the order recorded, starting at a given position",
     params: jobPath,
-    query: z.object({ after: z.string().optional(), follow: z.enum(["0", "1"]).default("0") }),
+    query: z.object({
+      after: z.string().optional(),
+      follow: z.enum(["0", "1"]).default("0"),
+      unlessParked: z.enum(["0", "1"]).default("0").meta({
+        description:
+          "Ends the stream instead of waiting for a parked job that no live version is left to try. The next request fails with parked.",
+      }),
+    }),
     gives: [outcomeStreamType, "application/x-ndjson"],
   },
   results: {

@@ -6,7 +6,7 @@ import { hasEnoughAsleep, parentKeyOf } from "../../src/core/flows/crowds.ts";
 import {
   stateOf,
   isTerminating,
-  isParked,
+  isDormant,
   sumTask,
   workerOf,
   bytesOfColumns,
@@ -43,6 +43,7 @@ import { waitsAsSuspect } from "../../src/core/hosted/suspects.ts";
 import type { Timer } from "../../src/core/timers.ts";
 import { recountSettling } from "./check-settling.ts";
 import { bytesOfRetries } from "../../src/core/retries/records.ts";
+import { isParked } from "../../src/core/parking/parking.ts";
 
 export { digestOf } from "../../src/core/digest.ts";
 
@@ -157,12 +158,12 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
   const over = !job.open && unended === 0;
   holds((job.ended !== "") === over, `job ${job.number}: ended "${job.ended}", ${unended} are not`);
   holds(state.finished.has(job.number) === over, `job ${job.number} in finished`);
-  const isUnderway = !over && !isParked(job) && (job.open || job.tasks.run !== null);
+  const isUnderway = !over && !isDormant(job) && (job.open || job.tasks.run !== null);
   holds(state.underway.has(job) === isUnderway, `job ${job.number} in underway`);
   // The status and the lists look only there for these.
   const hasBegun = job.startedWall !== 0 || (counts[taskState.backoff] ?? 0) > 0;
   holds(
-    over || isUnderway || isParked(job) || !hasBegun,
+    over || isUnderway || isDormant(job) || !hasBegun,
     `job ${job.number} has begun and is not under way`,
   );
   if (over) {
@@ -415,7 +416,12 @@ function checkProgress(state: State, job: Job, timers: readonly Timer[], isBlock
     return;
   }
   for (let task = 0; task < job.tasks.count; task++) {
-    if (stateOf(job.tasks, task) !== taskState.backoff || isSuspended(job, task)) continue;
+    if (
+      stateOf(job.tasks, task) !== taskState.backoff ||
+      isSuspended(job, task) ||
+      isParked(job, task)
+    )
+      continue;
     if (job.outgrown?.tasks.has(task) && state.outgrown.has(job)) continue;
     if (isHeld(job, task)) {
       const isArmed = timers.some((timer) => timer.kind === "held" && timer.job === job.number);

@@ -16,6 +16,7 @@ const actions = {
   abandonTask: ["abandoned the attempt of task", "job"],
   closeJob: ["closed job", "job"],
   changeJob: ["changed job", "job"],
+  releaseJob: ["released the parked job", "job"],
   answer: ["retried held tasks in", "job"],
   setQueue: ["changed queue", "queue"],
   pauseQueue: ["paused queue", "queue"],
