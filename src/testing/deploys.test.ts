@@ -1,4 +1,4 @@
-// What becomes of a job whose code changes while it is suspended (Q34).
+// What becomes of a job whose code changes while it is suspended (Q35).
 
 import { describe, expect, test } from "vitest";
 import { SkeinError } from "../protocol/errors.ts";

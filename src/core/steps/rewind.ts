@@ -68,7 +68,7 @@ export function rewind(
   return { ok: true, records, renew: renewed.map(({ name }) => name) };
 }
 
-/** A replay would have to make such a call again, although the retry may take another path (Q34). */
+/** A replay would have to make such a call again, although the retry may take another path (Q35). */
 function isTraceOfCall(record: StepRecord): boolean {
   const { type, value } = record;
   if (type === "skipped") return value === "effect";

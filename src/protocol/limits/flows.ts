@@ -122,9 +122,9 @@ export const flowLimits = {
    */
   stepLingerMs: 5_000,
   /**
-   * How long a function can run outside its steps while one of its waits is pending, or while a replay waits for it
-   * to reach a recorded call.
-   * @reached The suspension becomes final, or the call is skipped with a warning.
+   * How long a suspended function is watched for a call that follows a foreign await. A replay also waits this long for
+   * a bundle of 0.11.0 or earlier to reach a recorded call.
+   * @reached The suspension becomes final, or the job is parked.
    * @user
    */
   stepQuietMs: 60_000,
