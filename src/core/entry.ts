@@ -8,7 +8,7 @@ import type { ReplicaPlace } from "../protocol/model/services.ts";
 import type { LossCause, WorkerInfo } from "../protocol/model/workers.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { ScheduleChanged, ScheduleFired } from "./schedules/schedule.ts";
-import type { FlowEntry, JobBlocked, PlaceLent } from "./flows/entries.ts";
+import type { AttemptOverdue, FlowEntry, JobBlocked, PlaceLent } from "./flows/entries.ts";
 import type { GangEntry } from "./gangs/gang.ts";
 import type { RareFields } from "./jobs/rare-fields.ts";
 import type { RequestKey } from "./jobs/request-key.ts";
@@ -436,6 +436,7 @@ export interface Asked {
     | "deleteJob"
     | "cancelTask"
     | "markTask"
+    | "abandonTask"
     | "closeJob"
     | "changeJob"
     | "releaseJob"
@@ -601,6 +602,7 @@ export type Entry =
   | Reserved
   | WorkerProbed
   | PlaceLent
+  | AttemptOverdue
   | TokenMade
   | TokenEnded
   | Keyed

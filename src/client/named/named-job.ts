@@ -37,6 +37,17 @@ export interface Line {
   readonly isOfAttempt?: boolean;
   /** The line belongs to a producer, but an attempt makes the call. */
   readonly isDuringAttempt?: boolean;
+  /** Returns an error if the calling code may not start a job. */
+  readonly refusal?: () => Error | undefined;
+}
+
+/** Returns the rejection of a call that may not start a job. As with `ctx.skein`, it is never an unhandled one. */
+export function refusedOn({ refusal }: Line): Promise<never> | undefined {
+  const error = refusal?.();
+  if (!error) return undefined;
+  const refused = Promise.reject(error);
+  refused.catch(() => {});
+  return refused;
 }
 
 /** Proxies commonly end a request that is silent for 30 s or more. */
@@ -83,8 +94,8 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
       return closable(options, (own) => stream({ task, id, path }, own)) as TaskStream<Value>;
     },
     cancel: async (options) => change("POST", "/cancel", {}, options),
-    retry: async ({ fromStart, again, from, later, ...options } = {}) =>
-      change("POST", "/retry", { fromStart, again, from, later }, options),
+    retry: ({ fromStart, again, from, later, ...options } = {}) =>
+      refusedOn(line()) ?? change("POST", "/retry", { fromStart, again, from, later }, options),
     change: async (wanted, options) => {
       const json = { ...wanted, at: timeText(wanted.at) };
       checkPlain(json, "The change");

@@ -78,6 +78,17 @@ export const flowLimits = {
    */
   stepBytesMax: 4 * mib,
   /**
+   * Maximum size of the recorded answers to one task's enqueues, which is enough for about 15,000 jobs. It counts toward
+   * `stepBytesMax`.
+   * @reached A repeat of any further enqueue is recognized only while its job is retained.
+   */
+  receiptBytesMax: 512 * kib,
+  /**
+   * Number of calls of `enqueue` and `enqueueMany` outside steps that an attempt keeps for the history of a workflow.
+   * @reached A further call is still deduplicated, but a replay that changes its input creates another job.
+   */
+  recordedEnqueuesMax: 10_000,
+  /**
    * Number of consecutive failures whose tries an undo with unlimited attempts records among its steps. Every attempt
    * reads those records, and they count toward `stepBytesMax`.
    * @reached The undo is still retried. Further errors are listed only with its attempts.
@@ -111,9 +122,9 @@ export const flowLimits = {
    */
   stepLingerMs: 5_000,
   /**
-   * How long a function can run outside its steps while one of its waits is pending, or while a replay waits for it
-   * to reach a recorded call.
-   * @reached The suspension becomes final, or the call is skipped with a warning.
+   * How long a suspended function is watched for a call that follows a foreign await. A replay also waits this long for
+   * a bundle of 0.11.0 or earlier to reach a recorded call.
+   * @reached The suspension becomes final, or the job is parked.
    * @user
    */
   stepQuietMs: 60_000,

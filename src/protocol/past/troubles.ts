@@ -15,6 +15,7 @@ export const troubleSubjects = {
   JobsParked: "task",
   QueuePaused: "queue",
   NothingFits: "task",
+  AbortIgnored: "task",
   WorkStalled: "queue",
   ArchiveTrouble: "master",
   IdsForgotten: "master",

@@ -7,15 +7,12 @@ import type { DatabaseBinding } from "../../lib/tls/dialer.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { beatWhileInspected, type InspectorBeats } from "../slots/child/inspector-beats.ts";
-import {
-  type AttemptWatcher,
-  type RunnerAttempt,
-  serveProducers,
-} from "../slots/child/slot-attempt.ts";
+import { type AttemptWatcher, type RunnerAttempt } from "../slots/child/slot-attempt.ts";
+import { serveProducers } from "../slots/child/slot-producers.ts";
 import { SlotOutbox } from "../slots/child/slot-outbox.ts";
 import type { SlotScope } from "../slots/child/slot-scope.ts";
 import { SharedRunner } from "../slots/child/slot-sharing.ts";
-import { drainWithin } from "../slots/child/slot-steps.ts";
+import { refuseAbortedEnqueues } from "./aborted-enqueues.ts";
 import { AttemptTransports } from "./attempt-transports.ts";
 import { collectHostGarbage } from "./host-garbage.ts";
 import { processMask, readSecrets } from "../slots/common/process-secrets.ts";
@@ -41,6 +38,7 @@ export class HostedRunner {
   readonly #watcher: RunnerWatcher | undefined;
   readonly #inspector: InspectorBeats;
   readonly #stopServing: () => void;
+  readonly #stopRefusing: () => void;
   readonly #transports: AttemptTransports;
 
   /** `post` gets frames that own their memory. */
@@ -69,6 +67,7 @@ export class HostedRunner {
     });
     this.#inspector = beatWhileInspected(outbox);
     this.#stopServing = serveProducers(this.runner);
+    this.#stopRefusing = refuseAbortedEnqueues(this.runner);
   }
 
   #scopeOf(tasks: HostedTasks): SlotScope {
@@ -125,7 +124,7 @@ export class HostedRunner {
       case "answer":
         return runner.files.answered(message);
       case "drain":
-        runner.setDrain(message.on ? drainWithin(message.graceMs) : undefined);
+        runner.setDraining(message.on);
         if (!message.on) return;
         if (runner.abandoned.size === 0) return runner.abandoned.confirmCollected();
         // This pauses the application, but every unconfirmed task would be replayed.
@@ -149,6 +148,6 @@ export class HostedRunner {
     }
     this.#transports.leadTo(undefined);
     this.#stopServing();
-    runner.stopTracking();
+    runner.stopTracking(this.#stopRefusing);
   }
 }

@@ -21,11 +21,12 @@ import { killSlot } from "./common/kill-slot.ts";
 import { MemoryHeadroom } from "./child/memory-headroom.ts";
 import { refusalIfOutdated } from "./child/outdated-worker.ts";
 import { loadApp, takeAppOrder } from "./child/slot-app.ts";
-import { serveProducers, skeinOf } from "./child/slot-attempt.ts";
+import { skeinOf } from "./child/slot-attempt.ts";
+import { serveProducers } from "./child/slot-producers.ts";
 import { ProcessCensus } from "./commands/process-census.ts";
 import { CommandPerformer } from "./commands/slot-command.ts";
 import { processScope, slotEnd } from "./child/process-scope.ts";
-import { Unanswered } from "./child/slot-files.ts";
+import { Unanswered } from "./calls/attempt-over.ts";
 import { FunctionPerformer, type PreparedTasks } from "./child/slot-function.ts";
 import { offerConnect, offerToApp, slotApp } from "./child/slot-module.ts";
 import { SlotOutbox } from "./child/slot-outbox.ts";
@@ -45,7 +46,6 @@ import { errorJson, toTaskError } from "./common/task-errors.ts";
 import type { SlotJob, ToSlot } from "./common/wire.ts";
 import { suspensionBehind } from "./steps/step-port.ts";
 import { takeForAbortedRead } from "./child/abandoned-functions.ts";
-import { drainWithin } from "./child/slot-steps.ts";
 
 const mib = 1_048_576;
 const isShared = process.argv.at(-1) === "shared";
@@ -135,7 +135,7 @@ function take(message: ToSlot): void {
     case "answer":
       return runner.files.answered(message);
     case "drain":
-      runner.setDrain(message.on ? drainWithin(message.graceMs) : undefined);
+      runner.setDraining(message.on);
       return message.on ? runner.abandoned.settle() : undefined;
     case "stop":
       return leave("stopped");

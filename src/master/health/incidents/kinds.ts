@@ -278,6 +278,10 @@ const table: Readonly<Record<KindName, Kind>> = {
       say("Find out why the workflow was refused. Then deploy a fix, or roll back.", hint),
     ],
   },
+  AbortIgnored: {
+    sentence: (about, was) => `An attempt of ${listed(about)} ${was} ignoring its abort`,
+    remedy: ({ hint }) => [say("Find out what the attempt is waiting for, or abandon it.", hint)],
+  },
   WorkStalled: {
     sentence: (about, was) => `Work in queue ${listed(about)} ${was} stalled`,
     blocksTasks: true,

@@ -10,12 +10,13 @@ import { sendNamed, skeinCurrent } from "../../../protocol/data/slot-mark.ts";
 import { begunIn, type StepRecord } from "../../../protocol/model/steps.ts";
 import { eitherName, withOlderNames } from "../../../protocol/policy/older-names.ts";
 import {
+  callsInTask,
   enqueueSql,
   type HasNamedCalls,
   namedCalls,
   namedQueue,
   selectedJobs,
-} from "./slot-skein.ts";
+} from "../calls/slot-sdk.ts";
 
 type Method = (...values: unknown[]) => unknown;
 
@@ -25,7 +26,10 @@ export const oldSlotFlags = { codecs: true, aliases: true, stepOptions: true };
 /** The same for a context, where there is no slot's mark. */
 const stepOptionsMark = Symbol.for("skein.stepOptions");
 
-const isOld = (definitionOrCall: object) => !(skeinCurrent in definitionOrCall);
+/** An old workflow cannot be corrected, so it may also await anything between its steps. */
+export function isOld(definitionOrCall: object): boolean {
+  return !(skeinCurrent in definitionOrCall);
+}
 
 /** Adds the old names to the context of an old definition. */
 export function contextFor<Context extends object>(task: object, ctx: Context): Context {
@@ -76,7 +80,7 @@ function withOldCalls(skein: HasNamedCalls): object {
 }
 
 function oldCallsOf(skein: HasNamedCalls): object {
-  const named = (name: string | symbol): Method => memberOf(skein[namedCalls], name);
+  const named = (name: string | symbol): Method => memberOf(callsInTask(skein[namedCalls]), name);
   const send = (...values: unknown[]) => Promise.resolve(named(sendNamed)(...values));
   const client: object = memberOf(skein, "client");
   return {

@@ -7,6 +7,7 @@ import { decodeValue } from "../../../protocol/data/decode.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { StepRecord } from "../../../protocol/model/steps.ts";
+import { Bursts } from "./bursts.ts";
 import type { Halt } from "./step-halts.ts";
 import type { StepPort, StepRequest } from "./step-port.ts";
 import { StepRun } from "./step-run.ts";
@@ -43,8 +44,12 @@ function attempt(
   const codec = { encode: JSON.stringify, decode: (json: string) => decodeValue(json, String) };
   const tries = { finalErrors: [], attemptsMax: 3, isLast: () => false, onProgress() {} };
   const suspendTimeouts = () => () => void leader.restarts++;
+  const bursts = new Bursts();
+  bursts.open();
   const rest = {
     suspendTimeouts,
+    bursts,
+    hasHistory: records.length > 0,
     code,
     quietMs: hour,
     overdueMs: 1,
@@ -80,21 +85,21 @@ test("a short sleep ends in its attempt, whose timeouts then start again", async
   const { run, happen, leader, requests } = attempt();
   leader.mayLinger = true;
   const slept = run.wait("sleep", "s", 10);
-  await happen({ type: "over", name: "s", value: "sleep" });
-  await slept;
+  await Promise.all([slept, happen({ type: "over", name: "s", value: "sleep" })]);
   expect([run.isHalted, leader.restarts, requests.at(-1)?.mayLinger]).toEqual([false, 1, true]);
 });
 
 test("a short sleep is suspended as soon as its place is awaited, and handed over in a drain", async () => {
   const [awaited, drained] = [attempt(), attempt()];
-  for (const { run, leader, requests } of [awaited, drained]) {
+  for (const { run, leader } of [awaited, drained]) {
     leader.mayLinger = true;
     void run.wait("sleep", "s", 4_000);
-    await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
   }
+  for (const { requests } of [awaited, drained])
+    await expect.poll(() => requests.at(-1)?.wait).toBeDefined();
   awaited.leader.mayLinger = undefined;
   await awaited.happen();
-  drained.run.setDrain({ isUrgent: () => false });
+  drained.run.setDraining(true);
   expect((await awaited.halted).code).toBe(endReasons.suspended.code);
   expect((await drained.halted).code).not.toBe(endReasons.suspended.code);
 });
@@ -204,18 +209,21 @@ test.each<[string, (run: StepRun) => Promise<unknown>]>([
       return declined(run, "charge").catch((caught: unknown) => caught);
     },
   ],
-])("a lost class takes no second branch across a deploy if it is tested %s", async (_, errorOf) => {
-  const records: StepRecord[] = [];
-  const effects: string[] = [];
-  const flow = async (code: string) => {
-    const { run } = attempt(records, { code });
-    const branch = (await errorOf(run)) instanceof CardError ? "remind" : "close";
-    await run.step(branch, () => effects.push(branch));
-  };
-  await flow("v1");
-  await expect(flow("v2")).rejects.toMatchObject({ code: "replay_diverged" });
-  expect(effects).toEqual(["remind"]);
-});
+])(
+  "an undeclared class takes no second branch across a deploy if it is tested %s",
+  async (_, errorOf) => {
+    const records: StepRecord[] = [];
+    const effects: string[] = [];
+    const flow = async (code: string) => {
+      const { run } = attempt(records, { code });
+      const branch = (await errorOf(run)) instanceof CardError ? "remind" : "close";
+      await run.step(branch, () => effects.push(branch));
+    };
+    await flow("v1");
+    await flow("v2");
+    expect(effects).toEqual(["remind"]);
+  },
+);
 
 describe("a step with once", () => {
   const once = { once: true };
@@ -268,14 +276,14 @@ describe("a step with once", () => {
   test("is handed over in a drain before its start is recorded", async () => {
     const records: StepRecord[] = [];
     const { run, halted } = attempt(records);
-    run.setDrain({ isUrgent: () => false });
+    run.setDraining(true);
     void run.step("publish", () => 1, once);
     expect([(await halted).code, records]).toEqual([endReasons.drained.code, []]);
   });
 
   test("is called if a drain begins while its start is being recorded", async () => {
     const { run, leader } = attempt();
-    leader.onAdd = async () => run.setDrain({ isUrgent: () => true });
+    leader.onAdd = async () => run.setDraining(true);
     expect(await run.step("publish", () => 1, once)).toBe(1);
   });
 
