@@ -19,9 +19,9 @@ export function parkedBelowText(state: State, job: Job, task: number): string | 
   const parked = state.jobs.read(() => firstParked(state, children.keys()));
   if (!parked?.parking) return undefined;
   const which = children.has(parked.number) ? "child" : "descendant";
-  const [cause] = parked.parking.cause.message.split("\n", 1);
+  const [cause = ""] = parked.parking.cause.message.split("\n", 1);
   const id = shortId(parked.id);
-  return `Its ${which} ${id} (${parked.spec.task}) is parked: ${cause} For the remedy: skein why ${id}`;
+  return `Its ${which} ${id} (${parked.spec.task}) is parked: ${cause.replace(/\.?$/, ".")} For the remedy: skein why ${id}`;
 }
 
 function firstParked({ jobs }: State, children: Iterable<number>): Job | undefined {
