@@ -1,7 +1,8 @@
 // The Apps screen, the page of a named job, and the actions on such jobs.
 
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { breakWithDeploy, openShop, openTour, suspendedOrder } from "./apps.fixture.ts";
@@ -13,6 +14,7 @@ import {
   type Look,
 } from "./dashboard.fixture.ts";
 import { skein } from "../faults/tools.ts";
+import { until } from "../processes/process-cluster.ts";
 
 let dashboard: Dashboard;
 let jobs: Awaited<ReturnType<typeof openShop>>;
@@ -375,5 +377,33 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
 
     await timeline.getByLabel("Find a step").fill("Page 595");
     await expect.poll(() => rows.allInnerTexts()).toEqual([expect.stringContaining("page 595")]);
+  });
+
+  test("a parked job shows its cause and remedy as text, and is released alone or with others", async () => {
+    const { cluster, client } = dashboard;
+    const app = fileURLToPath(new URL("./billing-app.mjs", import.meta.url));
+    cluster.startWorker("billing-1", ["--app", app, "--app-version", "b1"]);
+    await until(async () => (await client.apps()).items.length > 1);
+    const input = { cache: join(cluster.dir, "cache"), step: "<b>charge</b>" };
+    await client.enqueue({ jobs: ["1", "2", "3"].map((id) => ({ task: "bill", id, input })) });
+    await until(async () => (await jobsOf("state:parked")).length === 3);
+    const { id } = await client.namedJob("bill", "1");
+    const page = await pageAt(`/jobs/${id}`);
+    const card = page.getByRole("region", { name: "Why it is parked" });
+    for (const text of ['before "<b>charge</b>"', "ctx.unrecorded", "version b1"])
+      await card.getByText(text).waitFor();
+    expect(await violations(page)).toEqual([]);
+
+    writeFileSync(input.cache, "");
+    await button(page, "Release").click();
+    await card.waitFor({ state: "detached" });
+    await page.goto(`${cluster.url}/jobs?filter=task:bill`);
+    await page.getByRole("button", { name: "parked 2" }).click();
+    await page.getByRole("checkbox").first().check();
+    await page.getByRole("button", { name: "Select all 2" }).click();
+    await button(page, "Release all").click();
+    await button(page, "Release 2 jobs").click();
+    await inDialog(page, "2 done, 0 failed.");
+    await until(async () => (await jobsOf("task:bill state:succeeded")).length === 3);
   });
 });
