@@ -208,6 +208,7 @@ describe("the description", () => {
       { name: "job", in: "path", required: true },
       { name: "after", in: "query", required: false },
       { name: "follow", in: "query", required: false },
+      { name: "unlessParked", in: "query", required: false },
       { name: "atLeast", in: "query", required: false },
       { name: "strong", in: "query", required: false },
     ]);
