@@ -9,7 +9,7 @@ import { causePrefix, toTaskError } from "../common/task-errors.ts";
 import type { SlotDescribed, SlotLeaving, SlotReady } from "../common/wire.ts";
 import { adoptApp, offerProducer, tasksAmong, valuesAmong, whileLoading } from "./slot-module.ts";
 import type { TaskDefinition } from "./slot-scope.ts";
-import type { NamedCalls } from "./slot-skein.ts";
+import type { NamedCalls } from "../calls/slot-sdk.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { codeDigest } from "../steps/code-digest.ts";
 import { checkList } from "../../../protocol/data/plain-json.ts";
@@ -30,7 +30,7 @@ export function takeAppOrder(): AppOrder | undefined {
 export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribed | SlotLeaving> {
   const { file, announced } = order;
   // The module may set variables that differ in each process.
-  const code = codeDigest(announced?.codeHash ?? "", process.env);
+  const code = codeDigest(announced?.codeHash ?? "");
   let enqueuesOnLoad = false;
   if (!announced) offerProducer((token) => dryRunCalls(token, () => (enqueuesOnLoad = true)));
   try {
