@@ -400,12 +400,14 @@ describe("time", () => {
     expect(run).toHaveBeenCalledTimes(2);
   });
 
-  test.each<[string, () => unknown]>([
-    ["blocks", () => block(20)],
-    ["waits", () => new Promise((resolve) => setTimeout(resolve, 300))],
+  const wait = () => new Promise((resolve) => setTimeout(resolve, 400));
+  test.each<[string, (ctx: TaskContext) => unknown]>([
+    ["blocks", () => block(120)],
+    ["waits", wait],
+    ["has finished a step, waits", (ctx) => ctx.step("a", () => 1).then(wait)],
   ])("a function that %s beyond its run timeout and returns has succeeded", async (_, act) => {
-    const run = vi.fn(async () => (await act(), "sent"));
-    const task = defineTask({ name: "mail", timeouts: { run: 5 }, retry: { attempts: 2 }, run });
+    const run = vi.fn(async (_input: null, ctx: TaskContext) => (await act(ctx), "sent"));
+    const task = defineTask({ name: "mail", timeouts: { run: 100 }, retry: { attempts: 2 }, run });
     expect(await runTask(task, null)).toMatchObject({ result: "sent", attempts: 1 });
   });
 

@@ -448,15 +448,7 @@ export function worldRoutes(url: () => string): FakeRoutes {
     "GET /v1/workers/nobody": () => problem("not_found", "There is no worker nobody."),
     "GET /v1/workers/nobody/attempts": () => problem("not_found", "There is no worker nobody."),
     "GET /v1/workers/gpu-1/attempts": () => ({ items: ranThere, total: null, nextCursor: null }),
-    "POST /v1/jobs/77aa/tasks/17/mark": () => ({
-      ...tasks["77aa00112233ffee/17"],
-      state: "failed",
-    }),
-    "POST /v1/jobs/77aa/tasks/17/abandon": () => ({
-      ...tasks["77aa00112233ffee/17"],
-      abandoned: 2,
-    }),
-    "POST /v1/jobs/77aa00112233ffee/tasks/17/cancel": () => tasks["77aa00112233ffee/17"] ?? {},
+    ...taskChangeRoutes(),
     "POST /v1/workers/gpu-1/drain": () => gpuWorker,
     "POST /v1/workers/gpu-1/cordon": () => gpuWorker,
     "DELETE /v1/workers/w3": () => ({ id: "w3", done: true }),
@@ -504,3 +496,17 @@ const heldBack = {
   undo: false,
   otherLosses: [],
 };
+
+function taskChangeRoutes(): FakeRoutes {
+  return {
+    "POST /v1/jobs/77aa/tasks/17/mark": () => ({
+      ...tasks["77aa00112233ffee/17"],
+      state: "failed",
+    }),
+    "POST /v1/jobs/77aa/tasks/17/abandon": () => ({
+      ...tasks["77aa00112233ffee/17"],
+      abandoned: 2,
+    }),
+    "POST /v1/jobs/77aa00112233ffee/tasks/17/cancel": () => tasks["77aa00112233ffee/17"] ?? {},
+  };
+}
