@@ -21,7 +21,7 @@ export interface Overdue extends Omit<OverdueAttempt, "job"> {
 export function takeOverdue(
   { loop }: SessionsPorts,
   number: number,
-  { overdue = [] }: WorkerLoad,
+  { overdue = [] }: Pick<WorkerLoad, "overdue">,
   send: (order: MasterAbandon) => void,
 ): void {
   const listed = overdue.slice(0, limits.hostedOverdueMax);

@@ -3,10 +3,13 @@
 import { isTerminating, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { WhyView } from "../../../protocol/views.ts";
-import { abandonAdvice, overdueName, overdueText } from "../../health/troubles/of-overdue.ts";
+import { overdueName, overdueText } from "../../health/troubles/of-overdue.ts";
 import { overdueOf } from "../../workers/overdue-attempts.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
+
+const abandonAdvice =
+  "If it will never stop, restart its application or abandon it. An abandoned attempt keeps running, beside the work that follows it.";
 
 export function withOverdue(
   context: ApiContext,

@@ -19,7 +19,7 @@ export function ofOverdue({ queues }: State, all: readonly Overdue[]): Problem[]
     const { job, task, ms } = oldest;
     const name = overdueName(oldest);
     const others = attempts > 1 ? ` In all, ${count(attempts)} attempts of this task do so.` : "";
-    const text = `${job.tasks.count > 1 ? "Task" : "Job"} ${name} (${about}) is stalled, because it ignores its abort.${others} ${overdueText(oldest)} ${abandonAdvice} To abandon it, run "skein task abandon ${name}".`;
+    const text = `${job.tasks.count > 1 ? "Task" : "Job"} ${name} (${about}) is stalled, because it ignores its abort.${others} ${overdueText(oldest)} If it will never stop, run "skein task abandon ${name}".`;
     const pagesAfterMs =
       queues.get(job.spec.queue)?.settings.stallAfterMs || pastLimits.stallAfterMs;
     const level = ms < pagesAfterMs ? warn : bad;
@@ -27,9 +27,6 @@ export function ofOverdue({ queues }: State, all: readonly Overdue[]): Problem[]
     return asTrouble({ ...problem, isOfOneTask: true }, { name: "AbortIgnored", about });
   });
 }
-
-export const abandonAdvice =
-  "If it will never stop, restart its application or abandon it. An abandoned attempt keeps running, beside the work that follows it.";
 
 /** The name by which commands take the task. */
 export function overdueName({ job, task }: Overdue): string {

@@ -22,7 +22,7 @@ export class StillStopping extends Error {
 
 function refuseStopping(job: string): Refusal {
   return refuse("stalled", `Job ${job} is still stopping, and may still finish a step.`, {
-    hint: "Retry once its worker has stopped the attempt, or has been declared lost.",
+    hint: `Retry once the attempt has stopped, or its worker has been declared lost. See skein why ${job}.`,
     retryAfter: 1,
   });
 }
