@@ -11,9 +11,6 @@ const keyChars = 32;
 /** A number takes much less memory than a string. Two jobs that share a counter still get different keys. */
 const counterChars = 13;
 
-/** The end of an effect's name in the history. */
-export const nameDigestChars = 12;
-
 export function digestOf(text: string): string {
   return hash("sha256", text).slice(0, keyChars);
 }

@@ -6,8 +6,9 @@
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { encodeValue } from "../../../protocol/data/encode.ts";
 import { receiptsName } from "../../../protocol/model/steps.ts";
+import { effectName } from "../steps/effect-names.ts";
 import { hashInputs } from "../steps/invoke-inputs.ts";
-import { digestOf, nameDigestChars, Ranks } from "./call-keys.ts";
+import { digestOf, Ranks } from "./call-keys.ts";
 import { declared, type EffectPorts } from "./tracking.ts";
 
 export interface ChildCall {
@@ -29,7 +30,7 @@ export class ChildNames {
     const salt = effects.keyOf(receiptsName);
     const digest = digestOf([salt, name, hashInputs(call, encodeValue), options].join());
     const ranked = digestOf(`${digest}#${this.#ranks.next(digest)}`);
-    return declared(effects, `child:${name}:${ranked.slice(0, nameDigestChars)}`);
+    return declared(effects, effectName("child", name, ranked));
   }
 }
 

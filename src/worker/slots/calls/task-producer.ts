@@ -14,7 +14,8 @@ import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { outsideSteps, receiptsName } from "../../../protocol/model/steps.ts";
-import { CallKeys, digestOf, identityOf, nameDigestChars } from "./call-keys.ts";
+import { effectName } from "../steps/effect-names.ts";
+import { CallKeys, digestOf, identityOf } from "./call-keys.ts";
 import type { Receipts } from "./receipts.ts";
 import { Removals } from "./removals.ts";
 import { answersOf, partlyEnqueued } from "./slot-sdk.ts";
@@ -259,7 +260,7 @@ export class TaskProducer {
 
 /** The call's name in the history. An empty list has no effect, and the call itself refuses an invalid task name. */
 function nameOfCall([first]: readonly JobToEnqueue[], keys: readonly string[]): string | undefined {
-  const name = first && `enqueue:${first.task}:${digestOf(keys.join()).slice(0, nameDigestChars)}`;
+  const name = first && effectName("enqueue", first.task, digestOf(keys.join()));
   return isStepName(name) ? name : undefined;
 }
 

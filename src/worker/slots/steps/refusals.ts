@@ -3,6 +3,7 @@
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { listed } from "../../../protocol/text.ts";
 import { toTaskError } from "../common/task-errors.ts";
+import { patternOfEffect } from "./effect-names.ts";
 import type { FunctionEnd } from "./step-port.ts";
 
 const namesShown = 5;
@@ -35,11 +36,23 @@ export function insideUnrecorded(name: string): SkeinError {
 /** `missing` are recorded calls that the replay has not made, and `made` are the new calls in their place. */
 export function otherCalls(missing: string[], made: string[]): SkeinError {
   const [former = "", current = ""] = [missing[0], made[0]];
+  const [ofFormer, ofCurrent] = [former, current].map(patternOfEffect);
+  if (ofFormer !== undefined && ofFormer === ofCurrent) return changedEffect(former, ofFormer);
   const message = `The job has recorded ${quoted(former)}, but its replay calls ${names(made)} instead.`;
+  const renaming = `For a rename, use changes: { renamed: { ${quoted(former)}: ${quoted(current)} } }. `;
   const hint =
     `If a deploy has inserted ${made.length > 1 ? "them" : "it"}, declare that in the task's definition with changes: { added: ${list(made)} }. ` +
-    `For a rename, use changes: { renamed: { ${quoted(former)}: ${quoted(current)} } }. ` +
-    `If ${quoted(former)} is gone for good, use changes: { removed: [${quoted(former)}] }. ${sameCode}`;
+    ((ofFormer ?? ofCurrent) ? "" : renaming) +
+    `If ${quoted(former)} is gone for good, use changes: { removed: ${list([former])} }. ${sameCode}`;
+  return refusal("replay_diverged", message, hint);
+}
+
+/** No declaration makes the new call stand for the recorded one, because its job would have another input. */
+function changedEffect(recorded: string, pattern: string): SkeinError {
+  const message = `The job has recorded ${quoted(recorded)}, but its replay makes that call with another input or other options, which would create a second job.`;
+  const hint =
+    "Compute them in a step. If a deploy has changed them, keep the former ones for the jobs that began before it, as ctx.enqueuedAt shows. " +
+    `To let this job continue and create the second one, declare changes: { added: [${quoted(pattern)}], removed: [${quoted(pattern)}] }.`;
   return refusal("replay_diverged", message, hint);
 }
 
@@ -86,8 +99,9 @@ function names(all: readonly string[]): string {
 
 /** The names of a loop become one pattern. */
 function list(all: readonly string[]): string {
-  const patterns =
-    all.length > namesShown ? all.map((name) => name.replace(/([:/ -]).+$/, "$1*")) : all;
+  const ofLoop = (name: string) =>
+    all.length > namesShown ? name.replace(/([:/ -]).+$/, "$1*") : name;
+  const patterns = all.map((name) => patternOfEffect(name) ?? ofLoop(name));
   return `[${[...new Set(patterns)].slice(0, namesShown).map(quoted).join(", ")}]`;
 }
 
