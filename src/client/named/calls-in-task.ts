@@ -1,0 +1,37 @@
+// Lets a slot take over the calls that a producer makes in a task, so that a repeated try creates no second job (I24).
+
+import { channels } from "./line-channel.ts";
+import type { NamedCalls } from "./named-calls.ts";
+
+/** The slot and the producer may be of different versions, so only add optional members. */
+export interface CallingTask {
+  /** Returns the calls for the task's code. Use them immediately. */
+  once(calls: NamedCalls): NamedCalls;
+  /** Lets a workflow continue after a call that waits for more than its requests. */
+  track<T>(call: Promise<T>): Promise<T>;
+}
+
+interface TaskRequest {
+  /** A subscriber sets it. */
+  task?: CallingTask | undefined;
+}
+
+const taskChannel = channels?.channel<TaskRequest>("skein.task");
+
+/** The task whose code is being executed. */
+export function callingTask(): CallingTask | undefined {
+  const request: TaskRequest = {};
+  taskChannel?.publish(request);
+  return request.task;
+}
+
+export function callsInTask(calls: NamedCalls): NamedCalls {
+  return callingTask()?.once(calls) ?? calls;
+}
+
+/** A process may have several hosted workers, so `find` can decline. Returns a function that withdraws the offer. */
+export function offerCalls(find: () => CallingTask | undefined): () => void {
+  const offer = (request: TaskRequest) => void (request.task ??= find());
+  taskChannel?.subscribe(offer);
+  return () => taskChannel?.unsubscribe(offer);
+}
