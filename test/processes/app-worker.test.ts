@@ -46,6 +46,18 @@ await terminal.write(
       throw new Error("out of stock");
     },
   });
+  const jobs = createProducer();
+  const asked = [];
+  setInterval(() => asked.shift()?.(), 10).unref();
+  async function crash(_, ctx) {
+    const options = { labels: { by: ctx.job } };
+    await jobs.enqueue("quote", "task", options);
+    await new Promise((done) => asked.push(() => done(jobs.enqueue("quote", "timer", options))));
+    if (ctx.attempt === 1) process.kill(process.pid, "SIGKILL");
+  }
+  const retry = { attempts: 2, backoff: 0 };
+  export const crashShared = defineTask({ name: "crashShared", retry, run: crash });
+  export const crashAlone = defineTask({ name: "crashAlone", retry, perSlot: 1, run: crash });
   async function wrap(ctx, next) {
     wrapped.set(ctx, ctx.name);
     await next();
@@ -100,6 +112,18 @@ test("a wrapper can enqueue after a suspension", async () => {
   await expect.poll(async () => (await skein.client.job(id)).suspended).toBeTruthy();
   expect(await createProducer({ skein }).job("shared", id).view()).toMatchObject({ callerId: id });
 });
+
+test.each(["crashShared", "crashAlone"])(
+  "after a crash, %s enqueues no second job, and the app's timer loses none",
+  async (task) => {
+    const job = await enqueue(task);
+    await job.results();
+    const { jobs } = await createProducer({ skein })
+      .where({ labels: { by: job.id } })
+      .list({ oldestFirst: true });
+    expect(jobs.map(({ input }) => input)).toEqual(["task", "timer", "timer"]);
+  },
+);
 
 test("a worker that has loaded its app keeps no process of esbuild", async () => {
   const pid = (await worker())?.pid ?? 0;

@@ -1,7 +1,9 @@
-// A replay that changes its work causes a problem, and a correct one causes none (F16).
+// A replay that changes the inputs of its children parks its job, and a correct one finds them (F16).
 
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { defineTask, type TaskContext } from "../../src/sdk/index.ts";
+import { setTimeout } from "node:timers/promises";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { NamedJob } from "../../src/producer/index.ts";
+import { defineTask, type Skein, type TaskContext } from "../../src/sdk/index.ts";
 import { runTask } from "../../src/testing/index.ts";
 import { startHosted } from "./hosted.ts";
 
@@ -64,7 +66,7 @@ function twice(given: Program, type?: typeof RangeError): Program {
   return (ctx, run) => given(ctx, run).then((value) => (run === 1 ? fail(type) : value));
 }
 
-const one = (text: string) => [expect.stringContaining(text)];
+const parkedFor = (text: string) => ({ code: "parked", message: expect.stringContaining(text) });
 
 describe("an invoke", () => {
   const long = Array.from({ length: 50_000 }, (_, id) => ({ id }));
@@ -74,31 +76,26 @@ describe("an invoke", () => {
     ["reordered inputs", ["a", "b"], ["b", "a"]],
     ["another value in a Map", [new Map([[1, 1n]])], [new Map([[1, 2n]])]],
     ["another end of a large input", [[...long, 1]], [[...long, 2]]],
-  ])("with %s is a problem, and returns the original results", async (_, first, second) => {
+  ])("with %s parks its job", async (_, first, second) => {
     const invoke: Program = (ctx, run) => ctx.invokeAll("all", echo, run === 1 ? first : second);
-    expect(await resultOf(twice(invoke))).toHaveLength(first.length);
-    expect(problems).toEqual(one('"all" was replayed with different inputs'));
+    await expect(resultOf(twice(invoke))).rejects.toMatchObject(parkedFor('"all" other inputs'));
   });
 
   test("ignores the order of keys, and the form of dates and errors", async () => {
     const first = { at: new Date(0), set: new Set([1, 2]), error: new Error("x"), no: undefined };
     const second = { error: new Error("x"), set: new Set([2, 1]), at: first.at.toJSON() };
-    await resultOf(twice((ctx, run) => ctx.invoke("one", echo, run === 1 ? first : second)));
+    await resultOf(twice((ctx, run) => ctx.invokeAll("all", echo, [run === 1 ? first : second])));
     expect(problems).toEqual([]);
   });
 
   test("compares files by their contents", async () => {
-    await resultOf(
-      twice(async (ctx, run) => {
-        await ctx.invoke(
-          "name",
-          echo,
-          await cluster.skein.put(Buffer.from("a"), { name: `${run}.txt` }),
-        );
-        await ctx.invoke("contents", echo, await cluster.skein.put(Buffer.from([run])));
-      }),
-    );
-    expect(problems).toEqual(one('"contents"'));
+    const put = (ctx: TaskContext, bytes: Buffer, name: string) =>
+      ctx.unrecorded(() => cluster.skein.put(bytes, { name }));
+    const files = twice(async (ctx, run) => {
+      await ctx.invokeAll("name", echo, [await put(ctx, Buffer.from("a"), `${run}.txt`)]);
+      await ctx.invokeAll("contents", echo, [await put(ctx, Buffer.from([run]), "a.txt")]);
+    });
+    await expect(resultOf(files)).rejects.toMatchObject(parkedFor('"contents"'));
   });
 
   test("does not read a generator in a replay", async () => {
@@ -111,18 +108,19 @@ describe("an invoke", () => {
   });
 
   test.each([echo, flaky])("of $name is compared in a manual retry", async (task) => {
-    await resultOfRetry(twice((ctx) => ctx.invoke("one", task, 1), RangeError));
-    expect(problems).toEqual([]);
-    const changing = twice((ctx, run) => ctx.invoke("one", task, run), RangeError);
-    expect(await resultOfRetry(changing)).toBe(1);
-    expect(problems).toEqual(one("a different input"));
+    await resultOfRetry(twice((ctx) => ctx.invokeAll("all", task, [1]), RangeError));
+    const changing = twice((ctx, run) => ctx.invokeAll("all", task, [run]), RangeError);
+    await expect(resultOfRetry(changing)).rejects.toMatchObject(parkedFor("other inputs"));
   });
 
   test("is compared by runTask", async () => {
-    using printed = vi.spyOn(console, "error").mockReturnValue();
-    program = (ctx) => ctx.invoke("one", echo, ctx.attempt);
-    expect((await runTask(parent, null)).result).toBe(1);
-    expect(printed.mock.calls.flat()).toEqual(one("a different input"));
+    program = (ctx) => ctx.invokeAll("all", echo, [ctx.attempt]);
+    await expect(runTask(parent, null)).rejects.toMatchObject({ code: "replay_diverged" });
+  });
+
+  test("of a single input is found by its name alone", async () => {
+    const changing = twice((ctx, run) => ctx.invoke("one", echo, run));
+    expect([await resultOf(changing), problems]).toEqual([1, []]);
   });
 
   test("per tenant survives the cancellation of one tenant", async () => {
@@ -139,36 +137,67 @@ describe("an invoke", () => {
   });
 });
 
+describe("a child of ctx.skein between steps", () => {
+  const beforeStep = (given: Program, type?: typeof RangeError) =>
+    twice((ctx, run) => given(ctx, run).then(() => ctx.step("next", () => {})), type);
+
+  async function childrenOf(job: NamedJob): Promise<number> {
+    return (await cluster.skein.client.jobs({ filter: `parent:${(await job.view()).id}` })).total;
+  }
+
+  test.each<[string, Program]>([
+    ["the input of a run", (ctx, run) => ctx.skein.run(echo, run)],
+    ["the input of a submit", (ctx, run) => ctx.skein.submit(echo, run)],
+    ["the inputs of a map", (ctx, run) => ctx.skein.map(echo, [0, run])],
+    ["a label", (ctx, run) => ctx.skein.run(echo, 0, { labels: { run: `${run}` } })],
+    [
+      "an input after a step",
+      (ctx, run) => ctx.step("first", () => {}).then(() => ctx.skein.run(echo, run)),
+    ],
+  ])("parks its job before a second one exists if %s changes", async (_, changing) => {
+    const job = await start(beforeStep(changing));
+    await expect(job.result()).rejects.toMatchObject(parkedFor("child:echo:"));
+    expect(await childrenOf(job)).toBe(1);
+  });
+
+  test("is compared in a manual retry", async () => {
+    const changing = beforeStep((ctx, run) => ctx.skein.run(echo, run), RangeError);
+    await expect(resultOfRetry(changing)).rejects.toMatchObject(parkedFor("child:echo:"));
+  });
+
+  test("is found again beside an equal one, whatever its priority is", async () => {
+    const equal: Program = (ctx, priority) =>
+      Promise.all([0, 0].map((input) => ctx.skein.run(echo, input, { priority })));
+    const job = await start(beforeStep(equal));
+    await job.result();
+    expect([runs, await childrenOf(job)]).toEqual([2, 2]);
+  });
+
+  test("is not created by a replay that has lost a step", async () => {
+    const job = await start(async (ctx, run) => {
+      await (run === 1 ? ctx.step("first", () => {}).then(() => fail()) : ctx.skein.run(echo, 0));
+    });
+    await expect(job.result()).rejects.toMatchObject(parkedFor('"first"'));
+    expect(await childrenOf(job)).toBe(0);
+  });
+
+  test("is compared by runTask", async () => {
+    program = (ctx) => ctx.skein.run(echo, ctx.attempt).then(() => ctx.sleep("night", "1d"));
+    const skein = { run: () => setTimeout(1) } as unknown as Skein;
+    await expect(runTask(parent, null, { context: { skein } })).rejects.toThrow("child:echo:");
+  });
+});
+
 describe("a new child beside an unclaimed one", () => {
   const changing: Program = (ctx, run) => ctx.skein.run(echo, run);
-  const unclaimed = one("did not claim the earlier child");
 
-  test("is a problem when the task succeeds, also in a manual retry", async () => {
-    expect([await resultOf(twice(changing)), problems]).toEqual([2, unclaimed]);
-    expect([await resultOfRetry(twice(changing, RangeError)), problems]).toEqual([2, unclaimed]);
+  test("is created by a task without steps, also in a manual retry", async () => {
+    expect(await resultOf(twice(changing))).toBe(2);
+    expect(await resultOfRetry(twice(changing, RangeError))).toBe(2);
   });
 
-  test("is a problem when the task fails permanently", async () => {
-    const failing: Program = (ctx, run) => twice(changing)(ctx, run).then(() => fail(RangeError));
-    await expect(resultOf(failing)).rejects.toThrow("planned");
-    expect(problems).toEqual(unclaimed);
-  });
-
-  test("is a problem once its step has finished", async () => {
-    await resultOf(async (ctx, run) => {
-      await ctx.step("pay", () => twice(changing)(ctx, run));
-      if (run === 2) fail();
-    });
-    expect(problems).toEqual(one('A replay of the step "pay" created'));
-  });
-
-  test("is a problem at a suspension if it has happened twice", async () => {
-    const job = await start(async (ctx, run) => {
-      await changing(ctx, run);
-      await (run < 3 ? fail() : ctx.sleep("long", "1d"));
-    });
-    await expect.poll(() => problems, { timeout: 30_000 }).toEqual(unclaimed);
-    await job.cancel();
+  test("is created by the next try of a step", async () => {
+    expect(await resultOf((ctx, run) => ctx.step("pay", () => twice(changing)(ctx, run)))).toBe(2);
   });
 
   test.each<[string, Program]>([
@@ -218,16 +247,6 @@ function loop(failing: number, inputOf: (round: number, run: number) => unknown)
 }
 
 describe("with checkpoints", () => {
-  test.each([1, 3])("an earlier iteration's child is a problem in round %i", async (round) => {
-    await resultOf(loop(round, () => "next"));
-    expect(problems).toEqual(one("from before its last checkpoint"));
-  });
-
-  test("a changed child of the repeated iteration is a problem", async () => {
-    await resultOf(loop(2, (round, run) => [round, run]));
-    expect(problems).toEqual(one("did not claim"));
-  });
-
   test.each<[string, Program]>([
     ["skipped iterations and children that every attempt needs", loop(2, (round) => round)],
     ["equal children since the last checkpoint", loop(2, (round) => Math.min(round, 2))],

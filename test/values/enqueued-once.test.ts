@@ -103,6 +103,18 @@ describe.each(places)("a repeat of %s", (_place, within) => {
     expect(mails).toEqual([{ a: 1, b: 2 }, "b", "c", "d"]);
   });
 
+  test("finds the job of a branch that has outlasted the failed try", async () => {
+    let release = () => {};
+    let late: Promise<unknown> | undefined;
+    const branching: Program = async (_, run) => {
+      if (run === 1) late = new Promise<void>((resolve) => (release = resolve)).then(() => send(1));
+      if (run === 1) return fail();
+      release();
+      return Promise.all([late, send(1)]);
+    };
+    expect(await mailsOf(within(branching))).toEqual([1]);
+  });
+
   test("does not take the job of one tenant for that of another", async () => {
     expect(await mailsOfTwo((_, run) => send(1, { tenant: `t${run}` }))).toEqual([1, 1]);
   });

@@ -1,4 +1,5 @@
-// Places a task's children between its checkpoints (F16). An interval is the number of checkpoints that the family has seen.
+// Places a task's children between its checkpoints. An interval is the number of checkpoints that the family has seen.
+// Only masters of 0.11.0 read the intervals, but they are part of the state whose digest the journal records.
 
 import { beginsIntervalsAtFirstChild, countsCheckpoints } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
@@ -20,11 +21,11 @@ export function beginIntervals(state: State, job: Job, family: Family): void {
 }
 
 /** Whether the task has checkpoints that were not counted, as below feature level 11. */
-export function lacksIntervals(job: Job, { task, checkpoints }: Family): boolean {
+function lacksIntervals(job: Job, { task, checkpoints }: Family): boolean {
   return !checkpoints && job.saves?.byTask.has(task) === true;
 }
 
 /** The interval in which the current attempt began. */
-export function resumedInterval({ checkpoints }: Family, attempt: number): number {
+function resumedInterval({ checkpoints }: Family, attempt: number): number {
   return checkpoints?.attempt === attempt ? checkpoints.resumed : (checkpoints?.count ?? 0);
 }

@@ -1,0 +1,45 @@
+// `runTask` creates each job of a task once, as a cluster does (I24).
+
+import { expect, test } from "vitest";
+import { createProducer } from "../producer/index.ts";
+import { defineTask, type TaskContext } from "../sdk/index.ts";
+import { runTask } from "./index.ts";
+
+const jobs = createProducer();
+
+function ran(run: (ctx: TaskContext) => Promise<unknown>) {
+  const retry = { attempts: 2 };
+  return runTask(defineTask({ name: "parent", retry, run: (_: null, ctx) => run(ctx) }), null);
+}
+
+async function enqueueAndFail({ attempt }: TaskContext): Promise<void> {
+  await jobs.enqueueMany(["a", "a", attempt].map((input) => ({ task: "mail", input })));
+  if (attempt === 1) throw new Error("planned");
+}
+
+test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
+  ["attempt", enqueueAndFail],
+  ["step", (ctx) => ctx.step("send", () => enqueueAndFail(ctx))],
+])("a repeated %s enqueues only the jobs with another input", async (_, run) => {
+  expect((await ran(run)).enqueued.map(({ input }) => input)).toEqual(["a", "a", 1, 2]);
+});
+
+test("a replay gets the first answers of its enqueues", async () => {
+  const { result, enqueued } = await ran(async (ctx) => {
+    const answers = [await jobs.enqueue("mail", 1), await jobs.enqueue("mail", 2, { id: "2" })];
+    await ctx.sleep("night", "1d");
+    return answers.map(({ created }) => created);
+  });
+  expect([result, enqueued.length]).toEqual([[true, true], 2]);
+});
+
+test("a replay that changes the input of an enqueue is refused, with a pattern for all its jobs", async () => {
+  const changing = ran(async (ctx) => {
+    await jobs.enqueue("mail", ctx.attempt);
+    await ctx.sleep("night", "1d");
+  });
+  await expect(changing).rejects.toMatchObject({
+    code: "replay_diverged",
+    hint: expect.stringContaining('removed: ["enqueue:mail:*"]'),
+  });
+});
