@@ -72,14 +72,18 @@ export function knownSubmitsIn(all: readonly StepRecord[]): string[] {
   return Array.from(openSubmits(all, new Map()).values(), ({ value }) => value);
 }
 
-/** An unfinished invoke may be all that the retry inherits, so it must keep the rank that pins the retry (U11). */
+/**
+ * An unfinished invoke may be all that the retry inherits, so it must keep the rank that pins the retry (U11). It also keeps
+ * its place in the history, or a renamed invoke would get a second child.
+ */
 function invokedRecord(record: StepRecord, began = record): StepRecord {
   const invoked = { type: "invoked", name: record.name, value: record.value } as const;
-  const versionRank = began.call?.versionRank;
+  const { code = "", after = 0, cause, isConcurrent, versionRank } = began.call ?? {};
   const inputs = record.call?.inputs ?? began.call?.inputs;
-  if (!versionRank && !inputs) return invoked;
+  if (!versionRank && !inputs && !code) return invoked;
+  const place = { ...(cause !== undefined && { cause }), ...(isConcurrent && { isConcurrent }) };
   const facts = { ...(versionRank && { versionRank }), ...(inputs && { inputs }) };
-  return { ...invoked, call: { code: "", after: 0, ...facts } };
+  return { ...invoked, call: { code, after, ...place, ...facts } };
 }
 
 /** A replay never waits for a record without `call`, and the new run may not reach this one. */

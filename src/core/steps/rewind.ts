@@ -62,6 +62,9 @@ export function rewind(
   const records = rewritten(copy, (record, index) => {
     if (lostChildren.has(record.name)) return [];
     if (kept.has(record)) return [unordered(record)];
+    // The child is kept, but without a code its invoke is no part of the history.
+    if (record.type === "invoked" && record.call && !record.call.submit && index > cut)
+      return [{ ...record, call: { ...record.call, code: "" } }];
     return (index > cut && isTraceOfCall(record)) || isDiscarded(record) ? [] : [record];
   });
   const renewed = values.filter((one) => isDiscarded(one) && !kept.has(one));

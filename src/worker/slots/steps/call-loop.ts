@@ -15,7 +15,7 @@ import { IdleAttempt } from "./idle-attempt.ts";
 import { InvokeInputs } from "./invoke-inputs.ts";
 import { PendingTries } from "./pending-tries.ts";
 import { changedInputs } from "./refusals.ts";
-import { Replay } from "./replay.ts";
+import { Replay, type ReplayAction } from "./replay.ts";
 import { RunDeadline } from "./run-deadline.ts";
 import { StepBackoffs } from "./step-backoffs.ts";
 import { keyOf, type Call, type CallRequest } from "./step-call.ts";
@@ -124,7 +124,7 @@ export class CallLoop {
     if (others.length > 0) for (const one of [call, ...others]) one.isConcurrent = true;
     if (parent) parent.hasNested = true;
     this.#hasCalls ||= type !== "effect";
-    this.replay.reach(call.key);
+    this.replay.reach(call);
     this.#pending.noteCall(call, others);
     this.#idle.noteActivity();
     calls.waiting.add(call);
@@ -213,10 +213,11 @@ export class CallLoop {
     const nested = calls.nextNested();
     if (nested) return this.#settle(nested);
     if (this.#unrecorded.advance()) return;
-    if (this.#advanceReplay()) return;
+    const action = this.replay.nextAction(status.end);
+    if (action.kind !== "continue") return this.#perform(action);
     if (!this.replay.isPending && !this.#isDraining)
       for (const call of calls.inState("held")) this.#beginAgain(call);
-    const next = calls.next();
+    const { next } = action;
     // The attempt cannot end before its history is accounted for.
     if (next && this.replay.isPending) return this.#settle(next);
     if (this.#pending.beginTurn() || this.#closeIfIdle()) return;
@@ -228,13 +229,9 @@ export class CallLoop {
     if (!this.markErrors()) this.#idle.suspendOrStay();
   }
 
-  /** Returns true if the turn is over. */
-  #advanceReplay(): boolean {
+  #perform(action: Exclude<ReplayAction, { kind: "continue" }>): void {
     const { replay, status } = this;
-    const action = replay.nextAction(status.end);
     switch (action.kind) {
-      case "continue":
-        return false;
       case "wait":
         this.#handOver();
         break;
@@ -252,7 +249,6 @@ export class CallLoop {
       case "refuse":
         status.refuse(action.error);
     }
-    return true;
   }
 
   #handOver(): boolean {
@@ -391,11 +387,11 @@ export class CallLoop {
     });
   }
 
-  #resume({ call, n }: EndedCall): void {
+  #resume({ call, n, isEarly }: EndedCall): void {
     const { type } = call.request;
     this.lastDelivered = call.name;
     this.#host.bursts.open({ cause: call.key });
-    if (call.isInserted) return;
+    if (isEarly) return;
     this.recorder.noteDelivery(n);
     if ((type === "sleep" || type === "wait") && !this.status.end) this.#pending.noteWait(n);
   }

@@ -8,6 +8,8 @@ import type { StepLog } from "./step-log.ts";
 export interface EndedCall {
   readonly call: Call;
   readonly n: number;
+  /** It is an inserted call, which is delivered before the outcomes that were recorded earlier. */
+  readonly isEarly?: true;
 }
 
 export class CallTable {
@@ -54,14 +56,13 @@ export class CallTable {
     return this.#firstEnded(({ parent }) => parent !== undefined);
   }
 
-  /** The next outcome for the function. An inserted call takes no time for a replay, so it delays all others. */
-  next(): EndedCall | undefined {
-    const { hasInserted } = this;
-    return this.#firstEnded((call) => !call.parent && (call.isInserted ?? !hasInserted));
+  /** The next outcome for the function, or the first of these calls. */
+  next(among?: readonly Call[]): EndedCall | undefined {
+    return this.#firstEnded((call) => among?.includes(call) ?? !call.parent);
   }
 
-  get hasInserted(): boolean {
-    return [...this.waiting, ...this.begun].some(({ isInserted }) => isInserted);
+  get inserted(): Call[] {
+    return [...this.waiting, ...this.begun].filter(({ isInserted }) => isInserted);
   }
 
   /** A poll can bring a call's record before that call's own request completes. */

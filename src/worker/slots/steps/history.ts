@@ -1,11 +1,19 @@
 // The calls that earlier attempts have recorded, and that a replay has not accounted for yet (Q31).
 //
-// A replay accounts for a call by making it, or by passing it: it gets to a later point of the history without making
-// any new call. A renamed step is never passed, because its new name is a new call in its place.
+// A replay accounts for a call by making it, or by passing it. A missing call may have been removed. But it may also have
+// been renamed, or its branch may be stuck in a foreign await, and then whatever began would be wrong. So a call is passed
+// only when it is due, and with one of these proofs:
+//
+// - The replay has repeated a call that followed from it, so its own branch has continued without it.
+// - The replay has repeated a later call that was made beside no other, so all branches had ended by then.
+// - Nothing followed from it, so it has decided no race, and the replay has come to a later call or outcome.
+//
+// A new call may be the missing one under another name. It rules out the last two proofs, and also the first if it is
+// made in the same place.
 
 import type { CallFacts, StepRecord } from "../../../protocol/model/steps.ts";
 import { isOfEarlierRelease } from "./code-digest.ts";
-import { keyOf } from "./step-call.ts";
+import { keyOf, type Call } from "./step-call.ts";
 import type { CallType, NumberedRecord, StepLog } from "./step-log.ts";
 
 export interface RecordedCall {
@@ -17,14 +25,20 @@ export interface RecordedCall {
   /** The function made it before it received any outcome beyond this position, and not before the one at `earliest`. */
   readonly latest: number;
   readonly earliest: number;
+  /** It began during a replay, because a deploy has declared it as added. */
+  readonly isInserted: boolean;
 }
 
 export class History {
   readonly #recorded = new Map<string, RecordedCall>();
   /** In the order in which they were made. */
   readonly #missing: Map<string, RecordedCall>;
-  /** The latest position at which a call that the replay has repeated was made. */
+  /** The keys of the calls from which another has followed, and of those from which a repeated one has. */
+  readonly #followed = new Set<string>();
+  readonly #continued = new Set<string>();
+  /** The latest position at which a repeated call was made, and one that was made beside no other. */
   #reached = -1;
+  #reachedAlone = -1;
 
   constructor(log: StepLog, isRemoved: (call: RecordedCall) => boolean) {
     for (const record of log.records.slice(0, log.inherited)) this.#add(log, record);
@@ -33,6 +47,8 @@ export class History {
       log.note("missed", name) ?? log.note("deploy", name);
     const required = [...this.#recorded].filter(([, one]) => !isRemoved(one) && !wasSkipped(one));
     this.#missing = new Map(required.toSorted(([, a], [, b]) => a.latest - b.latest));
+    for (const [, { facts, isInserted }] of required)
+      if (facts.cause && !isInserted) this.#followed.add(facts.cause);
   }
 
   get isEmpty(): boolean {
@@ -58,7 +74,22 @@ export class History {
 
   reach(key: string): void {
     this.#missing.delete(key);
-    this.#reached = Math.max(this.#reached, this.#recorded.get(key)?.earliest ?? -1);
+    const call = this.#recorded.get(key);
+    if (!call) return;
+    this.#reached = Math.max(this.#reached, call.earliest);
+    if (!call.facts.isConcurrent) this.#reachedAlone = Math.max(this.#reachedAlone, call.earliest);
+    let { cause } = call.facts;
+    while (cause && !this.#continued.has(cause)) {
+      this.#continued.add(cause);
+      cause = this.#recorded.get(cause)?.facts.cause;
+    }
+  }
+
+  /** The missing calls that were made before the outcome at this position was delivered, and whose cause is not missing. */
+  due(position = Infinity): RecordedCall[] {
+    const isDue = ({ latest, facts }: RecordedCall) =>
+      latest < position && !this.#missing.has(facts.cause ?? "");
+    return this.missing.filter(isDue);
   }
 
   /** Whether a missing call was made before the outcome at this position was delivered. */
@@ -67,12 +98,24 @@ export class History {
     return first !== undefined && first.latest < position;
   }
 
-  /** Passes the calls that were made before this position, by default that of the latest repeated call. */
-  pass(position = this.#reached): void {
-    for (const [key, { latest }] of this.#missing) {
-      if (latest >= position) return;
-      this.#missing.delete(key);
+  /**
+   * Passes what it can of the calls that were made before the next outcome, or of all if there is none. `fresh` are the new
+   * calls that wait. `isIdle` says that the function will make no further call before that outcome.
+   */
+  pass(next: number | undefined, fresh: readonly Pick<Call, "cause">[], isIdle: boolean): void {
+    for (const [key, { latest, facts }] of this.#missing) {
+      if (latest >= (next ?? Infinity)) return;
+      if (facts.cause && this.#missing.has(facts.cause)) continue;
+      const isPassed = this.#continued.has(key)
+        ? fresh.every(({ cause }) => cause !== facts.cause)
+        : isIdle && fresh.length === 0 && latest < this.#proofFor(key, next);
+      if (isPassed) this.#missing.delete(key);
     }
+  }
+
+  /** The call counts as removed if it was made before this position. */
+  #proofFor(key: string, next: number | undefined): number {
+    return Math.max(this.#reachedAlone, this.#followed.has(key) ? -1 : (next ?? this.#reached));
   }
 
   /** A function that resumes from a checkpoint skips the calls before it. Without its note, no record follows it. */
@@ -88,25 +131,21 @@ export class History {
     if (!type || !facts || facts.parent !== undefined) return;
     const key = keyOf(type, name);
     if (this.#recorded.has(key)) return;
-    const position = this.#positionOf(log, facts.cause);
-    const earliest = Math.min(position ?? facts.after, n - 1);
+    const cause = facts.cause ? this.#recorded.get(facts.cause) : undefined;
+    const position = facts.cause === "" ? 0 : cause && log.positionOf(cause.type, cause.name);
+    // The outcome of an inserted call may have been delivered as soon as the call was made.
+    const from = cause?.isInserted ? cause.earliest : position;
+    const earliest = Math.min(from ?? facts.after, n - 1);
+    const isInserted = log.isInserted(type, name);
     // Older code does not make an inserted call, and passes it as soon as it repeats the next one.
-    const latest =
-      (position === undefined ? n - 1 : earliest) - (log.isInserted(type, name) ? 0.5 : 0);
-    this.#recorded.set(key, { type, name, n, facts, earliest, latest });
-  }
-
-  #positionOf(log: StepLog, cause: string | undefined): number | undefined {
-    if (cause === "") return 0;
-    const call = cause === undefined ? undefined : this.#recorded.get(cause);
-    if (!call) return undefined;
-    return log.isInserted(call.type, call.name)
-      ? call.earliest
-      : log.positionOf(call.type, call.name);
+    const latest = isInserted ? earliest - 0.5 : Math.min(position ?? n, n - 1);
+    this.#recorded.set(key, { type, name, n, facts, earliest, latest, isInserted });
   }
 }
 
-function callTypeOf({ type, value }: StepRecord): CallType | undefined {
+function callTypeOf({ type, value, call }: StepRecord): CallType | undefined {
+  // This is all that the retry of a job inherits of an unfinished invoke.
+  if (type === "invoked") return call?.code && !call.submit ? "child" : undefined;
   return type === "skipped" && value === "effect" ? "effect" : callTypes[type];
 }
 

@@ -1,7 +1,7 @@
 // The errors that park a job. Each names the cause, and spells out the change that lets the job continue.
 
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
-import { listed } from "../../../protocol/text.ts";
+import { distance, listed } from "../../../protocol/text.ts";
 import { toTaskError } from "../common/task-errors.ts";
 import { patternOfEffect } from "./effect-names.ts";
 import type { FunctionEnd } from "./step-port.ts";
@@ -35,7 +35,7 @@ export function insideUnrecorded(name: string): SkeinError {
 
 /** `missing` are recorded calls that the replay has not made, and `made` are the new calls in their place. */
 export function otherCalls(missing: string[], made: string[]): SkeinError {
-  const [former = "", current = ""] = [missing[0], made[0]];
+  const [former, current] = likeliestRename(missing, made);
   const [ofFormer, ofCurrent] = [former, current].map(patternOfEffect);
   if (ofFormer !== undefined && ofFormer === ofCurrent) return changedEffect(former, ofFormer);
   const message = `The job has recorded ${quoted(former)}, but its replay calls ${names(made)} instead.`;
@@ -43,8 +43,21 @@ export function otherCalls(missing: string[], made: string[]): SkeinError {
   const hint =
     `If a deploy has inserted ${made.length > 1 ? "them" : "it"}, declare that in the task's definition with changes: { added: ${list(made)} }. ` +
     ((ofFormer ?? ofCurrent) ? "" : renaming) +
-    `If ${quoted(former)} is gone for good, use changes: { removed: ${list([former])} }. ${sameCode}`;
+    `If ${names(missing)} ${missing.length > 1 ? "are" : "is"} gone for good, use changes: { removed: ${list(missing)} }. ${sameCode}`;
   return refusal("replay_diverged", message, hint);
+}
+
+/** Of several branches, each may have a missing call and a new one. */
+function likeliestRename(missing: string[], made: string[]): [former: string, current: string] {
+  const pairs = missing.slice(0, namesShown).flatMap((former) =>
+    made.slice(0, namesShown).map((current) => ({
+      former,
+      current,
+      difference: distance(former, current) / Math.max(former.length, current.length),
+    })),
+  );
+  const [best] = pairs.toSorted((a, b) => a.difference - b.difference);
+  return [best?.former ?? "", best?.current ?? ""];
 }
 
 /** No declaration makes the new call stand for the recorded one, because its job would have another input. */
@@ -80,7 +93,7 @@ export function formerName(name: string): SkeinError {
 }
 
 const sameCode =
-  "If the code is unchanged, it depends on something other than its input and its outcomes, such as the time. Read that in a step.";
+  "If the code is unchanged, it depends on something other than its input and its outcomes, such as the time, a cache or a shared limiter. Read that in a step.";
 
 /** No deploy can follow the hint, if the job has a bundle. */
 export function forStoredCode({ code, message, hint }: SkeinError): SkeinError {

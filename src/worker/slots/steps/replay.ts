@@ -5,7 +5,7 @@ import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import type { SkeinError } from "../../../protocol/errors.ts";
 import { checkpointName } from "../../../protocol/model/steps.ts";
 import { isFinalError } from "../common/task-errors.ts";
-import type { CallTable } from "./call-table.ts";
+import type { CallTable, EndedCall } from "./call-table.ts";
 import { isListed, Renames } from "./changes.ts";
 import { History, type RecordedCall } from "./history.ts";
 import * as refusals from "./refusals.ts";
@@ -14,8 +14,8 @@ import type { StepLog } from "./step-log.ts";
 import type { FunctionEnd, StepHost } from "./step-port.ts";
 
 export type ReplayAction =
-  /** Delivers the next outcome, or waits for one. */
-  | { readonly kind: "continue" }
+  /** Delivers this outcome, or waits for one. */
+  | { readonly kind: "continue"; readonly next: EndedCall | undefined }
   /** Something that is under way will bring another turn. */
   | { readonly kind: "wait" }
   /** An old bundle may be in a foreign await, whose end brings no turn. */
@@ -24,15 +24,23 @@ export type ReplayAction =
   | { readonly kind: "fail"; readonly error: unknown }
   | { readonly kind: "refuse"; readonly error: SkeinError };
 
-const proceed = { kind: "continue" } as const;
+/** The calls that wait for the replay. */
+interface Held {
+  readonly all: Call[];
+  /** Those without a record, by whether a deploy declares them. */
+  readonly added: Call[];
+  readonly unexplained: Call[];
+}
+
 const wait = { kind: "wait" } as const;
+const awaitInserted = { kind: "continue", next: undefined } as const;
 
 export class Replay {
   readonly #host: StepHost;
   readonly #log: StepLog;
   readonly #calls: CallTable;
-  /** The keys of this attempt's calls. */
-  readonly #reached = new Set<string>();
+  /** This attempt's calls. It maps the key of each to that of its cause. */
+  readonly #reached = new Map<string, string | undefined>();
   #history: History | undefined;
   #checkpoint: number | undefined;
   #mayBeReading: boolean;
@@ -50,7 +58,7 @@ export class Replay {
   get history(): History | undefined {
     if (this.#history || this.#log.inherited === undefined) return this.#history;
     const history = new History(this.#log, (call) => this.#isRemoved(call));
-    for (const key of this.#reached) history.reach(key);
+    for (const key of this.#reached.keys()) history.reach(key);
     return (this.#history = history);
   }
 
@@ -62,8 +70,9 @@ export class Replay {
     return this.#reached.has(key);
   }
 
-  reach(key: string): void {
-    this.#reached.add(key);
+  reach({ key, cause }: Call): void {
+    this.#reached.set(key, cause);
+    this.#mayBeReading = this.#host.allowsForeignAwaits === true;
     this.#history?.reach(key);
   }
 
@@ -78,47 +87,97 @@ export class Replay {
   /** Call this in each turn, when the function has reacted to the last outcome. */
   nextAction(end: FunctionEnd | undefined): ReplayAction {
     const { history } = this;
-    if (!history || history.isAccountedFor) return proceed;
-    if (this.#calls.hasInserted && !end) return proceed;
-    if (this.#calls.inState("new").length > 0) return wait;
+    const calls = this.#calls;
+    const proceed = { kind: "continue", next: calls.next() } as const;
+    if (!history || history.isAccountedFor || (!end && calls.waiting.size === 0)) return proceed;
+    if (calls.inState("new").some((call) => !call.isInserted)) return wait;
     if (this.#checkpoint !== undefined)
       history.passCheckpoint(this.#log.note("checkpoint", checkpointName(this.#checkpoint)));
     this.#checkpoint = undefined;
-    const held = this.#calls.inState("held");
-    const fresh = held.filter(({ key }) => !history.find(key));
-    const added = fresh.filter((call) => this.#isAdded(call));
-    // An added wait may stay open beside the history, as one for a cancellation does.
-    const mayPass = fresh.every((call) => isWait(call) && added.includes(call));
-    if (mayPass) history.pass();
-    const next = this.#calls.next();
-    if (history.isAccountedFor || (next && !history.lacksCallBefore(next.n))) return proceed;
-    const action = end ? undefined : this.#towardMissing(history, held, added);
+    const held = this.#held(history);
+    const next = proceed.next?.n;
+    const isInOrder = () =>
+      history.isAccountedFor || (next !== undefined && !history.lacksCallBefore(next));
+    history.pass(next, held.unexplained, false);
+    if (isInOrder()) return proceed;
+    const isInPlace = this.#placesOf(history, history.due(next));
+    const action = end
+      ? undefined
+      : (this.#insertion(held, isInPlace) ?? this.#delay(history, held));
     if (action) return action;
-    if (next && mayPass && !end) history.pass(next.n);
-    if (next || (!end && held.length === 0)) return proceed;
-    const unexplained = fresh.filter((call) => !added.includes(call));
-    return this.#giveUp(history, unexplained, end);
+    history.pass(next, held.unexplained, true);
+    if (isInOrder()) return proceed;
+    // A later outcome may bring a proof. But it may also win a race that it had lost, so it must lead to no new call.
+    if (held.unexplained.length > 0) return this.#giveUp(history, held.unexplained, isInPlace, end);
+    if (next !== undefined || (!end && held.all.length === 0)) return proceed;
+    // What is left is a wait that is awaited only later, or a step that other code has continued without.
+    const call = end ? undefined : held.all.find((one) => this.#isAdded(one));
+    return call ? { kind: "insert", call } : this.#giveUp(history, held.all, isInPlace, end);
   }
 
-  /** Finds what may still lead the function to a missing call. */
-  #towardMissing(history: History, held: Call[], added: Call[]): ReplayAction | undefined {
-    const call = added.find((one) => !isWait(one)) ?? added[0];
+  #held(history: History): Held {
+    const all = this.#calls.inState("held");
+    // The wait for a renamed event replaces an open one, on which nothing in the history depends.
+    const isRenamed = (call: Call) =>
+      call.request.type === "wait" && this.renames.isNewName(call.name);
+    const fresh = all.filter((call) => !history.find(call.key) && !isRenamed(call));
+    const added = fresh.filter((call) => this.#isAdded(call));
+    return { all, added, unexplained: fresh.filter((call) => !added.includes(call)) };
+  }
+
+  /** Returns whether a call follows the same outcome as one of these did, apart from inserted and removed calls. */
+  #placesOf(history: History, missing: readonly RecordedCall[]): (call: Call) => boolean {
+    const placeAfter = (key: string | undefined): string | undefined => {
+      const recorded = key ? history.find(key) : undefined;
+      if (!key || (this.#reached.has(key) && recorded && !recorded.isInserted)) return key;
+      return placeAfter(this.#reached.has(key) ? this.#reached.get(key) : recorded?.facts.cause);
+    };
+    const places = new Set(missing.map(({ facts }) => placeAfter(facts.cause)));
+    return ({ cause }) =>
+      places.has(placeAfter(cause)) || places.has(undefined) || cause === undefined;
+  }
+
+  /**
+   * Lets the added calls lead the function to a missing one, while all other outcomes wait. A wait counts only in the
+   * place of that call. Elsewhere it may stay open beside the history, as one for a cancellation does.
+   */
+  #insertion({ added }: Held, isInPlace: (call: Call) => boolean): ReplayAction | undefined {
+    const mayLead = (call: Call) => !isWait(call) || isInPlace(call);
+    const begun = this.#calls.inserted.filter(mayLead);
+    const ended = this.#calls.next(begun);
+    if (ended) return { kind: "continue", next: { ...ended, isEarly: true } };
+    if (!begun.every(isWait)) return awaitInserted;
+    const steps = added.filter((call) => !isWait(call));
+    const step = steps.find(isInPlace) ?? steps[0];
+    if (step) return { kind: "insert", call: step };
+    const call = added.find(isInPlace);
     if (call) return { kind: "insert", call };
+    return begun.length > 0 ? awaitInserted : undefined;
+  }
+
+  /** The function may still come to a missing call after something that is not recorded. */
+  #delay(history: History, { all }: Held): ReplayAction | undefined {
     // The request of a held submit or enqueue waits for this replay.
-    const effects = held.filter(({ request }) => request.type === "effect");
+    const effects = all.filter(({ request }) => request.type === "effect");
     if (this.#host.bursts.requests > effects.length) return wait;
     if (!this.#mayBeReading) return undefined;
-    return { kind: "awaitReads", names: history.missing.map(({ name }) => name) };
+    return { kind: "awaitReads", names: namesOf(history.missing) };
   }
 
-  #giveUp(history: History, fresh: readonly Call[], end: FunctionEnd | undefined): ReplayAction {
+  #giveUp(
+    history: History,
+    calls: readonly Call[],
+    isInPlace: (call: Call) => boolean,
+    end: FunctionEnd | undefined,
+  ): ReplayAction {
     if (end && "error" in end && this.#isTransient(end.error)) return { kind: "fail", ...end };
-    const missing = history.missing.map(({ name }) => name);
-    const made = fresh.map(({ name }) => this.renames.currentName(name));
+    // The next call of another branch has nothing to do with the change.
+    const culprits = calls.some(isInPlace) ? calls.filter(isInPlace) : calls;
+    const made = culprits.map(({ name }) => this.renames.currentName(name));
     const error =
       made.length > 0 && !end
-        ? refusals.otherCalls(missing, made)
-        : refusals.omittedCalls(missing, end);
+        ? refusals.otherCalls(namesOf(history.due(this.#calls.next()?.n)), made)
+        : refusals.omittedCalls(namesOf(history.missing), end);
     return { kind: "refuse", error };
   }
 
@@ -130,21 +189,20 @@ export class Replay {
     return hasRead && !isLast() && !isFinalError(error, finalErrors);
   }
 
-  /** The open wait for a renamed event is replaced by a wait for the new name. */
-  #isAdded({ name, request: { type } }: Call): boolean {
-    const { renames } = this;
-    const isOfEvent = type === "wait" || type === "stop";
-    if (isOfEvent && renames.isNewName(name)) return true;
-    return isListed(this.#host.changes?.added, renames.currentName(name));
+  #isAdded({ name }: Call): boolean {
+    return isListed(this.#host.changes?.added, this.renames.currentName(name));
   }
 
   #isRemoved({ name, type }: RecordedCall): boolean {
     const current = this.renames.currentName(name);
-    const isOfEvent = type === "wait" || type === "stop";
-    if (isOfEvent && this.renames.nameOfEvent(current) !== name) return true;
+    if (type === "wait" && this.renames.nameOfEvent(current) !== name) return true;
     const removed = this.#host.changes?.removed;
     return isListed(removed, name) || isListed(removed, current);
   }
+}
+
+function namesOf(calls: readonly RecordedCall[]): string[] {
+  return calls.map(({ name }) => name);
 }
 
 function isWait({ request: { type } }: Call): boolean {
