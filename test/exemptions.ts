@@ -33,9 +33,13 @@ export const exemptions = {
     "reference/steps.md",
     "If such a part differs, the job continues with the new value, its log names the field, and a hosted worker emits a `problem`.",
   ],
-  "doubt after a deploy": [
+  "new winner": [
     "reference/steps.md",
-    "After a deploy, Skein infers the order from the recorded steps, and warns if a race may have a new winner.",
+    "A replay that gets another winner is parked, and only a rollback lets it continue.",
+  ],
+  "renamed before its record": [
+    "reference/steps.md",
+    "a rename of a step that was cut off before its record, or of a step inside an unfinished one;",
   ],
   "undo of an assigned task": [
     "reference/apps.md",

@@ -9,6 +9,8 @@ interface Timer {
 
 export class VirtualClock {
   now = 0;
+  /** The number of the current task of the event loop. */
+  task = 0;
   readonly #timers: Timer[] = [];
 
   /** Returns a function that cancels the timer. */
@@ -29,6 +31,7 @@ export class VirtualClock {
       while (timer && !timer.fire) timer = this.#timers.shift();
       if (!timer) return;
       this.now = timer.at;
+      this.task++;
       timer.fire?.();
     }
   }

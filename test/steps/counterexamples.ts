@@ -1,30 +1,19 @@
-// The seeds that show known faults of the product. differential.test.ts runs them as expected failures.
+// The seeds whose programs earlier engines got wrong. differential.test.ts runs them with
+// their reads in steps, as foreign awaits, and in an old bundle.
 
-const warning = (call: string) => `An earlier attempt called "${call}", but this one has not.`;
-const extraRun = (step: string) => `${step} ran 1 times, and not 0`;
-const wrongResult = 'it ends with {"result":';
+/** These were recorded before programs had backoffs. */
+const withoutBackoffs = [
+  // A deploy changed a winner.
+  ...[4_230, 104_982, 109_494, 111_086, 147_238, 257_894, 366_310, 237_127_616_342],
+  // 0.11.0 took a second branch, with or without a warning.
+  ...[102_254, 187_806, 541_902, 104_238, 292_430, 123_624_018_414, 501_390, 512_606],
+  // 0.11.0 warned a deterministic program about nondeterminism.
+  ...[516_910, 537_857],
+  8_318,
+];
+const withBackoffs = [1_002_937, 1_014_564, 1_022_390];
 
-const doubtedSwitch = "a race takes a second branch after a deploy, and only a doubt is reported";
-const warnedSwitch = "a race takes a second branch after a deploy, with a warning";
-const falseWarning = "a deterministic program is warned about nondeterminism";
-
-/** `known` has the beginning of each difference. Once a seed passes, move it to that file's regression seeds. */
-export const counterexamples: [seed: number, symptom: string, known: string[]][] = [
-  [102_254, doubtedSwitch, [wrongResult, extraRun("n won by 1")]],
-  [187_806, doubtedSwitch, [wrongResult, extraRun("nb won by 1")]],
-  [541_902, doubtedSwitch, [wrongResult, extraRun("na won by 1")]],
-  [104_238, warnedSwitch, [warning("nc won by 0"), wrongResult, extraRun("nc won by 1")]],
-  [292_430, doubtedSwitch, [extraRun("nba won by 1")]],
-  [123_624_018_414, doubtedSwitch, [wrongResult, extraRun("nc won by 1")]],
-  [501_390, warnedSwitch, [warning("n won by 0"), wrongResult, extraRun("n won by 1")]],
-  [
-    512_606,
-    warnedSwitch,
-    [
-      ...["naaa won by 0", "naaa won by 1", "nbaa won by 0", "nbaa won by 1"].map(warning),
-      ...["naaa won by 1", "nbaa won by 1"].map(extraRun),
-    ],
-  ],
-  [516_910, `${falseWarning} after a deploy`, [warning("nbaba")]],
-  [537_857, `${falseWarning} without a deploy`, [warning("naba")]],
+export const counterexamples = [
+  ...withoutBackoffs.map((seed) => ({ seed, hasBackoffs: false })),
+  ...withBackoffs.map((seed) => ({ seed, hasBackoffs: true })),
 ];

@@ -1,6 +1,7 @@
-// Seeded programs have the same effects, branches and result on Skein as in one run of a process that never dies.
+// Seeded programs have the same effects, branches and result on Skein as in one run of a process that never dies. One that
+// departs from the guide may be parked first, and then finishes after its remedy.
 
-import { beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { counterexamples } from "./counterexamples.ts";
 import { checkSeed, firstBackoffSeed } from "./differential.ts";
 import { expectBlockToPass, seedsPerBlock } from "./seeds.ts";
@@ -13,35 +14,16 @@ test("the first 250 programs with backoffs of their own run as the reference doe
   await expectBlockToPass(firstBackoffSeed / seedsPerBlock);
 });
 
-test.each([4_230, 104_982, 109_494, 111_086, 147_238, 257_894, 366_310, 237_127_616_342])(
-  "a race with a read keeps its winner across the deploys of seed %i",
-  async (seed) => {
-    // These seeds were recorded before programs had backoffs.
-    expect((await checkSeed(seed, undefined, false)).differences).toEqual([]);
-  },
-);
+describe.each(counterexamples)("the program of seed $seed", ({ seed, hasBackoffs }) => {
+  const pinned = { hasBackoffs };
 
-describe.each(counterexamples)("seed %i, in which %s,", (seed, _symptom, known) => {
-  let differences: string[] = [];
-  let reports: string[] = [];
-
-  // `test.fails` accepts any error, so the seed runs outside it, and an ordinary test pins the symptom.
-  beforeAll(async () => {
-    // These seeds were recorded before programs had backoffs.
-    const run = await checkSeed(seed, undefined, false);
-    differences = run.differences;
-    reports = [...run.subject.doubts, ...run.subject.faults];
-  });
-
-  test("has exactly the known differences", () => {
-    expect(differences).toEqual(known.map((text) => expect.stringContaining(text)));
-  });
-
-  test("is not silent", () => {
-    expect(reports).not.toEqual([]);
-  });
-
-  test.fails("runs as the reference does", () => {
+  test.each(["guide", "old"] as const)("is not parked in the style %s", async (style) => {
+    const { differences, subject } = await checkSeed(seed, { style, pinned });
     expect(differences).toEqual([]);
+    expect([...subject.classes]).toEqual([]);
+  });
+
+  test("has no extra effect with foreign awaits", async () => {
+    expect((await checkSeed(seed, { style: "foreign", pinned })).differences).toEqual([]);
   });
 });

@@ -7,6 +7,7 @@ import type { Effect } from "../../src/core/effect.ts";
 import type { AttemptName } from "../../src/core/flows/flow.ts";
 import type { ReportRequest } from "../../src/core/jobs/report.ts";
 import type { AnswerOf, Request } from "../../src/core/machine.ts";
+import { isParked } from "../../src/core/parking/parking.ts";
 import { recordsForRetry } from "../../src/core/steps/copy.ts";
 import { StepCluster } from "../../src/core/steps/steps.fixture.ts";
 import { nextTimerAt } from "../../src/core/timers.ts";
@@ -25,6 +26,8 @@ export interface Work extends Child {
   /** Those of its latest job. */
   records: StepRecord[];
   hasStarted: boolean;
+  /** Its latest job is the retry of another. */
+  isRetried?: boolean;
   undos?: number;
   /** JSON, once it has succeeded. */
   result?: string;
@@ -116,6 +119,7 @@ export class Leader {
       records: recordsForRetry(work.records),
       payloads: [],
     }));
+    for (const work of tasks) work.isRetried = work.hasStarted;
     const next = this.cluster.state.nextJob;
     this.#tasks.set(next, tasks);
     const before = tasks.map((work) => work.records.splice(0));
@@ -160,6 +164,12 @@ export class Leader {
       .id;
   }
 
+  /** Whether the task is parked, as it must be from its refusal until it is released or cancelled. */
+  isParked({ job, task }: AttemptName): boolean {
+    const found = this.cluster.state.jobs.get(job);
+    return found !== undefined && isParked(found, task);
+  }
+
   /** Whether every attempt of an ended job is over, so that the job can be retried. */
   get isReleased(): boolean {
     return [...this.cluster.state.jobs.values()].every(({ tasks }) => tasks.terminating === 0);
@@ -173,9 +183,9 @@ export class Leader {
 
   end({ job, task, attempt }: AttemptName, code: number, json: string): void {
     const value = Buffer.from(json);
-    this.#say(
+    this.say(
       { job, task },
-      `attempt ${attempt} ends: ${endReason(code).name} ${json.slice(0, 100)}`,
+      `attempt ${attempt} ends: ${endReason(code).name} ${json.slice(0, 600)}`,
     );
     const bytes = encodeOutcomes([{ task, attempt, code, micros: 1e7, logBytes: 0, value }]);
     const suspensions =
@@ -183,7 +193,7 @@ export class Leader {
     this.report({ blocks: [{ job, bytes, suspensions }] });
   }
 
-  #say({ job, task }: Pick<AttemptName, "job" | "task">, text: string): void {
+  say({ job, task }: Pick<AttemptName, "job" | "task">, text: string): void {
     this.trace.push(`${this.#clock.now} ${job}/${task} ${text}`);
   }
 
@@ -192,7 +202,7 @@ export class Leader {
       const work = this.workOf(effect);
       if (work) work.records = [...work.records.slice(0, effect.first - 1), ...effect.records];
       for (const { type, name, value, call } of effect.records) {
-        this.#say(effect, `${type} "${name}" ${value.slice(0, 20)} ${JSON.stringify(call) ?? ""}`);
+        this.say(effect, `${type} "${name}" ${value.slice(0, 20)} ${JSON.stringify(call) ?? ""}`);
         if (type === "woken") this.wakes++;
       }
       for (const listener of this.#listeners.splice(0)) listener();

@@ -2,6 +2,7 @@
 
 import { parseArgs } from "node:util";
 import { checkSeed, scenarioOf } from "./differential.ts";
+import { Tally } from "./tally.ts";
 
 const options = {
   seeds: { type: "string", default: "1..2000" },
@@ -9,17 +10,17 @@ const options = {
 } as const;
 const { seeds, trace } = parseArgs({ options }).values;
 const [first = 1, last = first] = seeds.split("..").map(Number);
-const totals = { wrong: 0, attempts: 0, retries: 0, wakes: 0, unrecorded: 0 };
+const tally = new Tally();
+let wrong = 0;
 for (let seed = first; seed <= last; seed++) {
   const { differences, subject } = await checkSeed(seed);
-  totals.attempts += subject.attempts;
-  totals.retries += subject.retries;
-  totals.wakes += subject.leader.wakes;
-  totals.unrecorded += subject.unrecorded.length;
-  if (trace) console.log(subject.leader.trace.join("\n"));
+  const { program, edits, style } = subject.plan;
+  tally.add(subject);
+  if (trace) console.log([JSON.stringify({ program, edits }), ...subject.leader.trace].join("\n"));
   if (differences.length === 0) continue;
-  totals.wrong++;
-  console.log(`seed ${seed} (${scenarioOf(seed)}): ${differences.slice(0, 3).join("; ")}`);
+  wrong++;
+  const first3 = [...new Set(differences)].slice(0, 3).join("; ");
+  console.log(`seed ${seed} (${scenarioOf(seed)}, ${style}): ${first3}`);
 }
-console.log(`${last - first + 1} seeds: ${JSON.stringify(totals)}`);
-process.exitCode = totals.wrong > 0 ? 1 : 0;
+console.log(`${last - first + 1} seeds, ${wrong} wrong: ${JSON.stringify(tally.counts)}`);
+process.exitCode = wrong > 0 ? 1 : 0;

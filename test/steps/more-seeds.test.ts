@@ -20,10 +20,14 @@ test("the steps of 0.7.0 have wrong effects even without a fault", async () => {
   const { StepRun } = await import(pathToFileURL(file).href);
   using _ = vi.spyOn(console, "error").mockReturnValue();
   const needlessEffect = / late ran 1 times, and not 0$/;
+  const variant = { style: "old", pinned: { hasBackoffs: false } } as const;
   const wrong: string[] = [];
   for (let seed = 1; seed <= 800 && !wrong.some((one) => needlessEffect.test(one)); seed++) {
     if (scenarioOf(seed) !== "calm") continue;
-    const { differences, subject } = await checkSeed(seed, (host) => new StepRun(host));
+    const { differences, subject } = await checkSeed(seed, {
+      ...variant,
+      makeRun: (host) => new StepRun(host),
+    });
     // A program that fails may only use what that version lacks.
     if (subject.end && "result" in subject.end) wrong.push(...differences);
   }

@@ -6,7 +6,9 @@ import { Declined, hour, type Act } from "./programs.ts";
 
 export interface Effect {
   readonly name: string;
-  readonly key: string;
+  readonly key?: string;
+  /** The name of its step in the version that ran it. */
+  readonly called?: string;
 }
 
 export class Outside {
@@ -18,6 +20,8 @@ export class Outside {
   readonly early: string[] = [];
   /** The steps that never succeed. */
   readonly failing = new Set<string>();
+  /** The events that the reference has been sent. */
+  readonly sent = new Set<string>();
   readonly #runs = new Map<string, number>();
   send: (event: string) => void = () => {};
 
@@ -25,16 +29,20 @@ export class Outside {
     this.random = random;
   }
 
-  note(name: string, key = ""): number {
-    this.ledger.push({ name, key });
+  note(name: string, step?: Omit<Effect, "name">): number {
+    this.ledger.push({ name, ...step });
     this.#runs.set(name, (this.#runs.get(name) ?? 0) + 1);
     return this.#runs.get(name) ?? 0;
   }
 
   /** The function of a step. The time is drawn anew for each run. */
-  async perform(name: string, { after, failures = 0, sends }: Act, key?: string): Promise<string> {
+  async perform(
+    name: string,
+    { after, failures = 0, sends }: Act,
+    step?: Omit<Effect, "name">,
+  ): Promise<string> {
     if (after !== undefined && !this.#runs.has(after)) this.early.push(name);
-    const runs = this.note(name, key);
+    const runs = this.note(name, step);
     if (failures === Infinity) this.failing.add(name);
     if (sends !== undefined && runs === 1)
       this.clock.after(hour + this.random.between(0, 2_000), () => this.send(sends));

@@ -1,6 +1,7 @@
 // Draws durable functions as trees, and interprets them. Nothing here knows Skein: the reference and the subject each
-// supply the calls. Every program keeps the rules of docs/steps.md.
+// supply the calls. Whether a program follows docs/steps.md depends on how those make its reads (reads.ts).
 
+import pLimit from "p-limit";
 import type { Random } from "../simulator/random.ts";
 
 export const hour = 3_600_000;
@@ -21,10 +22,13 @@ const slowLeaves = ["sleep", "event", "earlyEvent", "signalledRead", "stop", "ou
 const quickPairs = ["sequence", "sequence", "all", "loop", "catch", "closeRace"] as const;
 const slowPairs = ["wideRace", "wideRace", "openWait", "sideBranch", "polling"] as const;
 const backoffLeaves = ["ownRetry", "nestedRetry", "deadline", "stoppedInTime"] as const;
+const limiters = ["ownLimiter", "sharedLimiter"] as const;
 const parents = ["invoke", "invokeAll"] as const;
 
 type Leaf = (typeof quickLeaves | typeof slowLeaves | typeof backoffLeaves)[number];
-type Pair = (typeof quickPairs | typeof slowPairs | typeof parents)[number] | "besideBackoff";
+type Pair =
+  | (typeof quickPairs | typeof slowPairs | typeof parents | typeof limiters)[number]
+  | "besideBackoff";
 
 export type Program =
   | { readonly kind: Leaf }
@@ -39,8 +43,9 @@ export interface Limits {
   /** A child ends too soon to outlast a child of its own that has lost a race. */
   readonly isChild?: boolean;
   readonly hasNoChildren?: boolean;
-  /** At most one racer reads outside a step, and none is polled, as a deploy demands. */
-  readonly isDeployed?: boolean;
+  /** At most one racer reads, and none is polled. The pinned seeds with deploys were drawn so. */
+  readonly hasOneReader?: boolean;
+  readonly hasLimiters?: boolean;
   readonly isSequential?: boolean;
   /** Its steps may have their own retries, whose backoffs race with other calls. */
   readonly hasBackoffs?: boolean;
@@ -48,6 +53,7 @@ export interface Limits {
 
 const concurrent = new Set<string>([
   ...slowPairs,
+  ...limiters,
   "all",
   "closeRace",
   "stop",
@@ -61,7 +67,7 @@ export function drawProgram(random: Random, depth: number, limits: Limits = {}):
   const { isQuick, isAside, hasNoReads, isSequential } = limits;
   const isAllowed = (kind: string) =>
     !(isAside && kind === "outage") &&
-    !(limits.isDeployed && kind === "polling") &&
+    !(limits.hasOneReader && kind === "polling") &&
     !(limits.isChild && kind === "readEvent") &&
     !(hasNoReads && /read/i.test(kind)) &&
     !(isSequential && concurrent.has(kind));
@@ -77,6 +83,7 @@ export function drawProgram(random: Random, depth: number, limits: Limits = {}):
     ...(limits.hasNoChildren ? [] : parents),
     ...(isQuick ? [] : slowPairs),
     ...(limits.hasBackoffs ? (["besideBackoff"] as const) : []),
+    ...(limits.hasLimiters ? limiters : []),
   ];
   const kind = random.pick(pairs.filter(isAllowed));
   const draw = (more: Limits) =>
@@ -85,7 +92,7 @@ export function drawProgram(random: Random, depth: number, limits: Limits = {}):
   switch (kind) {
     case "closeRace": {
       const close = { ...racer, hasNoChildren: limits.isChild === true };
-      const isPlain = hasNoReads === true || limits.isDeployed === true;
+      const isPlain = hasNoReads === true || limits.hasOneReader === true;
       return { kind, a: draw(close), b: draw({ ...close, hasNoReads: isPlain }) };
     }
     case "wideRace":
@@ -98,6 +105,10 @@ export function drawProgram(random: Random, depth: number, limits: Limits = {}):
     case "invoke":
     case "invokeAll":
       return { kind, a: draw({ ...racer, isChild: true }), b: draw({ ...racer, isChild: true }) };
+    // A limiter begins its next branch after a failure, which makes that failure final.
+    case "ownLimiter":
+    case "sharedLimiter":
+      return { kind, a: draw({ isAside: true }), b: draw({ isAside: true }) };
     case "sideBranch":
     case "catch":
       return { kind, a: draw({ isAside: true }), b: draw({}) };
@@ -130,7 +141,9 @@ export class Declined extends Error {
 
 export interface Calls {
   step(name: string, act: Act): Promise<string>;
-  read(kind?: "cached" | "signalled"): Promise<void>;
+  read(id: string, kind?: "cached" | "signalled"): Promise<unknown>;
+  /** Calls `act` under a limiter that other jobs of the process may use too. */
+  limit<T>(act: () => Promise<T>): Promise<T>;
   sleep(name: string, ms: number): Promise<unknown>;
   waitFor(name: string, ms: number): Promise<unknown>;
   stopWaiting(name: string): Promise<unknown>;
@@ -152,6 +165,18 @@ export function earlyEvents(program: Program, id = "n"): string[] {
     return program.kind === "earlyEvent" || program.kind === "readEvent" ? [id] : [];
   const second = program.kind === "loop" ? program.a : program.b;
   return [...earlyEvents(program.a, `${id}a`), ...earlyEvents(second, `${id}b`)];
+}
+
+/** What makes the task's next calls depend on the time at which this call ends, if anything. */
+export function rivalOf(program: Program, name: string): "racer" | "loop" | undefined {
+  let [node, isRacer] = [program, false];
+  for (const letter of name.replace(/^n| .*/g, "")) {
+    if (!("a" in node)) break;
+    isRacer = !node.kind.startsWith("invoke") && (isRacer || node.kind === "closeRace");
+    node = letter === "b" && node.kind !== "loop" ? node.b : node.a;
+  }
+  if (node.kind === "polling") return "loop";
+  return isRacer ? "racer" : undefined;
 }
 
 /** The last wait outlasts every loser of a race, so that all effects can be compared. */
@@ -198,14 +223,14 @@ const leaves: Record<
   },
   outage: (id, calls, after) => calls.step(id, { after, outage: true }),
   nested: (id, calls, after) => calls.step(id, { after, nested: `${id} inner` }),
-  read: (id, calls, after) => calls.read().then(() => calls.step(id, { after })),
-  cachedRead: (id, calls, after) => calls.read("cached").then(() => calls.step(id, { after })),
+  read: (id, calls, after) => calls.read(id).then(() => calls.step(id, { after })),
+  cachedRead: (id, calls, after) => calls.read(id, "cached").then(() => calls.step(id, { after })),
   signalledRead: (id, calls, after) =>
-    calls.read("signalled").then(() => calls.step(id, { after })),
+    calls.read(id, "signalled").then(() => calls.step(id, { after })),
   nap: (id, calls) => calls.sleep(id, 3_000),
   sleep: (id, calls) => calls.sleep(id, 50 * hour),
   earlyEvent: (id, calls) => calls.waitFor(id, hour),
-  readEvent: (id, calls) => calls.read().then(() => calls.waitFor(id, hour)),
+  readEvent: (id, calls) => calls.read(id).then(() => calls.waitFor(id, hour)),
   async event(id, calls, after) {
     await calls.step(`${id} ask`, { after, sends: id });
     return calls.waitFor(id, 9 * hour);
@@ -232,6 +257,14 @@ const pairs: Record<Pair, (parts: Parts) => Promise<unknown>> = {
     return [await a(), await b(await calls.step(id, { after }))];
   },
   all: ({ a, b }) => Promise.all([a(), b()]),
+  ownLimiter({ id, calls, after, a, b }) {
+    const step = (name: string) => () => calls.step(`${id} ${name}`, { after });
+    return pLimit(2).map([a, step("first"), b, step("last")], (branch) => branch());
+  },
+  sharedLimiter({ id, calls, after, a, b }) {
+    const step = (name: string) => calls.limit(() => calls.step(`${id} ${name}`, { after }));
+    return Promise.all([a().then(() => step("first")), step("last").then(() => b())]);
+  },
   loop: async ({ a, b, after, program }) => [await a(), await b(after, program.a)],
   async catch({ id, calls, after, a, b }) {
     const first = await a();
@@ -257,13 +290,15 @@ const pairs: Record<Pair, (parts: Parts) => Promise<unknown>> = {
   },
   async openWait({ id, calls, after, a }) {
     const answer = calls.waitFor(id, 20 * hour);
-    await calls.read("signalled");
+    await calls.read(id, "signalled");
     await a();
     await calls.step(`${id} ask`, { after, sends: id });
     return answer;
   },
   async sideBranch({ id, calls, after, a }) {
-    const asked = calls.read("signalled").then(() => calls.step(`${id} ask`, { after, sends: id }));
+    const asked = calls
+      .read(id, "signalled")
+      .then(() => calls.step(`${id} ask`, { after, sends: id }));
     const aside = asked.then(a);
     calls.leave(aside);
     return [await calls.waitFor(id, 20 * hour), await aside];
@@ -271,7 +306,7 @@ const pairs: Record<Pair, (parts: Parts) => Promise<unknown>> = {
   /** Each sleep is shorter than the reads, which a suspension makes begin again. */
   async polling({ id, calls, after }) {
     let isDone = false;
-    const reads = calls.read().then(() => calls.read());
+    const reads = calls.read(id).then(() => calls.read(`${id} second`));
     const work = reads.then(() => calls.step(id, { after })).then(() => (isDone = true));
     calls.leave(work);
     // oxlint-disable-next-line no-unmodified-loop-condition

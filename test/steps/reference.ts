@@ -10,6 +10,7 @@ import {
   type Calls,
   type Program,
 } from "./programs.ts";
+import type { Site } from "./versions.ts";
 
 export interface Run {
   /** Undefined if the run never ended. */
@@ -21,14 +22,40 @@ export interface Run {
 export async function runReference(
   program: Program,
   winners: ReadonlyMap<string, number>,
-): Promise<Run> {
+): Promise<Run & { readonly sites: Site[] }> {
   const outside = new Outside(new Random("reference"));
-  const calls = callsIn(outside, winners);
+  const sites: Site[] = [];
+  const calls = listing(callsIn(outside, winners), sites);
   let end: Run["end"];
   for (const event of earlyEvents(program)) outside.send(event);
   void runProgram({ program, id: "n" }, calls).then((result) => (end = { result }));
   await outside.clock.run(() => end !== undefined);
-  return { end, outside };
+  const sent = ({ name, type }: Site) => type === "wait" && outside.sent.has(name);
+  return { end, outside, sites: sites.map((site) => ({ ...site, isSent: sent(site) })) };
+}
+
+/** Lists the calls that every run makes if its races have the same winners. */
+function listing(calls: Calls, sites: Site[]): Calls {
+  const listed = <T>(site: Site, promise: T) => {
+    if (!site.name.includes(" poll ")) sites.push(site);
+    return promise;
+  };
+  return {
+    ...calls,
+    step: (name, act) =>
+      listed(
+        {
+          name,
+          type: "step",
+          fails: act.failures === Infinity,
+          isStopped: act.backoffMs !== undefined,
+        },
+        calls.step(name, act),
+      ),
+    sleep: (name, ms) => listed({ name, type: "sleep" }, calls.sleep(name, ms)),
+    waitFor: (name, ms) => listed({ name, type: "wait" }, calls.waitFor(name, ms)),
+    invoke: (name, children) => listed({ name, type: "invoke" }, calls.invoke(name, children)),
+  };
 }
 
 function callsIn(outside: Outside, winners: ReadonlyMap<string, number>): Calls {
@@ -41,7 +68,10 @@ function callsIn(outside: Outside, winners: ReadonlyMap<string, number>): Calls 
     waiters.get(name)?.(decided.get(name) ?? null);
     return decided.get(name);
   };
-  outside.send = (name) => void (decide(name, true) ?? outside.note(`${name} refund`));
+  outside.send = (name) => {
+    outside.sent.add(name);
+    if (!decide(name, true)) outside.note(`${name} refund`);
+  };
   const steps = new Map<string, Promise<string>>();
   const backOff = (name: string, ms: number) =>
     Promise.race([clock.pause(ms), new Promise((resolve) => waiters.set(name, resolve))]);
@@ -62,7 +92,8 @@ function callsIn(outside: Outside, winners: ReadonlyMap<string, number>): Calls 
       steps.set(name, running);
       return running;
     },
-    read: (kind) => clock.pause(outside.readMs(kind) ?? 0),
+    read: (_, kind) => clock.pause(outside.readMs(kind) ?? 0),
+    limit: (act) => act(),
     sleep: (_, ms) => clock.pause(ms),
     waitFor: (name, ms) =>
       new Promise((resolve) => {

@@ -1,23 +1,26 @@
 // Runs a block of seeds for the test files of steps.
 
 import { expect } from "vitest";
-import { counterexamples } from "./counterexamples.ts";
 import { checkSeed } from "./differential.ts";
+import { Tally } from "./tally.ts";
 
 export const seedsPerBlock = 250;
 
+/** Each of these occurs in about 20 seeds of a block, or more. */
+const expected = [
+  ...["attempts", "retries", "wakes", "unrecorded"],
+  ...["style guide", "style foreign", "style old"],
+  ...["edit insert", "edit remove", "edit rename", "edit swap"],
+  ...["parked unrecorded_await", "parked replay_diverged", "remedy hint"],
+];
+
 /** Block 0 begins with seed 1. A failure names the command that repeats its seed. */
 export async function expectBlockToPass(block: number): Promise<void> {
-  const totals = { attempts: 0, retries: 0, wakes: 0, unrecorded: 0 };
+  const tally = new Tally();
   for (let seed = block * seedsPerBlock + 1; seed <= (block + 1) * seedsPerBlock; seed++) {
-    // The gate checks the exact symptom of each of these.
-    if (counterexamples.some(([known]) => known === seed)) continue;
     const { differences, subject } = await checkSeed(seed);
     expect(differences, `npm run sim:steps -- --seeds ${seed} --trace`).toEqual([]);
-    totals.attempts += subject.attempts;
-    totals.retries += subject.retries;
-    totals.wakes += subject.leader.wakes;
-    totals.unrecorded += subject.unrecorded.length;
+    tally.add(subject);
   }
-  expect(Math.min(...Object.values(totals))).toBeGreaterThan(0);
+  expect(expected.filter((name) => !tally.counts[name])).toEqual([]);
 }
