@@ -47,13 +47,14 @@ export function otherCalls(missing: string[], made: string[]): SkeinError {
   return refusal("replay_diverged", message, hint);
 }
 
-/** Of several branches, each may have a missing call and a new one. */
+/** Several branches may each have a missing call and a new one. A name that extends another counts as the most similar. */
 function likeliestRename(missing: string[], made: string[]): [former: string, current: string] {
   const pairs = missing.slice(0, namesShown).flatMap((former) =>
     made.slice(0, namesShown).map((current) => ({
       former,
       current,
-      difference: distance(former, current) / Math.max(former.length, current.length),
+      difference: 
+(distance(former, current) - Math.abs(former.length - current.length)) / Math.min(former.length, current.length),
     })),
   );
   const [best] = pairs.toSorted((a, b) => a.difference - b.difference);
