@@ -279,3 +279,18 @@ test.for([null, "a test copy"])(
     expect(texts()).toEqual([]);
   },
 );
+
+test.for(["follow", "skip", "replace"] as const)(
+  "with %s, runs that are parked are reported only as that",
+  (overlap) => {
+    set({ overlap });
+    cluster.run(120, () => {
+      fire();
+      cluster.wait(0);
+      for (const { number, active } of cluster.state.workers.values())
+        for (const job of [...active.keys()])
+          cluster.report(number, cluster.job(job), [{ task: 0, code: endReasons.parked.code }]);
+    });
+    expect(cluster.story).toEqual([expect.stringMatching(/^JobsParked/)]);
+  },
+);

@@ -1,5 +1,10 @@
-import { expect, test } from "vitest";
+import { SpanStatusCode, trace } from "@opentelemetry/api";
+import { NodeTracerProvider } from "@opentelemetry/sdk-trace-node";
+import { expect, onTestFinished, test } from "vitest";
+import { endReasons } from "../../../protocol/model.ts";
+import type { SlotJob } from "../common/wire.ts";
 import { Trial } from "../slot-trial.fixture.ts";
+import { traceAttempt } from "./slot-trace.ts";
 
 const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 
@@ -56,3 +61,18 @@ test.each([{}, { perSlot: 2 }])(
     ]);
   },
 );
+
+test("the span of an attempt whose workflow is refused is not an error", async () => {
+  const spans: { status: { code: number }; events: { name: string }[] }[] = [];
+  const onEnd = (span: (typeof spans)[number]) => void spans.push(span);
+  const done = async () => {};
+  const processor = { onStart() {}, onEnd, forceFlush: done, shutdown: done };
+  new NodeTracerProvider({ spanProcessors: [processor] }).register();
+  onTestFinished(() => trace.disable());
+  // A span reads nothing else.
+  const job = { job: "4f2a", name: "order", queue: "default", worker: "w1" } as SlotJob;
+  traceAttempt(job, { task: 0, attempt: 1 })?.end(endReasons.parked.code, "{}");
+  expect(spans).toMatchObject([
+    { status: { code: SpanStatusCode.UNSET }, events: [{ name: "parked" }] },
+  ]);
+});
