@@ -88,7 +88,7 @@ export class PortLink implements SlotLink {
     const advice = "Pass ctx.signal to what it awaits.";
     if (verdict.graceMs === 0) {
       this.#main.onAbortIgnored(
-        `${running} while its worker closes. Its result will be dropped, and until this process exits, its retry or the next job with its concurrency key may run beside it. ${advice}`,
+        `${running} after it was aborted (${verdict.reason}), and its worker is closing. Its result will be dropped, and until this process exits, its retry or the next job with its concurrency key may run beside it. ${advice}`,
       );
       return this.abandon(entry);
     }
