@@ -6,6 +6,7 @@ import { Receipts } from "../worker/slots/calls/receipts.ts";
 import { TaskProducer } from "../worker/slots/calls/task-producer.ts";
 import { type EffectPorts, trackDeeply, withTracking } from "../worker/slots/calls/tracking.ts";
 import type { Bursts } from "../worker/slots/steps/bursts.ts";
+import { originOfCode } from "../worker/slots/steps/call-scope.ts";
 import type { StepPort } from "../worker/slots/steps/step-port.ts";
 import type { StepRun } from "../worker/slots/steps/step-run.ts";
 import type { MemorySteps } from "./memory-steps.ts";
@@ -39,7 +40,7 @@ export class MemoryProducers {
     this.producer = new TaskProducer({
       isRepeat: records.records.length > 0,
       receipts,
-      step: () => this.#steps?.currentStep,
+      step: () => originOfCode(this.#bursts),
       ...this.#effects,
       delayEnd: (change) => change,
     });

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createProducer, type NamedJob, type Producer } from "../../src/producer/index.ts";
+import { skeinCurrent } from "../../src/protocol/data/slot-mark.ts";
 import { defineTask, type TaskContext } from "../../src/sdk/index.ts";
 import { startHosted } from "./hosted.ts";
 
@@ -24,8 +25,12 @@ const parent = defineTask({
   run: (_: null, ctx) => program(ctx, ++runs),
 });
 
+/** A definition of 0.11.0 lacks the mark. */
+const oldParent = { ...parent, name: "old-parent" };
+Reflect.deleteProperty(oldParent, skeinCurrent);
+
 beforeAll(async () => {
-  cluster = await startHosted([parent, mail]);
+  cluster = await startHosted([parent, oldParent, mail]);
   jobs = cluster.worker.jobs as Producer;
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
@@ -34,11 +39,11 @@ function fail(type: new (message: string) => Error = Error): never {
   throw new type("planned");
 }
 
-async function start(given: Program) {
+async function start(given: Program, task = "parent") {
   [program, runs, queue] = [given, 0, randomUUID()];
   await jobs.queue(queue).set({ paused: true });
-  const { id } = await jobs.enqueue("parent", null);
-  return jobs.job("parent", id);
+  const { id } = await jobs.enqueue(task, null);
+  return jobs.job(task, id);
 }
 
 const send = (input: unknown, options = {}) => jobs.enqueue("mail", input, { queue, ...options });
@@ -320,6 +325,15 @@ test("a task without steps records nothing if it succeeds", async () => {
     counts.push((await ctx.skein.client.attemptSteps({ after: 0 })).records.length);
   });
   expect(counts).toEqual([0]);
+});
+
+test("ctx.skein.enqueue of an earlier release creates no second job", async () => {
+  const old: Program = async (ctx) => {
+    await (ctx.skein as unknown as Producer).enqueue("mail", 1, { queue });
+    await ctx.step("next", () => {});
+  };
+  await (await start(twice(old), "old-parent")).result();
+  expect([runs, await waiting()]).toEqual([2, [1]]);
 });
 
 test("equal enqueues in two steps create two jobs", async () => {

@@ -101,7 +101,10 @@ export class Receipts {
   #dueWith(asks: readonly StepAsk[]): string[] {
     for (const { type, name } of asks) {
       if (type !== "value") continue;
-      for (const line of this.#take(name)) this.#bytes -= Buffer.byteLength(line);
+      for (const line of this.#take(name)) {
+        this.#bytes -= Buffer.byteLength(line);
+        this.#answers.delete(line.slice(0, keyChars));
+      }
     }
     const steps = [outsideSteps, provisional, ...asks.map(({ name }) => name)];
     return steps.flatMap((step) => this.#take(step));

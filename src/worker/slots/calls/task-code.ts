@@ -1,14 +1,20 @@
-// Tells the code of an app's task from the app's timers, servers, listeners and `wrap`, which also run during an attempt.
+// Tells the code of a task from an app's timers, servers, listeners and `wrap`, which also run during an attempt.
 // A retry does not repeat those, so their enqueues must not be taken for repeats.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 
-const running = new AsyncLocalStorage<object | undefined>();
-
-export function asCodeOf<T>(attempt: object | undefined, act: () => T): T {
-  return running.run(attempt, act);
+interface TaskCode {
+  /** A process may have several hosted workers. */
+  readonly host: object;
+  readonly attempt: object;
 }
 
-export function isCodeOf(attempt: object): boolean {
-  return running.getStore() === attempt;
+const running = new AsyncLocalStorage<TaskCode | undefined>();
+
+export function asCodeOf<T>(code: TaskCode | undefined, act: () => T): T {
+  return running.run(code, act);
+}
+
+export function currentCode(): TaskCode | undefined {
+  return running.getStore();
 }

@@ -26,8 +26,8 @@ export interface ProducingAttempt extends EffectPorts {
   /** Whether an earlier attempt, or the job that this one retries, may have left receipts. */
   readonly isRepeat: boolean;
   readonly receipts: Receipts;
-  /** The step whose code is being executed. */
-  readonly step: () => { readonly name: string; readonly failures: number } | undefined;
+  /** Returns the same object for all code that one try of a step has started. */
+  readonly step: () => { readonly name: string } | undefined;
   /** Keeps the attempt from succeeding or halting until the change is made. */
   readonly delayEnd: Track;
 }
@@ -52,7 +52,8 @@ interface Member {
 
 export class TaskProducer {
   readonly #attempt: ProducingAttempt;
-  readonly #scopes = new Map<string, Scope>();
+  readonly #outside: Scope = { step: outsideSteps };
+  readonly #tries = new WeakMap<object, Scope>();
   /** The enqueues whose calls have thrown, which the task may make again. */
   readonly #thrown = new Set<string>();
   #declared = 0;
@@ -107,10 +108,10 @@ export class TaskProducer {
   }
 
   #scope(): Scope {
-    const { name: step = outsideSteps, failures = 0 } = this.#attempt.step() ?? {};
-    const id = `${step}\n${failures}`;
-    const scope = this.#scopes.get(id) ?? { step };
-    this.#scopes.set(id, scope);
+    const step = this.#attempt.step();
+    if (!step) return this.#outside;
+    const scope = this.#tries.get(step) ?? { step: step.name };
+    this.#tries.set(step, scope);
     return scope;
   }
 

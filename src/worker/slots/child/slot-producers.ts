@@ -3,13 +3,20 @@
 import { channel } from "node:diagnostics_channel";
 import { warningChannelName, type CallWarning } from "../../../protocol/calls/warn-caller.ts";
 import { offerCalls } from "../calls/slot-sdk.ts";
-import { isCodeOf } from "../calls/task-code.ts";
+import { currentCode } from "../calls/task-code.ts";
 import { TaskProducer } from "../calls/task-producer.ts";
+import { originOfCode } from "../steps/call-scope.ts";
 import { type AttemptHost, mayHaveRecords, type RunnerAttempt } from "./slot-attempt.ts";
 import { effectsOf, skeinOf, warn } from "./slot-attempt.ts";
 import { SlotSkein } from "./slot-skein.ts";
 
 type ProducerHost = AttemptHost & { readonly isInSetup: boolean };
+
+/**
+ * When one branch of a `Promise.all` fails an attempt, the others still enqueue what its retry enqueues too. Code that runs
+ * for longer is a timer or a connection, whose ranks would grow without end.
+ */
+const outlastingMs = 600_000;
 
 /** Lets producers with their own connections, and warnings about arguments, find the running attempt. Returns a function that stops this. */
 export function serveProducers(host: ProducerHost): () => void {
@@ -37,21 +44,32 @@ export function serveProducers(host: ProducerHost): () => void {
   };
 }
 
-/** Returns undefined unless the code that is being executed is that of a running task. */
+/** The attempt whose task has started the code that is being executed. */
 function attemptOfTask(host: ProducerHost): RunnerAttempt | undefined {
-  const attempt = host.isInSetup ? undefined : host.running;
-  if (!attempt) return undefined;
-  // A bundle has no code that belongs to no task, and a step may have been started by a `wrap`.
-  const isOwn = !host.scope.app || isCodeOf(attempt) || attempt.steps?.currentStep !== undefined;
-  return isOwn && !attempt.skein?.hasReturned ? attempt : undefined;
+  const code = currentCode();
+  // A bundle has only the code of its tasks, and tracking a context would slow down small ones.
+  if (!code && !host.scope.app && !host.isInSetup) return host.running;
+  if (code?.host !== host) return undefined;
+  // This host has stored it.
+  const attempt = code.attempt as RunnerAttempt;
+  if (host.isRunning(attempt)) return attempt;
+  const now = performance.now();
+  return now - (attempt.outlastedAt ??= now) < outlastingMs ? attempt : undefined;
 }
 
 export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProducer {
-  return (attempt.producer ??= new TaskProducer({
+  if (attempt.producer) return attempt.producer;
+  const skein = skeinOf(host, attempt);
+  const { keyOf, track, declare } = effectsOf(attempt);
+  // A loop or a server that the task has left running would otherwise delay its success forever.
+  const isOver = () => skein.hasReturned || !host.isRunning(attempt);
+  return (attempt.producer = new TaskProducer({
     isRepeat: mayHaveRecords(attempt),
-    receipts: skeinOf(host, attempt).receipts,
-    step: () => attempt.steps?.currentStep,
-    ...effectsOf(attempt),
-    delayEnd: (change) => skeinOf(host, attempt).track(change),
+    receipts: skein.receipts,
+    step: () => originOfCode(attempt.bursts),
+    keyOf,
+    track,
+    declare: (name) => (isOver() ? undefined : declare(name)),
+    delayEnd: (change) => (isOver() ? change : skein.track(change)),
   }));
 }

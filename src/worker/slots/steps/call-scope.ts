@@ -12,8 +12,25 @@ export interface CallScope {
   readonly step?: Call;
 }
 
-/** What a function leaves behind keeps its context, so the scope is removed when the function ends. */
-const scopes = new AsyncLocalStorage<{ scope: CallScope | undefined }>();
+/** One try of a step. */
+export interface StepOrigin {
+  readonly owner: object;
+  readonly name: string;
+}
+
+interface Store {
+  /** What a function leaves behind keeps its context, so the scope is removed when the function ends. */
+  scope: CallScope | undefined;
+  readonly origin: StepOrigin | undefined;
+}
+
+const scopes = new AsyncLocalStorage<Store>();
+
+/** The try that has started the code that is being executed, even if its function has ended since. */
+export function originOfCode(owner: object | undefined): StepOrigin | undefined {
+  const origin = scopes.getStore()?.origin;
+  return origin?.owner === owner ? origin : undefined;
+}
 
 export function currentScope(): CallScope | undefined {
   return scopes.getStore()?.scope;
@@ -21,7 +38,8 @@ export function currentScope(): CallScope | undefined {
 
 /** Never rejects. */
 export async function runInScope(scope: CallScope, act: () => unknown): Promise<FunctionEnd> {
-  const store: { scope: CallScope | undefined } = { scope };
+  const { owner, step } = scope;
+  const store: Store = { scope, origin: step && { owner, name: step.name } };
   try {
     return { value: await scopes.run(store, (): unknown => awaitable(act())) };
   } catch (error) {
