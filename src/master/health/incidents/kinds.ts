@@ -272,6 +272,12 @@ const table: Readonly<Record<KindName, Kind>> = {
     blocksTasks: true,
     remedy: ({ hint }) => [say("Find out why the task has no worker, or why it fails.", hint)],
   },
+  JobsParked: {
+    sentence: (about, was) => `Task ${listed(about)} ${was} left with parked jobs`,
+    remedy: ({ hint }) => [
+      say("Find out why the workflow was refused. Then deploy a fix, or roll back.", hint),
+    ],
+  },
   AbortIgnored: {
     sentence: (about, was) => `An attempt of ${listed(about)} ${was} ignoring its abort`,
     remedy: ({ hint }) => [say("Find out what the attempt is waiting for, or abandon it.", hint)],

@@ -21,6 +21,7 @@ import { ofLosses } from "./of-losses.ts";
 import { ofMemory } from "./of-memory.ts";
 import { ofOverdue } from "./of-overdue.ts";
 import { ofTokens } from "./of-owners.ts";
+import { ofParked } from "./of-parked.ts";
 import { ofProgress, worstStalls } from "./of-progress.ts";
 import { ofSchedules } from "./of-schedules.ts";
 import { ofSelf } from "./of-self.ts";
@@ -93,6 +94,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     blobs: blobProblems(master, state),
     down: worstFew(found.down),
     stuck: worstFew(found.stuck),
+    parked: worstFew(found.parked),
     overdue: worstFew(found.overdue),
     stalled: worstStalls(found.stalled, eachMax),
     failures: worstFew(found.failures),
@@ -124,6 +126,7 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
     ...recordedServiceProblems(state, time),
     ...ofSchedules(state, state.wall).slice(0, eachMax),
     ...ofStuck(state, time, new Map()).slice(0, eachMax),
+    ...ofParked(state).slice(0, eachMax),
     ...ofUndos(state, time).slice(0, eachMax),
     ...ofKeys(state).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),
@@ -176,6 +179,7 @@ function findWatched(master: Master, state: State, time: number) {
     blocked: master.troubles.blocked.problems(state),
     down: evidence.outages.problems(),
     stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
+    parked: ofParked(state),
     overdue: ofOverdue(state, overdue),
     stalled: ofProgress(state, time, master.troubles.progress),
     failures: ofFailures(state, evidence.attempts.failing(state), master.clock.now(), named),
