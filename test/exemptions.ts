@@ -33,6 +33,10 @@ export const exemptions = {
     "reference/steps.md",
     "If such a part differs, the job continues with the new value, its log names the field, and a hosted worker emits a `problem`.",
   ],
+  "tries after the end": [
+    "reference/steps.md",
+    "If the function ends while a step has tries left, the job waits for them.",
+  ],
   "new winner": [
     "reference/steps.md",
     "A replay that gets another winner is parked, and only a rollback lets it continue.",

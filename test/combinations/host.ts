@@ -107,7 +107,7 @@ export class Host implements Caller {
 
   /** Abandoned functions may have enabled the slot's AsyncLocalStorage again, which would slow down later seeds. */
   dispose(): void {
-    this.#runner.runner.stopTracking();
+    this.#runner.runner.stopTracking(() => {});
   }
 }
 

@@ -9,6 +9,7 @@ const withoutBackoffs = [
   ...[102_254, 187_806, 541_902, 104_238, 292_430, 123_624_018_414, 501_390, 512_606],
   // 0.11.0 warned a deterministic program about nondeterminism.
   ...[516_910, 537_857],
+  // 0.11.0 also differed from the reference in this one, and in those below.
   8_318,
 ];
 const withBackoffs = [1_002_937, 1_014_564, 1_022_390];

@@ -12,31 +12,31 @@ export interface Code extends Version, Habits {
   readonly allowsForeignAwaits: boolean;
 }
 
+export interface Source {
+  readonly seed: number;
+  readonly style: Style;
+  /** The share of the reads that are foreign awaits. */
+  readonly rawShare: number;
+  readonly versions: readonly Version[];
+}
+
 export class Deploys {
   live: Code;
-  readonly #seed: number;
-  readonly #style: Style;
-  readonly #versions: readonly Version[];
+  readonly #source: Source;
   #at = 0;
   #deploys = 0;
   /** What the remedies have changed in all later versions. */
   #hinted = noDeclaration;
   #wrapped: Way | undefined;
 
-  constructor(seed: number, style: Style, versions: readonly Version[]) {
-    this.#seed = seed;
-    this.#style = style;
-    this.#versions = versions;
+  constructor(source: Source) {
+    this.#source = source;
     this.live = this.#build();
-  }
-
-  get hasWrapped(): boolean {
-    return this.#wrapped !== undefined;
   }
 
   /** After the last version, a deploy changes no call. */
   deploy(): void {
-    this.#at = Math.min(this.#at + 1, this.#versions.length - 1);
+    this.#at = Math.min(this.#at + 1, this.#source.versions.length - 1);
     this.live = this.#build();
   }
 
@@ -47,7 +47,7 @@ export class Deploys {
 
   /** Returns to code that has run before, exactly as it was. */
   restore(code: Code): void {
-    this.#at = this.#versions.findIndex(({ applied }) => applied === code.applied);
+    this.#at = this.#source.versions.findIndex(({ applied }) => applied === code.applied);
     this.live = code;
   }
 
@@ -63,8 +63,9 @@ export class Deploys {
   }
 
   #build(): Code {
-    const { applied = [], declaration = noDeclaration } = this.#versions[this.#at] ?? {};
-    const [seed, style, wrapped] = [this.#seed, this.#style, this.#wrapped];
+    const { applied = [], declaration = noDeclaration } = this.#source.versions[this.#at] ?? {};
+    const { seed, style, rawShare } = this.#source;
+    const wrapped = this.#wrapped;
     const ofReads = { ...noDeclaration, added: wrapped === "wrapped" ? [`${wrappedPrefix}*`] : [] };
     // A rollback takes back a rename together with its declaration.
     const renamed = Object.entries(this.#hinted.renamed).filter(
@@ -72,7 +73,6 @@ export class Deploys {
         (name !== originalName(name)) === applied.some(({ site }) => site === originalName(name)),
     );
     const hinted = { ...this.#hinted, renamed: Object.fromEntries(renamed) };
-    const rawShare = { guide: 0, foreign: 0.5, old: 1 }[style];
     return {
       name: `v${++this.#deploys}`,
       applied,

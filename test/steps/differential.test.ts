@@ -24,6 +24,7 @@ describe.each(counterexamples)("the program of seed $seed", ({ seed, hasBackoffs
   });
 
   test("has no extra effect with foreign awaits", async () => {
-    expect((await checkSeed(seed, { style: "foreign", pinned })).differences).toEqual([]);
+    const { differences } = await checkSeed(seed, { style: "foreign", pinned });
+    expect(differences).toEqual([]);
   });
 });

@@ -33,8 +33,13 @@ export function declarationIn(
     "removed",
     other.filter((name) => !now.includes(name)),
   );
-  const renames = Object.entries<string>(offered("renamed", "{}")).filter(
-    ([former, current]) => originalName(former) === originalName(current),
+  const suggested = Object.entries<string>(offered("renamed", "{}"));
+  // A hint that names several missing or new calls can only guess which belong together.
+  const pairs = offered("removed", "[]").flatMap((former: string) =>
+    offered("added", "[]").map((current: string) => [former, current]),
+  );
+  const renames = (pairs.length > 1 ? pairs : suggested).filter(
+    ([former, current]: [string, string]) => originalName(former) === originalName(current),
   );
   if (added.length + removed.length + renames.length === 0) return undefined;
   return { added, removed, renamed: Object.fromEntries(renames) };

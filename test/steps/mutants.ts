@@ -6,7 +6,11 @@ const suspensions = "src/core/steps/suspensions.ts";
 const record = "src/core/steps/record.ts";
 const run = "src/worker/slots/steps/step-run.ts";
 const work = "src/worker/slots/steps/step-work.ts";
-const order = "src/worker/slots/steps/call-order.ts";
+const loop = "src/worker/slots/steps/call-loop.ts";
+const replay = "src/worker/slots/steps/replay.ts";
+const history = "src/worker/slots/steps/history.ts";
+const changes = "src/worker/slots/steps/changes.ts";
+const bursts = "src/worker/slots/steps/bursts.ts";
 const patience = "src/worker/slots/steps/suspension-delay.ts";
 
 export const stepMutants: readonly Mutant[] = [
@@ -40,43 +44,12 @@ export const stepMutants: readonly Mutant[] = [
     42,
   ),
   one(
-    "a replay waits for no call of its own code",
-    order,
-    "if (this.#isOfThisCode(call)) rivals",
-    "if (false) rivals",
-    1,
-  ),
-  one("changed code waits for no winner", order, "this.#hasWon(call, end, n)", "false", 46),
-  one(
-    "changed code waits for every call",
-    order,
-    "isSameCode(facts.code, this.#code);",
-    "true;",
-    15,
-  ),
-  one(
-    "a call that changed code has passed keeps its place",
-    run,
-    "rivals?.passed.length",
-    "false",
-    3046,
-  ),
-  one(
-    "a poll overtakes the response to a record",
-    run,
-    ".some(isOvertaken)",
-    ".some(() => false)",
-    1233,
-  ),
-  one(
     "an early event keeps its own place",
     "src/worker/slots/steps/step-log.ts",
     "this.#records.slice(end.n).some(isOfOldWorker)",
     "true",
     2,
   ),
-  one("an abort dooms nothing", run, "this.#isAborted = true;\n    this.#condemn(error);", "", 33),
-  one("a drain holds no step", run, "this.#drain = drain;", "", 2),
   one("a cancelled task records no value", record, "abortedJob(state, request) ?? ", "", 12),
   one(
     "steps share the task's failures",
@@ -105,5 +78,135 @@ export const stepMutants: readonly Mutant[] = [
     "outcome.includes(record) && ",
     "",
     188,
+  ),
+  one(
+    "a poll overtakes the response to a record",
+    loop,
+    "if (calls.isOvertaken(ended)) return;",
+    "",
+    1,
+  ),
+  one("an abort fails no call", loop, "status.abort(error);", "", 1),
+  one("a drain holds no step", loop, "this.#isDraining = isDraining;", "", 1),
+  // A call is made in a burst.
+  one(
+    "a call after a foreign await begins",
+    run,
+    "const late = this.#awaitedLate ?? (this.#isAfterForeignAwait ? name : undefined);",
+    "const late = this.#awaitedLate;",
+    1,
+  ),
+  one(
+    "another job's outcome opens a burst",
+    bursts,
+    "return this.#tick === tick ? this.#burst : undefined;",
+    "return this.#tick === tick || isQueued ? this.#burst : undefined;",
+    1,
+  ),
+  one(
+    "an old bundle is refused for its reads",
+    run,
+    "!allowsForeignAwaits && !bursts.current",
+    "!bursts.current",
+    1,
+  ),
+  one(
+    "an outcome overtakes an unrecorded call",
+    "src/worker/slots/steps/unrecorded-calls.ts",
+    "return first !== undefined;",
+    "return false;",
+    1,
+  ),
+  // A replay accounts for its history.
+  one(
+    "a new call begins during a replay",
+    loop,
+    "this.replay.isPending && !call.parent && !call.isInserted",
+    "false",
+    1,
+  ),
+  one(
+    "a function may return with its history unaccounted for",
+    replay,
+    "(!end && calls.waiting.size === 0)",
+    "end || calls.waiting.size === 0",
+    1,
+  ),
+  one(
+    "a call is passed beside a new one",
+    history,
+    "isIdle && fresh.length === 0 &&",
+    "isIdle &&",
+    1,
+  ),
+  one(
+    "a call is passed before it is due",
+    history,
+    "if (latest >= (next ?? Infinity)) return;",
+    "",
+    1,
+  ),
+  one(
+    "a call that has decided a race is passed by a later outcome",
+    history,
+    "this.#followed.has(key) ? -1 :",
+    "false ? -1 :",
+    1,
+  ),
+  one(
+    "a removed call is not passed by its follower",
+    history,
+    "this.#continued.add(cause);",
+    "break;",
+    1,
+  ),
+  one(
+    "a replay does not wait for an old bundle's reads",
+    replay,
+    "if (!this.#mayBeReading) return undefined;",
+    "return undefined;",
+    1,
+  ),
+  one(
+    "an added step is not inserted",
+    replay,
+    'if (step) return { kind: "insert", call: step };',
+    "",
+    1,
+  ),
+  one(
+    "a declared removal is ignored",
+    replay,
+    "return isListed(removed, name) || isListed(removed, current);",
+    "return false;",
+    1,
+  ),
+  one(
+    "a renamed step gets a new key",
+    run,
+    "return this.#loop.replay.renames.recordedName(step);",
+    "return step;",
+    1,
+  ),
+  one(
+    "a job that was cut off before its first record takes the new names",
+    changes,
+    "records ? this.#declared.filter(",
+    "records?.length ? this.#declared.filter(",
+    1,
+  ),
+  one(
+    "a retry forgets the place of an unfinished invoke",
+    history,
+    'call?.code && !call.submit ? "child" : undefined',
+    "undefined",
+    1,
+  ),
+  one(
+    "a refusal fails the job",
+    "src/core/jobs/report.ts",
+    'job.stopping ? "final" : "park"',
+    '"final"',
+    1,
   ),
 ];

@@ -3,22 +3,18 @@
 import { endReasons } from "../../src/protocol/model.ts";
 import type { Random } from "../simulator/random.ts";
 import { Attempt, type Conditions, type Refusal, type Stage } from "./attempt.ts";
-import { Deploys, type Style } from "./deploys.ts";
+import { Deploys, type Source } from "./deploys.ts";
 import { declarationIn } from "./hints.ts";
 import { Leader, type LeaderEvents, type Work } from "./leader.ts";
 import { Outside } from "./outside.ts";
 import { earlyEvents, type Program } from "./programs.ts";
 import type { Run } from "./reference.ts";
-import type { Version } from "./versions.ts";
 
 export type Fault = "drain" | "deploy" | "rollback" | "crash" | "timeout" | "cancel";
 
-export interface Plan extends Conditions {
-  readonly seed: number;
+export interface Plan extends Conditions, Source {
   readonly program: Program;
   readonly isSequential: boolean;
-  readonly style: Style;
-  readonly versions: readonly Version[];
   /** Each strikes at most once, shortly after some attempt has begun. */
   readonly faults: readonly Fault[];
   /** A provider is down until the job's first retry. */
@@ -49,6 +45,7 @@ export class Subject implements Stage, Run {
   heldMs = 0;
   attempts = 0;
   retries = 0;
+  hasMetOutage = false;
   end: Run["end"];
   readonly #deploys: Deploys;
   /** The attempts whose remedy is yet to come. */
@@ -62,7 +59,7 @@ export class Subject implements Stage, Run {
   #isRetrying = false;
 
   constructor(plan: Plan, random: Random) {
-    this.#deploys = new Deploys(plan.seed, plan.style, plan.versions);
+    this.#deploys = new Deploys(plan);
     this.plan = plan;
     this.#pending = [...plan.faults];
     this.#root = { program: plan.program, id: "n", seed: "root", records: [], hasStarted: false };
@@ -76,15 +73,19 @@ export class Subject implements Stage, Run {
     this.leader = new Leader(this.outside.clock, events, plan.hasUndo);
   }
 
-  readonly isDown = () => this.plan.hasOutage && this.retries === 0;
+  readonly isDown = (): boolean => {
+    const isDown = this.plan.hasOutage && this.retries === 0;
+    this.hasMetOutage ||= isDown;
+    return isDown;
+  };
 
   readonly onRefusal = (attempt: Attempt, refusal: Refusal): void => {
     const { history, reads, name } = attempt;
     const isForeign = reads.hasForeign && !attempt.code.allowsForeignAwaits;
     const { code } = refusal.fields;
-    // A call that was refused for a foreign await is new in its place afterward, and may be a renamed one.
+    // A call that a foreign await has delayed is new in its place once that delay is gone, and may be a renamed one.
     const order = this.plan.isSequential ? "sequence" : "branch";
-    const passing = this.#deploys.hasWrapped ? "none" : order;
+    const passing = this.plan.style === "foreign" ? "none" : order;
     const isChanged = !history.followsGuide(passing) || history.mayChangeWinner;
     if (!isForeign && !(isChanged && code === "replay_diverged"))
       this.faults.push(`it follows the guide, but was parked: ${refusal.message}`);
