@@ -28,7 +28,7 @@ export const combinationMutants: readonly Mutant[] = [
         find: "this.#host.overdueMs ?? limits.killGraceMs",
         replace: "1",
       },
-      { file: work, find: "this.overdue.add(late);", replace: "" },
+      { file: work, find: "this.#overdue.add(late);", replace: "" },
     ],
     seed: 107,
   },

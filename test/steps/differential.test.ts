@@ -23,8 +23,9 @@ describe.each(counterexamples)("the program of seed $seed", ({ seed, hasBackoffs
     expect([...subject.classes]).toEqual([]);
   });
 
-  test("has no extra effect with foreign awaits", async () => {
-    const { differences } = await checkSeed(seed, { style: "foreign", pinned });
+  test("is parked for its foreign awaits before any extra effect", async () => {
+    const { differences, subject } = await checkSeed(seed, { style: "foreign", pinned });
+    expect([...subject.classes]).toContainEqual(expect.stringContaining("parked"));
     expect(differences).toEqual([]);
   });
 });

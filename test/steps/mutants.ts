@@ -19,7 +19,7 @@ export const stepMutants: readonly Mutant[] = [
     suspensions,
     "wakeFor(turn, { job: number, task }, kind, name)",
     "confirmed.push([number, task])",
-    11,
+    14,
   ),
   one(
     "a suspension needs no confirmation",
@@ -34,7 +34,7 @@ export const stepMutants: readonly Mutant[] = [
     patience,
     "!latest.some(isBlind)",
     "true",
-    50,
+    75,
   ),
   one(
     "a task that is never confirmed is woken forever",
@@ -48,15 +48,15 @@ export const stepMutants: readonly Mutant[] = [
     "src/worker/slots/steps/step-log.ts",
     "this.#records.slice(end.n).some(isOfOldWorker)",
     "true",
-    2,
+    308,
   ),
-  one("a cancelled task records no value", record, "abortedJob(state, request) ?? ", "", 12),
+  one("a cancelled task records no value", record, "abortedJob(state, request) ?? ", "", 28),
   one(
     "steps share the task's failures",
     work,
     "return attempts === undefined ?",
     "return true ?",
-    30,
+    19,
   ),
   one(
     "a replayed error has no class",
@@ -86,15 +86,15 @@ export const stepMutants: readonly Mutant[] = [
     "",
     1,
   ),
-  one("an abort fails no call", loop, "status.abort(error);", "", 1),
-  one("a drain holds no step", loop, "this.#isDraining = isDraining;", "", 1),
+  one("an abort fails no call", loop, "status.abort(error);", "", 17),
+  one("a drain holds no step", loop, "this.#isDraining = isDraining;", "", 2),
   // A call is made in a burst.
   one(
     "a call after a foreign await begins",
     run,
     "const late = this.#awaitedLate ?? (this.#isAfterForeignAwait ? name : undefined);",
     "const late = this.#awaitedLate;",
-    1,
+    8,
   ),
   one(
     "another job's outcome opens a burst",
@@ -108,14 +108,14 @@ export const stepMutants: readonly Mutant[] = [
     run,
     "!allowsForeignAwaits && !bursts.current",
     "!bursts.current",
-    1,
+    6,
   ),
   one(
     "an outcome overtakes an unrecorded call",
     "src/worker/slots/steps/unrecorded-calls.ts",
     "return first !== undefined;",
     "return false;",
-    1,
+    12,
   ),
   // A replay accounts for its history.
   one(
@@ -123,7 +123,7 @@ export const stepMutants: readonly Mutant[] = [
     loop,
     "this.replay.isPending && !call.parent && !call.isInserted",
     "false",
-    1,
+    6,
   ),
   one(
     "a function may return with its history unaccounted for",
@@ -137,7 +137,7 @@ export const stepMutants: readonly Mutant[] = [
     history,
     "isIdle && fresh.length === 0 &&",
     "isIdle &&",
-    1,
+    235,
   ),
   one(
     "a call is passed before it is due",
@@ -151,21 +151,21 @@ export const stepMutants: readonly Mutant[] = [
     history,
     "this.#followed.has(key) ? -1 :",
     "false ? -1 :",
-    1,
+    161,
   ),
   one(
     "a removed call is not passed by its follower",
     history,
     "this.#continued.add(cause);",
     "break;",
-    1,
+    34,
   ),
   one(
     "a replay does not wait for an old bundle's reads",
     replay,
     "if (!this.#mayBeReading) return undefined;",
     "return undefined;",
-    1,
+    6,
   ),
   one(
     "an added step is not inserted",
@@ -179,7 +179,7 @@ export const stepMutants: readonly Mutant[] = [
     replay,
     "return isListed(removed, name) || isListed(removed, current);",
     "return false;",
-    1,
+    23,
   ),
   one(
     "a renamed step gets a new key",

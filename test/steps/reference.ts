@@ -47,6 +47,7 @@ function listing(calls: Calls, sites: Site[]): Calls {
         {
           name,
           type: "step",
+          isRetried: act.failures !== undefined,
           fails: act.failures === Infinity,
           isStopped: act.backoffMs !== undefined,
         },

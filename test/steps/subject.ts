@@ -9,6 +9,7 @@ import { Leader, type LeaderEvents, type Work } from "./leader.ts";
 import { Outside } from "./outside.ts";
 import { earlyEvents, type Program } from "./programs.ts";
 import type { Run } from "./reference.ts";
+import { namesOf } from "./versions.ts";
 
 export type Fault = "drain" | "deploy" | "rollback" | "crash" | "timeout" | "cancel";
 
@@ -22,6 +23,8 @@ export interface Plan extends Conditions, Source {
   /** A job that is cancelled stays so. */
   readonly givesUp: boolean;
   readonly hasUndo: boolean;
+  /** A deploy comes when a task is at a call that it changes. */
+  readonly isAimed: boolean;
 }
 
 export function needsUndo({ hasStarted, result }: Work): boolean {
@@ -142,6 +145,7 @@ export class Subject implements Stage, Run {
     const work = this.leader.workOf(name);
     if (!work) return this.#undo(name);
     if (++this.attempts > attemptsMax) this.end = { failure: "it never stops running" };
+    if (this.plan.isAimed) this.#aim(work);
     const attempt = new Attempt(this, name, work, this.#deploys.live, failures);
     for (const { kind } of attempt.history.editsBehind) this.classes.add(`edit ${kind}`);
     const { applied, declaration } = attempt.code;
@@ -152,6 +156,16 @@ export class Subject implements Stage, Run {
     if (this.#pending.length === 0 || !random.chance(0.5)) return;
     const ms = Math.floor(random.pick([10, 100, 2_000, 20_000]) * random.float());
     clock.after(ms, () => this.#strike(attempt));
+  }
+
+  #aim({ records }: Work): void {
+    const { live } = this.#deploys;
+    const ahead = this.plan.edits.filter((edit) => !live.applied.includes(edit));
+    const last = records.findLast(({ call }) => call)?.name ?? "";
+    const isThere = ahead.some((edit) => namesOf(edit, false).includes(last));
+    if (!isThere || this.#refusals > 0 || !this.outside.random.chance(0.5)) return;
+    this.#deploys.deploy();
+    this.#drain();
   }
 
   /** An undo must come after everything that its task and the tasks below it do. */

@@ -10,6 +10,7 @@ export interface Site {
   readonly type: "step" | "sleep" | "wait" | "invoke";
   /** Its caller relies on its being made immediately, in order to stop it. */
   readonly isStopped?: boolean;
+  readonly isRetried?: boolean;
   /** It throws, so that a call behind it is not made. */
   readonly fails?: boolean;
   /** A sender knows its name. */
@@ -56,7 +57,10 @@ const extraWaitMs = 8_000;
 
 /** Each site has at most one edit. */
 export function drawEdits(random: Random, program: Program, sites: readonly Site[]): Edit[] {
-  const chosen = new Set(Array.from({ length: random.between(1, 5) }, () => random.pick(sites)));
+  // Only a step with several tries shows its key in two versions, and only the last call can be dropped by a return.
+  const favored = sites.filter((site) => site.isRetried === true || site === sites.at(-1));
+  const pick = () => random.pick(random.chance(0.3) ? favored : sites);
+  const chosen = new Set(Array.from({ length: random.between(1, 5) }, pick));
   return [...chosen].map((site) => ({
     kind: random.pick(kindsFor(site)),
     site: site.name,
