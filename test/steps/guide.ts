@@ -3,7 +3,15 @@
 
 import type { StepRecord } from "../../src/protocol/model/steps.ts";
 import { exempt } from "../exemptions.ts";
-import { isListed, namesOf, originalName, without, type Edit, type Version } from "./versions.ts";
+import {
+  isExtra,
+  isListed,
+  namesOf,
+  originalName,
+  without,
+  type Edit,
+  type Version,
+} from "./versions.ts";
 
 const ofCalls = new Set<string>([
   ...["started", "began", "failed", "backoff", "value", "exhausted", "error", "dropped"],
@@ -84,7 +92,8 @@ export class History {
     // A rollback brings back a call that the job has continued without.
     if (kept.some((name) => name !== recorded.at(-1) && !this.#endedInTurn(name))) return true;
     const hasContinued = recorded.includes(edit.site) && recorded.at(-1) !== this.calls.at(-1);
-    return hasContinued && kept.length < now.length;
+    const isOpen = (name: string) => !this.#records.some((one) => one.name === name && isEnd(one));
+    return hasContinued && (kept.length < now.length || kept.filter(isExtra).some(isOpen));
   }
 
   /** Whether an undeclared call is gone, and no call that is known to have followed it remains. */

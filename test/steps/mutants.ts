@@ -132,13 +132,7 @@ export const stepMutants: readonly Mutant[] = [
     "end || calls.waiting.size === 0",
     1,
   ),
-  one(
-    "a call is passed beside a new one",
-    history,
-    "isIdle && fresh.length === 0 &&",
-    "isIdle &&",
-    235,
-  ),
+  one("a call is passed beside a new one", history, "isIdle && fresh.length === 0", "isIdle", 235),
   one(
     "a call is passed before it is due",
     history,
@@ -168,12 +162,13 @@ export const stepMutants: readonly Mutant[] = [
     6,
   ),
   one(
-    "an added step is not inserted",
+    "a declared addition is ignored",
     replay,
-    'if (step) return { kind: "insert", call: step };',
-    "",
+    "return isListed(this.#host.changes?.added, this.renames.currentName(name));",
+    "return false;",
     1,
   ),
+  one("a call that was outrun keeps its place", loop, "this.#takeBack(call);", "void 0;", 1),
   one(
     "a declared removal is ignored",
     replay,

@@ -214,6 +214,8 @@ export class CallLoop {
     if (nested) return this.#settle(nested);
     if (this.#unrecorded.advance()) return;
     const action = this.replay.nextAction(status.end);
+    for (const { type, name } of this.replay.history?.takeOutrun() ?? [])
+      if (this.log.endOf(type, name)) this.recorder.noteSkip(name);
     if (action.kind !== "continue") return this.#perform(action);
     if (!this.replay.isPending && !this.#isDraining)
       for (const call of calls.inState("held")) this.#beginAgain(call);
@@ -291,6 +293,7 @@ export class CallLoop {
       this.#delay.noteCall({ isNew: !isRecorded, isAfterRead: call.cause === undefined });
     if (isRecorded) {
       Object.assign(call, { state: "open", hasRecord: true });
+      if (!call.parent && log.note("deploy", name)) this.#takeBack(call);
       this.#checkInputsOf(call);
     } else if (this.backoffs.mustWait(call)) this.#pending.add(call, "backoff");
     else await this.#begin(call);
@@ -312,6 +315,17 @@ export class CallLoop {
     if (request.type !== "child" || !this.#inputs.haveChanged(request.invocation)) return;
     const name = this.replay.renames.currentName(request.name);
     if (!isListed(this.#host.changes?.inputs, name)) this.status.refuse(changedInputs(name));
+  }
+
+  /**
+   * The job has continued without this call, because it was removed or stuck in a foreign await. Its outcome could now win
+   * a race that was decided meanwhile, so it counts as inserted, and as new until something follows from it.
+   */
+  #takeBack(call: Call): void {
+    call.isInserted = true;
+    if (this.replay.history?.isFollowed(call.key)) return;
+    call.position = this.log.count + 0.5;
+    this.recorder.noteSkip(call.name);
   }
 
   #insert(call: Call): void {

@@ -6,7 +6,8 @@
 //
 // - The replay has repeated a call that followed from it, so its own branch has continued without it.
 // - The replay has repeated a later call that was made beside no other, so all branches had ended by then.
-// - Nothing followed from it, so it has decided no race, and the replay has come to a later call or outcome.
+// - Nothing followed from it, so it has decided no race, and the replay has come to a call or an outcome that was
+//   recorded later. That is only a guess, so it is noted, and later replays order the call after that point.
 //
 // A new call may be the missing one under another name. It rules out the last two proofs, and also the first if it is
 // made in the same place.
@@ -39,10 +40,11 @@ export class History {
   /** The latest position at which a repeated call was made, and one that was made beside no other. */
   #reached = -1;
   #reachedAlone = -1;
+  readonly #outrun: RecordedCall[] = [];
 
   constructor(log: StepLog, isRemoved: (call: RecordedCall) => boolean) {
     for (const record of log.records.slice(0, log.inherited)) this.#add(log, record);
-    // A worker of 0.11.0 may have continued the job without a call.
+    // An earlier attempt has continued without such a call.
     const wasSkipped = ({ name }: RecordedCall) =>
       log.note("missed", name) ?? log.note("deploy", name);
     const required = [...this.#recorded].filter(([, one]) => !isRemoved(one) && !wasSkipped(one));
@@ -103,19 +105,29 @@ export class History {
    * calls that wait. `isIdle` says that the function will make no further call before that outcome.
    */
   pass(next: number | undefined, fresh: readonly Pick<Call, "cause">[], isIdle: boolean): void {
-    for (const [key, { latest, facts }] of this.#missing) {
+    for (const [key, call] of this.#missing) {
+      const { n, latest, facts, isInserted } = call;
       if (latest >= (next ?? Infinity)) return;
       if (facts.cause && this.#missing.has(facts.cause)) continue;
-      const isPassed = this.#continued.has(key)
-        ? fresh.every(({ cause }) => cause !== facts.cause)
-        : isIdle && fresh.length === 0 && latest < this.#proofFor(key, next);
-      if (isPassed) this.#missing.delete(key);
+      if (this.#continued.has(key)) {
+        if (fresh.every(({ cause }) => cause !== facts.cause)) this.#missing.delete(key);
+      } else if (isIdle && fresh.length === 0) {
+        const later = this.#followed.has(key) ? -1 : (next ?? this.#reached);
+        // Older code does not make an inserted call, and makes the next one in its place.
+        if (latest < this.#reachedAlone || (isInserted && latest <= later))
+          this.#missing.delete(key);
+        else if (n <= later && this.#missing.delete(key)) this.#outrun.push(call);
+      }
     }
   }
 
-  /** The call counts as removed if it was made before this position. */
-  #proofFor(key: string, next: number | undefined): number {
-    return Math.max(this.#reachedAlone, this.#followed.has(key) ? -1 : (next ?? this.#reached));
+  /** Returns the calls that were passed only because other branches have continued, each of them once. */
+  takeOutrun(): RecordedCall[] {
+    return this.#outrun.splice(0);
+  }
+
+  isFollowed(key: string): boolean {
+    return this.#followed.has(key);
   }
 
   /** A function that resumes from a checkpoint skips the calls before it. Without its note, no record follows it. */
@@ -137,8 +149,7 @@ export class History {
     const from = cause?.isInserted ? cause.earliest : position;
     const earliest = Math.min(from ?? facts.after, n - 1);
     const isInserted = log.isInserted(type, name);
-    // Older code does not make an inserted call, and passes it as soon as it repeats the next one.
-    const latest = isInserted ? earliest - 0.5 : Math.min(position ?? n, n - 1);
+    const latest = isInserted ? earliest : Math.min(position ?? n, n - 1);
     this.#recorded.set(key, { type, name, n, facts, earliest, latest, isInserted });
   }
 }

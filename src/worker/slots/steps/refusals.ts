@@ -53,8 +53,9 @@ function likeliestRename(missing: string[], made: string[]): [former: string, cu
     made.slice(0, namesShown).map((current) => ({
       former,
       current,
-      difference: 
-(distance(former, current) - Math.abs(former.length - current.length)) / Math.min(former.length, current.length),
+      difference:
+        (distance(former, current) - Math.abs(former.length - current.length)) /
+        Math.min(former.length, current.length),
     })),
   );
   const [best] = pairs.toSorted((a, b) => a.difference - b.difference);

@@ -103,7 +103,7 @@ export class Replay {
     const isInPlace = this.#placesOf(history, history.due(next));
     const action = end
       ? undefined
-      : (this.#insertion(held, isInPlace) ?? this.#delay(history, held));
+      : (this.#insertion(history, held, isInPlace) ?? this.#delay(history, held));
     if (action) return action;
     history.pass(next, held.unexplained, true);
     if (isInOrder()) return proceed;
@@ -138,11 +138,19 @@ export class Replay {
   }
 
   /**
-   * Lets the added calls lead the function to a missing one, while all other outcomes wait. A wait counts only in the
-   * place of that call. Elsewhere it may stay open beside the history, as one for a cancellation does.
+   * Lets the added calls lead the function to a missing one, while all other outcomes wait. A wait does not count if
+   * the function has made a recorded call beside it, because it may stay open, as one for a cancellation does.
    */
-  #insertion({ added }: Held, isInPlace: (call: Call) => boolean): ReplayAction | undefined {
-    const mayLead = (call: Call) => !isWait(call) || isInPlace(call);
+  #insertion(
+    history: History,
+    { added }: Held,
+    isInPlace: (call: Call) => boolean,
+  ): ReplayAction | undefined {
+    const isBeside = (call: Call) =>
+      [...this.#reached].some(
+        ([key, cause]) => cause === call.cause && history.find(key)?.isInserted === false,
+      );
+    const mayLead = (call: Call) => !isWait(call) || isInPlace(call) || !isBeside(call);
     const begun = this.#calls.inserted.filter(mayLead);
     const ended = this.#calls.next(begun);
     if (ended) return { kind: "continue", next: { ...ended, isEarly: true } };
@@ -150,7 +158,7 @@ export class Replay {
     const steps = added.filter((call) => !isWait(call));
     const step = steps.find(isInPlace) ?? steps[0];
     if (step) return { kind: "insert", call: step };
-    const call = added.find(isInPlace);
+    const call = added.find(mayLead);
     if (call) return { kind: "insert", call };
     return begun.length > 0 ? awaitInserted : undefined;
   }

@@ -47,7 +47,7 @@ export class StepLog {
   readonly #known = new Map<string, NumberedRecord>();
   /** How often each step has thrown since the task was last retried by hand. */
   readonly #tries = new Map<string, number>();
-  /** The new positions of the calls that a worker of 0.11.0 or earlier has skipped. */
+  /** The new positions of the calls that a replay has skipped. */
   readonly #moved = new Map<string, number>();
   readonly #retries = new Map<string, PendingRetry>();
   /** The names of the sleeps and the waits for events that have not ended. */
