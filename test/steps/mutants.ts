@@ -56,7 +56,7 @@ export const stepMutants: readonly Mutant[] = [
     work,
     "return attempts === undefined ?",
     "return true ?",
-    19,
+    42,
   ),
   one(
     "a replayed error has no class",
@@ -70,7 +70,7 @@ export const stepMutants: readonly Mutant[] = [
     record,
     '[endOf({ type: "wait", name }), recordOf("")]',
     '[recordOf("")]',
-    38,
+    75,
   ),
   one(
     "a retry keeps an error that failed the job",
@@ -132,7 +132,7 @@ export const stepMutants: readonly Mutant[] = [
     "end || calls.waiting.size === 0",
     1,
   ),
-  one("a call is passed beside a new one", history, "isIdle && fresh.length === 0", "isIdle", 235),
+  one("a call is passed beside a new one", history, "isIdle && fresh.length === 0", "isIdle", 38),
   one(
     "a call is passed before it is due",
     history,
@@ -152,7 +152,7 @@ export const stepMutants: readonly Mutant[] = [
     history,
     "this.#continued.add(cause);",
     "break;",
-    34,
+    151,
   ),
   one(
     "a replay does not wait for an old bundle's reads",
@@ -166,7 +166,7 @@ export const stepMutants: readonly Mutant[] = [
     replay,
     "return isListed(this.#host.changes?.added, this.renames.currentName(name));",
     "return false;",
-    1,
+    10,
   ),
   one("a call that was outrun keeps its place", loop, "this.#takeBack(call);", "void 0;", 1),
   one(
@@ -174,7 +174,7 @@ export const stepMutants: readonly Mutant[] = [
     replay,
     "return isListed(removed, name) || isListed(removed, current);",
     "return false;",
-    23,
+    7,
   ),
   one(
     "a renamed step gets a new key",
@@ -202,6 +202,6 @@ export const stepMutants: readonly Mutant[] = [
     "src/core/jobs/report.ts",
     'job.stopping ? "final" : "park"',
     '"final"',
-    1,
+    7,
   ),
 ];

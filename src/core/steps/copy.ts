@@ -28,6 +28,7 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
   const ended = lastByName(all.filter(isChildsEnd));
   // Jobs from before 0.8.0 have no `invoked` records.
   const children = new Map([...began, ...lastByName(all.filter(({ type }) => type === "invoked"))]);
+  const inherited = lastByName(all.filter(({ type, call }) => type === "invoked" && call?.code));
   const submits = openSubmits(all, outcomes);
   const starts = new Set(startsIn(all));
   const kept = rewritten(all, (record) => {
@@ -41,7 +42,7 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
       return outcome.map((one) => withCallOf(began.get(name), one, children.get(name)));
     if (type === "child" || type === "invoked") {
       const isNeeded = children.get(name) === record && outcome[0]?.type !== "value";
-      return isNeeded ? [invokedRecord(record, began.get(name))] : [];
+      return isNeeded ? [invokedRecord(record, began.get(name), inherited.get(name))] : [];
     }
     if (type === "value" || type === "exhausted" || type === "error")
       return outcome.includes(record) && !ended.has(name) ? [record] : [];
@@ -74,11 +75,12 @@ export function knownSubmitsIn(all: readonly StepRecord[]): string[] {
 
 /**
  * An unfinished invoke may be all that the retry inherits, so it must keep the rank that pins the retry (U11). It also keeps
- * its place in the history, or a renamed invoke would get a second child.
+ * the place in the history at which it was first made, or a renamed invoke would get a second child.
  */
-function invokedRecord(record: StepRecord, began = record): StepRecord {
+function invokedRecord(record: StepRecord, began = record, first = began): StepRecord {
   const invoked = { type: "invoked", name: record.name, value: record.value } as const;
-  const { code = "", after = 0, cause, isConcurrent, versionRank } = began.call ?? {};
+  const { code = "", after = 0, cause, isConcurrent } = first.call ?? {};
+  const versionRank = began.call?.versionRank;
   const inputs = record.call?.inputs ?? began.call?.inputs;
   if (!versionRank && !inputs && !code) return invoked;
   const place = { ...(cause !== undefined && { cause }), ...(isConcurrent && { isConcurrent }) };

@@ -330,8 +330,11 @@ export class CallLoop {
 
   #insert(call: Call): void {
     call.isInserted = true;
-    if (call.request.type !== "effect") this.recorder.noteInsertion(call);
-    this.#beginAgain(call);
+    call.state = "new";
+    void this.turns.during(async () => {
+      if (call.request.type !== "effect") await this.recorder.noteInsertion(call);
+      await this.#begin(call);
+    });
   }
 
   #beginAgain(call: Call): void {
