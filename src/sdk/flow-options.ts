@@ -72,13 +72,14 @@ function checkChanges(task: string, changes: unknown): void {
     isName(from) && isName(to) && from !== to && from.endsWith("*") === to.endsWith("*");
   const isValid = ([kind, value]: [string, unknown]) =>
     value === undefined ||
+    (kind === "skipped" && isRecord(value)) ||
     (kind === "renamed"
       ? isRecord(value) && Object.entries(value).every(isRename)
       : ["added", "removed", "inputs"].includes(kind) &&
         Array.isArray(value) &&
         value.every(isName));
   if (isRecord(changes) && Object.entries(changes).every(isValid)) return;
-  const message = `The changes option of ${task} may have only the lists of names added, removed and inputs, and the pairs of names renamed.`;
+  const message = `The changes option of ${task} may have only the lists of names added, removed and inputs, and the objects renamed and skipped.`;
   throw new SkeinError("invalid", message, {
     hint: 'For example: changes: { added: ["check"], renamed: { "charge:*": "pay:*" } }. In a pair, both names or neither end in *.',
   });

@@ -100,6 +100,7 @@ describe('a job that is suspended in "a b ~w c"', () => {
     ["a x b ~w c", { added: ["x"] }, "x c"],
     ["x a b ~y ~w c", { added: ["x", "~y"] }, "x c"],
     ["a x:1 x:2 b ~w c", { added: ["x:*"] }, "x:1 x:2 c"],
+    ["a x b ~y ~w c", { skipped: { x: 1, "~y": undefined } }, "c"],
     ["a x ~w c", { renamed: { b: "x" } }, "c"],
     ["a x ~w c", { added: ["x"] }, "x c"],
     ["a b ~y c", { renamed: { "~w": "~y" } }, "c"],
@@ -138,6 +139,55 @@ describe('a job that is suspended in "a b ~w c"', () => {
     expect(await job.finish(original)).toBe("done");
   });
 
+  test("gets the pattern for the steps of a loop", async () => {
+    const job = await suspendedIn(flowOf("charge:1 charge:2 ~w"));
+    await job.attempt(flowOf("pay:1 pay:2 ~w"));
+    expect(job.refusal?.hint).toContain('changes: { renamed: { "charge:*": "pay:*" } }');
+    expect(job.refusal?.hint).toContain('changes: { added: ["pay:*"] }');
+  });
+
+  test("is parked, and does not fail, if a deploy repeats a name on its way", async () => {
+    const job = await suspendedIn(original);
+    expect(await job.attempt(flowOf("x a x b ~w c"), { added: ["x"] })).toBe("parked");
+    expect(job.refusal?.message).toContain('The name "x" is used for two steps');
+    expect(await job.finish(original)).toBe("done");
+  });
+
+  test("runs an added step again whose error has parked it", async () => {
+    const job = await suspendedIn(original);
+    const checking =
+      (check: () => unknown): Flow =>
+      (ctx) =>
+        ctx.step("check", check).then(() => original(ctx));
+    const changes = { added: ["check"] };
+    expect(
+      await job.attempt(
+        checking(() => Promise.reject(new Error("503"))),
+        changes,
+      ),
+    ).toBe("parked");
+    expect(
+      await job.finish(
+        checking(() => true),
+        changes,
+      ),
+    ).toBe("done");
+  });
+
+  test.each([true, false])(
+    "skips a check that its own work would trip (after adding it: %s)",
+    async (isAdded) => {
+      const guarded: Flow = async (ctx) =>
+        (await ctx.step("is-paid", () => true)) ? "paid" : original(ctx);
+      const job = await suspendedIn(original);
+      expect(await job.attempt(guarded, isAdded ? { added: ["is-paid"] } : {})).toBe("parked");
+      expect(job.refusal?.hint).toContain('skipped: { "is-paid": VALUE }');
+      const changes = { skipped: { "is-paid": false } };
+      expect([await job.finish(guarded, changes), job.effects]).toEqual(["done", ["a", "b", "c"]]);
+      expect(await new Job().attempt(guarded, changes)).toBe("paid");
+    },
+  );
+
   test("continues after a rollback of an insertion", async () => {
     const job = await suspendedIn(original);
     expect(await job.attempt(flowOf("a b x ~w c"), { added: ["x"] })).toBe("suspended");
@@ -160,6 +210,54 @@ describe('a job that is suspended in "a b ~w c"', () => {
   test("is parked if a renamed step's former name is used again", async () => {
     const job = await suspendedIn(original);
     expect(await job.attempt(flowOf("a b x ~w"), { renamed: { b: "x" } })).toBe("parked");
+  });
+});
+
+describe("a job that began on 0.11.0 with a read before its first step", () => {
+  async function begunEarlier(calls: string): Promise<Job> {
+    const job = await suspendedIn(flowOf(calls));
+    for (const [at, { call, ...record }] of job.port.records.entries()) {
+      const facts = {
+        after: 0,
+        ...call,
+        code: "code.abc.def",
+        ...(at === 0 && { cause: undefined }),
+      };
+      job.port.records[at] = { ...record, call: facts };
+    }
+    return job;
+  }
+
+  test("does not take the items that its list has lost for removed steps", async () => {
+    const job = await begunEarlier("pay:x pay:y ~w");
+    expect(await job.finish(flowOf("load ~w"), { added: ["load"] })).toBe("parked");
+    expect(job.refusal?.hint).toContain("under a new name");
+    const corrected = flowOf("load-all pay:x pay:y ~w");
+    expect(await job.finish(corrected, { added: ["load-all"] })).toBe("done");
+    expect(job.effects).toEqual(["pay:x", "pay:y", "load", "load-all"]);
+  });
+
+  const enqueue = "enqueue:payout:0123456789ab";
+  const enqueuing =
+    (isIdempotent: boolean): Flow =>
+    async (ctx) => {
+      await ctx.effect("charge");
+      const verdict = await ctx.run.declare(enqueue, isIdempotent);
+      await ctx.sleep("~w", "1d");
+      return verdict;
+    };
+
+  test("repeats an enqueue with an id", async () => {
+    const job = await begunEarlier("charge ~w");
+    expect(await job.finish(enqueuing(true))).toEqual({ asNew: expect.any(Function) });
+  });
+
+  test("is parked at an enqueue without one, until that is skipped", async () => {
+    const job = await begunEarlier("charge ~w");
+    expect(await job.finish(enqueuing(false))).toBe("parked");
+    expect(job.refusal?.hint).toContain('skipped: { "enqueue:payout:*": VALUE }');
+    const changes = { skipped: { "enqueue:payout:*": null } };
+    expect(await job.finish(enqueuing(false), changes)).toEqual({ skipped: null });
   });
 });
 

@@ -1,7 +1,7 @@
 // Ties the producers and `ctx.skein` to one attempt of `runTask`, as a slot does, so that a repeated try enqueues no second job.
 
 import type { TaskContext } from "../sdk/index.ts";
-import { ChildNames } from "../worker/slots/calls/child-names.ts";
+import { ChildNames, submitAs } from "../worker/slots/calls/child-names.ts";
 import { Receipts } from "../worker/slots/calls/receipts.ts";
 import { TaskProducer } from "../worker/slots/calls/task-producer.ts";
 import { type EffectPorts, trackDeeply, withTracking } from "../worker/slots/calls/tracking.ts";
@@ -34,7 +34,7 @@ export class MemoryProducers {
     };
     this.#effects = {
       keyOf: stepKey,
-      declare: (name) => this.#steps?.declare(name),
+      declare: (...effect) => this.#steps?.declare(...effect),
       track: (call) => this.#bursts?.track(Promise.resolve(call)) ?? call,
     };
     this.producer = new TaskProducer({
@@ -71,7 +71,8 @@ export class MemoryProducers {
       if (typeof member !== "function") return member;
       return (...given: unknown[]) => {
         const call = (): unknown => member.apply(connection, given);
-        const result = this.#declare(name, given)?.then(call) ?? call();
+        const result =
+          this.#declare(name, given)?.then((verdict) => submitAs(verdict, call)) ?? call();
         return result instanceof Promise ? trackDeeply(result, track) : withTracking(result, track);
       };
     };

@@ -74,6 +74,8 @@ export interface Parent extends AttemptName {
   readonly work?: string | undefined;
   /** The step that submits, or `outsideSteps`. Older workers do not say. */
   readonly step?: string | undefined;
+  /** It repeats a submit that 0.11.0 or earlier has made, so a new child would be a second one (F16). */
+  readonly isClaimOnly?: boolean | undefined;
   /** The submit names no queue, or no priority. */
   readonly inherits: { readonly queue: boolean; readonly priority: boolean };
   readonly outlive: boolean;

@@ -76,6 +76,8 @@ function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent
       ? parent
       : { ...parent, body: stepBody(step), work: undefined, step: undefined };
   const match = findChild(turn.state, job, named);
+  if (!match && parent.isClaimOnly)
+    return refuse("replay_diverged", "The task has no earlier child with this input.");
   const answer = match
     ? submitAgain(turn, request, { ...match, job, parent: named })
     : addChild(turn, request, job, named);

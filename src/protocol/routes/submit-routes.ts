@@ -81,6 +81,9 @@ export const submitRoutes = {
           "Overrides the field of the spec. Unlike the body, it may differ when a key is reused.",
       }),
       step,
+      claimOnly: z.literal("1").optional().meta({
+        description: "With a pass: fails with `replay_diverged` instead of creating a new child.",
+      }),
     }),
     body: submitSchema,
     takes: ["application/json", "application/x-ndjson"],

@@ -58,6 +58,7 @@ export interface Submission extends SubmitBody {
   readonly ifClientGone?: JobSpec["ifClientGone"] | undefined;
   /** As in `Parent`. It is not part of that either, because the children of earlier releases must still match. */
   readonly step?: string | undefined;
+  readonly isClaimOnly?: boolean;
 }
 
 export async function handleSubmit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
@@ -78,6 +79,7 @@ export async function handleSubmit(context: ApiContext, call: Call<"submit">): P
     waits: ms > 0,
     ifClientGone,
     step,
+    isClaimOnly: query.claimOnly !== undefined,
   };
   return submit(context, submission, (accepted) =>
     answerOf(context, accepted, ms > 0 ? { ms, response: reply.raw } : undefined),
@@ -264,7 +266,12 @@ function parentOf(
     const spec = state.jobs.get(job)?.spec;
     if (outlive || spec?.serves) return parent;
     const step = spec?.code.kind === "command" ? outsideSteps : submission.step;
-    return { ...parent, work: workOf(state, submission), step };
+    return {
+      ...parent,
+      work: workOf(state, submission),
+      step,
+      isClaimOnly: submission.isClaimOnly,
+    };
   });
 }
 

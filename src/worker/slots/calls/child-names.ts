@@ -5,11 +5,13 @@
 
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { encodeValue } from "../../../protocol/data/encode.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { receiptsName } from "../../../protocol/model/steps.ts";
 import { effectName } from "../steps/effect-names.ts";
 import { hashInputs } from "../steps/invoke-inputs.ts";
+import type { EffectVerdict } from "../steps/step-call.ts";
 import { digestOf, Ranks } from "./call-keys.ts";
-import { declared, type EffectPorts } from "./tracking.ts";
+import { declared, noteRejection, type EffectPorts } from "./tracking.ts";
 
 export interface ChildCall {
   readonly task: unknown;
@@ -22,7 +24,7 @@ export class ChildNames {
   readonly #ranks = new Ranks();
 
   /** The submit must wait for the returned promise. It refuses an invalid task itself. */
-  declare(call: ChildCall, effects: EffectPorts): Promise<unknown> | undefined {
+  declare(call: ChildCall, effects: EffectPorts): Promise<EffectVerdict> | undefined {
     const { name }: { name?: unknown } = Object(call.task);
     if (!isStepName(name)) return undefined;
     const options = hashInputs({ input: identifying(call.options), isMany: false }, encodeValue);
@@ -30,7 +32,23 @@ export class ChildNames {
     const salt = effects.keyOf(receiptsName);
     const digest = digestOf([salt, name, hashInputs(call, encodeValue), options].join());
     const ranked = digestOf(`${digest}#${this.#ranks.next(digest)}`);
-    return declared(effects, effectName("child", name, ranked));
+    return declared(effects, effectName("child", name, ranked), true);
+  }
+}
+
+/** Resolves to what `submit` does, or to the value that a deploy has declared for a skipped child. */
+export async function submitAs<Result>(
+  verdict: EffectVerdict,
+  submit: (isClaimOnly: boolean) => Result,
+): Promise<Awaited<Result>> {
+  if (!verdict) return await submit(false);
+  // The declaration stands for the result.
+  if ("skipped" in verdict) return verdict.skipped as Awaited<Result>;
+  try {
+    return await submit(true);
+  } catch (error) {
+    if (!(error instanceof SkeinError && error.code === "replay_diverged")) throw error;
+    return submitAs(await noteRejection(verdict.asNew()), submit);
   }
 }
 

@@ -138,8 +138,10 @@ export class TaskProducer {
     const keys = ofScope.take(jobs, digests);
     const name = scope.step === outsideSteps ? nameOfCall(jobs, keys) : undefined;
     const members = jobs.map((job, index): Member => ({ index, job, key: keys[index] ?? "" }));
-    const declaring = name !== undefined && this.#declare(name);
-    if (declaring) await declaring;
+    const isIdempotent = jobs.every(({ id, reuseId }) => id !== undefined && !reuseId);
+    const declaring = name === undefined ? undefined : this.#declare(name, isIdempotent);
+    const verdict = declaring && (await declaring);
+    if (verdict && "skipped" in verdict) return members.map(skippedAnswer);
     try {
       return await this.#attempt.delayEnd(this.#answer(scope.step, members, send, signal));
     } catch (error) {
@@ -150,9 +152,9 @@ export class TaskProducer {
     }
   }
 
-  #declare(name: string): Promise<unknown> | undefined {
+  #declare(name: string, isIdempotent: boolean) {
     if (this.#thrown.has(name) || ++this.#declared > limits.recordedEnqueuesMax) return undefined;
-    return declared(this.#attempt, name);
+    return declared(this.#attempt, name, isIdempotent);
   }
 
   async #answer(step: string, members: Member[], send: Send, signal: AbortSignal | undefined) {
@@ -263,6 +265,11 @@ export class TaskProducer {
 function nameOfCall([first]: readonly JobToEnqueue[], keys: readonly string[]): string | undefined {
   const name = first && effectName("enqueue", first.task, digestOf(keys.join()));
   return isStepName(name) ? name : undefined;
+}
+
+/** Nothing is known about the job that an earlier release or other code has created for it. */
+function skippedAnswer({ job, key }: Member): Enqueued {
+  return { id: job.id ?? key, jobId: "", created: false, state: "waiting" };
 }
 
 function withKey({ job, key: first, replaced }: Member): JobToEnqueue {

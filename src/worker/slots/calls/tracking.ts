@@ -2,6 +2,7 @@
 
 import { isProxy } from "node:util/types";
 import { handledIf } from "../../../lib/handled.ts";
+import type { EffectVerdict } from "../steps/step-call.ts";
 import { isOfEndedAttempt } from "./attempt-over.ts";
 
 /** Settles as the call does. Call it before the function yields to the event loop. */
@@ -13,14 +14,17 @@ export interface EffectPorts {
   /** As `ctx.stepKey`. */
   readonly keyOf: (step: string) => string;
   /** Puts an effect into the history of a workflow. It must not begin until the returned promise resolves. */
-  readonly declare: (name: string) => Promise<unknown> | undefined;
+  readonly declare: (name: string, isIdempotent: boolean) => Promise<EffectVerdict> | undefined;
 }
 
 /** The errors with which the steps have rejected effects. The attempt fails with such an error anyway. */
 const rejections = new WeakSet<object>();
 
-export function declared({ declare }: EffectPorts, name: string): Promise<unknown> | undefined {
-  const declaring = declare(name);
+export function declared({ declare }: EffectPorts, name: string, isIdempotent: boolean) {
+  return noteRejection(declare(name, isIdempotent));
+}
+
+export function noteRejection(declaring: Promise<EffectVerdict> | undefined) {
   declaring?.catch((error: unknown) => rejections.add(Object(error)));
   return declaring;
 }

@@ -283,7 +283,8 @@ export class SlotTaskContext {
       if (saved && maySkipCalls) SlotTaskContext.stepsOf(this).resumeFrom(saved.step);
       return saved;
     };
-    return () => handledIfOver(this.#bursts.track(producerOf(this.#runner, this.#attempt).resuming(read())));
+    return () =>
+      handledIfOver(this.#bursts.track(producerOf(this.#runner, this.#attempt).resuming(read())));
   }
 
   get kept(): (name: string) => Promise<unknown> {

@@ -69,7 +69,7 @@ export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProdu
     step: () => originOfCode(attempt.bursts),
     keyOf,
     track,
-    declare: (name) => (isOver() ? undefined : declare(name)),
+    declare: (...effect) => (isOver() ? undefined : declare(...effect)),
     delayEnd: (change) => (isOver() ? change : skein.track(change)),
   }));
 }

@@ -6,6 +6,9 @@
 // - No call hangs once the function has ended. If a step is still running, the open waits are rejected, because that
 //   step may be awaiting one.
 
+import { isInstance } from "../../../lib/untrusted.ts";
+import { capture } from "../../../protocol/data/capture.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { inputRecordIn } from "../../../protocol/model/steps.ts";
 import { AttemptStatus } from "./attempt-status.ts";
 import { CallOutcomes } from "./call-outcomes.ts";
@@ -14,11 +17,11 @@ import { isListed } from "./changes.ts";
 import { IdleAttempt } from "./idle-attempt.ts";
 import { InvokeInputs } from "./invoke-inputs.ts";
 import { PendingTries } from "./pending-tries.ts";
-import { changedInputs } from "./refusals.ts";
+import { changedInputs, invalidInReplay } from "./refusals.ts";
 import { Replay, type ReplayAction } from "./replay.ts";
 import { RunDeadline } from "./run-deadline.ts";
 import { StepBackoffs } from "./step-backoffs.ts";
-import { keyOf, type Call, type CallRequest } from "./step-call.ts";
+import { keyOf, type Call, type CallRequest, type EffectVerdict } from "./step-call.ts";
 import { StepErrors } from "./step-errors.ts";
 import { handedOver, type Halt } from "./step-halts.ts";
 import { StepLog } from "./step-log.ts";
@@ -73,7 +76,7 @@ export class CallLoop {
     }));
     const turns = (this.turns = new Turns(host.timers, {
       turn: () => this.#turn(),
-      onError: (error) => status.failInternally(error),
+      onError: (error) => this.onError(error),
     }));
     const replay = (this.replay = new Replay(host, log, calls));
     const errors = (this.errors = new StepErrors(host.errors, (error) => {
@@ -142,6 +145,14 @@ export class CallLoop {
   addUnrecorded(act: () => unknown): Promise<unknown> {
     this.turns.cancelTimeout();
     return this.#unrecorded.add(act);
+  }
+
+  /** Handles an error of Skein's own. An invalid call on the way through the history comes from a deploy, so it fails no job. */
+  onError(error: unknown): void {
+    const isReplaying = this.replay.history ? this.replay.isPending : this.#host.hasHistory;
+    const isInvalid = isInstance(error, SkeinError) && error.code === "invalid";
+    if (isReplaying && isInvalid) this.status.refuse(invalidInReplay(error));
+    else this.status.failInternally(error);
   }
 
   /** Rejects a call that was made after the attempt's failure. */
@@ -285,7 +296,7 @@ export class CallLoop {
     const { request, name } = call;
     const isRecorded = log.has(request.type, name);
     if (request.type === "effect")
-      return isRecorded || this.#skipsRecord(call) ? this.#resolveEffect(call) : this.#begin(call);
+      return isRecorded ? this.#resolveEffect(call) : this.#admitEffect(call, request.isIdempotent);
     if (!call.parent && log.isInserted(request.type, name)) call.isInserted = true;
     if (!call.parent)
       this.#delay.noteCall({ isNew: !isRecorded, isAfterRead: call.cause === undefined });
@@ -296,16 +307,40 @@ export class CallLoop {
     else await this.#begin(call);
   }
 
-  /** A task is no workflow until it makes a call, and earlier releases have recorded no effects. */
-  #skipsRecord({ name, cause }: Call): boolean {
+  async #admitEffect(call: Call, isIdempotent: boolean): Promise<void> {
     const { history } = this.replay;
-    if (this.#hasCalls || !history?.isEmpty) return history?.predatesEffects === true;
-    this.recorder.noteEffect(name, { cause });
-    return true;
+    if (!this.#hasCalls && history?.isEmpty) {
+      // A task is no workflow until it makes a call.
+      this.recorder.noteEffect(call.name, call);
+      this.#resolveEffect(call);
+    } else if (isIdempotent && history?.predatesEffects)
+      this.#resolveEffect(call, { asNew: () => this.#admitAsNew(call) });
+    else await this.#begin(call);
   }
 
-  #resolveEffect(call: Call): void {
-    if (this.calls.waiting.delete(call)) call.resolve(undefined);
+  #admitAsNew(effect: Call): Promise<EffectVerdict> {
+    return new Promise((resolve, reject) => {
+      // An effect is resolved with its verdict.
+      const call = { ...effect, resolve: resolve as Call["resolve"], reject };
+      if (this.status.failure) return this.#reject(call);
+      this.calls.waiting.add(call);
+      this.#beginAgain(call);
+    });
+  }
+
+  #resolveEffect(call: Call, verdict?: EffectVerdict): void {
+    if (this.calls.waiting.delete(call)) call.resolve(verdict);
+  }
+
+  /** Gives a call the value that a deploy has declared for it. It needs no record, as every replay finds it in this place. */
+  #skip(call: Call): boolean {
+    const skipped = this.replay.skipOf(call);
+    if (!skipped || !this.calls.waiting.delete(call)) return false;
+    const value = capture(skipped.value);
+    this.#host.bursts.open({ cause: call.cause });
+    call.resolve(call.request.type === "effect" ? { skipped: value } : value);
+    this.turns.soon();
+    return true;
   }
 
   #checkInputsOf({ request }: Call): void {
@@ -315,6 +350,7 @@ export class CallLoop {
   }
 
   #insert(call: Call): void {
+    if (this.#skip(call)) return;
     call.isInserted = true;
     if (call.request.type !== "effect") this.recorder.noteInsertion(call);
     this.#beginAgain(call);
@@ -352,7 +388,7 @@ export class CallLoop {
       else calls.settled++;
       if (!isUnsettled) calls.waiting.delete(call);
     } catch (error) {
-      status.failInternally(error);
+      this.onError(error);
     }
     if (!status.failure || status.isHalted) return;
     calls.waiting.delete(call);
@@ -374,6 +410,8 @@ export class CallLoop {
     const { call, n } = ended;
     const { calls, status } = this;
     if (calls.isOvertaken(ended)) return;
+    // A deploy may first have declared the call as added, and then as skipped.
+    if (ended.isEarly && this.#skip(call)) return;
     this.#isSettling = true;
     void this.turns.during(async () => {
       const outcome = await this.#outcomes.outcomeOf(call, n);

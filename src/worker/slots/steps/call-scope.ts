@@ -2,14 +2,14 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { awaitable } from "../common/returned-value.ts";
-import type { Call } from "./step-call.ts";
-import type { FunctionEnd } from "./step-port.ts";
+
+export type FunctionEnd = { readonly value: unknown } | { readonly error: unknown };
 
 export interface CallScope {
   /** Identifies the attempt, because a limiter or a timer can carry a context into another one. */
   readonly owner: object;
-  /** Absent in `ctx.unrecorded`. */
-  readonly step?: Call;
+  /** The step's call. It is absent in `ctx.unrecorded`. */
+  readonly step?: object;
 }
 
 /** One try of a step. */

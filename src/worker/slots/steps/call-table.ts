@@ -38,7 +38,8 @@ export class CallTable {
 
   /** The step whose code is being executed. */
   get currentStep(): Call | undefined {
-    const step = this.running.size > 0 ? currentScope()?.step : undefined;
+    // Only a call can be among the running ones.
+    const step = (this.running.size > 0 ? currentScope()?.step : undefined) as Call | undefined;
     return step && this.running.has(step) ? step : undefined;
   }
 

@@ -9,6 +9,17 @@ export function isListed(patterns: readonly string[] | undefined, name: string):
   return patterns?.some((pattern) => suffixOf(pattern, name) !== undefined) === true;
 }
 
+/** The value that a job gets for a new call which it is already past. */
+export function skippedValue(
+  changes: TaskChanges | undefined,
+  name: string,
+): { readonly value: unknown } | undefined {
+  const found = Object.entries(changes?.skipped ?? {}).find(([pattern]) =>
+    isListed([pattern], name),
+  );
+  return found && { value: found[1] };
+}
+
 /** What a trailing `*` stands for. Returns undefined if the name does not match. */
 function suffixOf(pattern: string, name: string): string | undefined {
   if (!pattern.endsWith("*")) return pattern === name ? "" : undefined;

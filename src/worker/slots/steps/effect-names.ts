@@ -8,6 +8,10 @@ export function effectName(kind: "enqueue" | "child", task: string, digest: stri
   return `${kind}:${task}:${digest.slice(0, digestChars)}`;
 }
 
+export function isEnqueue(name: string): boolean {
+  return name.startsWith("enqueue:") && effectPattern.test(name);
+}
+
 /** The digest differs in every job, so `changes` needs this pattern instead. Returns undefined for any other call. */
 export function patternOfEffect(name: string): string | undefined {
   const [, prefix] = effectPattern.exec(name) ?? [];

@@ -1,4 +1,4 @@
-// The calls that earlier attempts have recorded, and that a replay has not accounted for yet (Q31).
+// The calls that earlier attempts have recorded, and that a replay has not accounted for yet (Q35).
 //
 // A replay accounts for a call by making it, or by passing it. A missing call may have been removed. But it may also have
 // been renamed, or its branch may be stuck in a foreign await, and then whatever began would be wrong. So a call is passed
@@ -39,6 +39,7 @@ export class History {
   /** The latest position at which a repeated call was made, and one that was made beside no other. */
   #reached = -1;
   #reachedAlone = -1;
+  #hadForeignAwaits = false;
 
   constructor(log: StepLog, isRemoved: (call: RecordedCall) => boolean) {
     for (const record of log.records.slice(0, log.inherited)) this.#add(log, record);
@@ -65,7 +66,14 @@ export class History {
 
   /** Whether the replay is in a part of the history that has no records of submits and enqueues. */
   get predatesEffects(): boolean {
-    return this.missing.some(({ facts }) => isOfEarlierRelease(facts.code));
+    // Those calls come first.
+    const [first] = this.#missing.values();
+    return first !== undefined && isOfEarlierRelease(first.facts.code);
+  }
+
+  /** Whether a missing call is from a run on an earlier release that has awaited something between its calls. */
+  get hasForeignAwaits(): boolean {
+    return this.#hadForeignAwaits && this.predatesEffects;
   }
 
   find(key: string): RecordedCall | undefined {
@@ -131,6 +139,7 @@ export class History {
     if (!type || !facts || facts.parent !== undefined) return;
     const key = keyOf(type, name);
     if (this.#recorded.has(key)) return;
+    this.#hadForeignAwaits ||= facts.cause === undefined && isOfEarlierRelease(facts.code);
     const cause = facts.cause ? this.#recorded.get(facts.cause) : undefined;
     const position = facts.cause === "" ? 0 : cause && log.positionOf(cause.type, cause.name);
     // The outcome of an inserted call may have been delivered as soon as the call was made.

@@ -3,7 +3,7 @@
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { distance, listed } from "../../../protocol/text.ts";
 import { toTaskError } from "../common/task-errors.ts";
-import { patternOfEffect } from "./effect-names.ts";
+import { isEnqueue, patternOfEffect } from "./effect-names.ts";
 import type { FunctionEnd } from "./step-port.ts";
 
 const namesShown = 5;
@@ -20,9 +20,11 @@ export interface ForeignAwait {
 export function foreignAwait({ call, after, hasHistory }: ForeignAwait): SkeinError {
   const where = after ? `between ${quoted(after)} and` : "before";
   const message = `The workflow awaited I/O or a timer outside a step, ${where} ${quoted(call)}. A replay could take another path from there.`;
-  const declare = hasHistory ? `, and declare it with changes: { added: ["load"] }` : "";
+  const declare = hasHistory
+    ? ` Declare that step with changes: { added: ["load"] }, or with changes: { skipped: { load: VALUE } } if a job that is under way must not read it again, as for a check whether the order is already paid.`
+    : "";
   const hint =
-    `Move that await into a step, as in await ctx.step("load", () => db.order(id))${declare}. ` +
+    `Move that await into a step, as in await ctx.step("load", () => db.order(id)). It has already run, and will run again.${declare} ` +
     "For a secret, a connection or an import, use await ctx.unrecorded(() => …). " +
     "For a timer, use ctx.sleep. A limiter that several jobs share belongs inside the step.";
   return refusal("unrecorded_await", message, hint);
@@ -39,12 +41,65 @@ export function otherCalls(missing: string[], made: string[]): SkeinError {
   const [ofFormer, ofCurrent] = [former, current].map(patternOfEffect);
   if (ofFormer !== undefined && ofFormer === ofCurrent) return changedEffect(former, ofFormer);
   const message = `The job has recorded ${quoted(former)}, but its replay calls ${names(made)} instead.`;
-  const renaming = `For a rename, use changes: { renamed: { ${quoted(former)}: ${quoted(current)} } }. `;
-  const hint =
-    `If a deploy has inserted ${made.length > 1 ? "them" : "it"}, declare that in the task's definition with changes: { added: ${list(made)} }. ` +
-    ((ofFormer ?? ofCurrent) ? "" : renaming) +
-    `If ${names(missing)} ${missing.length > 1 ? "are" : "is"} gone for good, use changes: { removed: ${list(missing)} }. ${sameCode}`;
+  const [from, to] = renameOf(former, current);
+  const those = made.length > 1 ? "them" : "it";
+  const choices = [
+    !(ofFormer ?? ofCurrent) &&
+      `If ${quoted(former)} was renamed: changes: { renamed: { ${quoted(from)}: ${quoted(to)} } }.`,
+    ofFormer &&
+      !ofCurrent &&
+      `If it has moved into that step, and so must not happen again: changes: { skipped: { ${quoted(current)}: null }, removed: [${quoted(ofFormer)}] }.`,
+    `If a deploy has added ${those} here, and this job should run ${those} now: changes: { added: ${list(made, { isOfLoops: true })} }.`,
+    `To let this job skip ${those} instead: changes: { skipped: { ${quoted(ofCurrent ?? loopOf(current))}: VALUE } }.`,
+    `If ${names(missing)} ${missing.length > 1 ? "were" : "was"} removed: changes: { removed: ${list(missing)} }.`,
+  ];
+  const hint = `Declare the change in the task's definition. ${choices.filter(Boolean).join(" ")} ${sameCode}`;
   return refusal("replay_diverged", message, hint);
+}
+
+/** The items of a loop are renamed together. */
+function renameOf(former: string, current: string): [from: string, to: string] {
+  const [from, to] = [loopOf(former), loopOf(current)];
+  const itemOf = (name: string, pattern: string) => name.slice(pattern.length - 1);
+  const isOfLoop =
+    from !== former && to !== current && itemOf(former, from) === itemOf(current, to);
+  return isOfLoop ? [from, to] : [former, current];
+}
+
+/** The pattern for all items, if the name ends in an id after a colon, or in a number after a hyphen. */
+function loopOf(name: string): string {
+  return name.replace(/(?<=.:).+$|(?<=.-)\d+$/, "*");
+}
+
+/** A step that a deploy has inserted reads today's data, which the job's own steps may have changed. */
+export function afterInsertion({ code, message, hint }: SkeinError, step: string): SkeinError {
+  const first =
+    `The added step ${quoted(step)} may have read what this job has changed since, such as whether an order is paid, or a list of unpaid ones. ` +
+    `Its value is recorded. If that is the cause, declare changes: { skipped: { ${quoted(step)}: VALUE } }, or let the step return what the job first saw, and declare it as added under a new name.`;
+  return refusal(code, message, `${first} Otherwise: ${hint}`);
+}
+
+/** The job has begun on a release that kept no record of its submits and enqueues. */
+export function earlierEffect(name: string): SkeinError {
+  const pattern = quoted(patternOfEffect(name) ?? name);
+  const what = isEnqueue(name)
+    ? "an enqueue without an id"
+    : "a submit that matches none of its children";
+  const message = `The job began on Skein 0.11.0 or earlier, and its replay makes ${what} before calls that it has recorded. It has probably created that job already.`;
+  const hint =
+    `To continue without a second job, declare changes: { skipped: { ${pattern}: VALUE } } in the task's definition. ${valueOfEffect} ` +
+    `If a deploy has added the call, and this job should make it now, use changes: { added: [${pattern}] }.`;
+  return refusal("replay_diverged", message, hint);
+}
+
+const valueOfEffect = "VALUE is what ctx.skein.run would return, or else null.";
+
+export function invalidInReplay({ message, hint }: SkeinError): SkeinError {
+  return refusal(
+    "replay_diverged",
+    `The replay cannot get through the job's history. ${message}`,
+    hint,
+  );
 }
 
 /** Several branches may each have a missing call and a new one. A name that extends another counts as the most similar. */
@@ -53,8 +108,9 @@ function likeliestRename(missing: string[], made: string[]): [former: string, cu
     made.slice(0, namesShown).map((current) => ({
       former,
       current,
-      difference: 
-(distance(former, current) - Math.abs(former.length - current.length)) / Math.min(former.length, current.length),
+      difference:
+        (distance(former, current) - Math.abs(former.length - current.length)) /
+        Math.min(former.length, current.length),
     })),
   );
   const [best] = pairs.toSorted((a, b) => a.difference - b.difference);
@@ -65,8 +121,8 @@ function likeliestRename(missing: string[], made: string[]): [former: string, cu
 function changedEffect(recorded: string, pattern: string): SkeinError {
   const message = `The job has recorded ${quoted(recorded)}, but its replay makes that call with another input or other options, which would create a second job.`;
   const hint =
-    "Compute them in a step. If a deploy has changed them, keep the former ones for the jobs that began before it, as ctx.enqueuedAt shows. " +
-    `To let this job continue and create the second one, declare changes: { added: [${quoted(pattern)}], removed: [${quoted(pattern)}] }.`;
+    `Compute them in a step. To let this job continue without that call, declare changes: { skipped: { ${quoted(pattern)}: VALUE }, removed: [${quoted(pattern)}] }. ${valueOfEffect} ` +
+    `To create the second job, use added: [${quoted(pattern)}] in place of skipped.`;
   return refusal("replay_diverged", message, hint);
 }
 
@@ -112,9 +168,8 @@ function names(all: readonly string[]): string {
 }
 
 /** The names of a loop become one pattern. */
-function list(all: readonly string[]): string {
-  const ofLoop = (name: string) =>
-    all.length > namesShown ? name.replace(/([:/ -]).+$/, "$1*") : name;
+function list(all: readonly string[], { isOfLoops = all.length > namesShown } = {}): string {
+  const ofLoop = (name: string) => (isOfLoops ? loopOf(name) : name);
   const patterns = all.map((name) => patternOfEffect(name) ?? ofLoop(name));
   return `[${[...new Set(patterns)].slice(0, namesShown).map(quoted).join(", ")}]`;
 }

@@ -1,4 +1,4 @@
-// Decides what a replay does until it has accounted for its history (Q31). Meanwhile no call begins, except for one
+// Decides what a replay does until it has accounted for its history (Q35). Meanwhile no call begins, except for one
 // that a deploy declares as added. If nothing brings the replay further, its job is parked.
 
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
@@ -6,7 +6,8 @@ import type { SkeinError } from "../../../protocol/errors.ts";
 import { checkpointName } from "../../../protocol/model/steps.ts";
 import { isFinalError } from "../common/task-errors.ts";
 import type { CallTable, EndedCall } from "./call-table.ts";
-import { isListed, Renames } from "./changes.ts";
+import { isListed, Renames, skippedValue } from "./changes.ts";
+import { isEnqueue, patternOfEffect } from "./effect-names.ts";
 import { History, type RecordedCall } from "./history.ts";
 import * as refusals from "./refusals.ts";
 import type { Call } from "./step-call.ts";
@@ -98,14 +99,16 @@ export class Replay {
     const next = proceed.next?.n;
     const isInOrder = () =>
       history.isAccountedFor || (next !== undefined && !history.lacksCallBefore(next));
-    history.pass(next, held.unexplained, false);
+    // The reads of such a job have just moved into steps, and may now give other answers, such as a shorter list.
+    const mayPass = this.#host.allowsForeignAwaits === true || !history.hasForeignAwaits;
+    if (mayPass) history.pass(next, held.unexplained, false);
     if (isInOrder()) return proceed;
     const isInPlace = this.#placesOf(history, history.due(next));
     const action = end
       ? undefined
       : (this.#insertion(held, isInPlace) ?? this.#delay(history, held));
     if (action) return action;
-    history.pass(next, held.unexplained, true);
+    if (mayPass) history.pass(next, held.unexplained, true);
     if (isInOrder()) return proceed;
     // A later outcome may bring a proof. But it may also win a race that it had lost, so it must lead to no new call.
     if (held.unexplained.length > 0) return this.#giveUp(history, held.unexplained, isInPlace, end);
@@ -174,11 +177,17 @@ export class Replay {
     // The next call of another branch has nothing to do with the change.
     const culprits = calls.some(isInPlace) ? calls.filter(isInPlace) : calls;
     const made = culprits.map(({ name }) => this.renames.currentName(name));
+    const effect = history.predatesEffects ? made.find(patternOfEffect) : undefined;
+    if (effect && !end) return { kind: "refuse", error: refusals.earlierEffect(effect) };
     const error =
       made.length > 0 && !end
         ? refusals.otherCalls(namesOf(history.due(this.#calls.next()?.n)), made)
         : refusals.omittedCalls(namesOf(history.missing), end);
-    return { kind: "refuse", error };
+    const isInserted = (key: string) => this.#log.isInserted("step", key);
+    const read = [...this.#reached.keys()].findLast(
+      (key) => isInserted(key) && this.#log.find("value", key)?.value,
+    );
+    return { kind: "refuse", error: read ? refusals.afterInsertion(error, read) : error };
   }
 
   /** Whether the error may come from a read, and the task has an attempt left to repeat that. */
@@ -189,8 +198,16 @@ export class Replay {
     return hasRead && !isLast() && !isFinalError(error, finalErrors);
   }
 
-  #isAdded({ name }: Call): boolean {
-    return isListed(this.#host.changes?.added, this.renames.currentName(name));
+  /** The value of a new call that the job skips. Stored code never changes, so it has made its earlier enqueues. */
+  skipOf({ name }: Call): { readonly value: unknown } | undefined {
+    const { changes, hasStoredCode } = this.#host;
+    if (hasStoredCode && isEnqueue(name) && this.history?.predatesEffects) return { value: null };
+    return skippedValue(changes, this.renames.currentName(name));
+  }
+
+  #isAdded(call: Call): boolean {
+    const isDeclared = isListed(this.#host.changes?.added, this.renames.currentName(call.name));
+    return isDeclared || this.skipOf(call) !== undefined;
   }
 
   #isRemoved({ name, type }: RecordedCall): boolean {

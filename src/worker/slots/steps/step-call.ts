@@ -10,9 +10,17 @@ export type CallRequest = { readonly name: string } & (
   | { readonly type: "step"; readonly act: unknown; readonly options?: unknown }
   | { readonly type: "sleep" | "wait"; readonly when: unknown }
   /** An effect is a submit or an enqueue outside steps. Only its name is recorded. */
-  | { readonly type: "stop" | "effect" }
+  | { readonly type: "effect"; readonly isIdempotent: boolean }
+  | { readonly type: "stop" }
   | { readonly type: "child"; readonly invocation: Invocation }
 );
+
+/** What becomes of an effect. Undefined means that it is sent. */
+export type EffectVerdict =
+  | undefined
+  | { readonly skipped: unknown }
+  /** 0.11.0 or earlier has probably sent it without a record, so it may only find its job. If it finds none, it is new. */
+  | { readonly asNew: () => Promise<EffectVerdict> };
 
 export type CallState =
   /** It is being compared with the records, or is beginning. */

@@ -228,6 +228,7 @@ export class StepLog {
     this.bytes += inlineBytesOf(known);
     if (type === "failed" || type === "exhausted") this.#tries.set(name, this.triesOf(name) + 1);
     if (type === "reset") this.#reset();
+    if (type === "skipped" && value === "renewed") this.#renew(name);
     if (type === "withdrawn") this.#known.delete(`started\n${name}`);
     this.#trackWait(known);
     this.#trackRetry(known);
@@ -251,6 +252,11 @@ export class StepLog {
       this.#retries.set(name, { ...known, isInBackoff: false });
     else if (known && (type === "started" || this.finished(name))) this.#retries.delete(name);
     else if (type === "began" && !known?.isInBackoff) this.#retries.delete(name);
+  }
+
+  #renew(step: string): void {
+    this.#known.delete(`exhausted\n${step}`);
+    this.#tries.delete(step);
   }
 
   /** An error stays if the function has continued past it, because later steps may depend on it, or if its step has `once` or was stopped. */
