@@ -139,7 +139,10 @@ test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
   ["checkpoints", (ctx) => ctx.lastCheckpoint().then(() => ctx.checkpoint(1, null))],
   ["ctx.kept", (ctx) => ctx.kept("model")],
   ["ctx.gang", (ctx) => ctx.gang.barrier()],
-  ["a chain of promises", async () => await Promise.all([Promise.resolve(1).then(String)])],
+  [
+    "a chain of promises",
+    async () => await Promise.all([1, 2].map((n) => Promise.resolve(n).then(String))),
+  ],
   [
     "its own limiter",
     (ctx) => pLimit(2).map([1, 2, 3, 4], (n) => ctx.step(`item ${n}`, () => pause(5 - n))),

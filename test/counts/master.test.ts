@@ -37,13 +37,16 @@ async function takeCalls(): Promise<Called[]> {
   return (await once(master, "message"))[0];
 }
 
-async function sample(unit: (name: string) => Promise<unknown>): Promise<Called[][]> {
+async function sample(
+  unit: (name: string) => Promise<unknown>,
+  take = takeCalls,
+): Promise<Called[][]> {
   for (let n = 0; n < warmUps; n++) await unit(`warm-${n}`);
-  await takeCalls();
+  await take();
   const all = [];
   for (let n = 0; n < samples; n++) {
     await unit(`unit-${n}`);
-    all.push(await takeCalls());
+    all.push(await take());
   }
   return all;
 }
@@ -65,7 +68,11 @@ test("a step runs no more of the master's code than is recorded", async () => {
   let calls: Called[][] = [];
   const flow = defineTask({
     name: "flow",
-    run: async (_, ctx) => void (calls = await sample((name) => ctx.step(name, () => 7))),
+    run: async (_, ctx) =>
+      void (calls = await sample(
+        (name) => ctx.step(name, () => 7),
+        () => ctx.unrecorded(takeCalls),
+      )),
   });
   await worker.handle(flow).start();
   await worker.jobs.enqueue("flow", null, { id: "flow" });

@@ -9,7 +9,7 @@ export interface CallScope {
   /** Identifies the attempt, because a limiter or a timer can carry a context into another one. */
   readonly owner: object;
   /** The step's call. It is absent in `ctx.unrecorded`. */
-  readonly step?: object;
+  readonly step?: { readonly name: string };
 }
 
 /** One try of a step. */
