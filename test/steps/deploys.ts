@@ -1,5 +1,6 @@
 // The developer who deploys a program: which version is live, and what follows when a job is parked.
 
+import { present } from "../../src/core/invariants.ts";
 import { Random } from "../simulator/random.ts";
 import { wrappedPrefix, type Habits, type Way } from "./reads.ts";
 import { merged, noDeclaration, originalName, type Declaration, type Version } from "./versions.ts";
@@ -63,7 +64,7 @@ export class Deploys {
   }
 
   #build(): Code {
-    const { applied = [], declaration = noDeclaration } = this.#source.versions[this.#at] ?? {};
+    const { applied, declaration } = present(this.#source.versions[this.#at]);
     const { seed, style, rawShare } = this.#source;
     const wrapped = this.#wrapped;
     const ofReads = { ...noDeclaration, added: wrapped === "wrapped" ? [`${wrappedPrefix}*`] : [] };
