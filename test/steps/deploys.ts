@@ -64,7 +64,7 @@ export class Deploys {
   }
 
   #build(): Code {
-    const { applied, declaration } = present(this.#source.versions[this.#at]);
+    const { applied, declaration } = present(this.#source.versions[this.#at], "the version");
     const { seed, style, rawShare } = this.#source;
     const wrapped = this.#wrapped;
     const ofReads = { ...noDeclaration, added: wrapped === "wrapped" ? [`${wrappedPrefix}*`] : [] };

@@ -49,6 +49,11 @@ export class History {
     return this.#edits.filter((edit) => this.#recordedAt(edit).length > 0);
   }
 
+  /** Whether this call has come late in an earlier attempt, so that this one must not suspend before it. */
+  wasWokenBy(name: string): boolean {
+    return name !== "" && this.#records.some((one) => one.type === "woken" && one.name === name);
+  }
+
   /** Whether a record or a declaration mentions this name. */
   knowsOf(name: string): boolean {
     return this.calls.includes(name) || name in this.#version.declaration.renamed;
@@ -98,7 +103,7 @@ export class History {
 
   /** Whether an undeclared call is gone, and no call that is known to have followed it remains. */
   #removes(edit: Edit, passing: Passing): boolean {
-    const line = { sequence: this.calls, branch: this.#recordedAt(edit), none: [] }[passing];
+    const line: readonly string[] = { sequence: this.calls, branch: this.#recordedAt(edit), none: [] }[passing];
     const gone = this.#edits.flatMap((one) => without(this.#recordedAt(one), this.#namesAt(one)));
     const { added } = this.#version.declaration;
     const isNew = (name: string) => !this.calls.includes(name) && !isListed(added, name);
