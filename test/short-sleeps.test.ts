@@ -8,6 +8,7 @@ import { passOf } from "../src/master/api/tokens/holders.fixture.ts";
 import { endReasons } from "../src/protocol/model.ts";
 import { routes } from "../src/protocol/routes.ts";
 import type { StepRequest } from "../src/worker/slots/steps/step-port.ts";
+import { Bursts } from "../src/worker/slots/steps/bursts.ts";
 import { StepRun } from "../src/worker/slots/steps/step-run.ts";
 
 const sleepMs = 3_000;
@@ -33,7 +34,12 @@ function attemptOn(leader: () => Promise<ApiWorld>) {
   const tries = { finalErrors: [], attemptsMax: 3, isLast: () => false, onProgress() {} };
   const rest = { lingerMs: () => 0, quietMs: 60_000, warn() {}, onLate() {}, onFail() {} };
   const onHalt = ({ code }: { code: number }) => void seen.halts.push(code);
-  return { seen, run: new StepRun({ port, ...codec, ...tries, ...rest, onHalt }) };
+  const bursts = new Bursts();
+  bursts.open();
+  return {
+    seen,
+    run: new StepRun({ port, bursts, hasHistory: false, ...codec, ...tries, ...rest, onHalt }),
+  };
 }
 
 /** Returns when the attempt has done a third of its sleep under the first leader, and polls the second. */

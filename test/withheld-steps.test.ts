@@ -8,6 +8,7 @@ import { lossTrouble } from "../src/core/troubles/trouble.ts";
 import { type StepRecord } from "../src/protocol/model/steps.ts";
 import type { StepArgument } from "../src/sdk/step-context.ts";
 import { never, type StepPort } from "../src/worker/slots/steps/step-port.ts";
+import { Bursts } from "../src/worker/slots/steps/bursts.ts";
 import { StepRun } from "../src/worker/slots/steps/step-run.ts";
 
 type Flow = (run: StepRun) => Promise<unknown>;
@@ -48,7 +49,18 @@ class Payout extends StepCluster {
     const hooks = { onProgress() {}, warn, onLate() {}, onFail() {} };
     return new Promise((resolve) => {
       const onHalt = () => resolve("suspended");
-      const run = new StepRun({ port, ...codec, ...tries, ...times, ...hooks, onHalt });
+      const bursts = new Bursts();
+      bursts.open();
+      const run = new StepRun({
+        port,
+        bursts,
+        hasHistory: true,
+        ...codec,
+        ...tries,
+        ...times,
+        ...hooks,
+        onHalt,
+      });
       flow(run)
         .then(
           (value) => run.finish({ value }),

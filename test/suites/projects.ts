@@ -30,6 +30,7 @@ const patterns = {
   /** The gate: tests without a process that need a real timer, or take too long for `npm test`. */
   "slow-unit": [
     // These use real timers.
+    "src/testing/{deploys,enqueues,foreign-awaits}.test.ts",
     "src/cli/{commands/drain,commands/masters,data/transfer,doctor/any-master,program,task-output/job-lines}.test.ts",
     "src/cli/connection/first-contact.test.ts",
     "src/client/{client,failover,liveness}.test.ts",
@@ -54,7 +55,7 @@ const patterns = {
   /** The gate: components that start a process. */
   components: [
     "src/sdk/bundling/bundle.test.ts",
-    "src/testing/{cluster,deploys,foreign-awaits,run-task}.test.ts",
+    "src/testing/{cluster,run-task}.test.ts",
     "src/worker/slots/{app-slot,command-slot}.test.ts",
     "src/cli/{completion/completion,daemon/footprint,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
     "src/files/save.test.ts",

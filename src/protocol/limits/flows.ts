@@ -82,7 +82,7 @@ export const flowLimits = {
    * `stepBytesMax`.
    * @reached A repeat of any further enqueue is recognized only while its job is retained.
    */
-  receiptBytesMax: 512 * kib,
+  enqueueReceiptBytesMax: 512 * kib,
   /**
    * Number of calls of `enqueue` and `enqueueMany` outside steps that an attempt keeps for the history of a workflow.
    * @reached A further call is still deduplicated, but a replay that changes its input creates another job.

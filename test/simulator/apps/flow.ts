@@ -28,6 +28,7 @@ import type { SimApps } from "../world.ts";
 import { SimCaller } from "./caller.ts";
 import { callOf } from "./context.ts";
 import { drawStages, type Act, type Stage } from "./plans.ts";
+import { Bursts } from "../../../src/worker/slots/steps/bursts.ts";
 import type { Halt } from "../../../src/worker/slots/steps/step-halts.ts";
 
 export interface FlowOptions {
@@ -54,6 +55,7 @@ export class SimFlow {
   readonly #name: AttemptName;
   readonly #caller: SimCaller;
   readonly #run: StepRun;
+  readonly #bursts = new Bursts();
   #submits = 0;
   /** The calls that the function may have left behind, in a race or beside a caught error. */
   readonly #unawaited: string[] = [];
@@ -69,6 +71,8 @@ export class SimFlow {
       options.process.clock.after(ms, () => void (options.isRunning() && fire()));
     this.#run = new StepRun({
       port: this.#port(),
+      bursts: this.#bursts,
+      hasHistory: attempt > 1,
       timers: { soon: (fire) => void after(0, fire), after },
       encode: (value) => JSON.stringify(value),
       decode: (json): unknown => JSON.parse(json),
@@ -120,6 +124,8 @@ export class SimFlow {
   }
 
   #failureOf(error: unknown): { code: number; value: string } {
+    if (this.#run.verdictOn(error) instanceof SkeinError)
+      this.#apps.world.fail(`Q35: a function that keeps the rules is refused: ${String(error)}`);
     const name = error instanceof Error ? error.name : "";
     const isKnown = ["Planned", "RetryAfter", "SkeinError"].includes(name);
     if (!isKnown) this.#apps.world.fail(`a function throws ${String(error)}`, error);
@@ -135,6 +141,7 @@ export class SimFlow {
     // The job of a hook has no plan of its own.
     const stages = drawStages(input.flow ?? given.job.id, input.isChild ?? !input.flow);
     await this.#pause(this.#apps.random.float() * 50);
+    this.#bursts.open();
     for (const { acts, isRace, isCaught } of stages) {
       if (isRace || isCaught) this.#unawaited.push(...acts.map(({ name }) => name));
       const all = acts.map((act) => this.#act(act));

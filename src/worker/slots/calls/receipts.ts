@@ -53,7 +53,8 @@ export class Receipts {
   add(step: string, key: string, answer: string): void {
     const line = `${key.slice(0, keyChars)}${answer}\n`;
     const bytes = Buffer.byteLength(line);
-    if (bytes > limits.inlineBytesMax || this.#bytes + bytes > limits.receiptBytesMax) return;
+    if (bytes > limits.inlineBytesMax || this.#bytes + bytes > limits.enqueueReceiptBytesMax)
+      return;
     this.#bytes += bytes;
     this.#answers.set(key.slice(0, keyChars), answer);
     const lines = this.#unsent.get(step);

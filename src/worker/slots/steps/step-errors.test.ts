@@ -208,7 +208,8 @@ test("with a frozen Error, the first run is right and a replay is refused", asyn
   class FrozenError extends Frozen {}
   vi.resetModules();
   vi.stubGlobal("Error", Frozen);
-  onTestFinished(() => void vi.unstubAllGlobals());
+  // The next file would otherwise get modules whose classes extend the frozen one.
+  onTestFinished(() => void vi.unstubAllGlobals().resetModules());
   const fresh = await import("./step-errors.ts");
   const refuse = vi.fn<(refusal: SkeinError) => void>();
   const errors = new fresh.StepErrors([], refuse);
