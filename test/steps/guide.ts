@@ -79,7 +79,7 @@ export class History {
       const [now, recorded] = [this.#namesAt(edit), this.#recordedAt(edit)];
       if (edit.kind === "replace") return without(recorded, [edit.site]).length > 1;
       // The loop that polls a branch sees its end in a variable, and not in an outcome.
-      if (edit.rival === "loop" && edit.kind === "append") return true;
+      if (edit.rival === "loop" && ["append", "truncate"].includes(edit.kind)) return true;
       if (edit.kind === "move") return recorded[0] !== now[0];
       return (edit.kind === "truncate" || edit.kind === "append") && recorded.length > now.length;
     };
@@ -103,7 +103,11 @@ export class History {
 
   /** Whether an undeclared call is gone, and no call that is known to have followed it remains. */
   #removes(edit: Edit, passing: Passing): boolean {
-    const line: readonly string[] = { sequence: this.calls, branch: this.#recordedAt(edit), none: [] }[passing];
+    const line: readonly string[] = {
+      sequence: this.calls,
+      branch: this.#recordedAt(edit),
+      none: [],
+    }[passing];
     const gone = this.#edits.flatMap((one) => without(this.#recordedAt(one), this.#namesAt(one)));
     const { added } = this.#version.declaration;
     const isNew = (name: string) => !this.calls.includes(name) && !isListed(added, name);

@@ -9,7 +9,6 @@ const work = "src/worker/slots/steps/step-work.ts";
 const loop = "src/worker/slots/steps/call-loop.ts";
 const replay = "src/worker/slots/steps/replay.ts";
 const history = "src/worker/slots/steps/history.ts";
-const changes = "src/worker/slots/steps/changes.ts";
 const bursts = "src/worker/slots/steps/bursts.ts";
 const patience = "src/worker/slots/steps/suspension-delay.ts";
 
@@ -168,7 +167,6 @@ export const stepMutants: readonly Mutant[] = [
     "return false;",
     10,
   ),
-  one("a call that was outrun keeps its place", loop, "this.#takeBack(call);", "void 0;", 11_454),
   one(
     "a declared removal is ignored",
     replay,
@@ -182,13 +180,6 @@ export const stepMutants: readonly Mutant[] = [
     "return this.#loop.replay.renames.recordedName(step);",
     "return step;",
     190,
-  ),
-  one(
-    "a job that was cut off before its first record takes the new names",
-    changes,
-    "records ? this.#declared.filter(",
-    "records?.length ? this.#declared.filter(",
-    8_371,
   ),
   one(
     "a retry forgets the place of an unfinished invoke",

@@ -445,7 +445,9 @@ export class CallLoop {
   #resume({ call, n, isEarly }: EndedCall): void {
     const { type } = call.request;
     this.lastDelivered = call.name;
-    this.#host.bursts.open({ cause: call.key });
+    // A deploy has reordered this call, so its record does not tell when the calls that follow it were made.
+    const isOutOfOrder = !isEarly && n < this.recorder.delivered;
+    this.#host.bursts.open({ cause: isOutOfOrder ? undefined : call.key });
     if (isEarly) return;
     this.recorder.noteDelivery(n);
     if ((type === "sleep" || type === "wait") && !this.status.end) this.#pending.noteWait(n);
