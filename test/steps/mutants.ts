@@ -160,13 +160,7 @@ export const stepMutants: readonly Mutant[] = [
     "return undefined;",
     6,
   ),
-  one(
-    "a declared addition is ignored",
-    replay,
-    "return isListed(this.#host.changes?.added, this.renames.currentName(name));",
-    "return false;",
-    10,
-  ),
+  one("a declared addition is ignored", replay, "return isDeclared || ", "return ", 10),
   one(
     "a declared removal is ignored",
     replay,
