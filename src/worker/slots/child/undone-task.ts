@@ -13,6 +13,7 @@ import { isSameCode } from "../steps/code-digest.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
 import { unusableValue } from "../steps/step-values.ts";
 import { checkedKey } from "./slot-keys.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
 /** The response of GET /v1/attempt/undo. */
@@ -26,6 +27,8 @@ export interface UndoWork {
 
 interface Reader extends Pick<StepHost, "changes" | "code" | "decode" | "warn"> {
   readonly port: Pick<StepPort, "load">;
+  /** What earlier attempts of the undo itself have recorded, and how this one adds a question to that. */
+  readonly own?: { readonly records: readonly StepRecord[]; noteQuestion(name: string): void };
   /** What the invoke of this child would have returned, or undefined if none of its tasks has succeeded. */
   childValue(child: string): Promise<{ readonly value: unknown } | undefined>;
 }
@@ -56,21 +59,41 @@ export async function undoneTask(work: UndoWork, reader: Reader) {
   const renames = new Renames(reader.changes, records);
   const byCurrentName = <Value>(entries: Iterable<[string, Value]>) =>
     Object.fromEntries(Array.from(entries, ([name, value]) => [renames.currentName(name), value]));
+  const askerOf = askers(reader);
   const undone = {
     state,
     error,
     values: byCurrentName(values),
     children: byCurrentName(children),
-    mayHaveRun: (name: string) => mayHaveRun(renames.recordedName(name), evidence, reader.code),
+    mayHaveRun: (name: string) => mayHaveRun(renames.recordedName(name), evidence, askerOf),
     keyOf: (name: string) => checkedKey(origin, renames.recordedName(name)),
   };
   return Object.defineProperties(checkMethods(undone, undoneSignatures), removedMembers("undone"));
 }
 
+/** Returns the code that first asked about a step. A replay after a deploy must get the same answer, or it would diverge. */
+function askers({ code = "", own }: Reader): (step: string) => string {
+  const notes = own?.records.filter(({ type, value }) => type === "skipped" && value === "asked");
+  const known = new Map(notes?.map(({ name, call }) => [name, call?.code]));
+  return (step) => {
+    const name = `skein.asked/${step}`.slice(0, limits.stepNameCharsMax);
+    if (!known.has(name)) {
+      known.set(name, code);
+      own?.noteQuestion(name);
+    }
+    return known.get(name) ?? code;
+  };
+}
+
 /** The step has `once` in the undo's own code, so an attempt of that code cannot have run it without a record (Q30). */
-function mayHaveRun(name: string, evidence: StepEvidence | undefined, own = ""): boolean {
+function mayHaveRun(
+  name: string,
+  evidence: StepEvidence | undefined,
+  askerOf: (step: string) => string,
+): boolean {
   checkStepName(name);
   if (!evidence || evidence.steps.includes(name)) return true;
+  const own = evidence.gaps.length > 0 ? askerOf(name) : "";
   return evidence.gaps.some(({ code, once }) => !isSameCode(code, own) && !once.includes(name));
 }
 
