@@ -75,7 +75,7 @@ async function listen(listener: RequestListener): Promise<string> {
 describe("every route of the master", () => {
   const reads = "jobs jobCounts jobErrors job jobUse jobLogs errors steps tasks task why logs";
   const changes = `retryJob cancelJob changeJob deleteJob sendEvent retryTask cancelTask
-    retryJobs cancelJobs`;
+    retryJobs cancelJobs releaseJobs`;
   const bodies: Partial<Record<RouteName, object>> = {
     changeJob: { priority: 1 },
     retryJobs: { filter: "queue:none" },

@@ -31,13 +31,13 @@ export function trackedRequests(
   return {
     put: (...given) => track(base.put(...given)),
     kept: (...given) => track(base.kept(...given)),
-    checkpoint(step, value) {
-      run.noteCheckpoint(step);
-      return track(base.checkpoint(step, value));
+    checkpoint(...given) {
+      run.noteCheckpoint(given[0]);
+      return track(base.checkpoint(...given));
     },
-    async lastCheckpoint<Value>() {
+    async lastCheckpoint<Value>(...given: []) {
       const maySkipCalls = !bursts.isInsideStep;
-      const saved = await track(base.lastCheckpoint<Value>());
+      const saved = await track(base.lastCheckpoint<Value>(...given));
       if (saved && maySkipCalls) run.resumeFrom(saved.step);
       return saved;
     },

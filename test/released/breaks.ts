@@ -49,6 +49,16 @@ export const breaks: readonly Break[] = [
     ],
   },
 
+  { name: "mismatches", offers: /^POST \/v1\/attempt\/steps .* \.(review|mismatches) / },
+  {
+    name: "`parked`",
+    declaration: ["client/named/queue-types.d.ts", /(?<=type QueuedState =)/, ' "parked" |'],
+  },
+  {
+    name: '`"parked"`',
+    declaration: ["worker/hosted/types.d.ts", /(?<=readonly kind: "warning")/, ' | "parked"'],
+  },
+
   { name: "BufferJson", types: ["read BufferJson"] },
   { name: "EventName", types: ["read EventName"] },
   { name: "WholeClient", types: ["read WholeClient"] },
