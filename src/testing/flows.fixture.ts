@@ -245,13 +245,3 @@ export const pools = defineTask({
     await Promise.all([first, ctx.step("beside", () => next)]);
   },
 });
-
-export const changesInputs = defineTask({
-  name: "changesInputs",
-  retry: { attempts: 2, backoff: 0 },
-  run: async (_: null, ctx) => {
-    await ctx.skein.run(square, ctx.attempt);
-    await ctx.invoke("square", square, ctx.attempt);
-    if (ctx.attempt === 1) throw new Error("planned");
-  },
-});

@@ -32,14 +32,6 @@ describe("ctx.skein on one cpu", () => {
     expect(second).not.toContain(inside);
   });
 
-  test("a replay that changes its children's inputs says so in its log", async () => {
-    const parent = await skein.submit(tasks.changesInputs, null);
-    await parent.wait();
-    let log = "";
-    for await (const { bytes } of parent.logs()) log += Buffer.from(bytes).toString();
-    expect(log).toMatch(/replayed with a different input.*did not claim the earlier child/s);
-  });
-
   test("a child that fails its parent runs again, although a pool has begun the next submit", async () => {
     const parent = await skein.submit(tasks.pools, null);
     await parent.wait();

@@ -154,7 +154,7 @@ test("a step's signal aborts with the attempt's, but not once the step has finis
   const signals: AbortSignal[] = [];
   const flow = async (ctx: TaskContext) => {
     await ctx.step("a", ({ signal }) => void signals.push(signal), { timeout: 5 });
-    await pause(20);
+    await ctx.unrecorded(() => pause(20));
     await ctx.step("b", (step) => (signals.push(step.signal), partial(step)), {});
   };
   await expect(ran(flow, 1, { cancelAt: "b" })).rejects.toMatchObject({ code: "task_failed" });

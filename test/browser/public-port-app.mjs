@@ -27,7 +27,7 @@ const held = defineTask({
     const released = once(process, "SIGUSR2");
     await ctx.step("before", () => ctx.log.info("before the pause"));
     console.error("holding");
-    await released;
+    await ctx.unrecorded(() => released);
     await ctx.step("after", () => ctx.log.info("after the pause"));
     return ctx.attempt;
   },

@@ -208,16 +208,19 @@ test.each([1, 50])(
   },
 );
 
-test("a step runs in its own attempt's context, whichever attempt calls it", async () => {
+test("a step runs in its own attempt's context, even if it is called in another's", async () => {
   const { skein } = await start(`
-    const line = [];
+    import { AsyncLocalStorage } from "node:async_hooks";
+    let [started, share] = [0];
+    const ofSecond = new Promise((resolve) => (share = resolve));
     export const greet = defineTask({
       name: "greet",
       perSlot: 5,
-      run: (name, ctx) => new Promise((resolve) => {
-        line.push(() => ctx.step("say", () => console.log(name)).then(resolve));
-        if (line.length === 2) for (const call of line) call();
-      }),
+      async run(name, ctx) {
+        if (++started === 2) share(AsyncLocalStorage.snapshot());
+        const inSecond = await ctx.unrecorded(() => ofSecond);
+        await inSecond(() => ctx.step("say", () => console.log(name)));
+      },
     });`);
   const names = ["ada", "grace"];
   const all = await createProducer({ skein }).enqueueMany(

@@ -10,6 +10,7 @@ export const current = defineTask({
   timeouts: { idle: "1m" },
   async run(_: null, ctx) {
     await ctx.checkpoint(1, new Set([2]));
+    const once = await ctx.step("once", ({ signal }) => signal.aborted, { once: true });
     const producers = [
       createProducer(),
       createProducer({ skein: ctx.skein }),
@@ -19,7 +20,7 @@ export const current = defineTask({
     return {
       saved: await ctx.lastCheckpoint(),
       queues: queues.map(({ name }) => name),
-      once: await ctx.step("once", ({ signal }) => signal.aborted, { once: true }),
+      once,
       child: await ctx.skein.run(echo, 3, { timeouts: { idle: "1m" }, onFailure: "hold" }),
     };
   },

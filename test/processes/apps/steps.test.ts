@@ -8,6 +8,8 @@ import { createProducer } from "skein/producer";
 import { linkSkein } from "../../tools/frameworks.ts";
 import { endProcess, ProcessCluster, until } from "../process-cluster.ts";
 
+const changes = { added: ["new", "last"], removed: ["b", "c"] };
+
 const app = (steps: readonly string[]) => `
 import { appendFileSync, existsSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
@@ -56,11 +58,11 @@ export const sequential = task("sequential", async (ctx, note) => {
   note("start");
   ctx.signal.addEventListener("abort", () => note("released"));
   for (const name of ${JSON.stringify(steps)}) {
-    await pause(1);
+    await ctx.unrecorded(() => pause(1));
     await ctx.step(name, () => note(name));
   }
   return ctx.waitFor("paid", { timeout: "1d" });
-});
+}, ${JSON.stringify(steps.includes("new") ? { changes } : {})});
 
 export const mails = task("mails", async (ctx, note, until) => {
   await ctx.step("first", () => (note("first"), until("sent")));
@@ -144,17 +146,18 @@ describe.each([1, 10])("with perSlot %i", (perSlot) => {
       job,
       ledger,
       suspended,
+      refusal: async () => (await job.view()).parked?.error.code,
       touch: (file: string) => appendFile(join(cluster.dir, `${id}.${file}`), ""),
     };
   }
 
-  test("a read that the suspension's signal has ended still leads to its step", async () => {
-    const { job, ledger, touch } = await enqueue("approval");
+  test("a read that the suspension's signal has ended is repeated, and the step after it is refused", async () => {
+    const { job, ledger, touch, refusal } = await enqueue("approval");
     await expect.poll(async () => (await job.view()).attempts).toBeGreaterThan(1);
     await touch("read");
-    await expect.poll(ledger).toEqual(["ask"]);
-    await job.send("approved", "yes");
-    expect(await job.result()).toBe("yes");
+    await expect.poll(refusal).toBe("unrecorded_await");
+    expect(await ledger()).toEqual([]);
+    await job.cancel();
   });
 
   test("a deploy wakes a function that is still reading, and not one that only waits", async () => {
@@ -163,7 +166,7 @@ describe.each([1, 10])("with perSlot %i", (perSlot) => {
     await Promise.all([idle.suspended(), reading.suspended()]);
     expect(await idle.ledger()).toEqual(["start", "a", "b", "c", "released"]);
 
-    await deploy(["new", "a", "renamed"]);
+    await deploy(["new", "a", "last"]);
     await reading.touch("read");
     expect(await reading.job.result()).toBe("read");
     const { id, attempts } = await idle.job.view();
@@ -171,7 +174,7 @@ describe.each([1, 10])("with perSlot %i", (perSlot) => {
 
     await idle.job.send("paid", 7);
     expect(await idle.job.result()).toBe(7);
-    expect((await idle.ledger()).slice(5)).toEqual(["start", "new", "renamed"]);
+    expect((await idle.ledger()).slice(5)).toEqual(["start", "new", "last"]);
     // A replay that had waited for a removed step would have skipped it.
     expect((await skein.client.steps(id)).items.filter(({ skipped }) => skipped)).toEqual([]);
   });
@@ -194,13 +197,12 @@ describe.each([1, 10])("with perSlot %i", (perSlot) => {
     expect((await ledger()).map((line) => parseInt(line))).toEqual([...Array(20).keys()]);
   });
 
-  test("a read that rejects with its own error at the suspension leads to its step, and fails nothing", async () => {
-    const { job, ledger, touch } = await enqueue("wrapped");
+  test("a read that rejects with its own error at the suspension is repeated, and breaks no process", async () => {
+    const { job, ledger, touch, refusal } = await enqueue("wrapped");
     await expect.poll(async () => (await ledger()).length).toBeGreaterThan(1);
     await touch("read");
-    await expect.poll(ledger).toContain("ask");
-    await job.send("approved");
-    await job.result();
+    await expect.poll(refusal).toBe("unrecorded_await");
+    await job.cancel();
     const pids = new Set((await ledger()).flatMap((line) => line.match(/\d+/) ?? []));
     // The worker keeps a process that is not broken.
     for (const pid of pids) expect(process.kill(Number(pid), 0)).toBe(true);

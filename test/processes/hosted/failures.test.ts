@@ -178,7 +178,7 @@ test("a job that ends with an unread event causes a problem, and one that has re
   const { worker, seen } = watched(await stage.newApp());
   const sent = defer<void>();
   const run = async (_: unknown, ctx: TaskContext) => {
-    await sent.promise;
+    await ctx.unrecorded(() => sent.promise);
     return ctx.waitFor("paid", { timeout: "10ms" });
   };
   await worker.handle(defineTask({ name: "pay", run })).start();

@@ -45,7 +45,7 @@ test("a close wakes no suspended flow, and without a version a removed step dela
     async run(_: null, ctx) {
       await ctx.step("reserve", () => 1);
       if (notifies) await ctx.step("notify", () => 2);
-      await sleep(1);
+      await ctx.unrecorded(() => sleep(1));
       await ctx.waitFor("paid", { timeout: "1d" });
     },
   });

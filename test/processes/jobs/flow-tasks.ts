@@ -124,7 +124,7 @@ async function runOrder(n: number, ctx: TaskContext): Promise<number> {
   const timeout = is("racing", n) || is("unpaid", n) ? patienceMs : "1d";
   const paying = ctx.waitFor<number>("paid", { timeout });
   // This stands for a query, which the task makes while its wait is open.
-  await sleep(20);
+  await ctx.unrecorded(() => sleep(20));
   await effect(ctx, n, "remind");
   say("paid", n, ctx, await paying);
   const [quote, deadline] = [effect(ctx, n, "quote"), ctx.sleep("deadline", 60)];
