@@ -5,13 +5,14 @@ import { setImmediate } from "node:timers";
 type Filter = (error: unknown) => boolean;
 
 const filters = new Set<Filter>();
+let uninstall = () => {};
 
 /**
  * Until the next turn of the event loop, an unhandled rejection that `isExpected` accepts reaches no listener of the
  * process. All others are treated as usual. Resolves when that turn has come.
  */
 export function filterRejections(isExpected: Filter): Promise<void> {
-  if (filters.size === 0) install();
+  if (filters.size === 0) uninstall = install();
   const own: Filter = (error) => isExpected(error);
   filters.add(own);
   return new Promise((resolve) => {
@@ -23,21 +24,16 @@ export function filterRejections(isExpected: Filter): Promise<void> {
   });
 }
 
-let others: NodeJS.UnhandledRejectionListener[] = [];
-
-function install(): void {
-  // These keep the wrappers of `once`, and are typed as any function.
-  others = process.rawListeners("unhandledRejection") as NodeJS.UnhandledRejectionListener[];
-  process.removeAllListeners("unhandledRejection").on("unhandledRejection", onRejection);
-}
-
-function uninstall(): void {
-  process.off("unhandledRejection", onRejection);
-  for (const listener of others.splice(0)) process.on("unhandledRejection", listener);
-}
-
-function onRejection(error: unknown, promise: Promise<unknown>): void {
-  if ([...filters].some((isExpected) => isExpected(error))) return;
-  if (others.length === 0) throw error;
-  for (const listener of others) listener(error, promise);
+/** Wraps `process.emit`, because a listener would change what Node does with the other rejections. */
+function install(): () => void {
+  const usual: (...given: never[]) => boolean = Reflect.get(process, "emit");
+  function emit(this: unknown, ...given: unknown[]): boolean {
+    const [event, error] = given;
+    const isFiltered =
+      event === "unhandledRejection" && [...filters].some((isExpected) => isExpected(error));
+    return isFiltered || Reflect.apply(usual, this, given);
+  }
+  Reflect.set(process, "emit", emit);
+  // If a library has wrapped it meanwhile, it stays, and passes everything on.
+  return () => void (Reflect.get(process, "emit") === emit && Reflect.set(process, "emit", usual));
 }
