@@ -24,7 +24,7 @@ export function foreignAwait({ call, after, hasHistory }: ForeignAwait): SkeinEr
     ? ` Declare that step with changes: { added: ["load"] }, or with changes: { skipped: { load: VALUE } } if a job that is under way must not read it again, as for a check whether the order is already paid.`
     : "";
   const hint =
-    `Move that await into a step, as in await ctx.step("load", () => db.order(id)). It has already run, and will run again.${declare} ` +
+    `Move that await into a step, as in await ctx.step("load", () => db.order(id)). What it awaited has already run, and will run again.${declare} ` +
     "For a secret, a connection or an import, use await ctx.unrecorded(() => …). " +
     "For a timer, use ctx.sleep. A limiter that several jobs share belongs inside the step.";
   return refusal("unrecorded_await", message, hint);
