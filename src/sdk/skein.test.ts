@@ -85,7 +85,7 @@ describe("map", () => {
     expect(master.paths()).toEqual([
       "POST /v1/jobs",
       "POST /v1/jobs:wait?wait=25000",
-      `GET /v1/jobs/${handle.id}/outcomes?follow=1`,
+      `GET /v1/jobs/${handle.id}/outcomes?follow=1&unlessParked=1`,
     ]);
     expect(job(master)?.head.spec).toMatchObject({ task: "echo", queue: "film", priority: 3 });
   });

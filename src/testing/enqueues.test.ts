@@ -43,3 +43,26 @@ test("a replay that changes the input of an enqueue is refused, with a pattern f
     hint: expect.stringContaining('removed: ["enqueue:mail:*"]'),
   });
 });
+
+test("a replay meets the error of an enqueue that the workflow has continued past", async () => {
+  const { result, enqueued } = await ran(async (ctx) => {
+    const signal = ctx.attempt === 1 ? AbortSignal.abort(new RangeError("too late")) : undefined;
+    const how = await jobs.enqueue("mail", 1, { signal }).then(
+      () => "mailed",
+      (error: Error) => ctx.step("fallback", () => error.name),
+    );
+    await ctx.sleep("night", "1d");
+    return how;
+  });
+  expect([result, enqueued]).toEqual(["RangeError", []]);
+});
+
+test("a task without steps repeats an enqueue whose error it has caught", async () => {
+  const { enqueued } = await ran(async ({ attempt }) => {
+    const signal = attempt === 1 ? AbortSignal.abort() : undefined;
+    await jobs.enqueue("mail", 1, { signal }).catch(() => {});
+    await jobs.enqueue("mail", 2);
+    if (attempt === 1) throw new Error("planned");
+  });
+  expect(enqueued.map(({ input }) => input)).toEqual([2, 1]);
+});

@@ -35,6 +35,7 @@ export class MemoryProducers {
     this.#effects = {
       keyOf: stepKey,
       declare: (...effect) => this.#steps?.declare(...effect),
+      failed: (...effect) => this.#steps?.noteEffectError(...effect),
       track: (call) => this.#bursts?.track(Promise.resolve(call)) ?? call,
     };
     this.producer = new TaskProducer({
@@ -57,7 +58,8 @@ export class MemoryProducers {
         this.producer.atCheckpoint(step);
         return checkpoint(step, ...rest);
       },
-      lastCheckpoint: <Value>() => this.producer.resuming(Promise.resolve(lastCheckpoint<Value>())),
+      lastCheckpoint: <Value>(...given: []) =>
+        this.producer.resuming(Promise.resolve(lastCheckpoint<Value>(...given))),
     };
     Object.assign(context, own);
   }

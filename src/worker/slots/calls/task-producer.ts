@@ -140,12 +140,13 @@ export class TaskProducer {
     const members = jobs.map((job, index): Member => ({ index, job, key: keys[index] ?? "" }));
     const isIdempotent = jobs.every(({ id, reuseId }) => id !== undefined && !reuseId);
     const declaring = name === undefined ? undefined : this.#declare(name, isIdempotent);
-    const verdict = declaring && (await declaring);
-    if (verdict && "skipped" in verdict) return members.map(skippedAnswer);
     try {
+      const verdict = declaring && (await declaring);
+      if (verdict && "skipped" in verdict) return members.map(skippedAnswer);
       return await this.#attempt.delayEnd(this.#answer(scope.step, members, send, signal));
     } catch (error) {
       if (name) this.#thrown.add(name);
+      if (name) this.#attempt.failed(name, error);
       const failed = members.filter(({ answer }) => !answer).map(({ index }) => index);
       ofScope.giveBack(digests, keys, failed);
       throw error;

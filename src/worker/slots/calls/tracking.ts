@@ -15,6 +15,8 @@ export interface EffectPorts {
   readonly keyOf: (step: string) => string;
   /** Puts an effect into the history of a workflow. It must not begin until the returned promise resolves. */
   readonly declare: (name: string, isIdempotent: boolean) => Promise<EffectVerdict> | undefined;
+  /** Call this when a declared effect throws. */
+  readonly failed: (name: string, error: unknown) => void;
 }
 
 /** The errors with which the steps have rejected effects. The attempt fails with such an error anyway. */

@@ -60,7 +60,7 @@ function attemptOfTask(host: ProducerHost): RunnerAttempt | undefined {
 export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProducer {
   if (attempt.producer) return attempt.producer;
   const skein = skeinOf(host, attempt);
-  const { keyOf, track, declare } = effectsOf(attempt);
+  const { keyOf, track, declare, failed } = effectsOf(attempt);
   // A loop or a server that the task has left running would otherwise delay its success forever.
   const isOver = () => skein.hasReturned || !host.isRunning(attempt);
   return (attempt.producer = new TaskProducer({
@@ -69,6 +69,7 @@ export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProdu
     step: () => originOfCode(attempt.bursts),
     keyOf,
     track,
+    failed,
     declare: (...effect) => (isOver() ? undefined : declare(...effect)),
     delayEnd: (change) => (isOver() ? change : skein.track(change)),
   }));

@@ -175,7 +175,8 @@ export class CallLoop {
 
   /** Any call that follows an error makes that error final, so that a retry of the job meets it too (Q3). */
   markErrors(): Promise<void> | undefined {
-    if (!this.errors.hasUnmarked || this.status.failure || this.status.isHalted) return undefined;
+    const isGoing = this.#hasCalls && !this.status.failure && !this.status.isHalted;
+    if (!isGoing || !this.errors.hasUnmarked) return undefined;
     return (this.#marking = this.turns.during(() => this.recorder.markErrors()));
   }
 
@@ -296,9 +297,8 @@ export class CallLoop {
   async #admit(call: Call): Promise<void> {
     const { log } = this;
     const { request, name } = call;
+    if (request.type === "effect") return this.#admitEffect(call, request.isIdempotent);
     const isRecorded = log.has(request.type, name);
-    if (request.type === "effect")
-      return isRecorded ? this.#resolveEffect(call) : this.#admitEffect(call, request.isIdempotent);
     if (!call.parent && log.isInserted(request.type, name)) call.isInserted = true;
     if (!call.parent)
       this.#delay.noteCall({ isNew: !isRecorded, isAfterRead: call.cause === undefined });
@@ -312,7 +312,11 @@ export class CallLoop {
 
   async #admitEffect(call: Call, isIdempotent: boolean): Promise<void> {
     const { history } = this.replay;
-    if (!this.#hasCalls && history?.isEmpty) {
+    const failed = this.log.find("error", call.name);
+    if (failed && this.calls.waiting.delete(call))
+      call.reject(this.errors.deliver(call.name, failed.value, { isMarked: true }));
+    else if (this.log.has("effect", call.name)) this.#resolveEffect(call);
+    else if (!this.#hasCalls && history?.isEmpty) {
       // A task is no workflow until it makes a call.
       this.recorder.noteEffect(call.name, call);
       this.#resolveEffect(call);
