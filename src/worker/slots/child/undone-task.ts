@@ -72,7 +72,7 @@ export async function undoneTask(work: UndoWork, reader: Reader) {
 }
 
 /** Returns the code that first asked about a step. A replay after a deploy must get the same answer, or it would diverge. */
-function askers({ code = "", own }: Reader): (step: string) => string {
+function askers({ code, own }: Reader): (step: string) => string {
   const notes = own?.records.filter(({ type, value }) => type === "skipped" && value === "asked");
   const known = new Map(notes?.map(({ name, call }) => [name, call?.code]));
   return (step) => {
