@@ -142,15 +142,15 @@ export const stepMutants: readonly Mutant[] = [
   one(
     "a call that has decided a race is passed by a later outcome",
     history,
-    "this.#followed.has(key) ? -1 :",
+    "this.#followers.get(key) ? -1 :",
     "false ? -1 :",
     633,
   ),
   one(
     "a removed call is not passed by its follower",
     history,
-    "this.#continued.add(cause);",
-    "break;",
+    "this.#continued.add(one);",
+    "void one;",
     151,
   ),
   one(

@@ -4,9 +4,9 @@
 // been renamed, or its branch may be stuck in a foreign await, and then whatever began would be wrong. So a call is passed
 // only when it is due, and with one of these proofs:
 //
-// - The replay has repeated a call that followed from it, so its own branch has continued without it.
+// - The replay has repeated, in its place, a call that followed from it, so its own branch has continued without it.
 // - The replay has repeated a later call that was made beside no other, so all branches had ended by then.
-// - Nothing followed from it, so it has decided no race, and the replay has come to a call or an outcome that was
+// - No missing call followed from it, so it has decided no race, and the replay has come to a call or an outcome that was
 //   recorded later. That is only a guess, so it is noted, and later replays order the call after that point.
 //
 // A new call may be the missing one under another name. It rules out the last two proofs, and also the first if it is
@@ -34,8 +34,10 @@ export class History {
   readonly #recorded = new Map<string, RecordedCall>();
   /** In the order in which they were made. */
   readonly #missing: Map<string, RecordedCall>;
-  /** The keys of the calls from which another has followed, and of those from which a repeated one has. */
-  readonly #followed = new Set<string>();
+  readonly #made = new Set<string>();
+  /** For each call from which others have followed, how many of those the replay has not repeated. */
+  readonly #followers = new Map<string, number>();
+  /** The keys of the calls whose own branch has continued without them. */
   readonly #continued = new Set<string>();
   /** The latest position at which a repeated call was made, and one that was made beside no other. */
   #reached = -1;
@@ -51,7 +53,8 @@ export class History {
     const required = [...this.#recorded].filter(([, one]) => !isRemoved(one) && !wasSkipped(one));
     this.#missing = new Map(required.toSorted(([, a], [, b]) => a.latest - b.latest));
     for (const [, { facts, isInserted }] of required)
-      if (facts.cause && !isInserted) this.#followed.add(facts.cause);
+      if (facts.cause && !isInserted)
+        this.#followers.set(facts.cause, (this.#followers.get(facts.cause) ?? 0) + 1);
   }
 
   get isEmpty(): boolean {
@@ -82,17 +85,28 @@ export class History {
     return this.#recorded.get(key);
   }
 
-  reach(key: string): void {
-    this.#missing.delete(key);
+  /** `now` is the cause of the call in this attempt. */
+  reach(key: string, now: string | undefined): void {
+    const wasMissing = this.#missing.delete(key);
+    this.#made.add(key);
     const call = this.#recorded.get(key);
     if (!call) return;
     this.#reached = Math.max(this.#reached, call.earliest);
     if (!call.facts.isConcurrent) this.#reachedAlone = Math.max(this.#reachedAlone, call.earliest);
     let { cause } = call.facts;
-    while (cause && !this.#continued.has(cause)) {
-      this.#continued.add(cause);
-      cause = this.#recorded.get(cause)?.facts.cause;
-    }
+    const left = cause && wasMissing && !call.isInserted && this.#followers.get(cause);
+    if (cause && left) this.#followers.set(cause, left - 1);
+    const skipped = new Set<string>();
+    for (
+      ;
+      cause && !this.#made.has(cause) && !skipped.has(cause);
+      cause = this.#recorded.get(cause)?.facts.cause
+    )
+      skipped.add(cause);
+    // A limiter lets one branch's outcome cause the call of another, which proves nothing about the first.
+    const isElsewhere =
+      cause !== undefined && cause !== now && this.#recorded.get(now ?? "")?.isInserted === false;
+    if (!isElsewhere) for (const one of skipped) this.#continued.add(one);
   }
 
   /** The missing calls that were made before the outcome at this position was delivered, and whose cause is not missing. */
@@ -120,7 +134,7 @@ export class History {
       if (this.#continued.has(key)) {
         if (fresh.every(({ cause }) => cause !== facts.cause)) this.#missing.delete(key);
       } else if (isIdle && fresh.length === 0) {
-        const later = this.#followed.has(key) ? -1 : (next ?? this.#reached);
+        const later = this.#followers.get(key) ? -1 : (next ?? this.#reached);
         // Older code does not make an inserted call, and makes the next one in its place.
         if (latest < this.#reachedAlone || (isInserted && latest <= later))
           this.#missing.delete(key);
@@ -135,7 +149,7 @@ export class History {
   }
 
   isFollowed(key: string): boolean {
-    return this.#followed.has(key);
+    return this.#followers.has(key);
   }
 
   /** A function that resumes from a checkpoint skips the calls before it. Without its note, no record follows it. */

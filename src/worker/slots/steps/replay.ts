@@ -59,7 +59,7 @@ export class Replay {
   get history(): History | undefined {
     if (this.#history || this.#log.inherited === undefined) return this.#history;
     const history = new History(this.#log, (call) => this.#isRemoved(call));
-    for (const key of this.#reached.keys()) history.reach(key);
+    for (const [key, cause] of this.#reached) history.reach(key, cause);
     return (this.#history = history);
   }
 
@@ -74,7 +74,7 @@ export class Replay {
   reach({ key, cause }: Call): void {
     this.#reached.set(key, cause);
     this.#mayBeReading = this.#host.allowsForeignAwaits === true;
-    this.#history?.reach(key);
+    this.#history?.reach(key, cause);
   }
 
   resumeFrom(checkpoint: number): void {
