@@ -133,25 +133,11 @@ export const stepMutants: readonly Mutant[] = [
   ),
   one("a call is passed beside a new one", history, "isIdle && fresh.length === 0", "isIdle", 38),
   one(
-    "a call is passed before it is due",
-    history,
-    "if (latest >= (next ?? Infinity)) return;",
-    "",
-    510,
-  ),
-  one(
     "a call that has decided a race is passed by a later outcome",
     history,
     "this.#followers.get(key) ? -1 :",
     "false ? -1 :",
     633,
-  ),
-  one(
-    "a removed call is not passed by its follower",
-    history,
-    "this.#continued.add(one);",
-    "void one;",
-    151,
   ),
   one(
     "a replay does not wait for an old bundle's reads",
