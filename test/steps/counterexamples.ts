@@ -12,7 +12,7 @@ const withoutBackoffs = [
   // 0.11.0 also differed from the reference in this one, and in those below.
   8_318,
 ];
-const withBackoffs = [1_002_937, 1_014_564, 1_022_390];
+const withBackoffs = [1_002_937, 1_014_564, 1_022_390, 9_400_457];
 
 export const counterexamples = [
   ...withoutBackoffs.map((seed) => ({ seed, hasBackoffs: false })),

@@ -111,7 +111,11 @@ export class Replay {
     if (mayPass) history.pass(next, held.unexplained, true);
     if (isInOrder()) return proceed;
     // A later outcome may bring a proof. But it may also win a race that it had lost, so it must lead to no new call.
-    if (held.unexplained.length > 0) return this.#giveUp(history, held.unexplained, isInPlace, end);
+    // An inserted call has no fixed place, and may come later after a rollback.
+    const mayComeLater =
+      next !== undefined && history.due(next).every(({ isInserted }) => isInserted);
+    if (held.unexplained.length > 0 && !mayComeLater)
+      return this.#giveUp(history, held.unexplained, isInPlace, end);
     if (next !== undefined || (!end && held.all.length === 0)) return proceed;
     // What is left is a wait that is awaited only later, or a step that other code has continued without.
     const call = end ? undefined : held.all.find((one) => this.#isAdded(one));
