@@ -55,6 +55,16 @@ describe("a parked job", () => {
     expect([shop.recorded, shop.where(job), job.attempts]).toEqual([["over nap"], "parked", 1]);
   });
 
+  test("may be refused in the millisecond in which the backoff of a step ends", () => {
+    const shop = new ParkingCluster(assertState);
+    shop.start("v1");
+    const job = shop.order();
+    shop.record(job, { type: "backoff", name: "charge", ms: 5_000 });
+    shop.time += 5_000;
+    shop.refuse(job);
+    expect([shop.recorded, shop.where(job)]).toEqual([["over charge"], "parked"]);
+  });
+
   test("keeps its ordered key, and frees a plain key and its place in the queue", () => {
     const shop = new ParkingCluster(assertState);
     shop.worker("w1", { cpu: 8_000 });

@@ -29,9 +29,14 @@ export function isInStepBackoff(job: Job, task: number): boolean {
   return stepBackoffsOf(job, task).some(({ time }) => time === sinceOf(job, task));
 }
 
-/** The end of the backoff that follows this attempt, which would usually be `until`. */
-export function backoffEnd(job: Job, { task, awaitsSteps }: CheckedItem, until: number): number {
-  if (awaitsSteps || !job.steps) return until;
+/** The end of the backoff that follows this attempt, which would usually be `until`. A task that has none stays without one. */
+export function backoffEnd(
+  { time: now }: { readonly time: number },
+  job: Job,
+  { task, awaitsSteps }: CheckedItem,
+  until: number,
+): number {
+  if (until <= now || awaitsSteps || !job.steps) return until;
   const taken = new Set(stepBackoffsOf(job, task).map(({ time }) => time));
   let end = until;
   while (taken.has(end)) end++;
