@@ -7,6 +7,7 @@ import type { Assigned, AttemptFailed, Entry, PartAdded } from "../../../src/cor
 import type { HookInput, HookSettings } from "../../../src/core/hooks/hook.ts";
 import { decodeState, encodeState } from "../../../src/core/snapshot.ts";
 import type { Job } from "../../../src/core/state.ts";
+import { stepBackoffsOf } from "../../../src/core/steps/backoffs.ts";
 import type { Manifest } from "../../../src/protocol/model/apps.ts";
 import type { SimInput } from "../executor.ts";
 import type { SimApps } from "../world.ts";
@@ -16,6 +17,11 @@ import { StepChecker } from "./step-checker.ts";
 import { undoName } from "../../../src/protocol/apps/undos.ts";
 import { codeIdOf } from "../../../src/core/parking/parking.ts";
 import { present } from "../../../src/core/invariants.ts";
+
+interface RetryAfterJson {
+  readonly fields: { readonly afterMs: number; readonly pauseKey: boolean };
+  readonly stepRetry?: { readonly seen?: number };
+}
 
 const snapshotEvery = 16;
 
@@ -72,15 +78,20 @@ export class AppChecker {
     if (tenant !== undefined) counts.tenantStarts++;
   }
 
-  #failed({ job, error, until }: AttemptFailed): void {
+  #failed({ job, task, error, until }: AttemptFailed): void {
     const { world, counts } = this.#apps;
     const { time } = world.checker.shadow;
     const text = Buffer.from(error).toString();
     if (!text.includes('"RetryAfter"')) return;
     // The slot wrote it.
-    const { fields } = JSON.parse(text) as { fields: { afterMs: number; pauseKey: boolean } };
+    const { fields, stepRetry } = JSON.parse(text) as RetryAfterJson;
     const due = time + fields.afterMs;
-    world.check(until === due, `S11: job ${job} is retried at ${until}, and was told ${due}`);
+    // The backoff of a step is recognized by its deadline, so the task's own takes the next free millisecond (Q23).
+    const isOwn = stepRetry?.seen === undefined && due > time;
+    const taken = isOwn ? stepBackoffsOf(this.#job(job), task).map((wait) => wait.time) : [];
+    let end = due;
+    while (taken.includes(end)) end++;
+    world.check(until === end, `S11: job ${job} is retried at ${until}, and not at ${end}`);
     counts.retriesLater++;
     const key = this.#job(job).spec.concurrency?.key;
     if (key === undefined || !fields.pauseKey) return;
