@@ -3,10 +3,12 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
+import { refusal } from "../../../core/parking/parking.fixture.ts";
 import { deferralsOf, enqueueRate, totalOf } from "../../../protocol/apps/task-activity-text.ts";
 import { appActivitySchema } from "../../../protocol/apps/task-activity.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { Manifest } from "../../../protocol/model/apps.ts";
+import { deferredRefusal } from "../../../worker/slots/common/deferred-refusal.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { startMessages } from "../../workers/orders.fixture.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
@@ -210,6 +212,35 @@ test("why, the verdict and the metrics explain a parked job, and count no failur
   expect(text).toContain('skein_task_parked{task="order"} 1');
   expect(text).not.toMatch(/reason="parked"|(failed|cancelled)"} [1-9]/);
 });
+
+test("the verdict counts the tasks with parked jobs that it does not describe", async () => {
+  const tasks = Array.from({ length: 12 }, (_, i) => `task${i}`);
+  await deploy(tasks, "v8");
+  for (const task of tasks) {
+    const job = await submitAs(world, own, named(task));
+    await running(world, job);
+    await world.report(w1, job, [{ task: 0, attempt: 1, code: endReasons.parked.code }]);
+  }
+  const { verdict } = (await world.get("/v1/status")).json;
+  expect(verdict).toContain("9 more tasks have parked jobs: task3, task4");
+});
+
+test.each([1, 100])(
+  "why gives the remedy for attempt %i of a refused job that cannot be parked yet",
+  async (attempt) => {
+    await deploy(["order"], "v8");
+    const job = await submitAs(world, own, named("order"));
+    await running(world, job);
+    const [code, error] = deferredRefusal({ attempt }, JSON.stringify(refusal));
+    await world.report(w1, job, [{ task: 0, attempt: 1, code, value: Buffer.from(error) }]);
+    const { verdict, reasons } = (await world.get(`/v1/jobs/${job}/tasks/0/why`)).json;
+    expect(verdict).toBe(`Its workflow was refused: ${refusal.message}`);
+    expect(reasons).toMatchObject([
+      { text: verdict },
+      { text: expect.stringContaining(refusal.hint) },
+    ]);
+  },
+);
 
 test("the figures, the verdict and the metrics tell failed attempts from failed jobs", async () => {
   const slow = { ...retry, backoffMs: 7_200_000, backoffMaxMs: 7_200_000 };

@@ -44,6 +44,7 @@ import { withCache } from "./why-cache.ts";
 import { withDependency } from "./why-dependency.ts";
 import { failingTaskOf, whileFailing } from "./why-failing.ts";
 import { withOverdue } from "./why-overdue.ts";
+import { withDeferredRefusal } from "./why-refused.ts";
 import { withStall, type StallFacts } from "./why-stalled.ts";
 import { withUndo } from "./why-undo.ts";
 import { withRetryAdvice } from "./why-retry.ts";
@@ -56,8 +57,7 @@ interface Live extends Explanation, Outlook, StallFacts {
   readonly stuck: boolean;
   readonly id: string;
   readonly running: boolean;
-  /** The job's `retry.attempts`. Only the task's own failures count against it. */
-  /** Undefined for a replica, which starts again however often it fails. */
+  /** The job's `retry.attempts`, which only the task's own failures count against. Undefined if they are not counted. */
   readonly tries: number | undefined;
   readonly isGang: boolean;
   readonly mayHold: boolean;
@@ -191,7 +191,7 @@ function alive(master: Master, live: Live, task: number, record: TaskRecord): Wh
     stuck: live.stuck || live.parked?.stuck || (stopped !== undefined && live.state === "ready"),
     attempts: attemptsOf(record, live),
   };
-  return stopped ? view : withStall(view, live);
+  return stopped ? view : withStall(withDeferredRefusal(view, record.attempts), live);
 }
 
 /** While nothing is started, there is no forecast, and more room would not help. */

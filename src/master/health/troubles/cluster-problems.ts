@@ -21,7 +21,7 @@ import { ofLosses } from "./of-losses.ts";
 import { ofMemory } from "./of-memory.ts";
 import { ofOverdue } from "./of-overdue.ts";
 import { ofTokens } from "./of-owners.ts";
-import { ofParked } from "./of-parked.ts";
+import { firstParked, ofParked } from "./of-parked.ts";
 import { ofProgress, worstStalls } from "./of-progress.ts";
 import { ofSchedules } from "./of-schedules.ts";
 import { ofSelf } from "./of-self.ts";
@@ -94,7 +94,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     blobs: blobProblems(master, state),
     down: worstFew(found.down),
     stuck: worstFew(found.stuck),
-    parked: worstFew(found.parked),
+    parked: firstParked(state, found.parked, eachMax),
     overdue: worstFew(found.overdue),
     stalled: worstStalls(found.stalled, eachMax),
     failures: worstFew(found.failures),
@@ -126,7 +126,7 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
     ...recordedServiceProblems(state, time),
     ...ofSchedules(state, state.wall).slice(0, eachMax),
     ...ofStuck(state, time, new Map()).slice(0, eachMax),
-    ...ofParked(state).slice(0, eachMax),
+    ...firstParked(state, ofParked(state), eachMax),
     ...ofUndos(state, time).slice(0, eachMax),
     ...ofKeys(state).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),

@@ -7,7 +7,7 @@ import type { Job, State } from "../../../core/state.ts";
 import { isOfBundle, refusersText } from "../../../protocol/apps/parked-text.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { count, shortId } from "../../../protocol/text.ts";
+import { count, listed, shortId } from "../../../protocol/text.ts";
 import { asTrouble, bad, type Problem } from "./problem.ts";
 
 interface RefusedTask {
@@ -25,6 +25,17 @@ const checksMax = 20;
 
 export function ofParked(state: State): Problem[] {
   return refusedTasks(state, pastLimits.troublesEachMax).map(problemOf);
+}
+
+/** Keeps the first few of `ofParked`'s problems, and sums up the other tasks in one. */
+export function firstParked(state: State, problems: readonly Problem[], most: number): Problem[] {
+  const [next, ...rest] = problems.slice(most);
+  if (!next || rest.length === 0) return [...problems];
+  const tasks = refusedTasks(state, Infinity).map(({ task }) => task);
+  const others = tasks.slice(most);
+  const hint = "skein job list --state parked --children";
+  const text = `${count(others.length)} more tasks have parked jobs: ${listed(others)}. See \`${hint}\`.`;
+  return [...problems.slice(0, most), { ...next, text, hint, link: listLink() }];
 }
 
 export function refusedTasks(state: State, max: number): RefusedTask[] {
@@ -57,9 +68,13 @@ function problemOf({ task, job, jobs }: RefusedTask): Problem {
   const all = jobs > 1 ? ` In all, ${count(jobs)} jobs of ${task} are parked.` : "";
   const remedy = isOfBundle(refusers) ? "A deploy cannot change its code." : fix;
   const text = `Job ${id} (${task}) is parked, because ${cause}. It was refused by ${refusersText(refusers)}.${key}${all} ${remedy} See \`skein why ${id}\`.`;
-  const filter = `state:parked ${isTerm("task", task)} child:true,false`;
-  const link = jobs > 1 ? `/jobs?filter=${encodeURIComponent(filter)}` : `/jobs/${job.id}`;
+  const link = jobs > 1 ? listLink(isTerm("task", task)) : `/jobs/${job.id}`;
   return asTrouble(bad(text, `skein why ${id}`, link), { name: "JobsParked", about: task });
+}
+
+function listLink(...terms: string[]): string {
+  const filter = ["state:parked", ...terms, "child:true,false"].join(" ");
+  return `/jobs?filter=${encodeURIComponent(filter)}`;
 }
 
 function wordsOf(code: string | undefined): { cause: string; fix: string } {
