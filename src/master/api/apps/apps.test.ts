@@ -258,7 +258,7 @@ test("the figures, the verdict and the metrics tell failed attempts from failed 
   expect((await world.get("/v1/apps:activity?limit=1")).json["items"]).toHaveLength(1);
   expect(said(await world.get("/v1/apps:activity?app=bank"))).toMatch(/^404 There is no app bank/);
   expect((await world.get("/v1/status")).json["verdict"]).toContain("Task pay is failing.");
-  for (const name of ["UndoFailed", "ScheduleStopped"]) {
+  for (const name of ["UndoFailed", "ScheduleStopped", "AbortIgnored"]) {
     const trouble = {
       name,
       about: "pay",

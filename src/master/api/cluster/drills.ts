@@ -42,6 +42,7 @@ function isOfApp({ name, facts }: Pick<Trouble, "name" | "facts">): boolean {
     name === "TaskDown" ||
     name === "ManyTasksFailing" ||
     name === "JobsParked" ||
+    name === "AbortIgnored" ||
     name === "UndoFailing" ||
     name === "UndoFailed" ||
     name === "ScheduleStopped" ||
