@@ -8,7 +8,6 @@ import { deferralsOf, enqueueRate, totalOf } from "../../../protocol/apps/task-a
 import { appActivitySchema } from "../../../protocol/apps/task-activity.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { Manifest } from "../../../protocol/model/apps.ts";
-import { deferredRefusal } from "../../../worker/slots/common/deferred-refusal.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { startMessages } from "../../workers/orders.fixture.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
@@ -225,14 +224,14 @@ test("the verdict counts the tasks with parked jobs that it does not describe", 
   expect(verdict).toContain("9 more tasks have parked jobs: task3, task4");
 });
 
-test.each([1, 100])(
-  "why gives the remedy for attempt %i of a refused job that cannot be parked yet",
-  async (attempt) => {
+test.each([endReasons.retryLater, endReasons.noInput])(
+  "why gives the remedy of a refused job that cannot be parked yet, and has ended as $name",
+  async ({ code }) => {
     await deploy(["order"], "v8");
     const job = await submitAs(world, own, named("order"));
     await running(world, job);
-    const [code, error] = deferredRefusal({ attempt }, JSON.stringify(refusal));
-    await world.report(w1, job, [{ task: 0, attempt: 1, code, value: Buffer.from(error) }]);
+    const value = Buffer.from(JSON.stringify(refusal));
+    await world.report(w1, job, [{ task: 0, attempt: 1, code, value }]);
     const { verdict, reasons } = (await world.get(`/v1/jobs/${job}/tasks/0/why`)).json;
     expect(verdict).toBe(`Its workflow was refused: ${refusal.message}`);
     expect(reasons).toMatchObject([
