@@ -47,7 +47,7 @@ export class AppChecker {
 
   after(entry: Entry, batch: readonly Entry[]): void {
     this.ids.after(entry, batch);
-    this.steps.after(entry);
+    this.steps.after(entry, batch);
     this.#apps.undos?.checker.after(entry);
     if (entry.kind === "assigned") this.#assigned(entry);
     else if (entry.kind === "attemptFailed") this.#failed(entry);

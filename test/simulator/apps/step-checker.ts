@@ -85,7 +85,8 @@ export class StepChecker {
 
   // ── the journal ────────────────────────────────────────────────────────────────────────
 
-  after(entry: Entry): void {
+  after(entry: Entry, batch: readonly Entry[]): void {
+    if (entry.kind === "stepsAdded") this.#heedNewTime(entry.job, batch[batch.indexOf(entry) + 1]);
     if (entry.kind === "assigned") {
       Object.assign(this.#flowOf(entry.job), { attempts: entry.attempt, isRunning: true });
     } else if (entry.kind === "attemptFailed") this.#failed(entry);
@@ -123,6 +124,15 @@ export class StepChecker {
     // The slot wrote it.
     flow.seen = (JSON.parse(Buffer.from(error).toString()) as { seen: number }).seen;
     counts[until > shadow.time ? "suspensions" : "lateSuspensions"]++;
+  }
+
+  /** A job that is given a new time tries its steps when it runs, so the entry before that change ends their backoffs. */
+  #heedNewTime(job: number, next: Entry | undefined): void {
+    if (next?.kind !== "jobChanged" || next.job !== job || next.waitMs === null) return;
+    const { records } = this.#flowOf(job);
+    const dueTime = this.#apps.world.checker.shadow.time;
+    for (const [key, one] of records)
+      if (one.type === "backoff") records.set(key, { ...one, dueTime });
   }
 
   #attemptsOf(job: number): number | undefined {
