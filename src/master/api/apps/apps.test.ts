@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
+import { refusal } from "../../../core/parking/parking.fixture.ts";
 import { deferralsOf, enqueueRate, totalOf } from "../../../protocol/apps/task-activity-text.ts";
 import { appActivitySchema } from "../../../protocol/apps/task-activity.ts";
 import { endReasons } from "../../../protocol/model.ts";
@@ -211,6 +212,35 @@ test("why, the verdict and the metrics explain a parked job, and count no failur
   expect(text).not.toMatch(/reason="parked"|(failed|cancelled)"} [1-9]/);
 });
 
+test("the verdict counts the tasks with parked jobs that it does not describe", async () => {
+  const tasks = Array.from({ length: 12 }, (_, i) => `task${i}`);
+  await deploy(tasks, "v8");
+  for (const task of tasks) {
+    const job = await submitAs(world, own, named(task));
+    await running(world, job);
+    await world.report(w1, job, [{ task: 0, attempt: 1, code: endReasons.parked.code }]);
+  }
+  const { verdict } = (await world.get("/v1/status")).json;
+  expect(verdict).toContain("9 more tasks have parked jobs: task3, task4");
+});
+
+test.each([endReasons.retryLater, endReasons.noInput])(
+  "why gives the remedy of a refused job that cannot be parked yet, and has ended as $name",
+  async ({ code }) => {
+    await deploy(["order"], "v8");
+    const job = await submitAs(world, own, named("order"));
+    await running(world, job);
+    const value = Buffer.from(JSON.stringify(refusal));
+    await world.report(w1, job, [{ task: 0, attempt: 1, code, value }]);
+    const { verdict, reasons } = (await world.get(`/v1/jobs/${job}/tasks/0/why`)).json;
+    expect(verdict).toBe(`Its workflow was refused: ${refusal.message}`);
+    expect(reasons).toMatchObject([
+      { text: verdict },
+      { text: expect.stringContaining(refusal.hint) },
+    ]);
+  },
+);
+
 test("the figures, the verdict and the metrics tell failed attempts from failed jobs", async () => {
   const slow = { ...retry, backoffMs: 7_200_000, backoffMaxMs: 7_200_000 };
   await deploy(["mail", { name: "pay", retry: slow }]);
@@ -227,7 +257,7 @@ test("the figures, the verdict and the metrics tell failed attempts from failed 
   expect((await world.get("/v1/apps:activity?limit=1")).json["items"]).toHaveLength(1);
   expect(said(await world.get("/v1/apps:activity?app=bank"))).toMatch(/^404 There is no app bank/);
   expect((await world.get("/v1/status")).json["verdict"]).toContain("Task pay is failing.");
-  for (const name of ["UndoFailed", "ScheduleStopped"]) {
+  for (const name of ["UndoFailed", "ScheduleStopped", "AbortIgnored"]) {
     const trouble = {
       name,
       about: "pay",
