@@ -51,11 +51,11 @@ export const breaks: readonly Break[] = [
 
   { name: "mismatches", offers: /^POST \/v1\/attempt\/steps .* \.(review|mismatches) / },
   {
-    name: "`parked`",
+    name: "parked",
     declaration: ["client/named/queue-types.d.ts", /(?<=type QueuedState =)/, ' "parked" |'],
   },
   {
-    name: '`"parked"`',
+    name: '"parked"',
     declaration: ["worker/hosted/types.d.ts", /(?<=readonly kind: "warning")/, ' | "parked"'],
   },
 
