@@ -1,6 +1,7 @@
 // Two versions of one app run side by side in hosted workers.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { TaskContext } from "../../../src/sdk/index.ts";
 import { defineTask } from "../../../src/worker/hosted/index.ts";
 import { Stage, watched } from "./stage.ts";
 
@@ -14,7 +15,8 @@ async function failedOnNew(oldVersion?: string, newVersion?: string) {
   const name = `order-${access.app}`;
   const old = watched({ ...access, version: oldVersion });
   old.worker.setConcurrency({ task: name }, 0);
-  await old.worker.handle(defineTask({ name, run: () => "old" })).start();
+  const run = (_: unknown, ctx: TaskContext) => ctx.step("charge", () => 1).then(() => "old");
+  await old.worker.handle(defineTask({ name, run })).start();
   const order = defineTask({
     name,
     retry: { attempts: 1 },
