@@ -461,7 +461,8 @@ export class CallLoop {
   #cutOffWaits(): void {
     if (this.calls.running.size === 0) return;
     const error = this.work.cutOff();
-    for (const call of this.calls.waiting) if (!call.parent) call.reject(error);
+    for (const { parent, request, reject } of this.calls.waiting)
+      if (!parent && request.type !== "effect") reject(error);
   }
 
   // ── failing and halting ────────────────────────────────────────────────────────────────

@@ -12,7 +12,11 @@
 // A new call may be the missing one under another name. It rules out the last two proofs, and also the first if it is
 // made in the same place.
 
-import type { CallFacts, StepRecord } from "../../../protocol/model/steps.ts";
+import {
+  countedStepTypes,
+  type CallFacts,
+  type StepRecord,
+} from "../../../protocol/model/steps.ts";
 import { isOfEarlierRelease } from "./code-digest.ts";
 import { keyOf, type Call } from "./step-call.ts";
 import type { CallType, NumberedRecord, StepLog } from "./step-log.ts";
@@ -44,6 +48,8 @@ export class History {
   #reachedAlone = -1;
   readonly #outrun: RecordedCall[] = [];
   #hadForeignAwaits = false;
+  /** Before 0.8.0, no record had facts, so it is unknown where that part of the history ends. */
+  #hasUnorderedRecords = false;
 
   constructor(log: StepLog, isRemoved: (call: RecordedCall) => boolean) {
     for (const record of log.records.slice(0, log.inherited)) this.#add(log, record);
@@ -71,6 +77,7 @@ export class History {
 
   /** Whether the replay is in a part of the history that has no records of submits and enqueues. */
   get predatesEffects(): boolean {
+    if (this.#hasUnorderedRecords) return true;
     // Those calls come first.
     const [first] = this.#missing.values();
     return first !== undefined && isOfEarlierRelease(first.facts.code);
@@ -161,6 +168,7 @@ export class History {
   #add(log: StepLog, record: NumberedRecord): void {
     const { n, name, call: facts } = record;
     const type = callTypeOf(record);
+    this.#hasUnorderedRecords ||= !facts && countedStepTypes.includes(record.type);
     // A record without facts may be that of a nested step, or of one that a manual retry has only kept.
     if (!type || !facts || facts.parent !== undefined) return;
     const key = keyOf(type, name);
