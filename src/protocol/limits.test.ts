@@ -1,7 +1,22 @@
+import { readdirSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { limits } from "./limits.ts";
 
 describe("limits", () => {
+  it("have distinct names, so that none overrides that of another subject", async () => {
+    const files = readdirSync(new URL("limits", import.meta.url));
+    const modules = await Promise.all(
+      files.map((file) => import(`./limits/${file.replace(".ts", "")}.ts`)),
+    );
+    const tables = modules.flatMap((exported) =>
+      Object.entries(exported).filter(([name]) => name.endsWith("Limits")),
+    );
+    const names = tables
+      .flatMap(([, table]) => Object.keys(Object(table)))
+      .filter((name) => name in limits);
+    expect(names.toSorted()).toEqual(Object.keys(limits).toSorted());
+  });
+
   it("fit into each other", () => {
     const { inlineBytesMax, partBytesMax, batchBytesMax, frameBytesMax } = limits;
     expect(inlineBytesMax).toBeLessThan(partBytesMax);
