@@ -7,12 +7,8 @@ import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
 import { asciiJson } from "../ascii-json.ts";
 import { attemptOf, stateOf, workerOf } from "../columns.ts";
-import { digestOf } from "../digest.ts";
-import { assert } from "../invariants.ts";
 import { phaseOf } from "../jobs/phases.ts";
 import type { AnswerOf, Request } from "../machine.ts";
-import { packPages } from "../packing/pack.ts";
-import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job, State } from "../state.ts";
 import { UndoCluster } from "../undos/undos.fixture.ts";
 
@@ -70,14 +66,5 @@ export class ParkingCluster extends UndoCluster {
     const job = this.job(number);
     if (stateOf(job.tasks, task) !== taskState.assigned) return phaseOf(job) ?? job.ended;
     return this.workerOf(workerOf(job.tasks, task)).info.id;
-  }
-
-  /** Continues from a snapshot with packed jobs, as a new leader may. */
-  reload(): void {
-    const digest = digestOf(this.state);
-    packPages(this.state, Infinity, () => true);
-    this.state = decodeState(structuredClone(encodeState(this.state)));
-    assert(digestOf(this.state) === digest, "the snapshot has another digest");
-    this.wait(0);
   }
 }

@@ -2,15 +2,11 @@
 
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import { lines, plainSpec } from "../cluster.fixture.ts";
-import { digestOf } from "../digest.ts";
 import { jobOfCaller } from "../ids/caller-ids.ts";
-import { assert } from "../invariants.ts";
 import type { SubmitRequest } from "../jobs/create.ts";
 import { wholeSpec } from "../jobs/kinds.ts";
 import { phaseOf } from "../jobs/phases.ts";
 import type { AnswerOf, Request } from "../machine.ts";
-import { packPages } from "../packing/pack.ts";
-import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job, State } from "../state.ts";
 import { UndoCluster } from "../undos/undos.fixture.ts";
 
@@ -31,15 +27,6 @@ export class SettlingCluster extends UndoCluster {
     const answer = super.ask(request);
     this.#recount(this.state);
     return answer;
-  }
-
-  /** Continues from a snapshot with packed jobs, as a new leader may. */
-  reload(): void {
-    const digest = digestOf(this.state);
-    packPages(this.state, Infinity, () => true);
-    this.state = decodeState(structuredClone(encodeState(this.state)));
-    assert(digestOf(this.state) === digest, "the snapshot has another digest");
-    this.wait(0);
   }
 
   /** Unlike the job's object, its number survives a reload. */

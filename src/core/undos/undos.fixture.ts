@@ -2,7 +2,11 @@
 
 import type { JobSpec } from "../../protocol/model.ts";
 import { attemptOf, workerOf } from "../columns.ts";
+import { digestOf } from "../digest.ts";
 import { present } from "../invariants.ts";
+import { assert } from "../invariants.ts";
+import { packPages } from "../packing/pack.ts";
+import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
 import { StepCluster } from "../steps/steps.fixture.ts";
 import { wholeSpec } from "../jobs/kinds.ts";
@@ -41,5 +45,14 @@ export class UndoCluster extends StepCluster {
 
   has({ number }: Job): boolean {
     return this.state.jobs.has(number);
+  }
+
+  /** Continues from a snapshot with packed jobs, as a new leader may. */
+  reload(): void {
+    const digest = digestOf(this.state);
+    packPages(this.state, Infinity, () => true);
+    this.state = decodeState(structuredClone(encodeState(this.state)));
+    assert(digestOf(this.state) === digest, "the snapshot has another digest");
+    this.wait(0);
   }
 }
