@@ -69,7 +69,7 @@ test("the records that a retry has inherited are a history", () => {
   expect(historiesFrom(ordersOf(cluster, cluster.job(1)))).toEqual([false, false, true]);
 });
 
-test("an event that nothing has waited for is no history", () => {
+test("an event that nothing has waited for is not part of the history", () => {
   const { cluster, job } = started();
   cluster.send(job, "paid", 1);
   expect(historiesFrom(ordersOf(cluster, job))).toEqual([false, false, false]);

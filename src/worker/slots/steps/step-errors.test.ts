@@ -128,7 +128,7 @@ describe("what only the real class can answer", () => {
 
   test.each<[string, object, Question, unknown]>([
     ["a class that is a function", new Old(), is(Old), true],
-    ["a class that is no error", new Declined(), is(Declined), true],
+    ["a class that does not extend Error", new Declined(), is(Declined), true],
     [
       "a comparison of its constructor",
       new CardError(),
