@@ -1,7 +1,7 @@
 // How the dashboard and the command line show small jobs and the activity of queues.
 
 import { causeLine } from "./apps/parked-text.ts";
-import type { JobFailure, QueueActivityView } from "./summary-views.ts";
+import type { JobErrorsView, JobFailure, QueueActivityView } from "./summary-views.ts";
 import { count, duration, shortId } from "./text.ts";
 import type { JobView, TaskDetailView } from "./views.ts";
 import { visibleText, withoutColours } from "./visible-text.ts";
@@ -63,6 +63,11 @@ function dueText(time: string, now: number): string {
 export function failureText({ name, message }: Pick<JobFailure, "name" | "message">): string {
   const parts = name === null || name === "Error" ? [message || "Error"] : [name, message];
   return visibleText(withoutColours(parts.filter((part) => part !== "").join(": ")));
+}
+
+/** The distinct errors of a group, the newest first. */
+export function messagesOf(group: JobErrorsView["groups"][number]): readonly string[] {
+  return group.messages ?? [failureText(group)];
 }
 
 /** The error of a job from a list with previews. A job of many tasks also names the task. */

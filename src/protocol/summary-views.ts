@@ -12,7 +12,7 @@ export const jobFailureSchema = lazyObject(() => ({
   name: z.string().nullable(),
   /** The start of the error's message. */
   message: z.string(),
-  /** Equal for errors that differ only by numbers, ids and quoted names. The filter `error:GROUP` finds failed jobs by it. */
+  /** Equal for jobs whose errors differ only in ids, times and quantities. The filter `error:GROUP` finds failed jobs by it. */
   group: z.string(),
 }));
 export type JobFailure = z.infer<typeof jobFailureSchema>;
@@ -41,6 +41,8 @@ export const jobErrorsSchema = lazyObject(() => ({
   groups: z.array(
     jobFailureSchema.omit({ task: true }).extend({
       count: z.int(),
+      /** The distinct errors of its newest jobs, with their codes and causes. A master of 0.11.0 omits them. */
+      messages: z.array(z.string()).optional(),
       /** The term that lists the group's jobs, if it is added to the filter. */
       filter: z.string(),
       /** The job that the name and the message are from. */

@@ -7,13 +7,13 @@ const full = {
   reason: "error",
   name: "SmtpError",
   message: "552 the mailbox is full",
-  group: "3fa9c2d17b04",
+  group: "3fa9c2d17b",
 };
 const late = {
   reason: "error",
   name: "Error",
   message: "no answer after 30 s",
-  group: "91d07c5ae2f8",
+  group: "91d07c5ae2",
 };
 
 const email = (order: number, more: Partial<JobView>): JobView =>
@@ -47,9 +47,12 @@ const lists: Readonly<Record<string, object>> = {
 };
 
 const newest = { job: failed.id, task: 0, at: "2026-11-20T11:57:53.500Z" };
+const messages = ["ada", "bo"].map(
+  (to) => `SmtpError: 552 the mailbox of ${to}@example.com is full`,
+);
 const errors: JobErrorsView = {
   groups: [
-    { ...full, count: 21, filter: `error:${full.group}`, newest },
+    { ...full, messages, count: 21, filter: `error:${full.group}`, newest },
     { ...late, count: 9, filter: `error:${late.group}`, newest },
   ],
   total: 30,

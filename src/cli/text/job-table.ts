@@ -5,7 +5,7 @@ import { jobTitle } from "../../protocol/shown-command.ts";
 import {
   callerIdOf,
   errorOf,
-  failureText,
+  messagesOf,
   inputOf,
   isSingle,
   waitingText,
@@ -101,15 +101,24 @@ function widthOfAll(columns: readonly Column<JobView>[], jobs: readonly JobView[
   return columns.reduce((sum, column) => sum + widest(column) + 2, -2);
 }
 
+/** A group's further messages get rows of their own. */
 export function errorTable({ groups }: JobErrorsView, style: Style, now: number): string {
-  return table<JobErrorsView["groups"][number]>(
+  const rows = groups.flatMap((group) =>
+    messagesOf(group).map((message, at) => ({ message, group: at === 0 ? group : undefined })),
+  );
+  return table<(typeof rows)[number]>(
     [
-      { title: "JOBS", cell: (group) => count(group.count), align: "right" },
-      { title: "FILTER", cell: (group) => group.filter },
-      { title: "LAST", cell: (group) => ago(group.newest.at, now), align: "right" },
-      { title: "ERROR", cell: failureText, shrinks: true },
+      { title: "JOBS", cell: ({ group }) => (group ? count(group.count) : ""), align: "right" },
+      { title: "FILTER", cell: ({ group }) => group?.filter ?? "" },
+      {
+        title: "LAST",
+        cell: ({ group }) => (group ? ago(group.newest.at, now) : ""),
+        align: "right",
+      },
+      // A code often comes last, so the text is wrapped instead of cut.
+      { title: "ERROR", cell: ({ message }) => message, prose: true },
     ],
-    groups,
+    rows,
     style,
   );
 }

@@ -3,7 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import { unreplaced } from "../../../../src/protocol/filter-fields.ts";
-import { failureText } from "../../../../src/protocol/summary-text.ts";
+import { messagesOf } from "../../../../src/protocol/summary-text.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { withValues } from "../../api/filter.ts";
@@ -43,7 +43,7 @@ export function JobErrors(props: {
       </header>
       <ul>
         {groups.slice(0, showsAll ? undefined : fewMax).map((one) => {
-          const text = failureText(one);
+          const [text, ...others] = messagesOf(one);
           return (
             <li key={one.group}>
               <b className="num">{count(one.count)} ×</b>
@@ -66,11 +66,39 @@ export function JobErrors(props: {
                   Retry
                 </button>
               ) : null}
+              {others.length > 0 ? (
+                <details>
+                  <summary>{plural(others.length, "other message")}</summary>
+                  {others.map((other) => (
+                    <code key={other}>{other}</code>
+                  ))}
+                </details>
+              ) : null}
             </li>
           );
         })}
       </ul>
     </section>
+  );
+}
+
+/** Every error that a retry of these jobs is about, so that nobody retries one unseen. */
+export function ErrorsToRetry({ filter }: { readonly filter: string }) {
+  const { data, error } = useJobErrors(unreplaced(filter), 0);
+  if (error) return <Trouble error={error} what="The errors" />;
+  if (!data || data.groups.length === 0) return null;
+  return (
+    <ul className="retried-errors" aria-label="Errors of these jobs">
+      {data.groups.map((one) => (
+        <li key={one.group}>
+          <b className="num">{count(one.count)} ×</b>
+          {messagesOf(one).map((text) => (
+            <code key={text}>{text}</code>
+          ))}
+        </li>
+      ))}
+      {data.partial === null ? null : <li className="partial">{data.partial}</li>}
+    </ul>
   );
 }
 

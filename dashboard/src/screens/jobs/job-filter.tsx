@@ -124,7 +124,7 @@ const examples: Readonly<Record<keyof typeof filterFields.jobs, readonly Example
   phase: [["phase:running", "running now; state:running also finds jobs between their attempts"]],
   replaced: [["replaced:false", "no retry has taken over its work"]],
   retried: [["retried:true", "it has its only retry, as a named job does"]],
-  error: [["error:3fa9c2d17b04", "failed with this kind of error; click an error to add it"]],
+  error: [["error:3fa9c2d17b", "failed with this kind of error; click an error to add it"]],
   queue: [["queue:mail", "in this queue"]],
   task: [["task:email", "of this task"]],
   app: [["app:shop", "the named jobs of this app"]],

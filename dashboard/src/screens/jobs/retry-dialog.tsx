@@ -10,6 +10,7 @@ import { useAccess } from "../../api/access.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
+import { ErrorsToRetry } from "./job-errors.tsx";
 import { Remarks, type Remark } from "./remarks.tsx";
 
 const ask = (body: object) => client.retryJobs(body, untilDone);
@@ -39,6 +40,7 @@ export function RetryDialog(props: {
           A job that resumes keeps its finished steps and its keys.
         </p>
       )}
+      {"filter" in selection && !outcome ? <ErrorsToRetry filter={selection.filter} /> : null}
       {plan && !outcome ? (
         <Choices
           plan={plan}

@@ -78,7 +78,7 @@ test("the report on an incident counts its harm, and says what to do and what ha
     "w3 failed 4 of 4 attempts. Other workers failed 0 of 4 attempts of the same tasks.",
   ]);
   expect(said.errors).toEqual([
-    { count: 4, message: expect.stringContaining("exit code 1: ENOSPC: frame ") as string },
+    { count: 4, message: expect.stringContaining("exit code 1 (ENOSPC: frame ") as string },
   ]);
   expect(said.before.map(({ text }) => text).join()).toMatch(/w3\b.* joined/);
   expect(said.unknown).toEqual(["Only the errors can explain why tasks failed on w3."]);

@@ -17,6 +17,7 @@ import { endStates, isEndState, jobPhases, jobStates } from "../../../protocol/m
 import type { EndState, JobPhase, JobState, PhaseCounts } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsPage, JobsQuery } from "../../storage/archive/archive.ts";
+import { checkErrorGroup } from "../../storage/archive/job-summaries.ts";
 import { isTrait, searchWords, traitsOf } from "../../storage/archive/job-traits.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -161,6 +162,7 @@ export const wholeId = /^[0-9a-f]{16}$/;
 export async function resolveTerms(context: ApiContext, terms: readonly Term[]): Promise<Term[]> {
   const resolved: Term[] = [];
   for (const term of terms) {
+    if (term.kind === "is" && term.field === "error") term.values.forEach(checkErrorGroup);
     if (term.kind === "is" && (term.field === "parent" || term.field === "undoOf")) {
       const values = await Promise.all(term.values.map((ref) => idOf(context, ref)));
       resolved.push({ ...term, values });

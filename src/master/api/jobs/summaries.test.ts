@@ -5,12 +5,13 @@ import { ApiWorld, settled } from "../api-world.fixture.ts";
 import { archiveView } from "../cluster/status.ts";
 
 let world: ApiWorld;
+let worker: Awaited<ReturnType<ApiWorld["register"]>>;
 /** The ids of the jobs, by the label `order`. */
 let jobs: Record<string, string>;
 
 beforeEach(async () => {
   world = await ApiWorld.open();
-  const worker = await world.register();
+  worker = await world.register();
   jobs = {};
   const errors = { a: "no user 7", b: "no user 8", c: "mailbox is full\nat send", d: "", e: "" };
   for (const [order, message] of Object.entries(errors)) {
@@ -61,6 +62,35 @@ test("errors are grouped across jobs, and a group's filter lists its jobs", asyn
   expect(await listed(groups[0]?.filter ?? "")).toEqual([jobs["b"], jobs["a"]]);
   expect((await errors("label.order=c")).groups).toHaveLength(1);
   expect((await errors("!state:failed")).groups).toEqual([]);
+});
+
+test("a group shows its distinct messages, and a job with two kinds of error shares it with neither", async () => {
+  const fail = async (...statuses: number[]) => {
+    const job = await world.submit(statuses, {}, { labels: { bank: "a" } });
+    await settled();
+    const left = [...statuses];
+    await world.work(worker, job, () => ({
+      code: endReasons.finalError.code,
+      text: JSON.stringify({ name: "Error", message: `status code ${left.shift()}` }),
+    }));
+  };
+  for (const statuses of [[402], [503], [503], [503, 402]]) await fail(...statuses);
+  const groupsOf = async (filter: string) => {
+    const { groups } = routes.jobErrors.answer.parse(await filtered("/v1/jobs:errors", filter));
+    return groups.map(({ count, messages }) => [count, messages]);
+  };
+  expect(await groupsOf("label.bank=a")).toEqual([
+    [2, ["status code 503"]],
+    [1, ["status code 503", "status code 402"]],
+    [1, ["status code 402"]],
+  ]);
+  expect(await groupsOf("label.order=a,b")).toEqual([
+    [2, ["SmtpError: no user 8", "SmtpError: no user 7"]],
+  ]);
+});
+
+test("a filter cannot exclude an error group by an id of 0.11.0, which would exclude nothing", async () => {
+  expect(await filtered("/v1/jobs", "!error:3bb9602e655c")).toMatchObject({ code: "invalid" });
 });
 
 test("a label's value finds jobs without the label's name", async () => {

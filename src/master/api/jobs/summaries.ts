@@ -128,8 +128,9 @@ export async function handleJobErrors(
     lackingPart(archive),
   ].filter(Boolean);
   return {
-    groups: groups.map(({ failure: { task, ...failure }, newest, count: jobs }) => ({
+    groups: groups.map(({ failure: { task, ...failure }, newest, count: jobs, messages }) => ({
       ...failure,
+      messages,
       count: jobs,
       filter: isTerm("error", failure.group),
       newest: { job: newest.id, task, at: new Date(newest.ended).toISOString() },

@@ -3,7 +3,7 @@
 import type { Job } from "../../../core/state.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { errorHead, withoutParticulars } from "../../storage/archive/pictures/codes-and-errors.ts";
+import { describeError } from "../../storage/archive/error-kinds.ts";
 import type { ErrorCount, FailedJob, Failures } from "../../past/incident-facts.ts";
 
 export interface Failure {
@@ -16,7 +16,6 @@ export interface Failure {
 /** The jobs and the errors that are told apart, and how many errors a report names. */
 const keptMax = 10_000;
 const shownMax = 5;
-const lineMax = 200;
 
 export class FailureCount {
   readonly #jobs = new Map<string, FailedJob>();
@@ -33,12 +32,10 @@ export class FailureCount {
 
   add(of: Job, end: Failure): void {
     const { id, spec, createdWall: wall } = of;
-    const reason = endReason(end.code);
-    if (reason.charged) this.#attempts++;
-    const message = (end.error && messageOf(end.error)) || reason.text;
-    const alike = withoutParticulars(message);
-    const error = this.#errors.get(alike) ?? { message, count: 0 };
-    if (error.count++ === 0 && this.#errors.size < keptMax) this.#errors.set(alike, error);
+    if (endReason(end.code).charged) this.#attempts++;
+    const { detailed: message, kind } = describeError(end.code, end.error);
+    const error = this.#errors.get(kind) ?? { message, count: 0 };
+    if (error.count++ === 0 && this.#errors.size < keptMax) this.#errors.set(kind, error);
     if (!end.isLast) return;
     this.#tasks++;
     if (!this.#counted.has(of)) this.#jobCount++;
@@ -58,14 +55,4 @@ export class FailureCount {
       errors: [...this.#errors.values()].toSorted((a, b) => b.count - a.count).slice(0, shownMax),
     };
   }
-}
-
-/** A command's message is only its exit code, so the last line of its output is added. */
-function messageOf(error: Uint8Array): string | undefined {
-  const head = errorHead(error);
-  if (head === undefined) return undefined;
-  // `errorHead` has found a message, so this is the JSON of an object.
-  const { tail } = JSON.parse(new TextDecoder().decode(error)) as { tail?: unknown };
-  const last = typeof tail === "string" ? tail.trimEnd().split("\n").at(-1) : undefined;
-  return last ? `${head}: ${last.slice(0, lineMax)}` : head;
 }

@@ -342,7 +342,7 @@ export interface LiveRun {
 }
 
 export interface ErrorGroup {
-  /** Equal for errors that differ by numbers, ids and quoted names only. */
+  /** Equal for errors of one kind (error-kinds.ts). */
   readonly fingerprint: string;
   readonly reason: string;
   readonly message: string;

@@ -24,7 +24,7 @@ export interface FailedJob {
   readonly number: number;
   readonly id: string;
   readonly ended: number;
-  /** The group of its first failure. Null if the archive lacks that. */
+  /** The group of its errors. Null if the archive lacks that. */
   readonly error: string | null;
 }
 
@@ -33,6 +33,8 @@ export interface JobErrorGroup {
   readonly newest: FailedJob;
   /** The failure of the newest job. */
   readonly failure: JobFailure;
+  /** The distinct errors of its newest jobs. */
+  readonly messages: string[];
 }
 
 export interface JobErrors {

@@ -1,10 +1,9 @@
 // Two summaries of a job's attempts: how each task ended, and which errors occurred.
 
-import { endReason } from "../../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../../../protocol/outcome-block.ts";
 import type { ErrorGroup, ErrorGroups } from "../archive.ts";
 import { attemptStateOf } from "../ended-attempts.ts";
-import { errorMessage, firstLine } from "../error-message.ts";
+import { describeError } from "../error-kinds.ts";
 import type { EndRows, PictureBuilder } from "./ends.ts";
 
 function plain(code: number): number {
@@ -36,19 +35,17 @@ const groupsMax = 200;
 export function errorsOf(rows: EndRows, lookMax: number): ErrorGroups {
   const groups = new Map<string, ErrorGroup & { count: number }>();
   let looked = 0;
-  const take = (code: number, value: Uint8Array, first: ErrorGroup["first"]): boolean => {
+  const take = (code: number, value: Uint8Array | null, first: ErrorGroup["first"]): boolean => {
     const state = attemptStateOf(plain(code));
     // Canceled and returned attempts are not errors.
     if (state !== "failed" && state !== "lost") return true;
-    const { name, text } = endReason(plain(code));
     if (looked === lookMax) return false;
     looked++;
-    const message = errorHead(value) ?? text;
-    const full = `${name}: ${withoutParticulars(message)}`;
-    const fingerprint = groups.has(full) || groups.size < groupsMax ? full : `${name}: (others)`;
+    const { reason, detailed: message, kind } = describeError(code, value);
+    const fingerprint = groups.has(kind) || groups.size < groupsMax ? kind : `${reason}: (others)`;
     const group = groups.get(fingerprint);
     if (group) group.count++;
-    else groups.set(fingerprint, { fingerprint, reason: name, message, count: 1, first });
+    else groups.set(fingerprint, { fingerprint, reason, message, count: 1, first });
     return true;
   };
   const done = () => ({
@@ -65,24 +62,7 @@ export function errorsOf(rows: EndRows, lookMax: number): ErrorGroups {
     }
   }
   for (const { task, attempt, worker, code, error, ended } of rows.attempts()) {
-    if (!take(code, error ?? nothing, { task, attempt, worker, at: ended })) return done();
+    if (!take(code, error, { task, attempt, worker, at: ended })) return done();
   }
   return done();
-}
-
-const nothing = new Uint8Array(0);
-
-const messageMax = 300;
-
-export function errorHead(value: Uint8Array): string | undefined {
-  const message = errorMessage(value);
-  const head = message === undefined ? undefined : firstLine(message);
-  return head !== undefined && head.length > messageMax ? `${head.slice(0, messageMax)}…` : head;
-}
-
-export function withoutParticulars(message: string): string {
-  return message
-    .replace(/"[^"]*"|'[^']*'|`[^`]*`/g, "…")
-    .replace(/\b[0-9a-f]{8,}\b|\d+/gi, "#")
-    .slice(0, 200);
 }

@@ -197,6 +197,7 @@ function open(options: ArchiveOptions) {
   try {
     if (options.takeBack) takeBack(connection, options.takeBack);
     const store = new ArchiveStore(connection);
+    store.regroupErrors();
     const { reads, jobs } = store;
     const ends = new EndsCache(reads, yieldToOthers);
     const lists = new JobLists(connection, jobs.hashes, yieldToOthers);

@@ -25,7 +25,7 @@ import { appOfJob } from "../../../../core/apps/scope.ts";
 import type { Superseded } from "../namesakes.ts";
 
 export interface JobTablePorts {
-  /** The group of a job's first failure. */
+  /** The group of a failed job's errors. */
   readonly errorOf: (job: number) => string | null;
   /** A job was submitted, or has ended. */
   readonly onState: (queue: string, state: number, wall: number) => void;

@@ -200,4 +200,4 @@ export const taskTables = `
 
 /** An old version does not know the other keys, so they show whether it has written to the archive. */
 export const setWatermark =
-  "UPDATE meta SET value = ? WHERE key IN ('watermark', 'narrow_at', 'tasks_at')";
+  "UPDATE meta SET value = ? WHERE key IN ('watermark', 'narrow_at', 'tasks_at', 'errors_at')";

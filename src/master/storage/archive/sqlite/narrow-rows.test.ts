@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { totalOf } from "../../../../protocol/apps/task-activity-text.ts";
 import { parseFilter } from "../../../../protocol/filter.ts";
+import { endReasons } from "../../../../protocol/model.ts";
 import type { ArchiveEvent, JobRow } from "../archive.ts";
 import { measured, noon, queryOf } from "../conformance-named.fixture.ts";
 import { outcome, outcomesEvent } from "../conformance.fixture.ts";
@@ -85,6 +86,20 @@ test("a small job takes one row, and jobs of one kind share their spec", () => {
   add(...[1, 2, 3].flatMap((job) => wholeLife(job)));
   store.commit();
   expect(["job_rows", "kinds", "jobs", "inputs", "blocks"].map(rowsIn)).toEqual([3, 1, 0, 0, 0]);
+});
+
+test("the error groups that an old version stored are computed again", () => {
+  for (const [at, status] of [402, 503, 503].entries()) {
+    const error = outcome(0, `{"message":"status code ${status}"}`, endReasons.error.code);
+    add(jobEvent(at + 1), outcomesEvent(at + 1, 0, [error]), endEvent(at + 1, "failed"));
+  }
+  store.commit();
+  store.regroupErrors();
+  connection.db.exec(`UPDATE job_rows SET error = 'merged';
+    UPDATE meta SET value = value + 1 WHERE key = 'watermark'`);
+  restart();
+  store.regroupErrors();
+  expect(rowsIn("(SELECT DISTINCT error FROM job_rows)")).toBe(2);
 });
 
 test("a worker has ended a job only if the job is retired and that was its only task", () => {

@@ -46,7 +46,7 @@ export class ArchiveStore {
     this.activity = new QueueActivityTable(connection);
     this.tasks = new TaskActivityTable(connection);
     this.jobs = new JobTable(connection, {
-      errorOf: (job) => firstFailure(this.reads.failures(job).blocks())?.group ?? null,
+      errorOf: (job) => this.#errorOf(job),
       onState: (queue, state, wall) => this.activity.count(queue, state, wall),
     });
     this.reads = new TaskReads(connection, (job) => this.jobs.row(job));
@@ -58,6 +58,23 @@ export class ArchiveStore {
     this.#maker.recall(this.timeline.memory);
     this.#statements = prepareAll(connection);
     this.#added = this.#committed = this.watermark();
+  }
+
+  /** Versions up to 0.11.0 put different kinds of error into one group, so their groups are computed again. */
+  regroupErrors(): void {
+    const { db } = this.connection;
+    if (single(db, "SELECT value FROM meta WHERE key = 'errors_at'") === this.#committed) return;
+    this.begin();
+    const failed = db.prepare("SELECT number FROM job_rows WHERE error NOT NULL").all();
+    const update = db.prepare("UPDATE job_rows SET error = ? WHERE number = ?");
+    for (const { number } of failed as { number: number }[])
+      update.run(this.#errorOf(number), number);
+    db.prepare("INSERT OR REPLACE INTO meta VALUES ('errors_at', ?)").run(this.#committed);
+    db.exec("COMMIT");
+  }
+
+  #errorOf(job: number): string | null {
+    return firstFailure(this.reads.failures(job).blocks())?.group ?? null;
   }
 
   get added(): number {

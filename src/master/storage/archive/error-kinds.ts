@@ -1,0 +1,111 @@
+// Decides which errors are of one kind. People retry a kind as a whole, so a declined payment must never share one
+// with an outage. Only what identifies a job's subject is ignored, and text that could be a code is kept.
+
+import { endReason, type TaskError } from "../../../protocol/model.ts";
+import { storedBit } from "../../../protocol/outcome-block.ts";
+import { firstLine } from "./error-message.ts";
+
+export interface DescribedError {
+  readonly reason: string;
+  readonly name: string | null;
+  /** The first line of the message. */
+  readonly message: string;
+  /** The whole message on one line, with its codes, its causes and a command's last line of output. */
+  readonly detailed: string;
+  /** Equal for errors of one kind. */
+  readonly kind: string;
+}
+
+const nameCharsMax = 100;
+const shownCharsMax = 300;
+const comparedCharsMax = 2_000;
+
+/** `value` is the error's JSON. It may instead be empty, or the hash of a stored payload. */
+export function describeError(code: number, value: Uint8Array | null): DescribedError {
+  const { name: reason, text } = endReason(code & ~storedBit);
+  const error = parse(value);
+  const name = error.name?.slice(0, nameCharsMax) ?? null;
+  const whole = oneLine(error.message ?? text);
+  const codes = Object.entries(error.fields ?? {}).filter(([field]) => codeField.test(field));
+  const causes = Array.from(error.stack?.matchAll(causeLine) ?? [], ([line]) => line);
+  const lastLine = error.tail?.trimEnd().split("\n").at(-1);
+  const context = [...causes, ...(lastLine ? [lastLine] : [])].map(oneLine);
+  const newCodes = codes.filter(([, one]) => !whole.includes(String(one)));
+  const details = [...newCodes.map(([field, one]) => `${field} ${one}`), ...context];
+  const suffix = details.length > 0 ? ` (${shortened(details.join("; "))})` : "";
+  return {
+    reason,
+    name,
+    message: shortened(firstLine((error.message ?? text).trimStart())),
+    detailed: shortened(whole) + suffix,
+    kind: JSON.stringify([reason, name, codes, ...[whole, ...context].map(withoutIdentifiers)]),
+  };
+}
+
+const codeField = /(?:code|status|state|type|errno)$/i;
+/** A worker appends the causes to the stack. */
+const causeLine = /^caused by: .*/gm;
+
+function parse(value: Uint8Array | null): Partial<TaskError> {
+  try {
+    const parsed: Partial<Record<keyof TaskError, unknown>> = JSON.parse(
+      utf8.decode(value ?? undefined),
+    );
+    const textOf = (one: unknown) => (typeof one === "string" ? one : undefined);
+    const [name, message, stack, tail] = [
+      parsed.name,
+      parsed.message,
+      parsed.stack,
+      parsed.tail,
+    ].map(textOf);
+    return { name, message, stack, tail, fields: Object(parsed.fields) } as Partial<TaskError>;
+  } catch {
+    return {};
+  }
+}
+
+const utf8 = new TextDecoder();
+
+function oneLine(text: string): string {
+  return text.slice(0, comparedCharsMax).replaceAll(/\s+/g, " ").trim();
+}
+
+function shortened(text: string): string {
+  return text.length > shownCharsMax ? `${text.slice(0, shownCharsMax)}…` : text;
+}
+
+const identifiers = [
+  // An email address, and a file's path or quoted name.
+  /(?<![\w.+-])[\w.+-]+@[\w.-]+/g,
+  /(?<=^|[\s"'`=(])(?:\.{0,2}\/|[a-z]:\\)[^\s"'`]*\.[a-z]\w{0,3}\b/gi,
+  /(?<=["'`])[^\s"'`]+\.[a-z]\w{0,2}(?=["'`])/gi,
+  // A time, a UUID, and the address of a host, which varies between its replicas. Its port stays.
+  /\b\d{4}-\d\d-\d\d(?:[T ][\d:.]+Z?)?|\b\d\d:\d\d:\d\d\b/g,
+  /\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b/gi,
+  /\b\d{1,3}(?:\.\d{1,3}){3}\b/g,
+];
+
+/** What comes before a code: the start of the text, a bracket, a colon, or a word that announces one. */
+const beforeCode =
+  /(?:^|[([]|#:|[a-z]:|(?:code|status|state|err(?:or|no)?|http|exit|signal|port)\W{0,4})$/i;
+/** Codes such as ORA-00001, E11000, P2002 and 40P01. */
+const letteredCode = /^(?:[A-Z]{1,6}\d{1,5}|\d{1,2}[A-Z]\d\d)$/;
+
+function withoutIdentifiers(text: string): string {
+  const masked = identifiers.reduce((rest, pattern) => rest.replaceAll(pattern, "#"), text);
+  return masked.replaceAll(/\w+/g, (word, at: number) => {
+    if (!/\d/.test(word) || letteredCode.test(word)) return word;
+    const before = masked.slice(Math.max(0, at - 12), at);
+    const isFailedStatus = /^[45]\d\d$/.test(word);
+    const isAnnounced = /^(?:\d+|0x[\da-f]+)$/i.test(word) && beforeCode.test(before);
+    const hasPrefix = /\b[A-Z]{3}-$/.test(before) && word.length === 5;
+    if (isFailedStatus || isAnnounced || hasPrefix) return word;
+    // Words such as `invalid_3ds` and `http_402` are codes, but `ch_3MtwBwLkdIwHu7ix` and `30ms` are not.
+    return word.replaceAll(/[^_]+/g, (part) => (isCodePart(part, word) ? part : "#"));
+  });
+}
+
+function isCodePart(part: string, word: string): boolean {
+  if (!/\d/.test(part)) return true;
+  return part !== word && /^(?:[45]\d\d|\d?[a-z]+\d?)$/i.test(part) && part.length < 8;
+}
